@@ -283,6 +283,75 @@ class FullTest(unittest.TestCase):
         self.assertEqual(outcomes(),
                          [2, "wrong last sequence: 2", 2, 1, 3, "maximum messages exceeded"])
 
+    def test_copies_are_deleted_only_with_their_position(self):
+        """The positions of LARGE are too large for the reserve of the disk."""
+        def wait_for(name, seq):
+            """A get waits until the copy is durable."""
+            return case.eventually(
+                lambda: client.api(f"STREAM.MSG.GET.{name}", {"seq": seq}).get("message"),
+                DEADLINE_S)
+
+        client = jetstream.Client(self.server.nats_port)
+        self.addCleanup(client.close)
+        client.must("STREAM.CREATE.O", {"name": "O", "subjects": ["O.*"]})
+        for name in "SMALL", "LARGE":
+            client.must(f"STREAM.CREATE.{name}", {"name": name, "sources": [{"name": "O"}]})
+        config = client.must("STREAM.INFO.LARGE")["config"]
+        client.must("STREAM.CREATE.E", {"name": "E", "subjects": ["E.*"]})
+        for count in range(20, 81, 20):  # a stream keeps the positions of its former sources
+            subjects = [f"E.{each:01000}" for each in range(count - 20, count)]
+            client.burst([(subject, "", []) for subject in subjects])
+            client.must("STREAM.UPDATE.LARGE", {**config, "sources": [
+                {"name": "O"}, *({"name": "E", "filter_subject": each} for each in subjects)]})
+            wait_for("LARGE", count)
+        client.must("STREAM.UPDATE.LARGE", config)
+        client.request("O.first")
+        ends = {"SMALL": 1, "LARGE": 81}
+        for name, end in ends.items():
+            wait_for(name, end)
+        disk.fill(self.folder)
+        case.eventually(lambda: "the disk is full" in self.health()[1], DEADLINE_S)
+        client.must("STREAM.PURGE.SMALL")
+        client.api("STREAM.PURGE.LARGE")
+        self.server.kill()
+        disk.free(self.folder)
+        self.server.start()
+        client = jetstream.Client(self.server.nats_port)
+        self.addCleanup(client.close)
+        client.request("O.next")
+        for name, end in ends.items():
+            self.assertEqual(wait_for(name, end + 1)["subject"], "O.next", name)
+
+    def test_a_failed_write_loses_neither_positions_nor_ids(self):
+        """The write fails behind its sequence only if the server has not seen the full disk yet."""
+        def has(subject):
+            return "message" in client.api("STREAM.MSG.GET.S", {"last_by_subj": subject})
+
+        def is_reloaded():
+            client.must("STREAM.PURGE.S")
+            with open(self.folder / disk.BALLAST, "wb", 0) as file, contextlib.suppress(OSError):
+                while True:
+                    file.write(bytes(1 << 20))
+            client.burst([("S", bytes(1000000), [])] * 24)
+            disk.free(self.folder)
+            case.eventually(lambda: "error" not in client.request("S").json(), DEADLINE_S)
+            return any("log is read again" in line for line in self.server.lines)
+
+        client = jetstream.Client(self.server.nats_port)
+        self.addCleanup(client.close)
+        client.must("STREAM.CREATE.O", {"name": "O", "subjects": ["O.*"]})
+        client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["S"], "sources": [{"name": "O"}],
+                                        "duplicate_window": 3600 * 10**9})
+        client.request("S", "", [("Nats-Msg-Id", "id")])
+        client.request("O.first")
+        case.eventually(lambda: has("O.first"), DEADLINE_S)
+        case.eventually(is_reloaded, DEADLINE_S)
+        case.eventually(lambda: "error" not in client.request("O.next").json(), DEADLINE_S)
+        case.eventually(lambda: has("O.next"), DEADLINE_S)
+        self.assertFalse(has("O.first"))
+        self.assertEqual(client.request("S", "", [("Nats-Msg-Id", "id")]).json(),
+                         {"stream": "S", "seq": 1, "duplicate": True})
+
     def test_copies_of_a_stream_retry_with_pauses(self):
         client = jetstream.Client(self.server.nats_port)
         self.addCleanup(client.close)

@@ -103,6 +103,45 @@ class SourcePositions(Case):
         self.assertEqual([state(client, "S")[key] for key in ("first_seq", "last_seq")], [4, 4])
 
 
+class DeletedIds(Case):
+    @staticmethod
+    def publish(client, name, *headers):
+        return client.request("S.a", name, [("Nats-Msg-Id", name), *headers]).json()
+
+    def test_the_ids_of_deleted_messages_survive_a_restart(self):
+        client = self.client()
+        client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["S.a"], "retention": "interest",
+                                        "duplicate_window": 3600 * 10**9})
+        names = []
+        for is_killed in True, False, True:
+            names.append(f"id{len(names)}")
+            self.assertEqual(self.publish(client, names[-1]), {"stream": "S", "seq": len(names)})
+            if is_killed:
+                client.must("STREAM.PURGE.S")  # waits until the log has lost the message
+            self.server.restart(kill=is_killed)
+            client = self.client()
+            for seq, name in enumerate(names, 1):
+                self.assertEqual(self.publish(client, name),
+                                 {"stream": "S", "seq": seq, "duplicate": True})
+        self.assertEqual(self.publish(client, "next", ("Nats-Expected-Last-Msg-Id", names[-1])),
+                         {"stream": "S", "seq": 4})
+
+    def test_many_ids_are_merged_with_those_of_the_log(self):
+        client = self.client()
+        client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["S.a"],
+                                        "duplicate_window": 3600 * 10**9})
+        messages = [("S.a", "", [("Nats-Msg-Id", f"{number:01000}")]) for number in range(1200)]
+        client.burst(messages)
+        client.must("STREAM.MSG.DELETE.S", {"seq": 1199, "no_erase": True})
+        client.must("STREAM.PURGE.S", {"seq": 600})
+        self.publish(client, "last")
+        self.server.restart(kill=True)
+        client = self.client()
+        answers = [json.loads(answer)["seq"] for answer in client.burst(messages)]
+        self.assertEqual(answers, list(range(1, 1201)))
+        self.assertEqual(self.publish(client, "last")["seq"], 1201)
+
+
 class ConsumerRecords(Case):
     def test_retention_waits_for_a_confirmation(self):
         client = self.client()

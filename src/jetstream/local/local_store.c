@@ -15,11 +15,13 @@
 #include "jetstream/lifecycle/load.h"
 #include "jetstream/lifecycle/reopen.h"
 #include "jetstream/local/state_topic.h"
+#include "jetstream/local/stored_ids.h"
 #include "jetstream/publish/ingest.h"
 #include "jetstream/publish/publish.h"
 #include "jetstream/retention/flush.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/retention/retention_scan.h"
+#include "jetstream/source/source.h"
 #include "jetstream/source/source_position.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/damage.h"
@@ -39,6 +41,32 @@ static void holes_are_recorded(void *arg, enum err err)
     jetstream_flush_punch(arg, err);
 }
 
+static void flush_apply(struct jetstream_flush *flush, enum err err)
+{
+    jetstream_flush_trim(flush, err);
+    if (flush->count > 0 && err)
+        jetstream_flush_punch(flush, err);
+    else if (flush->count > 0)
+        jetstream_removals_record(flush->stream, flush->offsets, flush->count, holes_are_recorded,
+                                  flush);
+    jetstream_flush_release(flush);
+}
+
+/* Many ids do not fit into the reserve of a full disk, where only the deletion can make room. They
+ * stay in memory, and a later flush stores them. */
+static void ids_are_stored(void *arg, enum err err)
+{
+    flush_apply(arg, err == ERR_DISK_FULL ? ERR_OK : err);
+}
+
+static uint64_t last_deleted(const struct jetstream_flush *flush)
+{
+    int64_t end = flush->trim.offset;
+    for (size_t i = 0; i < flush->count; i++)
+        end = MAX(end, flush->offsets[i] + 1);
+    return (uint64_t)end;
+}
+
 /* Messages that carry the source positions are deleted only if these are stored: invariant 4. */
 static void positions_are_stored(void *arg, enum err err)
 {
@@ -48,17 +76,12 @@ static void positions_are_stored(void *arg, enum err err)
         log_error(core_logger(stream->js->core), "jetstream",
                   "cannot store source positions stream=%.*s error=%s", (int)stream->name.size,
                   (const char *)stream->name.data, err_text(err));
-    /* A mirror's log end is its position, and a stream with memory storage ends with the server.
-     * On a full disk, only the deletion can make room for the record. */
-    if (stream->config->source_count == 0 || stream->config->storage != JETSTREAM_STORAGE_FILE ||
-        err == ERR_DISK_FULL)
-        err = ERR_OK;
-    jetstream_flush_trim(flush, err);
-    if (flush->count > 0 && err)
-        jetstream_flush_punch(flush, err);
-    else if (flush->count > 0)
-        jetstream_removals_record(stream, flush->offsets, flush->count, holes_are_recorded, flush);
-    jetstream_flush_release(flush);
+    /* A mirror's log end is its position, and a stream with memory storage ends with the server. */
+    if (err && stream->config->source_count > 0 &&
+        stream->config->storage == JETSTREAM_STORAGE_FILE)
+        flush_apply(flush, err);
+    else
+        jetstream_stored_ids_store(stream, last_deleted(flush), ids_are_stored, flush);
 }
 
 /* Sends the removals of durable messages to the log. */
@@ -202,7 +225,7 @@ static void load(struct jetstream_stream *stream)
 static void log_loaded(struct jetstream_stream *stream, enum err err)
 {
     if (err || jetstream_checkpoint_matches_log(stream))
-        jetstream_lifecycle_opened(stream, err);
+        jetstream_lifecycle_opened(stream, err ? err : jetstream_stored_ids_load(stream));
     else
         jetstream_lifecycle_read(stream);
 }
@@ -258,12 +281,31 @@ static void close_dispatchers(struct jetstream_stream *stream)
     }
 }
 
+/* The log no longer has the positions of deleted copies, and their record is read only at startup.
+ * A stream that has never opened still has that record. Returns false if out of memory. */
+static bool positions_stash(const struct jetstream_stream *stream)
+{
+    struct text value = {0};
+    bool has_opened =
+        stream->stage == JETSTREAM_STAGE_OPEN || stream->stage == JETSTREAM_STAGE_STALE;
+    if (!has_opened || list_empty(&stream->sources->positions))
+        return true;
+    jetstream_state_store_encode_head(0, SLICE_LITERAL("{}"), &value);
+    jetstream_source_position_write(stream, &value);
+    bool is_kept = !value.failed && jetstream_state_store_remember(
+                                        stream, SLICE_LITERAL(JETSTREAM_SOURCE_POSITION_RECORD),
+                                        text_slice(&value), 0) == ERR_OK;
+    text_deinit(&value);
+    return is_kept;
+}
+
 /* Publishes and requests wait meanwhile, and clients resend their pending pull requests. */
 static void restart(struct jetstream_stream *stream)
 {
     struct jetstream *js = stream->js;
     const struct broker_topic *topic = broker_topic_ref(stream->topic);
     (void)jetstream_stream_ref(stream);
+    bool is_kept = positions_stash(stream);
     close_dispatchers(stream);
     jetstream_lifecycle_close(stream);
     jetstream_local_store_start(js, topic);
@@ -272,7 +314,12 @@ static void restart(struct jetstream_stream *stream)
         jetstream_publish_move(stream->publishing, again->publishing);
         again->is_new = stream->is_new;
         jetstream_reopen_inherit(again, stream);
+        is_kept &= jetstream_stored_ids_inherit(again, stream);
     }
+    if (!is_kept)
+        log_error(core_logger(js->core), "jetstream",
+                  "out of memory; deleted messages may be stored again stream=%.*s",
+                  (int)stream->name.size, (const char *)stream->name.data);
     jetstream_stream_unref(stream);
     broker_topic_unref(topic);
 }
@@ -294,6 +341,8 @@ static const struct jetstream_store_ops store_ops = {
     .restored = restored,
     .opened = opened,
     .restart = restart,
+    .closed = jetstream_stored_ids_close,
+    .released = jetstream_stored_ids_free,
     .unindexed = unindexed,
     .removed = removed,
     .unreadable = jetstream_limits_drop_unreadable,

@@ -50,7 +50,8 @@ struct jetstream_publishing {
     struct core_timer ids_timer; /* expires the message ids while the stream is idle */
     struct list atomic_batches;  /* struct jetstream_atomic_batch: uncommitted batches */
     size_t atomic_count;
-    struct map fast_batches; /* struct jetstream_fast_batch, by id */
+    struct jetstream_stored_ids *stored_ids; /* belongs to the store of a local stream; or NULL */
+    struct map fast_batches;                 /* struct jetstream_fast_batch, by id */
     struct jetstream_counters counters;
     struct core_timer schedule_timer;
     struct jetstream_wait schedule_wait;
