@@ -3,6 +3,7 @@
 //
 // LEAT_SEED, LEAT_SEEDS and LEAT_TEST_LOG are those of cluster_model_test.c.
 #include "broker/registry/lock.h"
+#include "broker/state.h"
 #include "sim/cluster_model_faults.h"
 
 #define SEED_COUNT 3
@@ -16,6 +17,7 @@ struct writer {
     struct broker_registry_listener listener;
     struct broker_registry_lock lock;
     enum err lock_err;
+    struct broker_call share;
     int64_t written; /* the value of the pending increment */
 };
 
@@ -340,6 +342,37 @@ static void a_lock_has_one_holder_until_it_expires(void **state)
     history_free(h);
 }
 
+static void shared(struct broker_call *call)
+{
+    CONTAINER_OF(call, struct writer, share)->call.err = call->err;
+}
+
+/* Stores a mask of an account as its table does. */
+static enum err mask_store(struct history *h, int32_t id, const char *value)
+{
+    struct core *core = reactor_core(h->trial.nodes[id].host.reactor, 0);
+    const struct broker_setting_pair entry = {SLICE_LITERAL("mask/a.m"), slice_text(value)};
+    const enum err *result = &call_of(h, id)->err;
+    h->writers[id].share = (struct broker_call){.done = shared};
+    broker_of(core)->table_share(core, &entry, 1, &h->writers[id].share);
+    return await(h, result);
+}
+
+static void a_late_write_of_a_mask_does_not_replace_the_next_one(void **state)
+{
+    struct history *h = history_new(3);
+    cluster_start(h);
+    assert_int_equal(await(h, acquire(h, 1)), ERR_OK);
+    assert_int_equal(mask_store(h, 1, "first"), ERR_OK);
+    run(&h->trial, h->trial.world.now_ns + (BROKER_REGISTRY_LOCK_EXPIRY_MS + 1000) * MS);
+    assert_int_equal(await(h, acquire(h, 2)), ERR_OK);
+    assert_int_equal(mask_store(h, 2, "next"), ERR_OK);
+    assert_int_equal(mask_store(h, 1, "late"), ERR_BUSY);
+    sync_node(h, 3);
+    assert_true(has(h, 3, "table/mask/a.m", "next"));
+    history_free(h);
+}
+
 static void a_release_outlasts_a_failure_of_the_meta_leader(void **state)
 {
     struct history *h = history_new(5);
@@ -468,6 +501,7 @@ int main(void)
         cmocka_unit_test(only_a_write_of_the_same_key_is_a_conflict),
         cmocka_unit_test(no_increment_is_lost_while_nodes_fail),
         cmocka_unit_test(a_lock_has_one_holder_until_it_expires),
+        cmocka_unit_test(a_late_write_of_a_mask_does_not_replace_the_next_one),
         cmocka_unit_test(a_release_outlasts_a_failure_of_the_meta_leader),
         cmocka_unit_test(the_next_holder_waits_for_the_metadata),
         cmocka_unit_test(a_local_write_is_atomic_at_every_power_cut),

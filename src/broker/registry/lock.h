@@ -2,9 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The holder has every entry and all metadata that the previous holder had when it released the
-// lock. A lock that is not released expires. Nothing stops a late write of its holder then, so the
-// holder asks broker_registry_lock_is_safe() before it writes, and keeps the lock after a write
-// with an unknown outcome. Core 0 only.
+// lock. A lock that is not released expires. The registry then refuses a late write of the table of
+// masks, but nothing stops one to a controller. The holder therefore asks
+// broker_registry_lock_is_safe() before it writes, and keeps the lock after a write with an unknown
+// outcome. Core 0 only.
 #pragma once
 
 #include "broker/registry/registry.h"

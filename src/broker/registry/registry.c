@@ -336,6 +336,7 @@ static void module_close(struct core *core)
     broker_registry_follow_deinit(registry);
     broker_registry_write_deinit(registry);
     broker_registry_condition_deinit(registry);
+    text_deinit(&registry->lock_key);
     broker_registry_catalogue_deinit(registry);
     broker_registry_replicas_deinit(registry);
     broker_registry_subjects_deinit(registry);

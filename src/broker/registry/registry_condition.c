@@ -47,6 +47,7 @@ struct condition {
     uint64_t deadline_ns;
     struct core_timer timer;
     struct broker_registry_call step;
+    struct slice key; /* the entry that must still have the version */
     int64_t version;
     struct broker_registry_change change;
     char mark[32];
@@ -205,7 +206,7 @@ static void synced(struct broker_registry_call *step)
         /* The mark is damaged. Later writes must not use its producer id again. */
         registry->mark_end = MAX(registry->mark_end, condition->taken_offset + 1);
         condition_end(condition, ERR_TIMEOUT);
-    } else if (broker_registry_version(registry, condition->change.key) != condition->version) {
+    } else if (broker_registry_version(registry, condition->key) != condition->version) {
         condition_end(condition, ERR_CONCURRENT);
     } else if (!broker_cluster_is_on(registry->core)) {
         step->done = stored;
@@ -227,13 +228,14 @@ static void attempt(struct core *core, struct core_timer *timer)
     broker_release(core);
 }
 
-void broker_registry_write_if(struct broker_registry *registry, int64_t version,
-                              const struct broker_registry_change *change,
-                              struct broker_registry_call *call)
+void broker_registry_condition_write(struct broker_registry *registry, struct slice guard,
+                                     int64_t version, const struct broker_registry_change *change,
+                                     struct broker_registry_call *call)
 {
     struct core *core = registry->core;
     struct slice key = change->key, value = change->value;
-    struct condition *condition = calloc(1, sizeof(*condition) + key.size + value.size);
+    struct condition *condition =
+        calloc(1, sizeof(*condition) + guard.size + key.size + value.size);
     if (!condition) {
         broker_registry_write_fail(registry, call, ERR_NO_MEMORY);
         return;
@@ -242,8 +244,10 @@ void broker_registry_write_if(struct broker_registry *registry, int64_t version,
     condition->call = call;
     condition->deadline_ns = core_now_ns(core) + BROKER_REGISTRY_WAIT_MS * NS_PER_MS;
     condition->version = version;
-    condition->change.key = slice_make(condition->bytes, key.size);
-    uint8_t *after_key = slice_put(condition->bytes, key);
+    condition->key = slice_make(condition->bytes, guard.size);
+    uint8_t *after_guard = slice_put(condition->bytes, guard);
+    condition->change.key = slice_make(after_guard, key.size);
+    uint8_t *after_key = slice_put(after_guard, key);
     if (value.data)
         condition->change.value = slice_make(memcpy(after_key, value.data, value.size), value.size);
     (void)snprintf(condition->mark, sizeof(condition->mark), "%d %016" PRIx64,
@@ -253,6 +257,13 @@ void broker_registry_write_if(struct broker_registry *registry, int64_t version,
     list_push_back(&registry->conditions, &condition->node);
     if (condition == first_of(registry))
         attempt_in(condition, 0);
+}
+
+void broker_registry_write_if(struct broker_registry *registry, int64_t version,
+                              const struct broker_registry_change *change,
+                              struct broker_registry_call *call)
+{
+    broker_registry_condition_write(registry, change->key, version, change, call);
 }
 
 void broker_registry_condition_deinit(struct broker_registry *registry)

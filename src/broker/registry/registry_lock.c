@@ -63,6 +63,15 @@ static bool may_retry(const struct broker_registry_lock *lock)
 
 /* --- acquiring -------------------------------------------------------------------------------- */
 
+static enum err holding_begin(const struct broker_registry_lock *lock)
+{
+    struct broker_registry *registry = lock->registry;
+    text_deinit(&registry->lock_key);
+    text_add(&registry->lock_key, lock->key);
+    registry->lock_version = lock->version;
+    return registry->lock_key.failed ? ERR_NO_MEMORY : ERR_OK;
+}
+
 static void acquired(struct broker_registry_call *write)
 {
     struct broker_registry_lock *lock = CONTAINER_OF(write, struct broker_registry_lock, write);
@@ -76,7 +85,7 @@ static void acquired(struct broker_registry_call *write)
     else if (may_retry(lock))
         timer_start(lock, RETRY_NS);
     else
-        lock->done(lock, write->err);
+        lock->done(lock, write->err ? write->err : holding_begin(lock));
 }
 
 /* Returns why this node may not replace the value yet, or ERR_OK. */
@@ -126,6 +135,16 @@ bool broker_registry_lock_is_safe(const struct broker_registry_lock *lock)
 {
     return core_now_ns(lock->registry->core) - lock->requested_ns <
            BROKER_REGISTRY_LOCK_SAFE_MS * NS_PER_MS;
+}
+
+/* The next holder's acquisition is a conditional write too, so the log takes no batch of this write
+ * after it, however late that batch arrives. */
+void broker_registry_lock_write(struct broker_registry *registry,
+                                const struct broker_registry_change *change,
+                                struct broker_registry_call *call)
+{
+    broker_registry_condition_write(registry, text_slice(&registry->lock_key),
+                                    registry->lock_version, change, call);
 }
 
 static void released(struct broker_registry_call *write)

@@ -91,8 +91,19 @@ static void share_done(struct broker_registry_call *write)
 {
     struct share *share = CONTAINER_OF(write, struct share, write);
     bool is_unavailable = write->err == ERR_MOVED || write->err == ERR_LIMIT;
-    broker_call_fail(share->core, share->call, is_unavailable ? ERR_TIMEOUT : write->err);
+    enum err err = write->err == ERR_CONCURRENT ? ERR_BUSY : write->err;
+    broker_call_fail(share->core, share->call, is_unavailable ? ERR_TIMEOUT : err);
     free(share);
+}
+
+/* Masks are changed one at a time, and only under their lock. */
+static bool is_locked(struct core *core, struct slice name)
+{
+    const struct broker_table_kind *kind;
+    for (size_t i = 0; (kind = broker_table_kind_at(broker_of(core), i)); i++)
+        if (kind->id == BROKER_TABLE_MASK)
+            return broker_table_owns(kind, name);
+    return false;
 }
 
 static void share_send(struct core *core, const struct broker_setting_pair *entries, size_t count,
@@ -113,7 +124,10 @@ static void share_send(struct core *core, const struct broker_setting_pair *entr
     }
     if (share && made == count) {
         *share = (struct share){.write.done = share_done, .core = core, .call = call};
-        broker_registry_write(broker_registry_of(core), 0, changes, count, &share->write);
+        if (count == 1 && is_locked(core, entries->name))
+            broker_registry_lock_write(broker_registry_of(core), changes, &share->write);
+        else
+            broker_registry_write(broker_registry_of(core), 0, changes, count, &share->write);
     } else {
         free(share);
         broker_call_fail(core, call, ERR_NO_MEMORY);

@@ -59,6 +59,10 @@ struct broker_registry {
     struct list conditions; /* the first one is in progress */
     int64_t mark_end;       /* the offset after the last mark, or 0 */
 
+    /* registry_lock.c */
+    struct text lock_key; /* of the lock that this node has acquired last */
+    int64_t lock_version; /* of its entry at that time */
+
     struct broker_registry_catalogue catalogue;
 
     /* registry_tables.c */
@@ -122,7 +126,18 @@ void broker_registry_write_fail(struct broker_registry *registry, struct broker_
 /* Call for each record of the topic. */
 void broker_registry_condition_notice(struct broker_registry *registry,
                                       const struct broker_tracker_record *record);
+/* Like broker_registry_write_if(), but the version is that of the entry `guard`. */
+void broker_registry_condition_write(struct broker_registry *registry, struct slice guard,
+                                     int64_t version, const struct broker_registry_change *change,
+                                     struct broker_registry_call *call);
 void broker_registry_condition_deinit(struct broker_registry *registry);
+
+/* --- registry_lock.c --- */
+/* Commits the change unless the lock that this node has acquired last was released or acquired
+ * again since. The result is then ERR_CONCURRENT. */
+void broker_registry_lock_write(struct broker_registry *registry,
+                                const struct broker_registry_change *change,
+                                struct broker_registry_call *call);
 
 /* --- registry_catalogue.c --- */
 void broker_registry_catalogue_init(struct broker_registry *registry);
