@@ -230,7 +230,8 @@ void jetstream_api_refuse(struct jetstream_request *request,
         api_error = &unavailable;
     bool is_offline = is_home && api_error->error == JETSTREAM_ERROR_STREAM_OFFLINE;
     if ((api_error->error == unavailable.error || is_offline) && !request->type[0]) {
-        jetstream_api_no_responders(request);
+        if (!jetstream_api_postpone(request))
+            jetstream_api_no_responders(request);
         return;
     }
     if (api_error->error == unavailable.error && request->stream) {

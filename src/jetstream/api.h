@@ -45,6 +45,9 @@ void jetstream_api_succeed(struct jetstream_request *request);
 void jetstream_api_drop(struct jetstream_request *request);
 /* Responds with status 503 (no responders). */
 void jetstream_api_no_responders(struct jetstream_request *request);
+/* Ends a pull request with heartbeats, which no leader can serve now, so that its client repeats it
+ * soon. Returns false, and keeps the request, if it is of another kind or memory is short. */
+NODISCARD bool jetstream_api_postpone(struct jetstream_request *request);
 /* Returns the stream named by the first token of *rest, and removes that token. Returns NULL if the
  * stream does not exist or is not open yet; the request has then been rejected or queued. */
 struct jetstream_stream *jetstream_api_stream(struct jetstream_request *request,

@@ -436,11 +436,15 @@ class FailureTest(Case):
         node = self.cluster[3]
         trio.until(lambda: not node.get("/routez")["routes"])
         statuses = [client.ask("s.k"), client.ask(PULL, '{"batch":1,"no_wait":true}')]
+        # After status 503, such a client would wait for two heartbeats before its next request.
+        consuming = client.ask(PULL, json.dumps(
+            {"batch": 1, "expires": 30 * 10**9, "idle_heartbeat": 15 * 10**9}))
         errors = [client.ask(f"$JS.API.{name}")
                   for name in ("STREAM.MSG.GET.S", "CONSUMER.INFO.S.C", "STREAM.NAMES", "INFO")]
         for sid, subject in zip(statuses, ("s.k", PULL), strict=True):
             answer = client.next(sid)
             self.assertEqual((answer.status, answer.header("Nats-Subject")), ("503", subject))
+        self.assertEqual(client.next(consuming).status, "409 Leadership Change")
         for sid in errors:
             self.assert_error(client.next(sid).json(), placed.UNAVAILABLE)
         status, text = node.fetch("/healthz")
