@@ -364,6 +364,12 @@ bool broker_leader_is_established(const struct broker_partition *partition)
            !broker_leader_is_behind(partition->leader);
 }
 
+bool broker_leader_is_certain(const struct broker_partition *partition)
+{
+    return partition->leader ? broker_leader_is_established(partition)
+                             : !broker_partition_is_gone(partition);
+}
+
 void broker_leader_return(struct broker_partition *partition, bool is_stopped)
 {
     struct broker_leader *leader = partition->leader;

@@ -12,6 +12,9 @@
 /* Whether this node leads the cluster's partition, holds its lease, and knows which records are
  * committed. Call on its home core, which is core 0 for the server's own topics. */
 bool broker_leader_is_established(const struct broker_partition *partition);
+/* Whether no other node can have taken the partition over: it is local, or its leader is
+ * established. */
+bool broker_leader_is_certain(const struct broker_partition *partition);
 
 /* For cluster_options.leaders. */
 extern const struct cluster_leaders_ops broker_leader_ops;

@@ -8,10 +8,12 @@
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 #include "lib/wire/kafka_offset_fetch.h"
+#include "state/group/confirm.h"
 #include "state/group/group.h"
 
 struct fetch_part {
     struct kafka_fanout_part base;
+    struct group_confirm confirm;
     struct group_fetch fetch;
     const struct kafka_offset_fetch_request_group *asked;
     struct kafka_offset_fetch_response_group *out;
@@ -221,12 +223,6 @@ static bool all_fill(struct fetch_part *part)
 
 /* --- both --- */
 
-static void fetch_ask(struct kafka_fanout_part *base)
-{
-    struct fetch_part *part = CONTAINER_OF(base, struct fetch_part, base);
-    group_fetch(base->request->core, &part->fetch);
-}
-
 static void fetch_done(struct broker_call *call)
 {
     struct fetch_part *part = CONTAINER_OF(call, struct fetch_part, fetch.call);
@@ -242,6 +238,24 @@ static void fetch_done(struct broker_call *call)
         part->out->topics_count = 0;
     }
     kafka_fanout_end(&part->base);
+}
+
+static void fetch_confirmed(struct broker_call *call)
+{
+    struct fetch_part *part = CONTAINER_OF(call, struct fetch_part, confirm.call);
+    part->fetch.call.err = call->err;
+    if (call->err)
+        fetch_done(&part->fetch.call);
+    else
+        group_fetch(part->base.request->core, &part->fetch);
+}
+
+static void fetch_ask(struct kafka_fanout_part *base)
+{
+    struct fetch_part *part = CONTAINER_OF(base, struct fetch_part, base);
+    part->confirm =
+        (struct group_confirm){.call.done = fetch_confirmed, .group_id = part->fetch.group_id};
+    group_confirm(base->request->core, &part->confirm);
 }
 
 /* False: the request has been rejected. */

@@ -1,19 +1,22 @@
 """leatd coordinates groups and transactions while it leads their partition in a cluster."""
 # SPDX-License-Identifier: Apache-2.0
+import concurrent.futures
 import struct
 import threading
 import time
 import unittest
 
+import trio
 from member import Member
 
 from lib import api
+from lib import batch
 from lib import case
 from lib import controller
 from lib import leader
 from lib import leatd
 
-NOT_COORDINATOR = 16
+NOT_LEADER, NOT_COORDINATOR, NOT_CONTROLLER = 6, 16, 41
 
 
 def text(value):
@@ -147,6 +150,46 @@ class GroupsTest(WithCoordinator):
         self.start()
         client = self.client()
         self.until(lambda: self.committed(client), lambda offset: offset == 43)
+
+
+class LeaseTest(unittest.TestCase):
+    def test_a_coordinator_without_its_lease_returns_no_old_offset(self):
+        cluster = trio.start(self, count=2, routes=False, jetstream=False, settings=lambda node: (
+            "offsets.topic.num.partitions=1\noffsets.topic.replication.factor=2\n"
+            + "broker.session.timeout.ms=1000" * (node == 1)))
+        cluster.create_topic("data", [[1, 2]])
+        old, other, new = (api.Client(cluster[node].port, timeout_s=trio.WAIT_S)
+                           for node in (1, 1, 2))
+        for client in old, other, new:
+            self.addCleanup(client.close)
+        new.ask("FindCoordinator", 4, key_type=0, coordinator_keys=["g"])
+        cluster.lead(1, GroupsTest.topic)
+        trio.until(lambda: GroupsTest.commit(old, 5) == 0)
+
+        def has_no_lease():
+            records = batch.build([(None, b"", ())], int(time.time() * 1000))
+            return other.ask("Produce", 12, acks=1, topic_data=[
+                {"name": "data", "partition_data": [{"index": 0, "records": records}]}]
+            )["responses"][0]["partition_responses"][0]["error_code"] == NOT_LEADER
+        cluster.controller.before["BrokerHeartbeat"] = (
+            lambda request: {"error_code": NOT_CONTROLLER} if request["broker_id"] == 1 else None)
+        cluster.controller.deafen(1)
+        trio.until(has_no_lease)
+        self.assertEqual(GroupsTest.committed(old), 5)  # its follower confirms it
+        trio.until(lambda: cluster.controller.elect(2, GroupsTest.topic))
+        cluster.controller.fence(1)
+        trio.until(lambda: GroupsTest.commit(new, 6) == 0)
+        self.assertEqual(GroupsTest.committed(new), 6)
+
+        def log_end():
+            return [each["end"] for each in cluster[1].report("?topics=1")["copies"]]
+        before = log_end()
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            answer = pool.submit(GroupsTest.committed, old)
+            trio.until(lambda: answer.done() or log_end() != before)
+            del cluster.controller.before["BrokerHeartbeat"]
+            cluster.controller.hear(1)
+            self.assertLess(answer.result(), 0)
 
 
 class TransactionsTest(WithCoordinator):
