@@ -1,5 +1,7 @@
 // DescribeAcls, CreateAcls and DeleteAcls. KIP-140, KIP-290.
 // SPDX-License-Identifier: Apache-2.0
+#include "kafka/acls.h"
+
 #include <stdlib.h>
 
 #include "broker/authorizer.h"
@@ -8,7 +10,6 @@
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 #include "lib/wire/kafka_create_acls.h"
-#include "lib/wire/kafka_delete_acls.h"
 #include "lib/wire/kafka_describe_acls.h"
 
 #define NO_AUTHORIZER SLICE_LITERAL("No Authorizer is configured.")
@@ -264,19 +265,40 @@ static void delete_done(struct broker_call *call)
     kafka_request_answer(state->request, &kafka_delete_acls_response_codec, &state->response);
 }
 
+static struct filter delete_filter_of(const struct kafka_delete_acls_request_filter *asked)
+{
+    return (struct filter){.resource = asked->resource_type_filter,
+                           .pattern = asked->pattern_type_filter,
+                           .operation = asked->operation,
+                           .permission = asked->permission_type,
+                           .name = asked->resource_name_filter,
+                           .principal = asked->principal_filter,
+                           .host = asked->host_filter};
+}
+
+size_t kafka_acls_matches_size(const struct kafka_request *request,
+                               const struct kafka_delete_acls_request *asked, size_t overhead,
+                               size_t size_max)
+{
+    struct slice account = kafka_account_ids(request);
+    size_t size = 0;
+    for (size_t i = 0; i < asked->filters_count && size <= size_max; i++) {
+        const struct filter filter = delete_filter_of(&asked->filters[i]);
+        const struct security_acl *acl;
+        for (size_t at = 0; (acl = broker_authorizer_next_of(request->core, account, &at));)
+            if (filter_matches(&filter, acl))
+                size += overhead + acl->name.size + acl->principal.size + acl->host.size;
+    }
+    return size;
+}
+
 /* Collects the ACLs that one filter matches. Returns false if the request was rejected. */
 static bool delete_filter(struct delete *state,
                           const struct kafka_delete_acls_request_filter *asked,
                           struct kafka_delete_acls_response_filter_result *out,
                           struct security_acl **out_found, size_t *out_count)
 {
-    const struct filter filter = {.resource = asked->resource_type_filter,
-                                  .pattern = asked->pattern_type_filter,
-                                  .operation = asked->operation,
-                                  .permission = asked->permission_type,
-                                  .name = asked->resource_name_filter,
-                                  .principal = asked->principal_filter,
-                                  .host = asked->host_filter};
+    const struct filter filter = delete_filter_of(asked);
     const char *error = filter_error(&filter);
     *out_count = 0;
     if (!broker_authorizer_is_enabled(state->request->core)) {

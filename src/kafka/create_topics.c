@@ -159,6 +159,10 @@ static int16_t assignments_judge(struct kafka_request *request,
 static int16_t topic_judge(struct kafka_request *request,
                            const struct kafka_create_topics_request_topic *asked, struct diag *diag)
 {
+    if (request->refusal == KAFKA_POLICY_VIOLATION) {
+        diag_set(diag, "Excessively large number of partitions per request.");
+        return request->refusal;
+    }
     if (request->refusal || /* routing.c may have refused the whole request */
         !kafka_account_has(request, SECURITY_ACL_TOPIC, asked->name) ||
         (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_CREATE) &&

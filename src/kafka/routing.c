@@ -18,6 +18,8 @@
 #include "kafka/delegation_token.h"
 #include "kafka/error.h"
 #include "kafka/routing_answers.h"
+#include "kafka/routing_cost.h"
+#include "kafka/routing_deletion.h"
 #include "kafka/routing_settings.h"
 #include "kafka/routing_streams.h"
 #include "kafka/routing_subjects.h"
@@ -41,6 +43,7 @@ struct route {
     struct kafka_routing_subjects *subjects; /* NULL unless the request changes nats.subjects */
     struct kafka_settings *settings;         /* NULL unless the request changes settings */
     struct kafka_create_topics_response refused;
+    struct kafka_delete_topics_response unknown;
     void (*described)(struct kafka_request *request, void *response);
 };
 
@@ -100,6 +103,13 @@ static struct route *route_decode(struct kafka_request *request)
     route->call.asked = route->asked;
     return route->asked && kafka_request_decode(request, route->call.request, route->asked) ? route
                                                                                             : NULL;
+}
+
+/* For a request that goes to a controller. Returns NULL if it was refused or rejected. */
+static struct route *route_admit(struct kafka_request *request)
+{
+    struct route *route = route_decode(request);
+    return route && !kafka_routing_cost_refuses(request, &route->call) ? route : NULL;
 }
 
 /* Closes the connection, so that the client tries another node. */
@@ -220,6 +230,7 @@ bool kafka_routing_create(struct kafka_request *request, const struct slice *nam
 static bool refused_add(struct route *route, void *response)
 {
     return kafka_settings_add_refused(route->settings, response) &&
+           kafka_routing_deletion_add_unknown(route->request, &route->unknown, response) &&
            kafka_routing_topics_add_refused(route->request, &route->refused, response);
 }
 
@@ -276,7 +287,7 @@ static void forwarded(struct cluster_call *call)
 
 static void route_forward(struct kafka_request *request, int16_t code)
 {
-    struct route *route = route_new(request);
+    struct route *route = route_admit(request);
     if (!route)
         return;
     route->call.done = forwarded;
@@ -314,15 +325,22 @@ static void forward_unless_refused(struct route *route)
     }
 }
 
-static void route_topics(struct kafka_request *request, int16_t code)
+static void topics_forward(struct cluster_call *call)
 {
-    struct route *route = route_decode(request);
-    if (!route)
-        return;
-    request->refusal = kafka_routing_topics_refusal(request, route->asked);
+    struct route *route = CONTAINER_OF(call, struct route, call);
+    struct kafka_request *request = route->request;
+    if (!request->refusal)
+        request->refusal = kafka_routing_topics_refusal(request, route->asked);
     kafka_routing_streams_check(request, route->asked, NULL);
     if (request->refusal || kafka_routing_topics_omit_tier(request, &route->call, &route->refused))
         forward_unless_refused(route);
+}
+
+static void route_topics(struct kafka_request *request, int16_t code)
+{
+    struct route *route = route_admit(request);
+    if (route)
+        kafka_routing_deletion_check(request, &route->call, &route->unknown, topics_forward);
 }
 
 static bool is_of_node(const struct kafka_request *request, int8_t type, struct slice name)
@@ -351,7 +369,7 @@ static void settings_forward(struct cluster_call *call)
 
 static void route_settings(struct kafka_request *request, int16_t code)
 {
-    struct route *route = route_decode(request);
+    struct route *route = route_admit(request);
     struct kafka_settings *settings = route ? kafka_settings_read(request, route->asked) : NULL;
     size_t here = 0;
     if (!settings)
@@ -374,7 +392,7 @@ static void route_settings(struct kafka_request *request, int16_t code)
 
 static void route_relay(struct kafka_request *request, int16_t code)
 {
-    struct route *route = route_decode(request);
+    struct route *route = route_admit(request);
     size_t here = 0;
     if (!route)
         return;

@@ -61,23 +61,21 @@ static bool allows_resource(const struct kafka_request *request, int8_t type, st
     return type != KAFKA_RESOURCE_GROUP || kafka_account_has(request, SECURITY_ACL_GROUP, name);
 }
 
-/* An id that this node does not know yet may be that of any topic. */
+bool kafka_routing_topics_may_delete(const struct kafka_request *request, struct slice name)
+{
+    return allows(request, SECURITY_ACL_DELETE, name);
+}
+
+/* routing_deletion.c checks the ids. */
 static int16_t deletion_refusal(const struct kafka_request *request,
                                 const struct kafka_delete_topics_request *asked)
 {
     bool is_allowed = true;
     for (size_t i = 0; i < asked->topic_names_count; i++)
         is_allowed &= allows(request, SECURITY_ACL_DELETE, asked->topic_names[i]);
-    for (size_t i = 0; i < asked->topics_count; i++) {
-        const struct broker_topic *topic =
-            broker_topic_find_id(request->core, BROKER_SCOPE_CLUSTER, &asked->topics[i].topic_id);
+    for (size_t i = 0; i < asked->topics_count; i++)
         if (asked->topics[i].name.data)
             is_allowed &= allows(request, SECURITY_ACL_DELETE, asked->topics[i].name);
-        if (topic)
-            is_allowed &= allows(request, SECURITY_ACL_DELETE, topic->name);
-        else if (request->account && !uuid_is_zero(&asked->topics[i].topic_id))
-            return KAFKA_UNKNOWN_TOPIC_ID;
-    }
     return is_allowed ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
 }
 
@@ -98,6 +96,20 @@ static bool grows_too_much(const struct kafka_request *request,
     return count > GROWTH_MAX;
 }
 
+/* The controller has the same limit, but its sum overflows at 2^31. */
+static bool creates_too_much(const struct kafka_request *request,
+                             const struct kafka_create_topics_request *asked)
+{
+    int64_t count = 0;
+    for (size_t i = 0; i < asked->topics_count; i++) {
+        const struct kafka_create_topics_request_topic *one = &asked->topics[i];
+        count += one->assignments_count > 0  ? (int64_t)one->assignments_count
+                 : one->num_partitions == -1 ? broker_settings_now(request->core)->num_partitions
+                                             : MAX(one->num_partitions, 0);
+    }
+    return count > GROWTH_MAX;
+}
+
 int16_t kafka_routing_topics_refusal(const struct kafka_request *request, const void *asked)
 {
     const struct kafka_create_topics_request *create = asked;
@@ -112,6 +124,8 @@ int16_t kafka_routing_topics_refusal(const struct kafka_request *request, const 
         is_allowed &= allows(request, SECURITY_ACL_ALTER, grow->topics[i].name);
     if (is_allowed && key == KAFKA_API_CREATE_PARTITIONS && grows_too_much(request, grow))
         return KAFKA_INVALID_PARTITIONS;
+    if (is_allowed && key == KAFKA_API_CREATE_TOPICS && creates_too_much(request, create))
+        return KAFKA_POLICY_VIOLATION;
     return is_allowed ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
 }
 

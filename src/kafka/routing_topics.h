@@ -11,6 +11,8 @@
 int16_t kafka_routing_topics_refusal(const struct kafka_request *request, const void *asked);
 /* The same for a request that changes settings. */
 int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *settings);
+/* Whether the deletion of this topic may be forwarded. */
+bool kafka_routing_topics_may_delete(const struct kafka_request *request, struct slice name);
 /* Prepares any of these requests to be sent in any version, and sets the function that finds the
  * error code of its response. Returns false if the request was rejected. */
 bool kafka_routing_topics_prepare(struct kafka_request *request, void *asked,

@@ -5,11 +5,13 @@ import json
 import re
 import time
 import unittest
+from unittest import mock
 
 import trio
 
 from lib import api
 from lib import batch
+from lib import browser
 from lib import case
 from lib import command
 from lib import kraft_state
@@ -18,7 +20,7 @@ from lib import raw
 from lib import reference
 
 UNKNOWN_TOPIC, NOT_LEADER, DENIED, UNSUPPORTED, NO_LOG_DIR, UNKNOWN_ID = 3, 6, 29, 35, 57, 100
-GROUP_DENIED, INVALID_CONFIG, INVALID_REQUEST = 30, 40, 42
+GROUP_DENIED, INVALID_CONFIG, INVALID_REQUEST, POLICY_VIOLATION = 30, 40, 42, 44
 TOPIC, GROUP, READ, WRITE, CREATE, DESCRIBE = 2, 3, 3, 4, 5, 8
 STATIC, DEFAULT = 4, 5  # sources of a setting
 INVALID_TOPIC, INVALID_PARTITIONS, NOT_TOLD = 17, 37, -2**31
@@ -495,6 +497,55 @@ class ClusterTest(Requests, unittest.TestCase):
                                                               feature_level=level))
             self.cluster.controller.commit()
         self.barrier()
+
+    def test_requests_that_would_exhaust_a_controller_do_not_reach_it(self):
+        self.allow(READ, "x" * 30000)
+        name = "t" * 30000
+        every = {"resource_type_filter": 1, "pattern_type_filter": 1, "operation": 1,
+                 "permission_type": 1, "resource_name_filter": None, "principal_filter": None,
+                 "host_filter": None}
+        requests = [
+            ("CreateTopics", {"topics": [new_topic(each, 2**31 - 1) for each in "ab"]}),
+            ("ElectLeaders", {"topic_partitions": [{"topic": name, "partitions": [0] * 1200}]}),
+            ("AlterPartitionReassignments", {"topics": [
+                {"name": name, "partitions": [{"replicas": [1]}] * 1200}]}),
+            ("DescribeConfigs", {"resources": [
+                {"resource_type": TOPIC, "resource_name": AUDIT}] * 200}),
+            ("DescribeConfigs", {"include_documentation": True, "resources": [
+                {"resource_type": 32, "resource_name": str(each)} for each in range(2100)]}),
+            ("DeleteAcls", {"filters": [every] * 1200})]
+        seen = []
+        with mock.patch.dict(self.cluster.controller.before):
+            for request, fields in requests:
+                def note(asked, request=request):
+                    if request != "DescribeConfigs" or len(asked["resources"]) > 100:
+                        seen.append(request)
+                    return {} if seen else None
+                self.cluster.controller.before[request] = note
+                self.assertEqual(set(browser.error_codes(self.ask("root", request, **fields))),
+                                 {POLICY_VIOLATION}, request)
+            with self.assertRaises((raw.Closed, ConnectionError)):
+                self.ask("root", "CreateTopics", topics=[new_topic(name, 0)] * 150)
+        self.assertEqual(seen, [])
+
+    def test_an_id_that_a_node_does_not_know_deletes_nothing(self):
+        def id_of(name):
+            found = self.ask("root", "Metadata", node=0, topics=[{"name": name}])["topics"][0]
+            return not found["error_code"] and found["topic_id"]
+        self.create("root", new_topic("known"))
+        self.cluster.controller.deafen(3)
+        self.addCleanup(self.cluster.controller.hear, 3)
+        self.ask("root", "FindCoordinator", node=0, key_type=1, coordinator_keys=["t"])
+        internal, known = trio.until(lambda: id_of("__transaction_state")), id_of("known")
+        with mock.patch.dict(self.cluster.controller.before, clear=True):
+            found = self.ask("root", "DeleteTopics", topics=[
+                {"name": None, "topic_id": each} for each in (internal, known)])["responses"]
+        self.assertEqual({each["topic_id"]: each["error_code"] for each in found},
+                         {internal: UNKNOWN_ID, known: 0})
+        (found,) = self.ask("root", "DeleteTopics", node=0,
+                            topics=[{"name": None, "topic_id": internal}])["responses"]
+        self.assertEqual(found["error_code"], DENIED)
+        self.assertIn("__transaction_state", self.cluster.topics())
 
     def test_the_state_of_share_groups_is_neither_compacted_nor_limited(self):
         self.coordinator(2, f"g:{'A' * 22}:0")
