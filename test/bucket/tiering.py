@@ -22,7 +22,6 @@ INVALID_CONFIG, GROUP = 40, 32
 
 class TieringTest(sql.SqlCase):
     cores = 2
-    kafka = "log.cleaner.backoff.ms: 200"
 
     @classmethod
     def setUpClass(cls):
@@ -129,42 +128,6 @@ class TieringTest(sql.SqlCase):
         self.assertEqual(self.alter(log, "remote.log.delete.on.disable", "true")[0], 0)
         self.assertEqual(self.alter(log, "remote.storage.enable", "false")[0], 0)
         log.check(1)
-
-    def test_a_record_that_compaction_has_removed_stays_removed(self):
-        def change(*pairs):
-            for pair in pairs:
-                self.assertEqual(self.alter(log, *pair.split("="))[0], 0, pair)
-
-        def append(key, value):
-            return log.append(batch.build([(key, value, ())], int(time.time() * 1000)))
-
-        def has_secret():
-            with log.client() as client:
-                records = case.eventually(lambda: log.fetch(0, client)["records"], tiered.WAIT_S)
-            return b"secret" in records
-
-        log = self.log(segment_ms=1000, local_retention_bytes=-2)
-        keys = self.keys(log)
-        append(b"gone", b"secret")
-        last = append(b"kept", b"first")
-        case.eventually_equal(lambda: log.offset(tiered.LAST_COPIED), last, tiered.WAIT_S)
-        old = {key for key in keys() if key.endswith(".v1")}
-        change("remote.log.delete.on.disable=true", "remote.storage.enable=false",
-               "min.cleanable.dirty.ratio=0", "cleanup.policy=compact")
-        append(b"gone", b"public")
-        case.eventually(lambda: append(b"tick", b"") and not has_secret(), tiered.WAIT_S, 0.3)
-        change("cleanup.policy=delete", "remote.storage.enable=true")
-        case.eventually(lambda: not old & set(keys()), tiered.WAIT_S, what=keys)
-        end = append(b"tick", b"") + 1
-        case.eventually_equal(lambda: log.offset(tiered.FIRST_UNCOPIED), end, tiered.WAIT_S)
-        renewed = set(keys())
-        self.server.restart()
-        change("local.retention.ms=1")
-        case.eventually_equal(lambda: log.offset(tiered.EARLIEST_LOCAL), end, tiered.WAIT_S)
-        self.assertFalse(has_secret())
-        self.assertEqual(log.read(last, last + 1)[last].sent(), batch.Batch(log.sent[last]).sent())
-        if not leatd.IS_FOUNDED:  # another leader may have compacted its replica differently
-            self.assertEqual(set(keys()), renewed)
 
     def test_a_timestamp_in_the_future_does_not_keep_a_segment_on_the_disk(self):
         log = self.log(local_retention_ms=1, local_retention_bytes=-2)

@@ -8,7 +8,6 @@ import json
 import shutil
 import struct
 import threading
-import time
 import unittest
 
 import founding
@@ -44,7 +43,7 @@ class Case(founding.FakeJavaCase):
         for number, node in self.members.items():
             node.config = node.config.replace(
                 founding.QUICK, f"broker.heartbeat.interval.ms: 100\nnode.id: {number}\n"
-                "broker.session.timeout.ms: 600000\nlog.cleaner.backoff.ms: 200\n")
+                "broker.session.timeout.ms: 600000\n")
             node.data.mkdir()
             (node.data / "cluster.setup").write_text(json.dumps({
                 "version": 1, "node": number, "port": 1, "cluster": controller.CLUSTER_ID,
@@ -248,39 +247,6 @@ class TieringTest(Case):
         self.members[1].start()
         self.lead(1)
         self.log.check()
-
-    def test_the_leader_replaces_objects_from_before_a_compaction(self):
-        self.create("keyed", {"remote.storage.enable": "true", "segment.ms": "1000"})
-        log = tiered.Log("keyed", self.log.port)
-
-        def append(key, value):
-            return log.append(batch.build([(key, value, ())], int(time.time() * 1000)))
-
-        def change(*pairs):
-            with log.client() as client:
-                for pair in pairs:
-                    self.assertEqual(client.alter_topic("keyed", *pair.split("="))[0], 0, pair)
-
-        def is_in_bucket():
-            return any(b"secret" in each for each in list(self.bucket.objects.values()))
-
-        def is_on(node):
-            try:
-                return any(b"secret" in path.read_bytes()
-                           for path in node.data.glob("logs/**/*.log"))
-            except FileNotFoundError:  # compaction has replaced the segment
-                return True
-
-        append(b"gone", b"secret")
-        self.until(is_in_bucket)
-        change("remote.log.delete.on.disable=true", "remote.storage.enable=false",
-               "min.cleanable.dirty.ratio=0", "cleanup.policy=compact")
-        last = append(b"gone", b"public")
-        self.until(lambda: append(b"tick", b"") and not any(map(is_on, self.members.values())))
-        change("cleanup.policy=delete", "remote.storage.enable=true", "local.retention.ms=1")
-        self.until(lambda: (log.offset(tiered.EARLIEST_LOCAL) or 0) > last)
-        self.assertFalse(is_in_bucket())
-        self.assertEqual(log.read(last, last + 1)[last].sent(), batch.Batch(log.sent[last]).sent())
 
     def wait_stopped(self, why):
         """Waits until node 1 has stopped tiering, and checks that it refuses the setting."""

@@ -69,7 +69,6 @@ struct tier_log {
     uint64_t survey_ns;
     int64_t copied;
     int64_t compared; /* a replica's records below it are the same as in the objects */
-    int64_t renewed;  /* the copies below it were checked after the last compaction */
     int64_t seen_end;
     uint64_t grown_ns;   /* when seen_end last changed */
     uint64_t pending_ns; /* since when the active segment has records without a copy; 0: none */
@@ -138,11 +137,6 @@ static inline bool tier_state_is_replica(const struct store_log *log)
 {
     return log->retention.high != INT64_MAX;
 }
-/* Whether an object may be older than the compaction of records that are on the disk. */
-static inline bool tier_state_must_renew(const struct tier_log *state)
-{
-    return MAX(state->renewed, state->log->start) < state->log->compaction.clean_end;
-}
 
 /* --- tier_step.c --- */
 bool tier_step_is_halted(const struct tier_log *state);
@@ -159,20 +153,6 @@ void tier_step_stored(void *arg, enum err err);
 /* --- tier_compare.c --- */
 /* Continues the step in progress: advances state->compared toward `to`, or reports why not. */
 void tier_compare_start(struct tier_log *state, int64_t to);
-
-/* --- tier_renew.c: on a thread of the pool --- */
-struct tier_renewal {
-    struct tier_object wanted; /* the copy of the records as they are now */
-    /* out */
-    bool exists;
-    bool has_more;     /* outdated objects, for another job */
-    struct text older; /* an array of struct tier_object; the caller frees it */
-};
-/* Looks for the wanted object, and for the objects that it replaces. */
-NODISCARD enum err tier_renew_find(const struct tier_scope *scope, struct tier_renewal *renewal);
-/* Deletes the latter. The wanted object must be in the bucket. */
-NODISCARD enum err tier_renew_finish(const struct tier_scope *scope,
-                                     const struct tier_renewal *renewal);
 
 /* --- tier_copy.c, tier_tidy.c --- */
 /* Each returns whether it has begun a step. The log is open. */

@@ -13,8 +13,6 @@ struct copy {
     struct tier_work work;
     struct tier_object object; /* scan() replaces the requested base and end by actual ones */
     bool is_lost;              /* the records are lost; an empty object marks the gap */
-    bool is_renewal;           /* it replaces objects from before a compaction */
-    struct tier_renewal renewal;
     char path[LOG_PATH_SIZE];
     struct read_scope segment; /* borrows the work's epochs */
     struct read_step step;
@@ -186,19 +184,6 @@ static enum err upload(struct copy *copy)
                                     .arg = copy});
 }
 
-static enum err renew(struct copy *copy)
-{
-    const struct tier_scope *scope = &copy->work.scope;
-    copy->renewal.wanted = copy->object;
-    copy->renewal.wanted.epoch += tier_mapping_shift(scope);
-    enum err err = tier_renew_find(scope, &copy->renewal);
-    if (!err && !copy->renewal.exists)
-        err = upload(copy);
-    if (!err && is_cancelled(copy))
-        err = ERR_CANCELLED;
-    return err ? err : tier_renew_finish(scope, &copy->renewal);
-}
-
 static enum err copy_run(struct tier_work *work)
 {
     struct copy *copy = CONTAINER_OF(work, struct copy, work);
@@ -212,7 +197,7 @@ static enum err copy_run(struct tier_work *work)
         diag_set(work->scope.diag, "its segment cannot be read at offset %" PRId64 ": %s",
                  copy->object.base, err_text(err));
     else
-        err = copy->is_renewal ? renew(copy) : upload(copy);
+        err = upload(copy);
     if (copy->window.fd >= 0)
         (void)copy->window.os->ops->close(copy->window.os, copy->window.fd);
     return err;
@@ -226,7 +211,6 @@ static void copy_release(struct tier_work *work)
     free(copy->window.data);
     free(copy->aborted);
     free(copy->frame);
-    text_deinit(&copy->renewal.older);
     text_deinit(&copy->index);
     text_deinit(&copy->state);
     text_deinit(&copy->producers);
@@ -238,17 +222,11 @@ static void probed(struct store_read *read)
 {
     struct copy *copy = CONTAINER_OF(read, struct copy, probe);
     const struct store_log *log = copy->work.owner->log;
-    bool is_lost = log && read->result == ERR_CORRUPT && read->offset_next > read->offset &&
-                   !tier_state_is_replica(log);
     store_read_release(read);
     if (!log) {
         tier_work_free(&copy->work);
-    } else if (is_lost && copy->is_renewal) {
-        /* An older object may have the only intact copy of the records, so the rest stays. */
-        copy->work.owner->renewed = INT64_MAX;
-        copy->work.owner->is_surveyed = false;
-        tier_step_finish(&copy->work);
-    } else if (is_lost) {
+    } else if (read->result == ERR_CORRUPT && read->offset_next > read->offset &&
+               !tier_state_is_replica(log)) {
         copy->is_lost = true;
         copy->object.end = MIN(copy->object.end, read->offset_next);
         tier_work_submit(&copy->work);
@@ -276,11 +254,6 @@ static void copy_done(struct tier_work *work)
     } else if (!work->job.err) {
         state->copied = copy->object.end;
         state->pending_ns = 0;
-        if (copy->is_renewal && !copy->renewal.has_more) {
-            state->renewed = copy->object.end;
-            if (!tier_state_must_renew(state))
-                state->is_surveyed = false; /* later records may have copies already */
-        }
     } else {
         state->is_surveyed = false; /* the object may have been stored despite the error */
     }
@@ -299,11 +272,6 @@ static bool copy_describe(struct copy *copy, const struct store_log *log)
            tier_work_charge(&copy->work, WINDOW_SIZE + aborted_size + 2 * copy->producers.size);
 }
 
-static bool is_renewal(const struct tier_log *state, int64_t from)
-{
-    return tier_state_must_renew(state) && from >= state->renewed;
-}
-
 static bool copy_submit(struct tier_log *state, const struct segment *segment, int64_t from,
                         int64_t to)
 {
@@ -316,7 +284,6 @@ static bool copy_submit(struct tier_log *state, const struct segment *segment, i
                                         .end = to,
                                         .epoch = epochs_at(&log->epochs, from),
                                         .id = core_random(log->home->core)};
-    copy->is_renewal = is_renewal(state, from);
     copy->segment = (struct read_scope){.base = segment->base,
                                         .limit = segment->size,
                                         .offset_end = log->committed,
@@ -368,9 +335,7 @@ bool tier_copy_start(struct tier_log *state, bool has_active)
     const struct segment *segment = segment_at(log, from);
     if (to == from || !segment)
         return false;
-    /* The active segment may have grown since the claim. After a compaction, the claim may lie
-     * inside a batch. */
-    if (log->tier.claimed > from && !is_renewal(state, from))
+    if (log->tier.claimed > from) /* the active segment may have grown since the claim */
         to = MIN(to, log->tier.claimed);
     tier_step_begin(state);
     if (holes_any(&log->holes, from, to)) {

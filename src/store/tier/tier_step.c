@@ -80,12 +80,6 @@ static bool is_writer(const struct store_log *log)
     return !tier_state_is_replica(log) || log->retention.is_leader;
 }
 
-/* The replaced objects can span several new ones, so all are written before a segment leaves. */
-static bool awaits_renewal(const struct tier_log *state)
-{
-    return is_writer(state->log) && tier_state_must_renew(state);
-}
-
 /* --- the survey ------------------------------------------------------------------------------- */
 
 struct survey {
@@ -159,8 +153,7 @@ static void survey_done(struct tier_work *work)
                         "some objects need another key than bucket.key_file");
     if (!work->job.err) {
         state->copied = CONTAINER_OF(work, struct survey, work)->copied;
-        if (log->state == LOG_OPEN && log->config->remote && !tier_step_is_halted(state) &&
-            !awaits_renewal(state))
+        if (log->state == LOG_OPEN && log->config->remote && !tier_step_is_halted(state))
             start = log_retain_local_wanted(log, state->copied);
     }
     if (start > MAX(state->compared, log->start) && tier_state_is_replica(log)) {
@@ -278,8 +271,6 @@ void tier_step(struct tier_log *state)
     struct store_log *log = state->log;
     const struct store_log_config *config = log->config;
     bool leads = is_writer(log);
-    if (!config->remote)
-        state->renewed = 0; /* the log may be compacted meanwhile */
     if (atomic_load(&state->home->tier->is_paused))
         return;
     if (state->is_held)
@@ -298,14 +289,11 @@ void tier_step(struct tier_log *state)
         survey_start(state);
         return;
     }
-    if (awaits_renewal(state))
-        state->copied = MIN(state->copied, MAX(state->renewed, log->start));
     bool copies = leads && config->remote && !config->remote_is_paused;
     bool has_active = copies && active_is_due(state);
     bool has_copy =
         has_active || (copies && MAX(state->copied, log->start) < log->place.segment_base);
-    bool has_tidy = leads && tier_tidy_is_due(state);
-    bool has_evict = may_evict(log) && !awaits_renewal(state);
+    bool has_tidy = leads && tier_tidy_is_due(state), has_evict = may_evict(log);
     if ((has_copy || has_tidy || has_evict) && !open_log(state))
         return;
     /* The order of the steps rotates, so a step that keeps failing does not block the others. */
