@@ -126,6 +126,18 @@ class DeletedIds(Case):
         self.assertEqual(self.publish(client, "next", ("Nats-Expected-Last-Msg-Id", names[-1])),
                          {"stream": "S", "seq": 4})
 
+    def test_the_ids_of_many_small_deletions_share_their_records(self):
+        client = self.client()
+        client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["S.a"],
+                                        "duplicate_window": 3600 * 10**9})
+        names = [f"{number:0300}" for number in range(40)]
+        for name in names:
+            self.publish(client, name)
+            client.must("STREAM.PURGE.S")
+        self.server.restart(kill=True)
+        client = self.client()
+        self.assertEqual([self.publish(client, name)["seq"] for name in names], list(range(1, 41)))
+
     def test_many_ids_are_merged_with_those_of_the_log(self):
         client = self.client()
         client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["S.a"],

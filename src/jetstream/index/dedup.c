@@ -178,7 +178,9 @@ void jetstream_dedup_saved(struct jetstream_dedup *dedup)
 static struct jetstream_dedup_iter seek(const struct jetstream_dedup *dedup, uint64_t seq,
                                         const struct entry **out_before)
 {
-    const struct list *node = dedup->chunks.prev;
+    const struct list *node = dedup->chunks.prev, *first = dedup->chunks.next;
+    if (first != &dedup->chunks && entry_at(chunk_of(first), chunk_of(first)->start)->seq >= seq)
+        node = &dedup->chunks;
     while (node != &dedup->chunks && entry_at(chunk_of(node), chunk_of(node)->start)->seq >= seq)
         node = node->prev;
     *out_before = NULL;

@@ -52,11 +52,11 @@ static void flush_apply(struct jetstream_flush *flush, enum err err)
     jetstream_flush_release(flush);
 }
 
-/* Many ids do not fit into the reserve of a full disk, where only the deletion can make room. They
+/* Ids that cannot be stored must not keep the log from shrinking, which a full disk needs. They
  * stay in memory, and a later flush stores them. */
 static void ids_are_stored(void *arg, enum err err)
 {
-    flush_apply(arg, err == ERR_DISK_FULL ? ERR_OK : err);
+    flush_apply(arg, ERR_OK);
 }
 
 static uint64_t last_deleted(const struct jetstream_flush *flush)
@@ -282,14 +282,17 @@ static void close_dispatchers(struct jetstream_stream *stream)
 }
 
 /* The log no longer has the positions of deleted copies, and their record is read only at startup.
- * A stream that has never opened still has that record. Returns false if out of memory. */
-static bool positions_stash(const struct jetstream_stream *stream)
+ * A stream that has never opened still has that record. The positions of an async stream may cover
+ * copies that the failed write has lost. Returns false if out of memory. */
+static bool positions_stash(struct jetstream_stream *stream)
 {
     struct text value = {0};
     bool has_opened =
         stream->stage == JETSTREAM_STAGE_OPEN || stream->stage == JETSTREAM_STAGE_STALE;
-    if (!has_opened || list_empty(&stream->sources->positions))
+    if (!has_opened || stream->config->persist == JETSTREAM_PERSIST_ASYNC ||
+        list_empty(&stream->sources->positions))
         return true;
+    jetstream_source_position_durable(stream);
     jetstream_state_store_encode_head(0, SLICE_LITERAL("{}"), &value);
     jetstream_source_position_write(stream, &value);
     bool is_kept = !value.failed && jetstream_state_store_remember(

@@ -1,9 +1,10 @@
 // Stores message ids as records in __jetstream, before their messages are deleted from the log.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Each record continues where the previous one has ended. It is named "*ids n", where n is a slot
-// that is used again when the record's ids have expired, so that the topic has few keys. The state
-// has four fields for each id: sequence, time (ms) and size as varints, and the id.
+// Each record continues where the previous one has ended, and a small one is extended. It is named
+// "*ids n", where n is a slot that is used again when the record's ids have expired, so that the
+// topic has few keys. The state has four fields for each id: sequence, time (ms) and size as
+// varints, and the id.
 #include "jetstream/local/stored_ids.h"
 
 #include <stdio.h>
@@ -14,11 +15,13 @@
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/slice_prefix.h"
+#include "lib/base/units.h"
 #include "lib/base/varint.h"
 
 #define NAME           "*ids "
 #define INHERITED_NAME NAME "inherited"    /* only in memory */
 #define RECORD_SIZE    ((size_t)512 << 10) /* a record ends with the id that exceeds it */
+#define SMALL_SIZE     4096
 #define SLOT_COUNT_MAX ((size_t)1 << 24)
 
 struct jetstream_stored_ids {
@@ -26,6 +29,9 @@ struct jetstream_stored_ids {
     uint64_t writing_seq; /* the last sequence in the pending write, or 0 */
     uint64_t *slots;      /* the last sequence of each record; 0 if the slot is free */
     size_t slot_count;
+    size_t slot;        /* of the last write */
+    uint64_t first_seq; /* where the next record begins, unless it is 0 */
+    bool is_small;      /* the pending record */
     struct list waits;
 };
 
@@ -148,12 +154,18 @@ static void write_next(struct jetstream_stream *stream)
     struct jetstream_stored_ids *ids = stream->publishing->stored_ids;
     uint64_t oldest_seq = first_from(stream, 0);
     struct text state = {0};
-    size_t slot = 0;
-    /* The record of a failed write is replaced, so that retries take no further slots. */
-    while (slot < ids->slot_count && ids->slots[slot] >= oldest_seq && ids->slots[slot] <= ids->seq)
-        slot++;
-    erase_before(stream, oldest_seq, slot);
-    ids->writing_seq = encode(stream, ids->seq + 1, stream->durable_seq, RECORD_SIZE, &state);
+    size_t slot = ids->slot;
+    /* After a failed write, too, the same record is written again. */
+    if (ids->first_seq == 0) {
+        slot = 0;
+        while (slot < ids->slot_count && ids->slots[slot] >= oldest_seq)
+            slot++;
+        ids->slot = slot;
+        ids->first_seq = ids->seq + 1;
+        erase_before(stream, oldest_seq, slot);
+    }
+    ids->writing_seq = encode(stream, ids->first_seq, stream->durable_seq, RECORD_SIZE, &state);
+    ids->is_small = state.size < SMALL_SIZE;
     if (state.failed || !slot_set(ids, slot, ids->writing_seq))
         written(stream, ERR_NO_MEMORY);
     else
@@ -165,15 +177,17 @@ static void written(void *arg, enum err err)
 {
     struct jetstream_stream *stream = jetstream_stream_ref(arg);
     struct jetstream_stored_ids *ids = stream->publishing->stored_ids;
-    if (!err)
-        ids->seq = ids->writing_seq;
+    if (!err) {
+        ids->seq = MAX(ids->seq, ids->writing_seq);
+        ids->first_seq = ids->is_small ? ids->first_seq : 0;
+    }
     /* A closed stream is deleted, or its successor has the ids and the slots. */
     uint64_t unstored_seq =
         stream->stage == JETSTREAM_STAGE_CLOSED ? UINT64_MAX : first_from(stream, ids->seq + 1);
     /* A callback may add a wait, which starts no write while writing_seq is set. */
     for (struct list *node; (node = list_first(&ids->waits));) {
         struct wait *wait = LIST_ENTRY(node, struct wait, node);
-        if (!err && wait->seq >= unstored_seq)
+        if (!err && MIN(wait->seq, stream->durable_seq) >= unstored_seq)
             break;
         list_remove(node);
         wait->done(wait->arg, err);
@@ -191,7 +205,7 @@ void jetstream_stored_ids_store(struct jetstream_stream *stream, uint64_t seq,
     struct jetstream_stored_ids *ids = stream->publishing->stored_ids;
     if (stream->stage == JETSTREAM_STAGE_CLOSED ||
         stream->config->storage != JETSTREAM_STORAGE_FILE ||
-        first_from(stream, ids ? ids->seq + 1 : 0) > seq) {
+        first_from(stream, ids ? ids->seq + 1 : 0) > MIN(seq, stream->durable_seq)) {
         done(arg, ERR_OK);
         return;
     }
@@ -256,16 +270,22 @@ static enum err replace(struct jetstream_stream *stream, struct jetstream_dedup_
                         size_t count, struct slice last_id)
 {
     uint64_t seq = 0, end_seq = MAX(stream->next_seq - 1, (uint64_t)stream->hook_set.next);
+    int64_t from_ms =
+        core_wall_ms(stream->js->core) - stream->config->duplicate_window_ns / NS_PER_MS_SIGNED;
     enum err err = ERR_OK;
     qsort(entries, count, sizeof(*entries), compare_entries);
     jetstream_dedup_expire(&stream->dedup, INT64_MAX);
     for (size_t i = 0; i < count && entries[i].seq <= end_seq && !err; i++) {
+        if (entries[i].time_ms < from_ms) /* it must not need memory */
+            continue;
         if (entries[i].seq > seq)
             err = jetstream_dedup_add(&stream->dedup, entries[i].id, entries[i].seq,
                                       entries[i].time_ms);
         seq = entries[i].seq;
     }
-    stream->publishing->stored_ids->seq = MIN(stream->publishing->stored_ids->seq, end_seq);
+    struct jetstream_stored_ids *ids = stream->publishing->stored_ids;
+    ids->seq = MIN(ids->seq, end_seq);
+    ids->first_seq = MIN(ids->first_seq, end_seq + 1);
     return err || seq == end_seq ? err : jetstream_dedup_set_last(&stream->dedup, last_id);
 }
 
@@ -306,6 +326,8 @@ bool jetstream_stored_ids_inherit(struct jetstream_stream *stream,
     if (!ids)
         return false;
     ids->seq = old->seq;
+    ids->slot = old->slot;
+    ids->first_seq = old->first_seq;
     for (size_t slot = old->slot_count; slot-- > 0;)
         if (!slot_set(ids, slot, old->slots[slot]))
             return false;
@@ -322,8 +344,13 @@ bool jetstream_stored_ids_inherit(struct jetstream_stream *stream,
 
 void jetstream_stored_ids_close(struct jetstream_stream *stream)
 {
-    if (stream->is_deleted)
-        erase_before(stream, UINT64_MAX, SIZE_MAX);
+    struct text entries = {0};
+    if (!stream->is_deleted)
+        return;
+    if (!stream->publishing->stored_ids) /* it may never have opened */
+        (void)collect_records(stream, &entries);
+    text_deinit(&entries);
+    erase_before(stream, UINT64_MAX, SIZE_MAX);
 }
 
 void jetstream_stored_ids_free(struct jetstream_stream *stream)
