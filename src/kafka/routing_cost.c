@@ -85,8 +85,11 @@ static size_t response_cost(const struct kafka_request *request, const void *ask
 
 bool kafka_routing_cost_refuses(struct kafka_request *request, const struct cluster_call *call)
 {
+    /* Tools name all topics in one such request, which the user cannot divide. */
+    bool has_names = request->frame.api->key == KAFKA_API_DESCRIBE_CONFIGS;
     /* The first sum also keeps the products of the second from overflowing. */
-    size_t cost = BYTE_COST * request->bytes.size + DECODED_COST * request->arena.size_total;
+    size_t cost = (has_names ? DECODED_COST : BYTE_COST) * request->bytes.size +
+                  DECODED_COST * request->arena.size_total;
     if (cost > COST_MAX)
         kafka_request_reject(request, ERR_TOO_LARGE, "the request is too large for a controller");
     else if (cost + response_cost(request, call->asked) > COST_MAX)

@@ -5,6 +5,7 @@
 // cluster's topics.
 #include "kafka/routing_deletion.h"
 
+#include "cluster/metadata/image.h"
 #include "kafka/error.h"
 #include "kafka/listing.h"
 #include "kafka/routing_topics.h"
@@ -36,11 +37,11 @@ static void names_fill(struct kafka_listing *listing)
 {
     struct deletion *deletion = CONTAINER_OF(listing, struct deletion, listing);
     const struct kafka_delete_topics_request *asked = deletion->asked;
-    struct broker_listing_topic topic;
-    for (size_t i = 0; i < asked->topics_count; i++)
+    struct slice name;
+    for (size_t i = 0; listing->data.image && i < asked->topics_count; i++)
         if (is_by_id(&asked->topics[i]) && !deletion->names[i].data &&
-            broker_listing_find_id(&listing->data, &asked->topics[i].topic_id, &topic))
-            deletion->names[i] = broker_listing_copy(&listing->data, topic.name);
+            cluster_image_topic_name(listing->data.image, &asked->topics[i].topic_id, &name))
+            deletion->names[i] = broker_listing_copy(&listing->data, name);
 }
 
 /* Divides the elements between `kept` and `unknown`, and refuses a forbidden one. */

@@ -6,6 +6,7 @@ import threading
 import time
 import unittest
 
+import placed
 import trio
 from member import Member
 
@@ -158,9 +159,8 @@ class LeaseTest(unittest.TestCase):
             "offsets.topic.num.partitions=1\noffsets.topic.replication.factor=2\n"
             + "broker.session.timeout.ms=1000" * (node == 1)))
         cluster.create_topic("data", [[1, 2]])
-        old, other, new = (api.Client(cluster[node].port, timeout_s=trio.WAIT_S)
-                           for node in (1, 1, 2))
-        for client in old, other, new:
+        old, new = (api.Client(cluster[node].port, timeout_s=trio.WAIT_S) for node in (1, 2))
+        for client in old, new:
             self.addCleanup(client.close)
         new.ask("FindCoordinator", 4, key_type=0, coordinator_keys=["g"])
         cluster.lead(1, GroupsTest.topic)
@@ -168,7 +168,8 @@ class LeaseTest(unittest.TestCase):
 
         def has_no_lease():
             records = batch.build([(None, b"", ())], int(time.time() * 1000))
-            return other.ask("Produce", 12, acks=1, topic_data=[
+            # The node closes older connections once it has lost its cluster.
+            return placed.kafka(cluster[1], "Produce", 12, acks=1, topic_data=[
                 {"name": "data", "partition_data": [{"index": 0, "records": records}]}]
             )["responses"][0]["partition_responses"][0]["error_code"] == NOT_LEADER
         cluster.controller.before["BrokerHeartbeat"] = (
