@@ -7,6 +7,7 @@
 
 #include "cluster/metadata/buckets.h"
 #include "cluster/replication/throttle.h"
+#include "lib/base/text_setting.h"
 
 static bool has_restore(const struct cluster_home *home)
 {
@@ -48,9 +49,10 @@ static bool is_tiered_elsewhere(const struct cluster_home *home,
         cluster_image_setting_first(home->image, CLUSTER_RESOURCE_TOPIC, name_of(home, replica)),
         "remote.storage.enable");
     struct cluster_buckets buckets;
-    bool is_set = value.size > 0 && (value.data[0] | ' ') == 't';
-    return is_set && cluster_buckets_find(home->image, home->node_id, NULL, &buckets) &&
-           buckets.is_used && buckets.without >= 0;
+    bool is_set;
+    return text_setting_bool(value, &is_set) && is_set &&
+           cluster_buckets_find(home->image, home->node_id, NULL, &buckets) && buckets.is_used &&
+           buckets.without >= 0;
 }
 
 /* The next call compares the log with the bucket again, whatever the result was. */
