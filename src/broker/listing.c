@@ -189,6 +189,12 @@ bool broker_listing_find(const struct broker_listing *listing, struct slice name
     return cluster_image_topic(listing->image, name, &id) && cluster_topic(listing, name, &id, out);
 }
 
+bool broker_listing_name(const struct broker_listing *listing, const struct uuid *id,
+                         struct slice *out)
+{
+    return listing->image && cluster_image_topic_name(listing->image, id, out);
+}
+
 bool broker_listing_find_id(const struct broker_listing *listing, const struct uuid *id,
                             struct broker_listing_topic *out)
 {

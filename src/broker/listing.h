@@ -73,11 +73,14 @@ struct broker_listing_topic {
     bool is_unlisted;                 /* it is described only to a client that names it */
     const struct broker_topic *local; /* private */
 };
-/* These three return false if there is no such topic. */
+/* These four return false if there is no such topic. */
 bool broker_listing_find(const struct broker_listing *listing, struct slice name,
                          struct broker_listing_topic *out);
 bool broker_listing_find_id(const struct broker_listing *listing, const struct uuid *id,
                             struct broker_listing_topic *out);
+/* Finds only the name of a cluster's topic, which unlike its description has a constant cost. */
+bool broker_listing_name(const struct broker_listing *listing, const struct uuid *id,
+                         struct slice *out);
 /* Finds the next topic in name order, or the first if name is null. */
 bool broker_listing_after(const struct broker_listing *listing, struct slice name,
                           struct broker_listing_topic *out);

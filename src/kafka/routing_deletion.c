@@ -5,7 +5,6 @@
 // cluster's topics.
 #include "kafka/routing_deletion.h"
 
-#include "cluster/metadata/image.h"
 #include "kafka/error.h"
 #include "kafka/listing.h"
 #include "kafka/routing_topics.h"
@@ -38,9 +37,9 @@ static void names_fill(struct kafka_listing *listing)
     struct deletion *deletion = CONTAINER_OF(listing, struct deletion, listing);
     const struct kafka_delete_topics_request *asked = deletion->asked;
     struct slice name;
-    for (size_t i = 0; listing->data.image && i < asked->topics_count; i++)
+    for (size_t i = 0; i < asked->topics_count; i++)
         if (is_by_id(&asked->topics[i]) && !deletion->names[i].data &&
-            cluster_image_topic_name(listing->data.image, &asked->topics[i].topic_id, &name))
+            broker_listing_name(&listing->data, &asked->topics[i].topic_id, &name))
             deletion->names[i] = broker_listing_copy(&listing->data, name);
 }
 
