@@ -1,4 +1,4 @@
-// Says what to do about damaged records.
+// Chooses the remedy for damaged records.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
