@@ -116,9 +116,13 @@ class DamageTest(unittest.TestCase):
             self.start()
             self.assertTrue(case.eventually(
                 lambda: "more partitions have" in self.server.tail(), 10 * case.SLOWER))
-            case.eventually(lambda: len(re.findall(r'leat_partition_damaged{topic="wide",.*} 1\n',
-                                                   self.page("/metrics"))) == count,
-                            30 * case.SLOWER, what="not every partition is reported as damaged")
+            reported = re.findall(r'leat_partition_damaged{topic="wide",partition="(\d+)"} 1\n',
+                                  self.page("/metrics"))
+            # A stop has little time for checkpoints, and the journal keeps the other records.
+            with raw.Client(self.server.port) as client:
+                lost = [i for i in range(count) if not any(
+                    one.count for one in batch.split(client.fetch("wide", i, 0)[2]))]
+            self.assertEqual(sorted(map(int, reported)), lost)
             self.assertLess(len(self.server.lines), 60)
             self.server.args = []
             self.server.stop()
