@@ -174,7 +174,7 @@ void jetstream_remote_receive_store(struct jetstream_remote_session *session)
         stream->store->store_positions(stream, stored, NULL);
 }
 
-/* Whether a message below the source's position is not the one that the source has copied. */
+/* Returns true if a message below the source's position differs from the copied message. */
 static bool is_other(const struct jetstream_remote_session *session,
                      const struct jetstream_remote_message *message)
 {

@@ -473,7 +473,7 @@ void jetstream_replica_followed(struct jetstream_stream *stream)
     struct jetstream_follow *follow = &stream->replica->follow;
     bool is_final = jetstream_follow_is_final(stream);
     bool differs = (follow->difference || follow->has_gap) && !follow->is_unsupported;
-    /* Only a leader can tell this replica that the later cuts are committed. */
+    /* Without a leader, the commit position of this replica cannot advance past later cuts. */
     bool has_leader = broker_stream_is_following(slot->term);
     if (!has_leader || !follow->had_leader)
         follow->differs_ns = core_now_ns(stream->js->core);

@@ -241,7 +241,7 @@ static struct conn_taken receive(struct admin_conn *conn, struct buf_range range
 static struct conn_taken admin_conn_input(struct conn *conn, struct buf_range range)
 {
     struct admin_conn *state = conn_state(conn);
-    if (state->call) { /* it watches for the end of the client, who asks for more already */
+    if (state->call) { /* The next request arrived while this call watched for a disconnect. */
         state->call->is_watched = false;
         conn_pause(conn);
         return (struct conn_taken){0, 0};
