@@ -1,6 +1,7 @@
 """Mirrors and sources between replicated streams, whose leaders change."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
+import pathlib
 import unittest
 
 import meta_faults
@@ -104,6 +105,41 @@ class FailoverTest(Case):
         self.cluster.start()
         copies.wait_for(self.client(), "O", messages=0)
         self.assertEqual(copies.contents(self.client(), "M"), {1: "a", 2: "b", 3: "c"})
+
+    def test_a_damaged_copy_that_is_not_committed_is_copied_again(self):
+        self.create("O", 1, subjects=["o"])
+        self.create("M", 1, mirror={"name": "O"})
+        self.create("S", 1, sources=[{"name": "O"}], duplicate_window=0)
+        self.client().must("STREAM.UPDATE.O", {"name": "O", "num_replicas": 1, "subjects": ["o"]})
+        trio.until(lambda: len(self.cluster.partition("O").replicas) == 1)
+        node, texts = self.cluster[1], ["committed", "damaged", "intact"]
+        ids = [each["id"] for each in node.report("?topics=1")["topics"] if each["name"] in "MS"]
+        client = self.enterContext(contextlib.closing(jetstream.Client(node.nats_port)))
+        self.publish("o", texts[:1])
+        for name in "MS":
+            copies.wait_for(client, name, messages=1)
+        for other in (2, 3):  # they stay in sync, so the leader appends but commits nothing
+            self.cluster.kill(other, fence=False)
+        for end, text in enumerate(texts[1:], 2):
+            self.assertEqual(client.request("o", text).json()["seq"], end)
+            trio.until(lambda end=end: [each["end"] for each in node.report("?topics=1")["copies"]
+                                        if each["topic"] in ids] == [end, end])
+        for other in (2, 3):
+            self.cluster.controller.fence(other)
+        self.cluster.stop(node)
+        for topic in ids:
+            (segment,) = pathlib.Path(node.data, "logs", f"{topic}-0").glob("*.log")
+            self.assertIn(b"damaged", segment.read_bytes())
+            segment.write_bytes(segment.read_bytes().replace(b"damaged", b"eamaged"))
+        self.cluster.start_node(node)
+        self.cluster.start()
+        self.publish("o", ["later"])
+        client = self.client()
+        for name in "SM":
+            copies.wait_for(client, name, last_seq=4)
+            self.assertEqual(copies.contents(client, name), dict(enumerate([*texts, "later"], 1)))
+        self.cluster.wait_in_sync()
+        trio.until(lambda: not any(each.get("/healthz").get("warning") for each in self.cluster))
 
     def test_an_origin_may_come_late_and_again_but_not_in_a_cycle(self):
         self.create("S", 1, sources=[{"name": "O"}])

@@ -13,6 +13,7 @@ struct cluster_isr *cluster_isr_new(uint64_t lag_ns)
         return NULL;
     isr->epoch = -1;
     isr->partition_epoch = -1;
+    isr->damage_offset = -1;
     isr->in_sync_min = 1;
     isr->lag_ns = lag_ns;
     return isr;
@@ -126,8 +127,10 @@ enum err cluster_isr_update(struct cluster_isr *isr, int32_t node_id,
     isr->is_pending = false;
     isr->is_sent = false;
     isr->partition_epoch = partition->partition_epoch;
-    if (is_new)
+    if (is_new) {
         isr->epoch_start = at.end;
+        isr->damage_offset = -1;
+    }
     isr->epoch = partition->leader_epoch;
     return ERR_OK;
 }
@@ -181,17 +184,25 @@ static bool holds_in_all_logs(const struct cluster_isr *isr, size_t index, follo
            (!side || condition(side, &side->followers[index], now_ns));
 }
 
+/* Whether the follower has the records below the offset, as far as this leader can supply them. */
+static bool has_reached(const struct cluster_isr *isr,
+                        const struct cluster_follower_state *follower, int64_t offset)
+{
+    bool is_cut = isr->damage_offset >= isr->high_watermark;
+    return follower->end >= (is_cut ? MIN(offset, isr->damage_offset) : offset);
+}
+
 static bool is_caught_up(const struct cluster_isr *isr,
                          const struct cluster_follower_state *follower, uint64_t now_ns)
 {
-    return follower->end >= isr->end ||
+    return has_reached(isr, follower, isr->end) ||
            (follower->caught_up_ns > 0 && now_ns - follower->caught_up_ns <= isr->lag_ns);
 }
 
 static bool has_answered(const struct cluster_isr *isr,
                          const struct cluster_follower_state *follower, uint64_t now_ns)
 {
-    return follower->end >= isr->end && follower->round == isr->round;
+    return has_reached(isr, follower, isr->end) && follower->round == isr->round;
 }
 
 /* The opposite of stalled: the leader has not waited for the follower for stall_ns. */
@@ -318,7 +329,7 @@ static bool is_ready(const struct cluster_isr *isr, const struct cluster_followe
     /* A position in the side log may be that of an earlier process, whose disk is gone. */
     const struct cluster_follower_state *member = cluster_isr_follower(main_of(isr), follower->id);
     return member->may_join && member->broker_epoch == follower->broker_epoch &&
-           follower->end >= isr->high_watermark && follower->end >= isr->epoch_start &&
+           follower->end >= isr->high_watermark && has_reached(isr, follower, isr->epoch_start) &&
            keeps_up(isr, follower, now_ns);
 }
 

@@ -35,6 +35,9 @@ struct cluster_isr {
     int64_t epoch_start;    /* log end offset when the leader epoch began */
     int64_t high_watermark; /* all in-sync replicas have the records below it */
     int64_t end;            /* log end offset at the last call */
+    /* Where damaged records begin that are known to be uncommitted, or -1. No later record is
+     * replicated, so a follower that has reached this offset is in sync and can take over. */
+    int64_t damage_offset;
     int32_t in_sync_min;
     uint64_t lag_ns;   /* a follower that lags for longer leaves the ISR */
     uint64_t stall_ns; /* so does one without progress for so long, if it is not needed; 0: never */

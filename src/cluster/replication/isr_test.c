@@ -116,6 +116,25 @@ static void a_replica_joins_when_it_has_all(void **state)
     assert_true(cluster_isr_follower(fixture->leader, 2)->is_in_sync);
 }
 
+static void a_replica_is_in_sync_at_uncommitted_damage(void **state)
+{
+    struct fixture *fixture = *state;
+    fetch(fixture, 1, 6);
+    fetch(fixture, 2, 6);
+    assert_false(cluster_isr_propose(fixture->leader, fixture->at));
+    fixture->leader->damage_offset = 6;
+    fixture->at.now_ns += 2 * LAG;
+    assert_true(cluster_isr_propose(fixture->leader, fixture->at));
+    assert_true(cluster_isr_follower(fixture->leader, 1)->is_proposed);
+    assert_true(cluster_isr_follower(fixture->leader, 2)->is_proposed);
+    assert_int_equal(fixture->leader->high_watermark, 6);
+
+    int32_t in_sync[] = {NODE, 1}; /* the next epoch must find the damage again */
+    take(fixture, 2, 2, in_sync, 2);
+    fetch(fixture, 2, 6);
+    assert_false(cluster_isr_propose(fixture->leader, fixture->at));
+}
+
 static void a_silent_replica_leaves(void **state)
 {
     struct fixture *fixture = *state;
@@ -336,6 +355,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_high_watermark_waits_for_all_in_sync, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_replica_joins_when_it_has_all, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_replica_is_in_sync_at_uncommitted_damage, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_silent_replica_leaves, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_resting_replica_has_its_time_when_the_log_grows, set_up,
                                         tear_down),

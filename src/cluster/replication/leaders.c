@@ -355,8 +355,9 @@ int64_t cluster_leaders_low_watermark(const struct cluster_replica *replica)
 bool cluster_leaders_may_skip(struct cluster_replica *replica, struct cluster_span damage,
                               bool is_replica)
 {
-    if (!cluster_isr_is_elsewhere(replica->isr, damage.first, damage.next) ||
-        (!is_replica && cluster_repairs_are_hopeless(replica)))
+    if (cluster_isr_is_elsewhere(replica->isr, damage.first, damage.next)
+            ? !is_replica && cluster_repairs_are_hopeless(replica)
+            : !cluster_repairs_discard(replica, damage.first))
         return true;
     replica->repair.is_needed = true;
     return false;

@@ -8,11 +8,17 @@
 //   - The replica is not in sync and cannot be elected. Its log directory is reported as LOST
 //     (KIP-858), even across restarts, until the replica has caught up.
 // A leader first reports its directory as LOST, which makes the controllers elect another replica.
+//
+// Damaged records that are not committed must not be skipped, because the records after them would
+// then be committed. A source would continue after copies that it has lost, and a producer would
+// get an acknowledgement for a repetition of a lost batch. The leader hands over instead, and its
+// uncommitted records are truncated as after any change of the leader.
 #include "cluster/replication/repairs.h"
 
 #include <stdlib.h>
 
 #include "cluster/replication/fetcher.h"
+#include "cluster/replication/isr.h"
 #include "cluster/replication/log_dirs.h"
 #include "lib/base/backoff.h"
 #include "lib/base/units.h"
@@ -95,6 +101,50 @@ static bool status_of(const struct cluster_repairs *repairs, const struct cluste
 static bool is_excluded(const struct status *status)
 {
     return !status->is_in_sync && (status->can_be_lost ? status->is_lost : !status->is_eligible);
+}
+
+/* --- uncommitted damage ----------------------------------------------------------------------- */
+
+/* A replica that may be elected has all committed records. Its position counts only if the metadata
+ * knows the process that has reported it, because a later one may have an empty disk. */
+static bool has_committed(const struct cluster_image *image,
+                          const struct kafka_partition_record *partition,
+                          const struct cluster_follower_state *follower, struct arena *arena)
+{
+    struct kafka_register_broker_record broker;
+    bool is_electable = false;
+    for (size_t i = 0; i < partition->isr_count; i++)
+        is_electable |= partition->isr[i] == follower->id;
+    for (size_t i = 0; i < partition->eligible_leader_replicas_count; i++)
+        is_electable |= partition->eligible_leader_replicas[i] == follower->id;
+    return is_electable && !cluster_log_dirs_is_lost(partition, follower->id) &&
+           cluster_image_broker(image, follower->id, arena, &broker) &&
+           follower->broker_epoch <= broker.broker_epoch;
+}
+
+/* The high watermark alone proves nothing, because that of a new leader may be outdated. */
+bool cluster_repairs_discard(struct cluster_replica *replica, int64_t offset)
+{
+    const struct cluster_image *image = cluster_replicas_marks(replica->set)->home->image;
+    struct cluster_isr *isr = replica->isr;
+    struct kafka_partition_record partition;
+    struct arena arena;
+    if (offset < isr->high_watermark)
+        return false;
+    if (isr->damage_offset >= isr->high_watermark && offset >= isr->damage_offset)
+        return true;
+    arena_init(&arena, 0);
+    bool can_hand_over =
+        image &&
+        cluster_image_partition(image, &replica->key.topic, cluster_replicas_index(replica), &arena,
+                                &partition) &&
+        partition.directories_count > 0;
+    for (size_t i = 0; can_hand_over && i < isr->follower_count; i++)
+        if (isr->followers[i].end <= offset &&
+            has_committed(image, &partition, &isr->followers[i], &arena))
+            isr->damage_offset = offset;
+    arena_deinit(&arena);
+    return isr->damage_offset == offset;
 }
 
 /* --- the probe -------------------------------------------------------------------------------- */

@@ -49,3 +49,7 @@ bool cluster_repairs_probed(struct cluster_replica *replica, struct slice record
 void cluster_repairs_give_up(struct cluster_replica *replica, bool is_damaged);
 /* Whether repairs have failed so often that no replica is expected to have the records. */
 bool cluster_repairs_are_hopeless(const struct cluster_replica *replica);
+/* On a leader whose records at this offset are damaged, and on no other replica. Returns true if
+ * they are known to be uncommitted. Its log then ends at that offset for its followers, and is
+ * truncated there when a follower has taken over. */
+bool cluster_repairs_discard(struct cluster_replica *replica, int64_t offset);

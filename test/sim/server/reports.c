@@ -19,31 +19,12 @@ static const struct report {
 
 static struct sim *sim;
 
-/* A leader without another replica in sync cannot repair a batch. If that has copies which were not
- * committed, no other node has them, and the source does not copy them again. */
-static void copies_waive(const struct member *member, const char *text)
-{
-    struct ledger *ledger = &sim->ledger;
-    if (!(member->faults_had & 1u << FAULT_FLIP) || !strstr(text, "damaged or missing on disk"))
-        return;
-    for (struct log *log = ledger->logs; log < ledger->logs + ledger->log_count; log++) {
-        int32_t at = partition_named(&sim->site.controller, slice_text(log->name), 0);
-        if (!log->is_copy || at < 0 || !strstr(text, FORMAT(" topic=%s ", log->name)) ||
-            sim->site.controller.partitions[at].in_sync != 1u << member->id)
-            continue;
-        for (struct entry *each = &ledger->entries[1]; each <= &ledger->entries[ledger->count];
-             each++)
-            each->is_waived |= each->writer->log == log && each->copy_count == 0;
-    }
-}
-
 static void line_check(struct logger *logger, struct slice line)
 {
     const struct member *member = CONTAINER_OF(logger, struct member, host.logger);
     const char *text = FORMAT("%.*s", (int)line.size - 1, (const char *)line.data);
     if (sim->site.world.is_logged)
         host_line(logger, line);
-    copies_waive(member, text);
     for (const struct report *report = reports; report < reports + COUNT_OF(reports); report++)
         REQUIRE(&sim->site.world,
                 (member->faults_had & report->causes) || !strstr(text, report->words),
