@@ -56,14 +56,30 @@ def first_failure(program: pathlib.Path, first: int, last: int,
     return (int(found[1]), found[0]) if found else None
 
 
-def is_found(patch: pathlib.Path, build: pathlib.Path) -> bool:
+def first_new_failure(program: pathlib.Path, unpatched: pathlib.Path, first: int, last: int,
+                      patch: pathlib.Path) -> tuple[int, str] | None:
     """A seed counts only if it passes without the patch."""
+    while first <= last and (failure := first_failure(program, first, last, patch)):
+        if not (other := first_failure(unpatched, failure[0], failure[0], patch)):
+            return failure
+        print(f"{patch.stem}: also fails without the patch: {other[1]}", flush=True)
+        first = failure[0] + 1
+    return None
+
+
+def is_found(patch: pathlib.Path, build: pathlib.Path) -> bool:
+    """The seed of the last run is tried first, so that a run is cheap to repeat."""
+    note = build / "planted" / patch.stem
+    known = int(note.read_text()) if note.exists() else -1
     with tempfile.TemporaryDirectory() as work:
         program = build_with(patch, build, pathlib.Path(work))
-        failure = first_failure(program, FIRST_SEED, LAST_SEED, patch)
         unpatched = build / "test/sim" / TARGET
-        while failure and first_failure(unpatched, failure[0], failure[0], patch):
-            failure = first_failure(program, failure[0] + 1, LAST_SEED, patch)
+        failure = (FIRST_SEED <= known <= LAST_SEED
+                   and first_new_failure(program, unpatched, known, known, patch)
+                   ) or first_new_failure(program, unpatched, FIRST_SEED, LAST_SEED, patch)
+    if failure:
+        note.parent.mkdir(exist_ok=True)
+        note.write_text(str(failure[0]))
     print(f"{patch.stem}: {failure[1] if failure else f'NOT FOUND up to {LAST_SEED}'}", flush=True)
     return bool(failure)
 
