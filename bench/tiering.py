@@ -61,7 +61,7 @@ def has_left(bench: Any) -> bool:
 
 
 def logs(store: bucket.Bucket) -> list[str]:
-    return [key for key in list(store.objects) if key.endswith(".v1")]
+    return [key for key in list(store.objects) if key.endswith(".v2")]
 
 
 class Read:
@@ -148,7 +148,7 @@ class Large(bucket.Bucket):
             types.SimpleNamespace(objects=page, modified={}, page_size=self.page_size), query)
 
     def put(self, key: str, *rest: Any) -> Any:
-        if self.keys and key.endswith(".v1"):
+        if self.keys and key.endswith(".v2"):
             bisect.insort(self.keys, key)
         return super().put(key, *rest)
 

@@ -345,7 +345,7 @@ paths:
       summary: Examine the objects of the next tiered partition
       description: >-
         Needs Alter on the cluster. Send an empty object first, and then the `topic` and
-        `partition` of each response. The last response has only `held`.
+        `partition` of each response. The last response has only `held` and `overtaken`.
       requestBody:
         required: true
         content:
@@ -364,7 +364,8 @@ paths:
                 properties:
                   {topic: *string, partition: *integer, start: *integer, end: *integer,
                    size_bytes: *integer, retained_start: *integer, expired_bytes: *integer,
-                   trash_bytes: *integer, problems: *integer, problem: *string, held: *boolean}
+                   trash_bytes: *integer, problems: *integer, problem: *string, held: *boolean,
+                   overtaken: *boolean}
         default: *failure
 
   /api/v1/bucket/release:

@@ -79,11 +79,21 @@ bool broker_tier_refuses(struct core *core, struct broker_setting_pair setting,
     return true;
 }
 
-bool broker_tier_is_restoring(struct core *core)
+static bool buckets_find(struct core *core, struct cluster_buckets *out)
 {
     const struct broker *broker = broker_of(core);
     const struct cluster_image *image = broker->cluster_ops->metadata(broker->cluster);
+    return image && cluster_buckets_find(image, broker->node_id, NULL, out);
+}
+
+bool broker_tier_is_restoring(struct core *core)
+{
     struct cluster_buckets buckets;
-    return image && cluster_buckets_find(image, broker->node_id, NULL, &buckets) &&
-           buckets.restores;
+    return buckets_find(core, &buckets) && buckets.restores;
+}
+
+bool broker_tier_reads_ledger(struct core *core)
+{
+    struct cluster_buckets buckets;
+    return buckets_find(core, &buckets) && buckets.is_used && !buckets.lacks_ledger;
 }

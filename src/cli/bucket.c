@@ -11,6 +11,7 @@
 struct survey {
     struct cli_doc *rows;
     bool is_held;
+    bool is_overtaken;
     int64_t problem_count;
     int64_t expired_count; /* of offsets */
 };
@@ -77,6 +78,7 @@ static enum cli_exit survey_print(struct cli *cli, struct survey *out)
     }
     text_deinit(&body);
     out->is_held = !result && json_is(json_get(found, "held"), JSON_TRUE);
+    out->is_overtaken = !result && json_is(json_get(found, "overtaken"), JSON_TRUE);
     return result ? result : cli_doc_print(cli, out->rows);
 }
 
@@ -85,7 +87,9 @@ enum cli_exit cli_bucket_check(struct cli *cli)
     struct survey survey;
     enum cli_exit result = survey_print(cli, &survey);
     if (survey.is_held)
-        cli_note(cli, "The bucket is held after a restore; see leat bucket release.");
+        cli_note(cli, "The bucket %s; see leat bucket release.",
+                 survey.is_overtaken ? "has a later history than the server"
+                                     : "is held after a restore");
     if (result || survey.problem_count == 0)
         return result;
     return cli_fail(cli, CLI_FAILED, "see docs/object-storage.md#failures",
@@ -102,9 +106,10 @@ enum cli_exit cli_bucket_release(struct cli *cli)
         cli_note(cli, "The bucket is not held.");
     if (result || !survey.is_held)
         return result;
-    const char *what =
-        cli_words(cli, "release the bucket, so that retention removes at least %" PRId64 " records",
-                  survey.expired_count);
+    const char *what = cli_words(
+        cli, "%srelease the bucket, so that retention removes at least %" PRId64 " records",
+        survey.is_overtaken ? "give up the records of the later history, and " : "",
+        survey.expired_count);
     if (!cli_proceed(cli, what, &result))
         return result;
     result = call(cli, "POST /api/v1/bucket/release", SLICE_LITERAL("{}"), &response);

@@ -16,6 +16,7 @@ enum err server_bucket_open(struct server *server, struct diag *diag)
                                      .restores = settings->bucket.recovers,
                                      .before_ms = settings->bucket.before_ms,
                                      .from = settings->bucket.from,
+                                     .writer = settings->bucket.writer,
                                      .accepts_key = settings->bucket.accepts_key,
                                      .maps = settings->cluster.is_on,
                                      .s3 = settings->bucket.s3};

@@ -9,6 +9,7 @@
 //
 // An earlier release would take the local start of a tiered log for its whole start. As a leader it
 // would pass that on, and the records in the bucket would be deleted. It refuses formats 5 and 6.
+// Release 0.4 would not see the objects that a ledger names. It refuses formats 7 and 8.
 #include "store/format.h"
 
 #include <errno.h>
@@ -86,12 +87,13 @@ enum err store_format_read(struct os *os, const char *dir, uint64_t *out_version
 
 /* A crash leaves the previous file or the new one. The rename is not synced, because nothing in
  * format 3 depends on it; a format that earlier releases cannot read must sync the directory. */
-static enum err version_write(struct os *os, const char *dir, const char *key_id, bool is_tiered)
+static enum err version_write(struct os *os, const char *dir, const char *key_id,
+                              enum data_format_bucket bucket)
 {
     char path[LOG_PATH_SIZE], temporary[LOG_PATH_SIZE], line[DATA_FORMAT_READ_MAX];
     (void)snprintf(path, sizeof(path), "%s/" DATA_FORMAT_FILE, dir);
     (void)snprintf(temporary, sizeof(temporary), "%s/" DATA_FORMAT_FILE ".tmp", dir);
-    struct iovec part = {line, data_format_print(key_id, is_tiered, line).size};
+    struct iovec part = {line, data_format_print(key_id, bucket, line).size};
     int fd = os->ops->open(os, temporary, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
     if (fd < 0)
         return err_from_errno(-fd);
@@ -123,7 +125,7 @@ void store_format_upgrade(struct store *store)
 {
     enum err err = ERR_OK;
     if (store->folder->format < DATA_FORMAT_VERSION)
-        err = version_write(store->os, store->dir, NULL, false);
+        err = version_write(store->os, store->dir, NULL, DATA_FORMAT_LOCAL);
     /* Warn only if catalogue.end should exist. Earlier formats and backups do not have it; a backup
      * is recognized by its lack of a journal manifest. */
     if (store->folder->format > 0 && store->folder->has_manifest && !store->folder->is_rebuilt &&
@@ -166,21 +168,50 @@ static bool has_tiered_log(struct store *store)
     return is_tiered;
 }
 
-enum err store_format_tier(struct store *store, bool has_bucket, struct diag *diag)
+static enum err bucket_write(const struct store *store, const struct data_format *format,
+                             enum data_format_bucket bucket)
+{
+    return format->bucket == bucket
+               ? ERR_OK
+               : version_write(store->os, store->dir, format->is_encrypted ? format->key_id : NULL,
+                               bucket);
+}
+
+/* An earlier start may have ended between the rename and the sync. */
+static enum err bucket_raise(const struct store *store, enum data_format_bucket bucket,
+                             struct diag *diag)
 {
     struct data_format format = {0};
     enum err err = version_read(store->os, store->dir, &format, NULL);
-    bool is_tiered = has_bucket || (format.is_tiered && has_tiered_log(store));
-    if (err == ERR_OK && format.is_tiered != is_tiered)
-        err = version_write(store->os, store->dir, format.is_encrypted ? format.key_id : NULL,
-                            is_tiered);
-    /* An earlier start may have ended between the rename and the sync. */
-    int error = err == ERR_OK && has_bucket ? sync_dir(store->os, store->dir) : 0;
+    if (err == ERR_OK)
+        err = bucket_write(store, &format, MAX(format.bucket, bucket));
+    int error = err == ERR_OK ? sync_dir(store->os, store->dir) : 0;
     if (error < 0)
         err = err_from_errno(-error);
-    if (err == ERR_OK || !has_bucket) /* without a bucket, the next start can try again */
-        return ERR_OK;
-    diag_set(diag, "cannot record in %s/" DATA_FORMAT_FILE " that the server has a bucket: %s",
-             store->dir, err_text(err));
+    if (err != ERR_OK)
+        diag_set(diag, "cannot record in %s/" DATA_FORMAT_FILE " that the server has a bucket: %s",
+                 store->dir, err_text(err));
     return err;
+}
+
+enum err store_format_tier(struct store *store, bool has_bucket, struct diag *diag)
+{
+    struct data_format format = {0};
+    if (has_bucket)
+        return bucket_raise(store, DATA_FORMAT_TIERED, diag);
+    /* After an error, the next start tries again. */
+    if (!version_read(store->os, store->dir, &format, NULL) && format.bucket != DATA_FORMAT_LOCAL &&
+        !has_tiered_log(store))
+        (void)!bucket_write(store, &format, DATA_FORMAT_LOCAL);
+    return ERR_OK;
+}
+
+enum err store_format_ledger(const struct store *store, struct diag *diag)
+{
+    return bucket_raise(store, DATA_FORMAT_LEDGER, diag);
+}
+
+bool store_format_is_backup(const struct store *store)
+{
+    return store->folder->format > 0 && !store->folder->has_manifest;
 }

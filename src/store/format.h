@@ -17,6 +17,11 @@ bool store_format_has_sentinel(const struct store *store);
 /* Upgrades the directory to the current format and repairs the catalogue. Call it once the start
  * can no longer be refused. A step that fails is logged, and the next start repeats it. */
 void store_format_upgrade(struct store *store);
-/* With a bucket, makes the format 5 or 6. Without one, returns to 3 or 4 unless a log has used it.
- * Call it before the first log is claimed. It fails only with a bucket. */
+/* With a bucket, makes the format at least 5 or 6. Without one, returns to 3 or 4 unless a log has
+ * used it. Call it before the first log is claimed. It fails only with a bucket. */
 NODISCARD enum err store_format_tier(struct store *store, bool has_bucket, struct diag *diag);
+/* Then makes it 7 or 8. It blocks, and any thread may call it. */
+NODISCARD enum err store_format_ledger(const struct store *store, struct diag *diag);
+/* Whether this is the first start of a running server's backup. Call before the first log is
+ * claimed. */
+bool store_format_is_backup(const struct store *store);

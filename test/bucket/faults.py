@@ -51,7 +51,7 @@ class Case(unittest.TestCase):
         return tiered.Log(name, server.port)
 
     def objects(self):
-        return sorted(key for key in list(self.bucket.objects) if key.endswith(".v1"))
+        return sorted(key for key in list(self.bucket.objects) if key.endswith(".v2"))
 
     def wait_warning(self, server, text):
         case.eventually(lambda: text in tiered.warning(server.http_port), tiered.WAIT_S, 0.05,
@@ -127,7 +127,7 @@ class FaultsTest(Case):
         server.kill()
         self.bucket.fault = lambda *_: None
         server.start()
-        case.eventually_equal(lambda: self.bucket.objects, {}, tiered.WAIT_S)
+        case.eventually_equal(self.bucket.remains, [], tiered.WAIT_S)
 
     def test_an_encrypted_server_uploads_nothing_in_clear(self):
         key = self.folder / "bucket.key"
@@ -179,7 +179,7 @@ class FaultsTest(Case):
                             tiered.WAIT_S)
         log.fill(2)
         end = log.wait_tiered()
-        self.assertEqual(len({key.split("-")[-2] for key in self.objects()}), 3)
+        self.assertEqual(len({key.split("-")[-4] for key in self.objects()}), 3)
         server.config = config(1)
         with self.assertRaisesRegex(leatd.ServerError, "previous_key_file"):
             server.restart()
@@ -274,9 +274,10 @@ class RestoreTest(Case):
         # The earlier server still runs, but may neither write nor delete.
         before = self.objects()
         log.fill(2)
-        self.wait_warning(old, "the bucket fails")
+        self.wait_warning(old, "a later history")
         with log.client() as client:
             self.assertEqual(client.delete_topic(log.name), 0)
+        tiered.release(old.http_port)
         case.eventually(lambda: "stay in the bucket" in old.tail(), tiered.WAIT_S)
         self.assertEqual(self.objects(), before)
         copy.check(2)
@@ -369,14 +370,14 @@ class RestoreTest(Case):
         self.check_kept(old, before)
         self.delete_topic(new)
         tiered.release(new.http_port)
-        case.eventually_equal(lambda: self.bucket.objects, {}, tiered.WAIT_S)
+        case.eventually_equal(self.bucket.remains, [], tiered.WAIT_S)
 
     def test_a_backup_takes_over_a_partition_without_later_records(self):
         old, new = self.restore_backup(partition=1)
         before = self.objects()
         earlier, later = tiered.Log("orders", old.port), tiered.Log("orders", new.port)
         earlier.fill(2)
-        self.wait_warning(old, "another server has restored it")
+        self.wait_warning(old, "a later history")
         self.assertEqual([key for key in self.objects() if key not in before and "/0/0" in key], [])
         for _ in range(8):
             later.append(tiered.filler(7))

@@ -102,7 +102,7 @@ class TieringTest(sql.SqlCase):
         log.wait_tiered()
 
         def ends():
-            return sorted(int(key.split("/")[-1][:20]) for key in keys() if key.endswith(".v1"))
+            return sorted(int(key.split("/")[-1][:20]) for key in keys() if key.endswith(".v2"))
         first, second, *_ = ends()
         self.assertEqual(self.raw().delete_records(log.name, 0, first + 1), (first + 1, 0))
         case.eventually(lambda: ends()[0] == second, tiered.WAIT_S, what=keys)
@@ -152,7 +152,7 @@ class TieringTest(sql.SqlCase):
         kept = append(b"kept", b"first")
         last = append(b"gone", b"secret")
         case.eventually_equal(lambda: log.offset(tiered.LAST_COPIED), last, tiered.WAIT_S)
-        old = {key for key in keys() if key.endswith(".v1")}
+        old = {key for key in keys() if key.endswith(".v2")}
         for key in old:
             self.bucket.modified[key] -= 1  # a listing has whole seconds
         change("remote.log.delete.on.disable=true", "remote.storage.enable=false",
@@ -236,7 +236,7 @@ class MaskedTest(masked.MaskedCase):
         def read(user):
             return self.leat("consume", "people", "--exit", user=user).out
         case.eventually(lambda: read("admin") and any(
-            method == "GET" and key.endswith(".v1") for method, key in list(self.bucket.requests)),
+            method == "GET" and key.endswith(".v2") for method, key in list(self.bucket.requests)),
             tiered.WAIT_S, 0.3)
         self.assertEqual(("4111" in read("admin"), "4111" in read("ana"), "Ada" in read("ana")),
                          (True, False, True))

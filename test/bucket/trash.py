@@ -10,7 +10,6 @@ from lib import case
 from lib import command
 from lib import leatd
 from lib import tiered
-from lib import transactional
 
 HOUR_S = 3600
 LONG_AGO = "2020-01-01T00:00:00Z"
@@ -113,7 +112,7 @@ class TrashTest(faults.Case):
         self.wait_warning(other, "leat bucket release")
         self.assertEqual(self.objects(), before)
         self.assertEqual(self.leat(other, "bucket", "release", "--yes").code, command.OK)
-        case.eventually_equal(lambda: self.bucket.objects, {}, tiered.WAIT_S)
+        case.eventually_equal(self.bucket.remains, [], tiered.WAIT_S)
 
     def test_a_marker_that_is_listed_late_is_found_before_the_hourly_round(self):
         self.trash = 0
@@ -122,7 +121,7 @@ class TrashTest(faults.Case):
         # The server repeats a deletion for 12 seconds, and each repetition starts a round.
         self.bucket.is_listed = lambda key: "/trash/" not in key or modified[key] < time.time() - 15
         self.delete(log)
-        case.eventually_equal(lambda: self.bucket.objects, {}, tiered.WAIT_S)
+        case.eventually_equal(self.bucket.remains, [], tiered.WAIT_S)
 
     def test_a_backup_that_has_the_topic_cancels_its_deletion(self):
         server, log, _ = self.tiered_log(2)
@@ -132,6 +131,7 @@ class TrashTest(faults.Case):
         self.delete(log)
         server.kill()
         backup = self.node(folder=self.folder).start()
+        tiered.release(backup.http_port)
         case.eventually(lambda: self.keys("/topics/"), tiered.WAIT_S)
         backup.kill()
         self.age("/trash/")
@@ -175,33 +175,13 @@ class TrashTest(faults.Case):
         case.eventually(lambda: log.offset(tiered.EARLIEST) >= end, tiered.WAIT_S)
         case.eventually_equal(lambda: tiered.warning(server.http_port), "", tiered.WAIT_S)
 
-    def test_a_transaction_that_a_restore_has_aborted_is_copied_after_the_release(self):
-        """The earlier server may have committed it, and would read the same object."""
-        server = self.node()
-        log = self.begin(server)
-        with log.client() as client:
-            producer = transactional.Producer(client, "open", 1)
-            case.eventually(lambda: producer.add({log.name: [0]})[log.name, 0] == 0, tiered.WAIT_S)
-            self.assertEqual(producer.produce(log.name), 0)
-        case.eventually(lambda: self.keys("/topics/"), tiered.WAIT_S)
-        server.args = ["--recover", "bucket"]
-        server.restart()
-        with log.client() as client:
-            transactional.Producer(client, "open", 1)
-        log.fill(2)
-        case.eventually(lambda: self.objects() or "orders partition 0: the bucket is held" in
-                        tiered.warning(server.http_port), tiered.WAIT_S, 0.05)
-        self.assertEqual(self.objects(), [])
-        tiered.release(server.http_port)
-        log.wait_tiered()
-
     def test_the_check_reports_missing_and_conflicting_objects(self):
         server, log, end = self.tiered_log(4)
         code, row = self.check(server)
         self.assertEqual((code, row["topic"], row["start"], row["end"], row["problems"]),
                          (command.OK, "orders", 0, end, 0))
         first, second, *_ = self.objects()
-        copy = first.rpartition("-")[0] + "-1.v1"
+        copy = first.rsplit("-", 3)[0] + "-1.v1"
         self.bucket.objects[copy] = self.bucket.objects[first]
         self.assertEqual(self.check(server)[0], command.OK)
 

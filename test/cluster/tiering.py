@@ -58,11 +58,11 @@ class Case(founding.FakeJavaCase):
             [each["fenced"] for each in node.report().get("brokers", ())] == [False] * 3
             for node in self.members.values()))
 
-    def create(self, topic, settings, is_awaited=True):
+    def create(self, topic, settings, is_awaited=True, replicas=(1, 2)):
         with self.log.client() as client:
             (answer,) = client.ask("CreateTopics", timeout_ms=60000, topics=[{
                 "name": topic, "num_partitions": -1, "replication_factor": -1,
-                "assignments": [{"partition_index": 0, "broker_ids": [1, 2]}],
+                "assignments": [{"partition_index": 0, "broker_ids": list(replicas)}],
                 "configs": [{"name": name, "value": value}
                             for name, value in settings.items()]}])["topics"]
         self.assertEqual(answer["error_code"], 0, answer)
@@ -97,6 +97,29 @@ class Case(founding.FakeJavaCase):
         self.quorum.elect(number, "orders")
         self.log.port = self.members[number].port
         self.until(lambda: self.log.offset(tiered.LATEST) is not None)
+
+    def elect_uncleanly(self, topic="orders"):
+        """Returns the number of the new leader."""
+        def leads():
+            with self.quorum.changed:
+                kraft.outcome(self.quorum.elect_leader, topic, 0, True)
+                self.quorum.commit()
+            return max(self.quorum.partition(topic).leader, 0)
+        return self.until(leads, self.partition)
+
+    def copied(self):
+        """Returns the end of the last object."""
+        return max(int(key.rpartition("/")[2].partition("-")[0])
+                   for key in list(self.bucket.objects) if key.endswith((".v1", ".v2")))
+
+    def check_continues(self, number, end, start=0):
+        """The node is elected, and must serve the records below `end` and append after them."""
+        self.log.sent = {offset: self.log.sent[offset] for offset in range(end)}
+        self.log.port = self.members[number].port
+        self.assertEqual(self.log.append(tiered.filler(0)), end)
+        self.log.fill(2)
+        self.log.wait_tiered()
+        self.log.check(start)
 
 
 class TieringTest(Case):
@@ -147,7 +170,7 @@ class TieringTest(Case):
         self.until(lambda: self.segments(2)[:1] == [local], lambda: self.segments(2))
         copying = threading.Event()
         self.bucket.fault = lambda method, key: (
-            (copying.set() or "stall") if method == "PUT" and key.endswith(".v1") else None)
+            (copying.set() or "stall") if method == "PUT" and key.endswith(".v2") else None)
         self.log.fill(2)
         self.until(copying.is_set)
         self.assertEqual(self.segments(2)[0], local)
@@ -168,7 +191,7 @@ class TieringTest(Case):
         self.log.check(9)
         with self.log.client() as client:
             self.assertEqual(client.delete_topic("orders"), 0)
-        self.until(lambda: not self.bucket.objects, lambda: list(self.bucket.objects))
+        self.until(lambda: not self.bucket.remains(), self.bucket.remains)
 
     def test_a_new_replica_copies_only_the_local_part_and_then_leads(self):
         first = batch.build([(None, b"once", ())], tiered.BEGAN_MS, producer_id=7, producer_epoch=0,
@@ -210,29 +233,6 @@ class TieringTest(Case):
             shutil.rmtree(data)
             data.mkdir()
             (data / "cluster.setup").write_text(setup)
-
-    def elect_uncleanly(self):
-        """Returns the number of the new leader."""
-        def leads():
-            with self.quorum.changed:
-                kraft.outcome(self.quorum.elect_leader, "orders", 0, True)
-                self.quorum.commit()
-            return max(self.partition().leader, 0)
-        return self.until(leads, self.partition)
-
-    def copied(self):
-        """Returns the end of the last object."""
-        return max(int(key.rpartition("/")[2].partition("-")[0])
-                   for key in list(self.bucket.objects) if key.endswith(".v1"))
-
-    def check_continues(self, number, end, start=0):
-        """The node is elected, and must serve the records below `end` and append after them."""
-        self.log.sent = {offset: self.log.sent[offset] for offset in range(end)}
-        self.log.port = self.members[number].port
-        self.assertEqual(self.log.append(tiered.filler(0)), end)
-        self.log.fill(2)
-        self.log.wait_tiered()
-        self.log.check(start)
 
     def test_an_empty_leader_continues_after_the_bucket(self):
         self.log.fill(2)
@@ -394,8 +394,8 @@ class TieringTest(Case):
                                                         quorum)
             quorum.on_fetch = fetch
         self.until(lambda: "stay in the bucket" in "".join(self.members[3].lines) or
-                   not self.bucket.objects, self.members[3].tail)
-        self.assertTrue(self.bucket.objects)
+                   not self.bucket.remains(), self.members[3].tail)
+        self.assertTrue(self.bucket.remains())
         self.assertGreaterEqual(self.copied(), before)
 
     def test_a_restore_names_the_settings_that_it_drops(self):
@@ -443,8 +443,8 @@ class TieringTest(Case):
             self.assertEqual(client.delete_topic("orders"), 0)
         tiered.release(self.members[2].http_port)
         # Only the mappings of the second cluster remain, of which the third knows nothing.
-        self.until(lambda: all(key.endswith("/mapping") for key in list(self.bucket.objects)),
-                   lambda: list(self.bucket.objects))
+        self.until(lambda: all(key.endswith("/mapping") for key in self.bucket.remains()),
+                   self.bucket.remains)
 
 
 class TrashTest(Case):

@@ -92,7 +92,8 @@ class Store:
             self.assertEqual(client.delete_topic(log.name), 0)
         done = command.run(server.address, "bucket", "release", "--yes", "--http", server.http)
         self.assertEqual(done.code, command.OK, done.err)
-        case.eventually_equal(self.keys, [], tiered.WAIT_S, 0.2)
+        case.eventually_equal(lambda: [key for key in self.keys() if "/ledgers/" not in key], [],
+                              tiered.WAIT_S, 0.2)
 
 
 class Minio(Store, unittest.TestCase):

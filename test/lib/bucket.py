@@ -125,6 +125,10 @@ class Bucket(http.server.ThreadingHTTPServer):
                 f'path_style: true, access_key_id: "{ACCESS_KEY}", '
                 f'secret_access_key: "{SECRET_KEY}"\n{more} }}\n')
 
+    def remains(self):
+        """Returns the keys, except for the ledgers, which outlive all topics."""
+        return [key for key in list(self.objects) if "/ledgers/" not in key]
+
     def put(self, key, headers, body):
         if headers["Content-MD5"] != base64.b64encode(hashlib.md5(body).digest()).decode():
             return error(400, "BadDigest")

@@ -76,7 +76,7 @@ class TieringTest(RefusalCase):
             log.fill(2)
             log.wait_tiered()
             end(server)
-            self.assertIn("has data format 5", self.assert_refused(server))
+            self.assertIn("has data format 7", self.assert_refused(server))
             server.start()
             log.check()
         with log.client() as client:

@@ -1,9 +1,10 @@
-"""The samples of a bucket with their data directories, and the formats 5 and 6."""
+"""The samples of a bucket with their data directories, and the formats 5 to 8."""
 # SPDX-License-Identifier: Apache-2.0
 #
 # `objects.py --write` has written the samples of a server, and `--write-mapping` that of a cluster.
 import base64
 import io
+import itertools
 import shutil
 import sys
 import tarfile
@@ -19,7 +20,8 @@ from upgrade import make
 sys.path.append(str(make.HERE.parent / "cluster"))
 import tiering
 
-KINDS = {"plain": "5", "encrypted": "6"}
+KINDS = {"plain": "7", "encrypted": "8"}
+FAMILIES = "objects", "ledger"  # the formats 5 and 6, and 7 and 8
 BEGAN_MS = 1_798_000_000_000
 SETTINGS = {"remote.storage.enable": "true", "local.retention.ms": "1", "retention.ms": "-1"}
 MAPPED = make.HERE / "objects-mapping.tar.xz"
@@ -82,41 +84,45 @@ def write(kind, store, server):
     make.save_objects(store, server)
     if server.encryption:
         make.shrink(server)
-    make.pack(server, make.HERE / f"objects-{kind}-killed.tar.xz")
+    make.pack(server, make.HERE / f"{FAMILIES[-1]}-{kind}-killed.tar.xz")
 
 
 class ObjectsTest(unittest.TestCase):
-    def unpack(self, kind):
+    def unpack(self, kind, family="objects"):
         store = self.enterContext(bucket.Bucket())
         server = Server(kind, store)
         self.addCleanup(server.close)
-        make.unpack(server, f"objects-{kind}-killed")
+        make.unpack(server, f"{family}-{kind}-killed")
         make.load_objects(store, server)
         return server, tiered.Log("orders", server.port)
 
     def test_the_data_directory_continues(self):
-        for kind, version in KINDS.items():
-            server, log = self.unpack(kind)
-            self.assertEqual(server.start().format(), version)
+        for (kind, version), family in itertools.product(KINDS.items(), FAMILIES):
+            server, log = self.unpack(kind, family)
+            server.start()
             check(log, END)
             copy(log, [END])
+            self.assertEqual(server.format(), version)
             log.check(START)
 
     def test_the_bucket_alone_is_restored(self):
-        for kind, version in KINDS.items():
-            server, log = self.unpack(kind)
+        for (kind, version), family in itertools.product(KINDS.items(), FAMILIES):
+            server, log = self.unpack(kind, family)
             shutil.rmtree(server.data)
             server.args = ["--recover", "bucket"]
             self.assertEqual(server.start().format(), version)
             check(log, COPIED)
 
     def test_the_format_returns_with_the_last_tiered_log(self):
-        server, log = self.unpack("plain")
+        for family, versions in zip(FAMILIES, ("56", "78"), strict=True):
+            self.check_returns(*self.unpack("plain", family), *versions)
+
+    def check_returns(self, server, log, plain, encrypted):
         server.config = ""
-        self.assertEqual(server.start().format(), "5")
+        self.assertEqual(server.start().format(), plain)
         server.encryption = leatd.ENCRYPTION
         server.restart()
-        self.assertEqual(server.format(), "6")
+        self.assertEqual(server.format(), encrypted)
         with log.client() as client:
             self.assertEqual(client.delete_topic(log.name), 0)
         server.restart()  # removes the log's checkpoint

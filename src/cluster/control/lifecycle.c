@@ -260,7 +260,8 @@ static void registration_send(struct cluster_lifecycle *lifecycle)
     const char *const own[] = {
         runs_queries ? CLUSTER_LIFECYCLE_QUERIES : NULL,
         runs_queries && lifecycle->has_local_topics ? CLUSTER_LIFECYCLE_LOCAL_TOPICS : NULL,
-        lifecycle->bucket_feature, lifecycle->restores_bucket ? CLUSTER_BUCKETS_RESTORES : NULL};
+        lifecycle->bucket_feature, lifecycle->bucket_feature ? CLUSTER_BUCKETS_LEDGER : NULL,
+        lifecycle->restores_bucket ? CLUSTER_BUCKETS_RESTORES : NULL};
     struct kafka_broker_registration_request *request = &lifecycle->request.registration;
     kafka_broker_registration_request_init(request);
     request->features =

@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A leader that was in sync has all records of the bucket, and must not wait for it. That leaves
-// the leader of an unclean election, and an empty one, whose disk may have been replaced.
+// the leader of an unclean election, an empty one, whose disk may have been replaced, and one whose
+// node comes from a backup.
 #include "cluster/replication/tiered.h"
 
 #include "cluster/metadata/buckets.h"
@@ -23,6 +24,8 @@ static bool may_lack_records(const struct cluster_home *home, const struct clust
     struct arena arena;
     int64_t end = store_log_end(replica->log);
     bool is_confirmed = end > 0 ? replica->mark.high_watermark >= end : replica->leader_end == 0;
+    if (store_remote_is_behind(replica->log))
+        return true;
     if (store_log_start(replica->log) == end && !is_confirmed)
         return replica->leader_epoch > 0 || replica->config.remote || has_restore(home);
     arena_init(&arena, 0);

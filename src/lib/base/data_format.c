@@ -31,22 +31,21 @@ enum err data_format_check(struct slice file, const char *dir, struct data_forma
                  dir, (unsigned long long)version, DATA_FORMAT_VERSION_MAX);
         return ERR_UNSUPPORTED;
     }
+    unsigned step = version > DATA_FORMAT_VERSION ? (unsigned)version - DATA_FORMAT_VERSION : 0;
     *out = (struct data_format){.version = version,
-                                .is_encrypted = version == DATA_FORMAT_VERSION_ENCRYPTED ||
-                                                version == DATA_FORMAT_VERSION_MAX,
-                                .is_tiered = version > DATA_FORMAT_VERSION_ENCRYPTED};
+                                .is_encrypted = step % 2,
+                                .bucket = (enum data_format_bucket)(step - step % 2)};
     size_t id_at = line.size + strlen(ENCRYPTED), id_size = sizeof(out->key_id) - 1;
     if (out->is_encrypted && file.size >= id_at + id_size)
         memcpy(out->key_id, file.data + id_at, id_size);
     return ERR_OK;
 }
 
-struct slice data_format_print(const char *key_id, bool is_tiered,
+struct slice data_format_print(const char *key_id, enum data_format_bucket bucket,
                                char buffer[DATA_FORMAT_READ_MAX])
 {
     int version = key_id ? DATA_FORMAT_VERSION_ENCRYPTED : DATA_FORMAT_VERSION;
-    (void)snprintf(buffer, DATA_FORMAT_READ_MAX, "%d%s%s\n",
-                   version + (is_tiered ? DATA_FORMAT_TIERED_STEP : 0), key_id ? ENCRYPTED : "",
-                   key_id ? key_id : "");
+    (void)snprintf(buffer, DATA_FORMAT_READ_MAX, "%d%s%s\n", version + (int)bucket,
+                   key_id ? ENCRYPTED : "", key_id ? key_id : "");
     return slice_text(buffer);
 }

@@ -5,6 +5,7 @@
 // Later versions may add lines. A directory without the file has format 1 or 2. Format 4 is format
 // 3 encrypted: its second line is "encrypted", a space, and 16 digits that identify the data key.
 // Formats 5 and 6 are formats 3 and 4 with logs that may have their old records in a bucket.
+// In formats 7 and 8, a ledger names the objects there.
 #pragma once
 
 #include "lib/base/err.h"
@@ -15,14 +16,16 @@
 #define DATA_KEY_FILE                 "data.key"       /* exists if the directory is encrypted */
 #define DATA_FORMAT_VERSION           3                /* of a plain directory */
 #define DATA_FORMAT_VERSION_ENCRYPTED 4
-#define DATA_FORMAT_TIERED_STEP       2 /* is added to either */
-#define DATA_FORMAT_VERSION_MAX       (DATA_FORMAT_VERSION_ENCRYPTED + DATA_FORMAT_TIERED_STEP)
+#define DATA_FORMAT_VERSION_MAX       8
 #define DATA_FORMAT_READ_MAX          64 /* bytes of the file that the check needs */
+
+/* The value is added to either version. */
+enum data_format_bucket { DATA_FORMAT_LOCAL = 0, DATA_FORMAT_TIERED = 2, DATA_FORMAT_LEDGER = 4 };
 
 struct data_format {
     uint64_t version;
     bool is_encrypted;
-    bool is_tiered;
+    enum data_format_bucket bucket;
     char key_id[17];
 };
 
@@ -32,5 +35,5 @@ struct data_format {
 NODISCARD enum err data_format_check(struct slice file, const char *dir, struct data_format *out,
                                      struct diag *diag);
 /* Returns the contents of the format file, in buffer. key_id is NULL for a plain directory. */
-struct slice data_format_print(const char *key_id, bool is_tiered,
+struct slice data_format_print(const char *key_id, enum data_format_bucket bucket,
                                char buffer[DATA_FORMAT_READ_MAX]);

@@ -12,6 +12,8 @@ enum s3_credentials {
     S3_CREDENTIALS_CONTAINER, /* the service of ECS or EKS at metadata_url */
 };
 
+struct s3_client;
+
 /* The strings must outlive the clients. NULL means not set. */
 struct s3_options {
     struct os *os;
@@ -25,6 +27,9 @@ struct s3_options {
     uint32_t attempt_count; /* 0 means 4 */
     int64_t trash_ms;       /* see trash.h */
     _Atomic bool *is_held;  /* the result of the last s3_trash_check() by any client; may be NULL */
+    /* Precedes each s3_trash_check(), and returns ERR_BUSY to forbid deletions. May be NULL. */
+    enum err (*guard)(void *arg, struct s3_client *client, struct diag *diag);
+    void *guard_arg;
 
     enum s3_credentials credentials;
     const char *access_key_id, *secret_access_key, *session_token;
@@ -36,10 +41,8 @@ struct s3_options {
 /* Returns ERR_INVALID with a message if the options cannot work. It makes no request. */
 NODISCARD enum err s3_options_check(const struct s3_options *options, struct diag *diag);
 
-/* One thread at a time may use a client. */
-struct s3_client;
-
-/* The options must have passed the check, and are copied. Returns NULL if there is no memory. */
+/* The options must have passed the check, and are copied. One thread at a time may use a client.
+ * Returns NULL if there is no memory. */
 struct s3_client *s3_client_open(const struct s3_options *options);
 /* Makes the current and all later calls return ERR_CANCELLED. Any thread may call it. */
 void s3_client_cancel(struct s3_client *client);

@@ -15,13 +15,20 @@ enum err s3_trash_check(struct s3_client *client)
     struct os *os = client->options.os;
     struct text text = {0};
     uint64_t begun_ns = os->ops->mono_ns(os);
-    enum err err = s3_get(client, S3_TRASH_HOLD, HOLD_SIZE_MAX, &text);
+    const struct s3_options *options = &client->options;
+    client->unheld_until_ns = 0;
+    enum err err =
+        options->guard ? options->guard(options->guard_arg, client, &client->diag) : ERR_OK;
+    if (err)
+        return err;
+    err = s3_get(client, S3_TRASH_HOLD, HOLD_SIZE_MAX, &text);
     text_deinit(&text);
-    client->unheld_until_ns = err == ERR_NOT_FOUND ? begun_ns + CHECK_NS : 0;
+    if (err == ERR_NOT_FOUND)
+        client->unheld_until_ns = begun_ns + CHECK_NS;
     if (err && err != ERR_NOT_FOUND)
         return err;
-    if (client->options.is_held)
-        atomic_store(client->options.is_held, !err);
+    if (options->is_held)
+        atomic_store(options->is_held, !err);
     if (!err)
         diag_set(&client->diag, "the bucket is held after a restore; run leat bucket release");
     return err ? ERR_OK : ERR_BUSY;

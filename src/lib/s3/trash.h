@@ -9,7 +9,8 @@
 
 #define S3_TRASH_HOLD "hold"
 
-/* Asks the store, and updates the option is_held. Returns ERR_BUSY if the bucket is held. */
+/* Asks the store, and updates the option is_held. Returns ERR_BUSY if the bucket is held, or if the
+ * option guard objects. */
 NODISCARD enum err s3_trash_check(struct s3_client *client);
 /* Returns the result of the last check, without a request. */
 bool s3_trash_is_held(const struct s3_client *client);

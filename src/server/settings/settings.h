@@ -189,6 +189,7 @@ struct server_settings {
         bool accepts_key;  /* --recover bucket-key */
         int64_t before_ms; /* --before; 0 without it */
         const char *from;  /* --from; NULL without it */
+        uint64_t writer;   /* --ledger; 0 without it */
         struct conf_place place;
         struct s3_options s3; /* without os and transport */
         const char *key_file; /* NULL: objects are stored in clear */

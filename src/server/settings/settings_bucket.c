@@ -205,8 +205,9 @@ enum err server_settings_bucket_finish(struct server_settings *settings,
                        "cluster that Leat has founded");
         return ERR_INVALID;
     }
-    if ((settings->bucket.before_ms || settings->bucket.from) && !settings->bucket.recovers) {
-        diag_set(diag, "--before and --from need --recover bucket");
+    if ((settings->bucket.before_ms || settings->bucket.from || settings->bucket.writer) &&
+        !settings->bucket.recovers) {
+        diag_set(diag, "--before, --from and --ledger need --recover bucket");
         return ERR_INVALID;
     }
     if (!settings->bucket.is_on)

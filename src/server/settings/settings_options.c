@@ -142,6 +142,13 @@ static enum err set_from(struct server_settings_load *load, struct slice value)
     return ERR_OK;
 }
 
+static enum err set_ledger(struct server_settings_load *load, struct slice value)
+{
+    if (!text_parse_u64(value, &load->settings->bucket.writer) || !load->settings->bucket.writer)
+        return complain(load, "the value must be a number that --recover bucket lists");
+    return ERR_OK;
+}
+
 static enum err set_decrypt(struct server_settings_load *load, struct slice value)
 {
     load->settings->act = SERVER_ACT_DECRYPT;
@@ -217,6 +224,7 @@ static const struct option options[] = {
     {"--recover", NULL, VALUE_NEEDED, false, set_recover, NULL},
     {"--before", NULL, VALUE_NEEDED, false, set_before, NULL},
     {"--from", NULL, VALUE_NEEDED, false, set_from, NULL},
+    {"--ledger", NULL, VALUE_NEEDED, false, set_ledger, NULL},
     {"--decrypt", NULL, VALUE_NONE, false, set_decrypt, NULL},
     {"--nats-listen", NULL, VALUE_NEEDED, false, set_nats_listen, "listen"},
 };
@@ -386,6 +394,7 @@ static const struct option nats_options[] = {
     {"--recover", NULL, VALUE_NEEDED, false, set_recover, NULL},
     {"--before", NULL, VALUE_NEEDED, false, set_before, NULL},
     {"--from", NULL, VALUE_NEEDED, false, set_from, NULL},
+    {"--ledger", NULL, VALUE_NEEDED, false, set_ledger, NULL},
     {"--decrypt", NULL, VALUE_NONE, false, set_decrypt, NULL},
     {"--logtime", "-T", VALUE_NONE, false, set_nothing, NULL},
     {"--logtime_utc", NULL, VALUE_NONE, false, set_nothing, NULL},
@@ -461,6 +470,7 @@ const char *server_settings_help(void)
            "topics from the bucket\n                     bucket-key: accepts another "
            "bucket.key_file\n      --before TIME  with --recover bucket: undo the deletions since "
            "TIME\n      --from ID      with --recover bucket: restore the topics of this cluster\n "
+           "     --ledger ID    with --recover bucket: continue this one of two histories\n "
            "     --decrypt      convert the encrypted data "
            "directory to a plain one, and exit\n  -v, --version      print the version and "
            "exit\n  -h, --help         print this help and exit\n\nADDR is address:port, "

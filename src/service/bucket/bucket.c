@@ -22,6 +22,8 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
         bucket_trash_init(bucket);
         bucket_key_load(bucket);
         err = bucket_topics_open(bucket);
+        enum err ledger_err = bucket_ledger_open(bucket);
+        err = err ? err : ledger_err;
     }
     if (!err && !tier_keys_init(&bucket->keys, options->secret, options->previous_secret))
         err = ERR_NO_MEMORY;
@@ -37,6 +39,8 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
         err = tier_open(&(struct tier_options){.store = options->store,
                                                .pool = bucket->pool,
                                                .keys = &bucket->keys,
+                                               .ledger = &bucket->ledger.names,
+                                               .stamp = bucket_ledger_stamp,
                                                .is_key_new = bucket->recorded_key_id < 0 ||
                                                              options->accepts_key,
                                                .is_held = &bucket->trash.is_held,
@@ -81,6 +85,7 @@ void bucket_start(struct bucket *bucket)
         bucket->cluster_id = broker_cluster_id(broker_of(bucket->core));
     if (bucket->options.accepts_key)
         bucket_key_record(bucket);
+    bucket_ledger_start(bucket);
     bucket_topics_start(bucket);
     bucket_trash_wake(bucket);
 }
@@ -97,6 +102,7 @@ void bucket_stop(struct bucket *bucket)
     tier_pool_stop(bucket->pool);
     tier_stop(bucket->tier);
     bucket_routes_stop(bucket);
+    bucket_ledger_stop(bucket);
     core_timer_cancel(bucket->core, &bucket->trash.timer);
     bucket_restore_stop(bucket);
     bucket_topics_stop(bucket);
@@ -109,6 +115,7 @@ void bucket_close(struct bucket *bucket)
     tier_pool_close(bucket->pool);
     tier_close(bucket->tier);
     tier_keys_deinit(&bucket->keys);
+    bucket_ledger_close(bucket);
     bucket_topics_close(bucket);
     bucket_restore_close(bucket);
     s3_transport_unload(bucket->libcurl);
@@ -137,8 +144,9 @@ static bool is_halted(const struct bucket *bucket, struct diag *out_why)
 
 static const char *topics_problem(const struct bucket *bucket)
 {
-    return bucket->topics.problem.text[0] ? bucket->topics.problem.text
-                                          : bucket->trash.problem.text;
+    return bucket->topics.problem.text[0]  ? bucket->topics.problem.text
+           : bucket->trash.problem.text[0] ? bucket->trash.problem.text
+                                           : bucket->ledger.problem.text;
 }
 
 void bucket_report_warning(const struct bucket *bucket, struct text *out)
@@ -155,6 +163,10 @@ void bucket_report_warning(const struct bucket *bucket, struct text *out)
     }
     if (bucket->restore_problem.text[0]) {
         text_add_format(out, "%s%s", separator, bucket->restore_problem.text);
+        return;
+    }
+    if (bucket->ledger.is_overtaken) {
+        text_add_format(out, "%s%s", separator, BUCKET_OVERTAKEN);
         return;
     }
     if (bucket_trash_is_held(bucket)) {

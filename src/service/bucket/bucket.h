@@ -16,6 +16,7 @@ struct bucket_options {
     bool restores;        /* without maps, nothing is tiered until bucket_restore() has succeeded */
     int64_t before_ms;    /* if positive, the restore undoes the deletions since this time */
     const char *from;     /* the cluster id whose topics the restore takes; may be NULL */
+    uint64_t writer;      /* of the ledger that the restore adopts; 0 means the latest */
     bool accepts_key;     /* although the objects have another one */
     bool maps;            /* the topics are a cluster's, whose controller chooses their ids */
     struct s3_options s3; /* checked; bucket_open() sets os, and loads a missing transport */

@@ -16,6 +16,7 @@ struct candidate {
 struct choice {
     struct bucket *bucket;
     struct s3_client *client;
+    struct tier_ledger *seen;
     struct text candidates;
     struct text clusters; /* "ID (topic NAME), ..."; a deleted topic counts only for this cluster */
     unsigned cluster_count;
@@ -78,8 +79,15 @@ static enum err candidates_take(const struct choice *choice, struct text *out, s
     for (size_t at = 0; at < choice->candidates.size; at += sizeof(struct candidate)) {
         struct candidate each;
         memcpy(&each, choice->candidates.data + at, sizeof(each));
-        if (!from || strcmp(each.cluster, from) == 0)
-            text_add(out, slice_make(&each.description, sizeof(each.description)));
+        if (from && !each.cluster[0])
+            log_error(core_logger(choice->bucket->core), "bucket",
+                      "the restore omits %s, which cannot be read or names no cluster",
+                      bucket_description_key(each.description).text);
+        if (from && strcmp(each.cluster, from) != 0)
+            continue;
+        text_add(out, slice_make(&each.description, sizeof(each.description)));
+        if (each.cluster[0])
+            tier_ledger_add_cluster(choice->seen, each.cluster);
     }
     if (out->failed)
         return ERR_NO_MEMORY;
@@ -94,9 +102,9 @@ static enum err candidates_take(const struct choice *choice, struct text *out, s
 }
 
 enum err bucket_choice_make(struct bucket *bucket, struct s3_client *client, struct text *out,
-                            struct diag *diag)
+                            struct tier_ledger *seen, struct diag *diag)
 {
-    struct choice choice = {.bucket = bucket, .client = client};
+    struct choice choice = {.bucket = bucket, .client = client, .seen = seen};
     struct s3_listing listing = {
         .prefix = BUCKET_TOPICS_DIR, .each = description_found, .arg = &choice};
     enum err err = s3_list(client, &listing);
@@ -105,6 +113,11 @@ enum err bucket_choice_make(struct bucket *bucket, struct s3_client *client, str
         err = s3_list(client, &listing);
     if (!err)
         err = candidates_take(&choice, out, diag);
+    for (size_t at = 0; !err && at < out->size; at += sizeof(struct bucket_description)) {
+        struct bucket_description each;
+        memcpy(&each, out->data + at, sizeof(each));
+        err = tier_topic_stamps(client, &each.id, seen);
+    }
     text_deinit(&choice.candidates);
     text_deinit(&choice.clusters);
     return err;

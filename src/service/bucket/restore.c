@@ -14,7 +14,6 @@
 #include "lib/base/slice_prefix.h"
 #include "lib/base/units.h"
 #include "lib/json/json.h"
-#include "lib/s3/trash.h"
 #include "service/bucket/state.h"
 
 #define CLAIM_SIZE_MAX 4096
@@ -36,6 +35,7 @@ struct bucket_restore {
     void *arg;
     struct tier_job job;
     struct text found; /* of struct bucket_description */
+    struct tier_ledger seen;
     size_t next;
     struct diag problem;
     size_t topic_count;
@@ -468,6 +468,22 @@ static void release_done(struct tier_job *job)
         summary_report(restore);
 }
 
+static void ledger_stored(struct tier_job *job)
+{
+    struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
+    struct bucket *bucket = restore->bucket;
+    if (is_stopped(restore))
+        return;
+    if (job->err) {
+        fail(restore, job->diag.text);
+        return;
+    }
+    summary_report(restore);
+    tier_pause(bucket->tier, false);
+    core_timer_set(bucket->core, &bucket->topics.timer, core_now_ns(bucket->core));
+    restore->done(restore->arg, NULL);
+}
+
 static void producer_ids_stored(struct broker_call *call)
 {
     struct bucket_restore *restore = CONTAINER_OF(call, struct bucket_restore, producer.call);
@@ -478,11 +494,9 @@ static void producer_ids_stored(struct broker_call *call)
         fail(restore, err_text(call->err));
         return;
     }
-    summary_report(restore);
     bucket->options.restores = false;
-    tier_pause(bucket->tier, false);
-    core_timer_set(bucket->core, &bucket->topics.timer, core_now_ns(bucket->core));
-    restore->done(restore->arg, NULL);
+    restore->job = (struct tier_job){.done = ledger_stored, .core = bucket->core};
+    bucket_ledger_submit(bucket, &restore->job, BUCKET_STAMP);
 }
 
 static void topic_next(struct bucket_restore *restore)
@@ -509,20 +523,16 @@ static void topic_next(struct bucket_restore *restore)
     broker_producer_id_get(bucket->core, &restore->producer);
 }
 
-/* The hold also stops the deletions of the earlier server, if that still runs. */
 static enum err list_run(struct tier_job *job, struct s3_client *client)
 {
     struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
-    enum err err = bucket_choice_make(restore->bucket, client, &restore->found, &job->diag);
-    if (err)
-        return err;
-    atomic_store(&restore->bucket->trash.is_held, true);
-    return s3_put(client, S3_TRASH_HOLD, &(struct s3_body){.data = ""});
+    return bucket_choice_make(restore->bucket, client, &restore->found, &restore->seen, &job->diag);
 }
 
-static void list_done(struct tier_job *job)
+static void adopted(struct tier_job *job)
 {
     struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
+    restore->bucket->ledger.seen = NULL;
     if (is_stopped(restore))
         return;
     if (job->err)
@@ -531,10 +541,26 @@ static void list_done(struct tier_job *job)
         topic_next(restore);
 }
 
+/* The adoption holds the bucket, which also stops the deletions of the earlier server. */
+static void list_done(struct tier_job *job)
+{
+    struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
+    if (is_stopped(restore))
+        return;
+    if (job->err) {
+        fail(restore, job->diag.text);
+        return;
+    }
+    *job = (struct tier_job){.done = adopted, .core = restore->bucket->core};
+    restore->bucket->ledger.seen = &restore->seen;
+    bucket_ledger_submit(restore->bucket, job, BUCKET_ADOPT);
+}
+
 static void attempt(struct bucket_restore *restore)
 {
     struct bucket *bucket = restore->bucket;
     text_clear(&restore->found);
+    tier_ledger_deinit(&restore->seen);
     restore->next = restore->topic_count = restore->gap_count = 0;
     restore->problem.text[0] = 0;
     restore->job = (struct tier_job){.run = list_run, .done = list_done};
@@ -590,6 +616,7 @@ void bucket_restore_close(struct bucket *bucket)
     struct bucket_restore *restore = bucket->restore;
     if (restore) {
         text_deinit(&restore->found);
+        tier_ledger_deinit(&restore->seen);
         text_deinit(&restore->description);
         arena_deinit(&restore->arena);
     }

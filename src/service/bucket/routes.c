@@ -27,11 +27,18 @@ static bool admit(struct bucket *bucket, struct admin_call *call, enum security_
     return false;
 }
 
-static void submit(struct bucket *bucket, struct admin_call *call, struct tier_job job)
+/* `need` is a bucket_need, or 0. */
+static void submit(struct bucket *bucket, struct admin_call *call, struct tier_job job,
+                   unsigned need)
 {
+    job.core = bucket->core;
+    job.lane = TIER_LANE_READ;
     bucket->routes.call = call;
     bucket->routes.job = job;
-    tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_READ, &bucket->routes.job);
+    if (need)
+        bucket_ledger_submit(bucket, &bucket->routes.job, need);
+    else
+        tier_pool_forward(bucket->pool, bucket->core, &bucket->routes.job);
 }
 
 /* Ends the object that the writer has begun. */
@@ -88,7 +95,7 @@ static void test_done(struct tier_job *job)
 static void test_page(void *arg, struct slice query, struct admin_call *call)
 {
     if (admit(arg, call, SECURITY_ACL_DESCRIBE))
-        submit(arg, call, (struct tier_job){.run = test_run, .done = test_done});
+        submit(arg, call, (struct tier_job){.run = test_run, .done = test_done}, 0);
 }
 
 /* --- the check -------------------------------------------------------------------------------- */
@@ -120,6 +127,7 @@ static void check_done(struct tier_job *job)
     json_object(w, NULL);
     if (!topic) {
         json_bool(w, "held", atomic_load(&bucket->trash.is_held));
+        json_bool(w, "overtaken", bucket->ledger.is_overtaken);
         answer(call, w, &text);
         return;
     }
@@ -173,7 +181,8 @@ static void check_page(void *arg, struct slice query, struct admin_call *call)
             retention_ms < 0 ? INT64_MIN : core_wall_ms(bucket->core) - retention_ms;
         review->retention_bytes = topic->config->retention_bytes;
     }
-    submit(bucket, call, (struct tier_job){.run = check_run, .done = check_done});
+    submit(bucket, call, (struct tier_job){.run = check_run, .done = check_done},
+           name.data && topic ? 0 : BUCKET_CHECK);
 }
 
 /* --- the release ------------------------------------------------------------------------------ */
@@ -181,7 +190,9 @@ static void check_page(void *arg, struct slice query, struct admin_call *call)
 static enum err release_run(struct tier_job *job, struct s3_client *client)
 {
     enum err err = s3_delete(client, S3_TRASH_HOLD);
-    return err ? err : s3_trash_check(client);
+    if (!err)
+        err = s3_trash_check(client);
+    return err == ERR_BUSY && atomic_load(&bucket_of(job)->ledger.names.is_doubted) ? ERR_OK : err;
 }
 
 static void release_done(struct tier_job *job)
@@ -196,7 +207,8 @@ static void release_done(struct tier_job *job)
 static void release_page(void *arg, struct slice query, struct admin_call *call)
 {
     if (admit(arg, call, SECURITY_ACL_ALTER))
-        submit(arg, call, (struct tier_job){.run = release_run, .done = release_done});
+        submit(arg, call, (struct tier_job){.run = release_run, .done = release_done},
+               BUCKET_RELEASE);
 }
 
 void bucket_routes_init(struct bucket *bucket)

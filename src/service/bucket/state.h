@@ -3,9 +3,11 @@
 #pragma once
 
 #include "broker/broker.h"
+#include "broker/registry/registry.h"
 #include "lib/s3/probe.h"
 #include "service/bucket/bucket.h"
 #include "store/tier/tier.h"
+#include "store/tier/tier_branch.h"
 
 /* One request of an operator runs at a time. */
 struct bucket_routes {
@@ -45,6 +47,56 @@ struct bucket_trash {
     int64_t left_ms; /* until the next of the other markers has aged */
 };
 
+#define BUCKET_OVERTAKEN                                                                           \
+    "the bucket has a later history than this data, so nothing is copied or deleted there; to "    \
+    "continue after it, start leatd once with --recover bucket; to give it up, run leat bucket "   \
+    "release"
+
+/* The work of the ledger that must precede a job. */
+enum bucket_need {
+    BUCKET_STAMP = 1,
+    BUCKET_CHECK = 2,   /* a comparison with the ledgers in the bucket */
+    BUCKET_RELEASE = 4, /* the same, and all other histories are disregarded */
+    BUCKET_ADOPT = 8,   /* the same, and the latest history of `seen` is continued */
+};
+
+struct bucket_ledger {
+    struct tier_ledger names;
+    const struct tier_ledger *seen; /* the writers and clusters of a restore, or NULL */
+    struct tier_stamp stamp;        /* the last one of this process */
+    struct tier_stamp shared;       /* the last one that was sent to the registry */
+    uint64_t stored_count;          /* the change of `names` that the catalogue has */
+    bool is_overtaken;
+    bool is_formatted;
+    bool is_backup;     /* a node's backup has started recently */
+    bool is_behind;     /* see store_remote_behind_set() */
+    uint64_t behind_ns; /* when both end; 0 until the bucket has answered */
+    bool must_hold, must_share, must_publish;
+    struct broker_registry *registry; /* NULL unless a cluster shares the ledger */
+    struct broker_registry_listener listener;
+    char key[24];
+    struct list waiting; /* of jobs, for the next round */
+    unsigned next_needs;
+    bool is_due;
+    struct core_timer timer;
+    unsigned failures;
+    struct diag problem; /* empty unless rounds keep failing */
+    /* The current round. */
+    bool is_busy, has_looked, is_numbered, is_saved;
+    struct list served;
+    unsigned needs;
+    unsigned step;
+    enum err err;
+    struct diag diag;
+    struct broker_registry_call call;
+    struct tier_job job;
+    /* The job owns these. */
+    struct tier_branch *branches;
+    struct text bytes;
+    uint64_t published; /* the number of this process's ledger in the bucket */
+    uint64_t sweep_ns;
+};
+
 /* One job for a topic runs at a time. */
 struct bucket_topics {
     struct map by_id; /* of the topics that have, or may have, objects */
@@ -59,6 +111,7 @@ struct bucket_topics {
     struct text description; /* empty: the job deletes the description */
     unsigned failures;
     struct diag problem; /* empty after a success */
+    bool is_stamped;     /* the ledger has had a number since the last change of a topic */
     bool lacks_memory;   /* while the catalogue was read */
 };
 
@@ -74,6 +127,7 @@ struct bucket {
     char feature[32];
     int64_t recorded_key_id; /* by an earlier run; -1: none is recorded */
     struct bucket_routes routes;
+    struct bucket_ledger ledger;
     struct bucket_trash trash;
     struct bucket_topics topics;
     struct bucket_restore *restore; /* NULL unless the server was started to restore */
@@ -109,6 +163,27 @@ NODISCARD enum err bucket_description_move(struct s3_client *client,
 /* Records the deletion of the objects with this id. It can be repeated. */
 NODISCARD enum err bucket_description_discard(struct s3_client *client, const struct uuid *stored);
 
+/* --- ledger.c --- */
+NODISCARD enum err bucket_ledger_open(struct bucket *bucket);
+void bucket_ledger_start(struct bucket *bucket);
+/* The waiting jobs end inside the call. */
+void bucket_ledger_stop(struct bucket *bucket);
+void bucket_ledger_close(struct bucket *bucket);
+/* Takes a job with its core and lane, and calls tier_pool_forward() after the next round. The job
+ * gets ERR_OFFLINE if that fails, and ERR_FENCED instead of a stamp if this server is overtaken. */
+void bucket_ledger_submit(struct bucket *bucket, struct tier_job *job, enum bucket_need need);
+/* The same with BUCKET_STAMP. The argument is the bucket. */
+void bucket_ledger_stamp(void *arg, struct tier_job *job);
+/* Call every few seconds. Returns false while the bucket may have a later history. */
+bool bucket_ledger_tick(struct bucket *bucket);
+
+/* --- branch.c --- */
+/* Both change the ledger according to the branches that the current round has found. The second
+ * disregards the branches that continue a disregarded one, and on a release all that are related.
+ */
+NODISCARD enum err bucket_branch_adopt(struct bucket *bucket, struct diag *diag);
+void bucket_branch_disregard(struct bucket_ledger *ledger, bool is_released);
+
 /* --- trash.c --- */
 void bucket_trash_init(struct bucket *bucket);
 /* Checks the hold and the markers soon. */
@@ -126,10 +201,12 @@ bool bucket_key_settle(struct bucket *bucket);
 void bucket_key_record(void *arg);
 
 /* --- choice.c --- */
-/* For a job: appends a struct bucket_description for each topic that a restore takes. It fails,
- * with a message in diag, if there is none or the operator must choose. */
+/* For a job: appends a struct bucket_description for each topic that a restore takes, and fills
+ * `seen` as for the ledger. It fails, with a message in diag, if there is none or the operator must
+ * choose. */
 NODISCARD enum err bucket_choice_make(struct bucket *bucket, struct s3_client *client,
-                                      struct text *out, struct diag *diag);
+                                      struct text *out, struct tier_ledger *seen,
+                                      struct diag *diag);
 
 /* --- restore.c --- */
 NODISCARD enum err bucket_restore_open(struct bucket *bucket);

@@ -158,6 +158,7 @@ static enum err job_run(struct tier_job *job, struct s3_client *client)
     struct os *os = bucket->options.s3.os;
     uint8_t salt[16];
     struct tier_topic *ids = &topics->ids;
+    ids->has_ledger |= job->stamp.number > 0 && !topics->deletes;
     enum err err = tier_keys_sync(&bucket->keys, client);
     if (!err && bucket->options.maps && uuid_equal(&ids->id, &ids->stored))
         err = tier_topic_find(client, ids, !topics->deletes, &job->diag);
@@ -198,13 +199,14 @@ static void job_done(struct tier_job *job)
     struct bucket_topics *topics = &bucket->topics;
     struct bucket_topic *topic = topics->current;
     /* If another server has restored a topic, that server owns its objects. */
-    bool has_failed = job->err && job->err != ERR_FENCED;
+    bool has_failed = job->err && (job->err != ERR_FENCED || bucket->ledger.is_overtaken);
     topics->current = NULL;
     if (tier_pool_is_stopped(bucket->pool))
         return;
+    topics->is_stamped &= !has_failed;
     topic->stored = topics->ids.stored;
     topic->is_checked = topics->ids.is_checked;
-    if (has_failed && topics->failures == 0 && job->err != ERR_BUSY)
+    if (has_failed && topics->failures == 0 && job->err != ERR_BUSY && job->err != ERR_FENCED)
         log_warn(core_logger(bucket->core), "bucket", "cannot %s a topic in the bucket: %s",
                  topics->deletes ? "delete" : "describe", job->diag.text);
     diag_set(&topics->problem, "%s", has_failed ? job->diag.text : "");
@@ -254,6 +256,20 @@ static void describe(const struct bucket *bucket, const struct broker_topic *top
     json_end(w);
 }
 
+/* The number shows a restored backup that its settings are out of date. One serves many topics. */
+static void job_submit(struct bucket *bucket)
+{
+    struct bucket_topics *topics = &bucket->topics;
+    bool is_stamped = topics->is_stamped && !atomic_load(&bucket->ledger.names.is_doubted);
+    topics->is_stamped = true;
+    topics->job = (struct tier_job){
+        .run = job_run, .done = job_done, .core = bucket->core, .lane = TIER_LANE_LIST};
+    if (is_stamped)
+        tier_pool_forward(bucket->pool, bucket->core, &topics->job);
+    else
+        bucket_ledger_submit(bucket, &topics->job, BUCKET_STAMP);
+}
+
 static void job_start(struct bucket *bucket, struct bucket_topic *topic)
 {
     struct bucket_topics *topics = &bucket->topics;
@@ -272,17 +288,18 @@ static void job_start(struct bucket *bucket, struct bucket_topic *topic)
         schedule(topic, RETRY_NS);
     } else if (topic->is_deleted || !topic->is_described || topic->crc != topics->crc) {
         topics->current = topic;
-        topics->ids = (struct tier_topic){.id = topic->id,
-                                          .stored = topic->stored,
-                                          .is_deleted = topic->is_deleted,
-                                          .is_checked = topic->is_checked,
-                                          .epochs = topic->epochs,
-                                          .epoch_count = topic->epoch_count};
+        topics->ids =
+            (struct tier_topic){.id = topic->id,
+                                .stored = topic->stored,
+                                .is_deleted = topic->is_deleted,
+                                .has_ledger = !topic->is_deleted && bucket->ledger.is_formatted,
+                                .is_checked = topic->is_checked,
+                                .epochs = topic->epochs,
+                                .epoch_count = topic->epoch_count};
         topics->deletes = topic->is_deleted;
         /* Invariants 1 and 3: only a recorded deletion purges, and never during a restore. */
         DCHECK(!topics->deletes || (topic->is_recorded && !live && !bucket->options.restores));
-        topics->job = (struct tier_job){.run = job_run, .done = job_done};
-        tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_LIST, &topics->job);
+        job_submit(bucket);
     }
 }
 
@@ -342,6 +359,7 @@ static void topic_changed(struct bucket *bucket, const struct broker_topic *vers
         fact_put(topic, SLICE_NULL, fact_removed);
         topic->is_recorded = false;
     }
+    bucket->topics.is_stamped = false;
     topic->is_local = is_local;
     topic->is_deleted = is_deleted;
     topic->image = broker_tier_image_serial(bucket->core);

@@ -89,7 +89,6 @@ static void job_start(struct bucket *bucket,
     tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_LIST, &bucket->trash.job);
 }
 
-/* An outage at startup must not stop retention on the disk. Deletions check the hold anyway. */
 static void round_end(struct bucket *bucket, enum err err)
 {
     struct bucket_trash *trash = &bucket->trash;
@@ -102,9 +101,7 @@ static void round_end(struct bucket *bucket, enum err err)
         pause_ns = MIN(pause_ns, trash->noted_ns - core_now_ns(bucket->core));
     if (!bucket_key_settle(bucket))
         pause_ns = MIN(pause_ns, TICK_NS);
-    if (has_failed && !trash->is_checked)
-        atomic_store(&trash->is_held, false);
-    trash->is_checked = true;
+    trash->is_checked |= !has_failed && !atomic_load(&bucket->ledger.names.is_doubted);
     trash->is_busy = false;
     trash->failures = has_failed ? trash->failures + 1 : 0;
     diag_set(&trash->problem, "%s", has_failed ? trash->job.diag.text : "");
@@ -140,6 +137,10 @@ static void timer_run(struct core *core, struct core_timer *timer)
     uint64_t now_ns = core_now_ns(core);
     if (trash->is_busy || bucket->options.restores)
         return;
+    if (!bucket_ledger_tick(bucket)) {
+        core_timer_set(core, timer, now_ns + TICK_NS);
+        return;
+    }
     if (now_ns < trash->due_ns && !atomic_load(&trash->is_held)) {
         core_timer_set(core, timer, MIN(trash->due_ns, now_ns + TICK_NS));
         return;
@@ -176,5 +177,6 @@ void bucket_trash_note(struct bucket *bucket)
 
 bool bucket_trash_is_held(const struct bucket *bucket)
 {
-    return bucket->trash.is_checked && atomic_load(&bucket->trash.is_held);
+    return bucket->ledger.is_overtaken ||
+           (bucket->trash.is_checked && atomic_load(&bucket->trash.is_held));
 }

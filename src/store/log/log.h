@@ -226,6 +226,7 @@ struct store {
     bool has_journal_loss;        /* loss.h */
     bool is_claimed;
     _Atomic bool is_draining;
+    _Atomic bool is_behind_bucket;
     bool is_closing;
     unsigned drain_pending;
     void (*drain_done)(void *arg);

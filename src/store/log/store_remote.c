@@ -23,6 +23,16 @@ void store_remote_lead_set(struct store_log *log, bool is_leader)
     log_tier_notice(log);
 }
 
+void store_remote_behind_set(struct store *store, bool is_behind)
+{
+    atomic_store(&store->is_behind_bucket, is_behind);
+}
+
+bool store_remote_is_behind(const struct store_log *log)
+{
+    return atomic_load(&log->store->is_behind_bucket);
+}
+
 enum err store_remote_prepare(struct store_log *log, const struct store_remote_range *range)
 {
     return log->tier.state ? log->store->tier_ops->prepare(log, range) : ERR_UNSUPPORTED;

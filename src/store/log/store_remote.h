@@ -14,6 +14,10 @@ int64_t store_remote_copied(const struct store_log *log);
 /* Among replicas, only the leader writes to the bucket. An unreplicated log always writes. */
 void store_remote_lead_set(struct store_log *log, bool is_leader);
 
+/* While this is set, any log may lack records that the bucket has, even if it is in sync. */
+void store_remote_behind_set(struct store *store, bool is_behind);
+bool store_remote_is_behind(const struct store_log *log);
+
 /* The records [start, end) that a leader reports to be in the bucket. */
 struct store_remote_range {
     int64_t start;

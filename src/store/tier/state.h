@@ -5,6 +5,7 @@
 #include "store/log/log.h"
 #include "store/tier/tier.h"
 #include "store/tier/tier_mapping.h"
+#include "store/tier/tier_owner.h"
 
 #define TIER_DELETE_COUNT_MAX 1000 /* in one job */
 
@@ -29,6 +30,8 @@ struct tier {
     struct store *store;
     struct tier_pool *pool;
     struct tier_keys *keys;
+    struct tier_ledger *ledger;
+    void (*stamp)(void *arg, struct tier_job *job);
     char owner[UUID_TEXT_SIZE + 1];
     _Atomic bool is_paused;
     _Atomic bool *is_held; /* see lib/s3/trash.h */
@@ -65,6 +68,8 @@ struct tier_log {
     bool is_paused; /* the log refuses appends, because tiering is paused */
     bool is_busy;
     bool is_surveyed;
+    bool has_ledger;   /* a copy has shut release 0.4 out, and a survey has followed it */
+    bool is_stamped;   /* such a copy has succeeded */
     bool is_flushed;   /* a checkpoint was requested for the next copy */
     unsigned failures; /* consecutive steps that have failed */
     unsigned misses;   /* consecutive surveys after which no segment was removed */
@@ -125,6 +130,8 @@ void *tier_work_new(struct tier_log *state, const struct tier_work_ops *ops, siz
 /* Charges the budget until the work is freed. */
 NODISCARD bool tier_work_charge(struct tier_work *work, size_t size);
 void tier_work_submit(struct tier_work *work);
+/* The same for a work that writes to the bucket, and gets a stamp first. */
+void tier_work_submit_write(struct tier_work *work);
 void tier_work_free(struct tier_work *work);
 /* Returns this server as the owner of the work's log. */
 struct tier_owner tier_work_self(const struct tier_work *work);
@@ -133,6 +140,18 @@ void tier_log_unref(struct tier_log *state);
 void tier_log_report(struct tier_log *state, enum tier_duty duty, const char *problem);
 /* Schedules a call of tier_step(). */
 void tier_log_wake(struct tier_log *state);
+/* Returns a scope for a job that belongs to no log. */
+static inline struct tier_scope tier_state_scope(const struct tier *tier, struct s3_client *client,
+                                                 struct diag *diag)
+{
+    return (struct tier_scope){
+        .keys = tier->keys, .ledger = tier->ledger, .client = client, .diag = diag};
+}
+/* Whether retention and deletions must wait. */
+static inline bool tier_state_is_held(const struct tier *tier)
+{
+    return atomic_load(tier->is_held) || atomic_load(&tier->ledger->is_doubted);
+}
 static inline uint64_t tier_state_now_ns(const struct tier_log *state)
 {
     return core_now_ns(state->home->core);

@@ -89,6 +89,7 @@ void *tier_work_new(struct tier_log *state, const struct tier_work_ops *ops, siz
                   .start = log->start,
                   .end = MAX(log->start, MIN(log->committed, log->retention.high)),
                   .keys = state->home->tier->keys,
+                  .ledger = state->home->tier->ledger,
                   .diag = &work->job.diag},
         .ops = ops,
         .key = log->key,
@@ -119,6 +120,25 @@ void tier_work_submit(struct tier_work *work)
     tier_pool_submit(work->tier->pool, work->owner->home->core, work->ops->lane, &work->job);
 }
 
+static void write_arrives(struct core *core, struct core_message *message)
+{
+    struct tier_work *work = CONTAINER_OF(message, struct tier_work, job.message);
+    work->tier->stamp(work->tier->arg, &work->job);
+}
+
+void tier_work_submit_write(struct tier_work *work)
+{
+    if (!work->tier->stamp) {
+        tier_work_submit(work);
+        return;
+    }
+    work->job.core = work->owner->home->core;
+    work->job.lane = work->ops->lane;
+    work->job.writes = true;
+    work->job.message.run = write_arrives;
+    core_send(work->job.core, 0, &work->job.message);
+}
+
 void tier_work_free(struct tier_work *work)
 {
     if (work->ops->release)
@@ -133,7 +153,8 @@ void tier_work_free(struct tier_work *work)
 
 struct tier_owner tier_work_self(const struct tier_work *work)
 {
-    struct tier_owner self = {.epoch = MAX(epochs_last(&work->scope.epochs), 0)};
+    struct tier_owner self = {.epoch = MAX(epochs_last(&work->scope.epochs), 0),
+                              .has_ledger = work->job.stamp.number > 0};
     memcpy(self.id, work->tier->owner, sizeof(self.id));
     if (work->scope.mapping && !uuid_equal(&work->scope.mapping->stored, &work->key.topic))
         uuid_to_text(&work->key.topic, self.id);
@@ -213,7 +234,7 @@ static void notice(struct store_log *log)
     }
     if (!state)
         return;
-    log->keeps_records = atomic_load(tier->is_held);
+    log->keeps_records = tier_state_is_held(tier);
     if (atomic_load(&tier->is_paused) && log->refuses == ERR_OK) {
         state->is_paused = true;
         log->refuses = ERR_BUSY;
@@ -323,6 +344,8 @@ enum err tier_open(const struct tier_options *options, struct tier **out)
     if (!tier)
         return ERR_NO_MEMORY;
     tier->keys = options->keys;
+    tier->ledger = options->ledger;
+    tier->stamp = options->stamp;
     tier->store = store;
     tier->pool = options->pool;
     tier->is_halted = options->is_halted;

@@ -12,8 +12,12 @@ struct tier;
 struct tier_options {
     struct store *store;
     struct tier_pool *pool;
-    struct tier_keys *keys; /* they must outlive the room */
-    bool is_key_new;        /* earlier objects may have another key, so each log looks for them */
+    struct tier_keys *keys;     /* they must outlive the room */
+    struct tier_ledger *ledger; /* likewise */
+    /* Called on core 0 with a job that will write. It sets the stamp and calls tier_pool_forward().
+     * Without it, objects have the names of release 0.4. */
+    void (*stamp)(void *arg, struct tier_job *job);
+    bool is_key_new; /* earlier objects may have another key, so each log looks for them */
     /* These two are as in the options of the pool's clients. Retention waits during a hold. */
     _Atomic bool *is_held;
     int64_t trash_ms;
@@ -51,6 +55,7 @@ struct tier_topic {
     struct uuid id;
     struct uuid stored; /* the id in its keys; differs from id if a cluster has restored it */
     bool is_deleted;
+    bool has_ledger; /* see struct tier_owner */
     bool is_checked; /* tier_topic_check() has passed all partitions of the deleted topic */
     /* Of a deleted topic's partitions; the others count as 0. A restored backup has later ones. */
     const int32_t *epochs;
@@ -62,6 +67,9 @@ struct tier_topic {
 /* Returns ERR_FENCED, described in diag, if another server has restored the topic. */
 NODISCARD enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
                                     struct tier_topic *topic, struct diag *diag);
+/* Adds the stamps of all the topic's objects to `seen`. */
+NODISCARD enum err tier_topic_stamps(struct s3_client *client, const struct uuid *stored,
+                                     struct tier_ledger *seen);
 /* Deletes the objects of a topic whose marker has aged. Returns ERR_AGAIN after 1,000 objects. */
 NODISCARD enum err tier_topic_purge(struct s3_client *client, const struct uuid *stored,
                                     int64_t marked_ms);

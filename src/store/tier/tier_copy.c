@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "lib/s3/trash.h"
 #include "store/log/read_file.h"
 #include "store/tier/state.h"
 
@@ -14,7 +13,6 @@ struct copy {
     struct tier_work work;
     struct tier_object object; /* scan() replaces the requested base and end by actual ones */
     bool is_lost;              /* the records are lost; an empty object marks the gap */
-    bool needs_release;        /* it waits while the bucket is held */
     char path[LOG_PATH_SIZE];
     struct read_scope segment; /* borrows the work's epochs */
     struct read_step step;
@@ -173,6 +171,7 @@ static enum err upload(struct copy *copy)
     object->index_size = (uint32_t)copy->index.size;
     object->state_size = (uint32_t)copy->state.size;
     object->key_id = scope->keys->key.id;
+    object->stamp = copy->work.job.stamp;
     const struct tier_name name = tier_object_name(scope->dir, object);
     copy->frame = object->key_id ? malloc(TIER_SEAL_FRAME_SIZE + TIER_SEAL_TAG_SIZE) : NULL;
     copy->frame_number = UINT64_MAX;
@@ -190,9 +189,7 @@ static enum err copy_run(struct tier_work *work)
 {
     struct copy *copy = CONTAINER_OF(work, struct copy, work);
     const struct tier_owner self = tier_work_self(work);
-    enum err err = tier_walk_owner_check(&work->scope, &self);
-    if (!err && copy->needs_release)
-        err = s3_trash_check(work->scope.client);
+    enum err err = tier_owner_check(&work->scope, &self);
     if (err)
         return err == ERR_CORRUPT ? ERR_FENCED : err;
     copy->window.fd = -1;
@@ -262,6 +259,7 @@ static void copy_done(struct tier_work *work)
     } else if (!work->job.err) {
         state->copied = copy->object.end;
         state->pending_ns = 0;
+        state->is_stamped = work->job.stamp.number > 0;
     } else {
         state->is_surveyed = false; /* the object may have been stored despite the error */
     }
@@ -278,16 +276,6 @@ static bool copy_describe(struct copy *copy, const struct store_log *log)
     copy->work.charged += aborted_size; /* transactions_aborted() has charged them */
     return producers_encode(&log->producers, span.to, &copy->producers) == ERR_OK &&
            tier_work_charge(&copy->work, WINDOW_SIZE + aborted_size + 2 * copy->producers.size);
-}
-
-/* A restore aborts the transactions that were open in its backup. The earlier server may have
- * committed them, and would take an object of its own epoch for a copy of its records. */
-static bool contradicts_earlier_server(const struct copy *copy, const struct store_log *log)
-{
-    bool is_found = false;
-    for (uint32_t i = 0; i < copy->aborted_count && !tier_state_is_replica(log); i++)
-        is_found |= epochs_at(&log->epochs, copy->aborted[i].last_offset) > copy->object.epoch;
-    return is_found;
 }
 
 static bool copy_submit(struct tier_log *state, const struct segment *segment, int64_t from,
@@ -321,8 +309,7 @@ static bool copy_submit(struct tier_log *state, const struct segment *segment, i
         tier_work_free(&copy->work);
         return false;
     }
-    copy->needs_release = contradicts_earlier_server(copy, log);
-    tier_work_submit(&copy->work);
+    tier_work_submit_write(&copy->work);
     return true;
 }
 

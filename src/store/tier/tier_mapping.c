@@ -74,11 +74,9 @@ static enum err mapping_put(const struct tier_scope *scope, const struct store_l
     le64_put(fields + 24, (uint64_t)mapping->first);
     le64_put(fields + 32, (uint64_t)mapping->end);
     tier_object_state_write(&bytes, &mapping->epochs, slice_make(fields, sizeof(fields)));
-    struct s3_body body = {.size = bytes.size, .data = bytes.data, .only_if_absent = true};
-    enum err err = bytes.failed ? ERR_NO_MEMORY : s3_put(scope->client, name_of(key).text, &body);
-    body.only_if_absent = false;
-    if (err == ERR_INVALID) /* The condition only guards against two nodes that restore at once. */
-        err = s3_put(scope->client, name_of(key).text, &body);
+    /* The condition only guards against two nodes that restore at once. */
+    const struct s3_body body = {.size = bytes.size, .data = bytes.data, .only_if_absent = true};
+    enum err err = bytes.failed ? ERR_NO_MEMORY : tier_walk_put(scope, name_of(key).text, body);
     text_deinit(&bytes);
     return err;
 }
@@ -155,7 +153,7 @@ static enum err mapping_make(const struct tier_scope *scope, int64_t before_ms,
     if (!err)
         err = tier_history_gaps(scope, &history, &map->gap_count, &map->gaps);
     if (!err)
-        err = tier_walk_owner(scope, &owner);
+        err = tier_owner_get(scope, &owner);
     *out = (struct tier_mapping){.stored = map->stored,
                                  .shift = 1 + MAX(MAX(owner.epoch, history.epoch), 0),
                                  .first = history.first,
@@ -171,9 +169,10 @@ static enum err mapping_make(const struct tier_scope *scope, int64_t before_ms,
 enum err tier_map(const struct tier *tier, struct s3_client *client, struct tier_map *map,
                   struct diag *diag)
 {
-    struct tier_scope scope = {.keys = tier->keys, .client = client, .diag = diag};
+    struct tier_scope scope = tier_state_scope(tier, client, diag);
     struct tier_mapping mapping = {0};
     struct tier_owner owner;
+    scope.needs_all = true;
     tier_mapping_dir(&scope, &map->stored, map->key.partition);
     enum err err = mapping_get(&scope, &map->key, &mapping);
     if (err == ERR_NOT_FOUND)
@@ -184,14 +183,14 @@ enum err tier_map(const struct tier *tier, struct s3_client *client, struct tier
         return ERR_EXISTS;
     }
     if (!err)
-        err = tier_walk_owner(&scope, &owner);
+        err = tier_owner_get(&scope, &owner);
     map->first = mapping.first;
     map->end = mapping.end;
     if (err || owner.epoch >= mapping.shift) /* a repetition must not undo a later restore */
         return err;
     uuid_to_text(&map->key.topic, owner.id);
     owner.epoch = mapping.shift;
-    return tier_walk_owner_put(&scope, &owner);
+    return tier_owner_put(&scope, &owner);
 }
 
 enum err tier_topic_find(struct s3_client *client, struct tier_topic *topic, bool is_patient,

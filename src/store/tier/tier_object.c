@@ -2,10 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The keys of a log begin with "logs/TOPICID/PARTITION/":
-//   END-BASE-EPOCH-TIME-DATA-INDEX-STATE-KEY-ID.v1   the offsets [BASE, END)
-//   start-OFFSET-EPOCH                               empty; the highest is the log's start
-//   owner                                            "CLUSTERID EPOCH" of the last restore
-//   mapping                                          see tier_mapping.c
+//   END-BASE-EPOCH-TIME-DATA-INDEX-STATE-KEY-ID-STAMP.v2   the offsets [BASE, END)
+//   start-OFFSET-EPOCH-STAMP                               empty; the highest is the log's start
+//   owner                                                  see tier_owner.c
+//   mapping                                                see tier_mapping.c
+// STAMP is WRITER-NUMBER (tier_ledger.h). Without one, as in release 0.4, the suffix is ".v1".
 // All numbers are decimal. END and OFFSET have 20 digits, so that a listing is in log order. EPOCH
 // is one above the leader epoch, which may be -1. TIME is the greatest timestamp. DATA, INDEX and
 // STATE are the sizes of the object's three parts, KEY identifies its key, and ID is random.
@@ -25,38 +26,48 @@
 #include "lib/base/crc32c.h"
 #include "lib/base/endian.h"
 
-#define SUFFIX       ".v1"
 #define BLOCK_SIZE   32u
 #define ABORTED_SIZE 24u
 #define FOOT_SIZE    8u
 
+size_t tier_object_numbers(struct slice name, size_t at, uint64_t *out, size_t count)
+{
+    size_t found = 0;
+    for (size_t end = at; found < count && at < name.size; at = ++end) {
+        while (end < name.size && name.data[end] >= '0' && name.data[end] <= '9')
+            end++;
+        if (!text_parse_u64(slice_make(name.data + at, end - at), &out[found]))
+            break;
+        found++;
+    }
+    return found;
+}
+
 struct tier_name tier_object_name(const char *dir, const struct tier_object *object)
 {
     struct tier_name name;
+    char suffix[48] = ".v1";
+    if (object->stamp.number > 0)
+        (void)snprintf(suffix, sizeof(suffix), "-%" PRIu64 "-%" PRIu64 ".v2", object->stamp.writer,
+                       object->stamp.number);
     int size = snprintf(
         name.text, sizeof(name.text),
-        "%s%020" PRId64 "-%" PRId64 "-%" PRId64 "-%" PRId64 "-%u-%u-%u-%u-%" PRIu64 SUFFIX, dir,
+        "%s%020" PRId64 "-%" PRId64 "-%" PRId64 "-%" PRId64 "-%u-%u-%u-%u-%" PRIu64 "%s", dir,
         object->end, object->base, (int64_t)object->epoch + 1, object->max_ms, object->data_size,
-        object->index_size, object->state_size, object->key_id, object->id);
+        object->index_size, object->state_size, object->key_id, object->id, suffix);
     CHECK(size > 0 && (size_t)size < sizeof(name.text));
     return name;
 }
 
 bool tier_object_parse(struct slice name, struct tier_object *out)
 {
-    static const uint64_t limits[] = {INT64_MAX, INT64_MAX, INT32_MAX,  INT64_MAX, INT32_MAX,
-                                      INT32_MAX, INT32_MAX, UINT32_MAX, UINT64_MAX};
-    uint64_t fields[COUNT_OF(limits)];
-    size_t at = 0;
-    for (size_t i = 0; i < COUNT_OF(fields); i++) {
-        size_t end = at;
-        while (end < name.size && name.data[end] >= '0' && name.data[end] <= '9')
-            end++;
-        if (end >= name.size || !text_parse_u64(slice_make(name.data + at, end - at), &fields[i]) ||
-            fields[i] > limits[i])
+    static const uint64_t limits[] = {INT64_MAX, INT64_MAX, INT32_MAX, INT64_MAX,
+                                      INT32_MAX, INT32_MAX, INT32_MAX, UINT32_MAX};
+    uint64_t fields[COUNT_OF(limits) + 3] = {0};
+    (void)tier_object_numbers(name, 0, fields, COUNT_OF(fields));
+    for (size_t i = 0; i < COUNT_OF(limits); i++)
+        if (fields[i] > limits[i])
             return false;
-        at = end + 1;
-    }
     const struct tier_object object = {.end = (int64_t)fields[0],
                                        .base = (int64_t)fields[1],
                                        .epoch = (int32_t)fields[2] - 1,
@@ -65,7 +76,8 @@ bool tier_object_parse(struct slice name, struct tier_object *out)
                                        .index_size = (uint32_t)fields[5],
                                        .state_size = (uint32_t)fields[6],
                                        .key_id = (uint32_t)fields[7],
-                                       .id = fields[8]};
+                                       .id = fields[8],
+                                       .stamp = {fields[9], fields[10]}};
     if (object.base >= object.end || object.index_size < FOOT_SIZE ||
         object.state_size < FOOT_SIZE ||
         !slice_equal_text(name, tier_object_name("", &object).text))

@@ -4,6 +4,7 @@
 
 #include "store/index/aborted_range.h"
 #include "store/index/epochs.h"
+#include "store/tier/tier_ledger.h"
 #include "store/tier/tier_seal.h"
 
 #define TIER_BLOCK_SIZE (4u << 20) /* a block ends with the batch that reaches this size */
@@ -14,6 +15,7 @@ struct tier_object {
     int64_t end;
     int64_t max_ms; /* 0 if no batch has a timestamp */
     uint64_t id;    /* random */
+    struct tier_stamp stamp;
     int32_t epoch;
     uint32_t key_id;     /* 0: not encrypted */
     uint32_t data_size;  /* 0: the records were lost before they could be copied */
@@ -22,9 +24,12 @@ struct tier_object {
 };
 
 struct tier_name {
-    char text[208];
+    char text[256];
 };
 
+/* Reads up to `count` decimal numbers from the position `at` on, each followed by one other
+ * character or by the end. Returns how many it has read. */
+size_t tier_object_numbers(struct slice name, size_t at, uint64_t *out, size_t count);
 /* dir ends with a slash. */
 struct tier_name tier_object_name(const char *dir, const struct tier_object *object);
 /* Parses a name without its directory. Returns false if it is not that of an object. */

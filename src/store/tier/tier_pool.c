@@ -127,6 +127,19 @@ void tier_pool_submit(struct tier_pool *pool, struct core *core, enum tier_lane 
     os_queue_push(pool->queues[lane], &job->work);
 }
 
+void tier_pool_forward(struct tier_pool *pool, struct core *from, struct tier_job *job)
+{
+    job->message.run = job_return;
+    if (tier_pool_is_stopped(pool)) {
+        job->err = ERR_CANCELLED;
+        job->done(job);
+    } else if (job->err || !job->run) {
+        core_send(from, core_id(job->core), &job->message);
+    } else {
+        tier_pool_submit(pool, job->core, job->lane, job);
+    }
+}
+
 struct s3_counts tier_pool_counts(const struct tier_pool *pool)
 {
     uint64_t sums[COUNTER_COUNT] = {0};

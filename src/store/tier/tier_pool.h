@@ -4,6 +4,7 @@
 
 #include "lib/reactor/reactor.h"
 #include "lib/s3/s3.h"
+#include "store/tier/tier_ledger.h"
 
 /* Each lane has its own threads, so that no reader waits for an upload. */
 enum tier_lane {
@@ -22,10 +23,15 @@ struct tier_job {
     void (*done)(struct tier_job *job);
     enum err err;     /* out: the result of run */
     struct diag diag; /* out: unless run has set it, the client's last error */
-    /* private to the pool */
+    /* For tier_pool_forward(). */
+    struct list node;
+    struct core *core;
+    enum tier_lane lane;
+    bool writes;             /* it needs a stamp */
+    struct tier_stamp stamp; /* of its objects */
+    /* private to the room */
     struct os_work work;
     struct core_message message;
-    struct core *core;
 };
 
 /* The options must have passed s3_options_check(), and are copied. */
@@ -40,5 +46,8 @@ bool tier_pool_is_stopped(const struct tier_pool *pool);
 /* Any core, while the pool is not stopped. */
 void tier_pool_submit(struct tier_pool *pool, struct core *core, enum tier_lane lane,
                       struct tier_job *job);
+/* On any core, for a job that has waited there: submits it with its own core and lane. If it has an
+ * error or nothing to run, it only returns there, inside the call once the pool is stopped. */
+void tier_pool_forward(struct tier_pool *pool, struct core *from, struct tier_job *job);
 /* Returns the requests of all jobs that have ended. Any core. */
 struct s3_counts tier_pool_counts(const struct tier_pool *pool);

@@ -147,6 +147,7 @@ static enum err lead_run(struct tier_work *work)
     struct tier_prepared *prepared = CONTAINER_OF(work, struct tier_prepared, work);
     struct tier_history history = {0};
     bool is_ahead = false;
+    work->scope.needs_all = true;
     enum err err = tier_history_find(&work->scope, &history);
     if (!err && history.epoch - work->scope.mapping->shift > prepared->range.epoch) {
         diag_set(work->scope.diag,
@@ -297,17 +298,19 @@ static enum err restore_run(struct tier_work *work)
     struct restore *restore = CONTAINER_OF(work, struct restore, work);
     struct tier_history *history = &restore->history;
     struct tier_owner self = tier_work_self(work), owner;
+    work->scope.needs_all = true;
     if (!restore->has_history)
         return history_find(restore);
     enum err err = restore->is_behind ? history_check(restore) : ERR_OK;
     if (!err)
-        err = tier_walk_owner(&work->scope, &owner);
+        err = tier_owner_get(&work->scope, &owner);
     if (err)
         return err;
+    self.has_ledger = owner.has_ledger;
     self.epoch = restore->epoch = 1 + MAX(MAX(self.epoch, owner.epoch), history->epoch);
     err = epochs_add(&history->epochs, self.epoch, history->end);
     epochs_truncate_start(&history->epochs, MAX(history->first, work->scope.first));
-    return err ? err : tier_walk_owner_put(&work->scope, &self);
+    return err ? err : tier_owner_put(&work->scope, &self);
 }
 
 static void restore_stored(void *arg, enum err err)

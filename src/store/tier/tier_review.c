@@ -98,8 +98,7 @@ enum err tier_review(const struct tier *tier, struct s3_client *client, struct t
                      struct diag *diag)
 {
     struct tier_mapping mapping = {.stored = review->key.topic};
-    struct reviewing r = {.review = review,
-                          .scope = {.keys = tier->keys, .client = client, .diag = diag}};
+    struct reviewing r = {.review = review, .scope = tier_state_scope(tier, client, diag)};
     struct tier_history history = {0};
     enum err err = tier_keys_sync(tier->keys, client);
     if (!err && review->may_be_mapped)

@@ -84,7 +84,7 @@ static bool is_writer(const struct store_log *log)
 
 struct survey {
     struct tier_work work;
-    int64_t claimed; /* -1 for a replica, whose epochs identify its objects */
+    int64_t claimed; /* -1 for a replica, and if only the ledger decides */
     bool is_first;
     int64_t copied;     /* out */
     bool has_other_key; /* out */
@@ -129,6 +129,7 @@ static enum err survey_run(struct tier_work *work)
     struct survey *survey = CONTAINER_OF(work, struct survey, work);
     struct tier_walk walk = {
         .scope = &work->scope, .cursor = work->scope.start, .to = work->scope.end};
+    work->scope.needs_all = survey->claimed >= 0;
     enum err err = survey->claimed < 0
                        ? ERR_OK
                        : tier_walk_objects(&work->scope, survey->claimed, unclaimed_found, survey);
@@ -164,6 +165,7 @@ static void survey_done(struct tier_work *work)
     const struct tier_outdated *outdated = &CONTAINER_OF(work, struct survey, work)->outdated;
     int64_t start = log->start, known = state->copied;
     state->is_surveyed = !work->job.err;
+    state->has_ledger = state->is_stamped && !work->job.err;
     if (CONTAINER_OF(work, struct survey, work)->has_other_key)
         tier_log_report(state, TIER_DUTY_READ,
                         "some objects need another key than bucket.key_file");
@@ -230,7 +232,8 @@ static void survey_start(struct tier_log *state)
         tier_step_end(state, err_text(ERR_NO_MEMORY));
         return;
     }
-    survey->claimed = tier_state_is_replica(state->log) ? -1 : state->log->tier.claimed;
+    survey->claimed =
+        tier_state_is_replica(state->log) || state->has_ledger ? -1 : state->log->tier.claimed;
     survey->is_first = !state->is_surveyed;
     tier_work_submit(&survey->work);
 }
@@ -301,7 +304,7 @@ void tier_step(struct tier_log *state)
     struct store_log *log = state->log;
     const struct store_log_config *config = log->config;
     bool leads = is_writer(log);
-    log->keeps_records = atomic_load(state->home->tier->is_held);
+    log->keeps_records = tier_state_is_held(state->home->tier);
     if (atomic_load(&state->home->tier->is_paused))
         return;
     if (state->is_paused)

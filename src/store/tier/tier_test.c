@@ -28,6 +28,7 @@ static struct {
 
 static bool is_stopped;
 static _Atomic bool is_held;
+static struct tier_ledger ledger; /* empty: the objects have the names of release 0.4 */
 
 static size_t place_of(const char *key)
 {
@@ -172,7 +173,7 @@ static void node_open(struct node *node)
     static struct tier_keys keys[2];
     assert_true(tier_keys_init(&keys[node->has_key], secret, SLICE_NULL));
     const struct tier_options options = {
-        .store = f->store, .is_held = &is_held, .keys = &keys[node->has_key]};
+        .store = f->store, .is_held = &is_held, .keys = &keys[node->has_key], .ledger = &ledger};
     assert_int_equal(tier_open(&options, &node->tier), ERR_OK);
     tier_owner_set(node->tier, "0123456789012345678901");
     assert_int_equal(store_log_new(f->store, f->core, log_fixture_key(0), &f->config, &node->log),

@@ -37,12 +37,13 @@ static enum err start_mark(struct tidy *tidy)
 {
     struct tier_scope *scope = &tidy->work.scope;
     const struct tier_owner self = tier_work_self(&tidy->work);
-    const struct tier_start start = {scope->first, epochs_at(&scope->epochs, scope->first), 0};
+    const struct tier_start start = {scope->first, epochs_at(&scope->epochs, scope->first), 0,
+                                     tidy->work.job.stamp};
     enum err err = tier_walk_starts(scope, scope->first, start_found, tidy);
     tidy->start = MAX(scope->first, MIN(tidy->recorded.offset, scope->end));
     if (err || tidy->recorded.offset >= scope->first)
         return err;
-    err = tier_walk_owner_check(scope, &self);
+    err = tier_owner_check(scope, &self);
     return err ? err
                : s3_put(scope->client, tier_walk_start_name(scope->dir, start).text,
                         &(struct s3_body){.data = ""});
@@ -149,10 +150,16 @@ static void tidy_done(struct tier_work *work)
     } else {
         is_current = false;
     }
-    if (work->job.err == ERR_BUSY && atomic_load(work->tier->is_held))
+    if (work->job.err == ERR_BUSY && tier_state_is_held(work->tier))
         work->job.err = ERR_OK; /* the bucket reports its hold */
     if (!is_current || start == work->scope.first) {
         tier_step_finish(work);
+        return;
+    }
+    /* The start of a history that a restore has adopted must not remove other records. */
+    if (tidy->must_mark && tier_state_is_replica(log) && start > MAX(state->compared, log->start)) {
+        tier_work_free(work);
+        tier_compare_start(state, start);
         return;
     }
     log_info(log->store->logger, "store", "%s advances the log start log=%s start=%lld",
@@ -217,6 +224,9 @@ bool tier_tidy_start(struct tier_log *state)
     tidy->local_bytes = local_bytes;
     tidy->start = log_tier_first(log);
     tidy->remote_bytes = state->counted == tidy->start ? state->remote_bytes : -1;
-    tier_work_submit(&tidy->work);
+    if (tidy->must_mark)
+        tier_work_submit_write(&tidy->work);
+    else
+        tier_work_submit(&tidy->work);
     return true;
 }

@@ -1,4 +1,4 @@
-// Checks who owns the objects of a whole topic, and deletes them.
+// Checks who owns and has written the objects of a whole topic, and deletes them.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdio.h>
 
@@ -12,17 +12,26 @@ struct check {
     size_t prefix_size;
 };
 
+static struct tier_name prefix_of(const struct uuid *stored)
+{
+    struct tier_name prefix;
+    char id[UUID_TEXT_SIZE + 1];
+    uuid_to_text(stored, id);
+    (void)snprintf(prefix.text, sizeof(prefix.text), "logs/%s/", id);
+    return prefix;
+}
+
 static enum err partition_check(struct check *check, uint32_t index)
 {
     const struct tier_topic *topic = check->topic;
-    struct tier_owner self = {.epoch = INT32_MAX};
+    struct tier_owner self = {.epoch = INT32_MAX, .has_ledger = topic->has_ledger};
     memcpy(self.id, check->tier->owner, sizeof(self.id));
     if (!uuid_equal(&topic->id, &topic->stored))
         uuid_to_text(&topic->id, self.id);
     else if (topic->is_deleted)
         self.epoch = index < topic->epoch_count ? topic->epochs[index] : 0;
     tier_mapping_dir(&check->scope, &topic->stored, index);
-    return tier_walk_owner_check(&check->scope, &self);
+    return tier_owner_check(&check->scope, &self);
 }
 
 static enum err partition_found(void *arg, const struct s3_entry *entry)
@@ -41,17 +50,41 @@ static enum err partition_found(void *arg, const struct s3_entry *entry)
 enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
                           struct tier_topic *topic, struct diag *diag)
 {
-    struct check check = {.tier = tier, .topic = topic, .scope = {.client = client, .diag = diag}};
-    char id[UUID_TEXT_SIZE + 1], prefix[sizeof(id) + sizeof("logs//")];
+    struct check check = {
+        .tier = tier, .topic = topic, .scope = tier_state_scope(tier, client, diag)};
+    const struct tier_name prefix = prefix_of(&topic->stored);
     if (!topic->is_deleted || topic->is_checked)
         return partition_check(&check, 0);
-    uuid_to_text(&topic->stored, id);
-    check.prefix_size = (size_t)snprintf(prefix, sizeof(prefix), "logs/%s/", id);
+    check.prefix_size = strlen(prefix.text);
     const struct s3_listing listing = {
-        .prefix = prefix, .has_directories = true, .each = partition_found, .arg = &check};
+        .prefix = prefix.text, .has_directories = true, .each = partition_found, .arg = &check};
     enum err err = s3_list(client, &listing);
     topic->is_checked = !err;
     return err;
+}
+
+static enum err stamp_found(void *arg, const struct s3_entry *entry)
+{
+    struct tier_ledger *seen = arg;
+    const uint8_t *slash = memrchr(entry->key.data, '/', entry->key.size);
+    const struct slice name =
+        slice_make(slash + 1, (size_t)(entry->key.data + entry->key.size - slash - 1));
+    struct tier_object object;
+    struct tier_start start;
+    const struct tier_stamp stamp = tier_object_parse(name, &object)      ? object.stamp
+                                    : tier_walk_start_parse(name, &start) ? start.stamp
+                                                                          : (struct tier_stamp){0};
+    if (stamp.number > 0)
+        tier_ledger_add(seen, stamp, false);
+    return seen->has_failed ? ERR_NO_MEMORY : ERR_OK;
+}
+
+enum err tier_topic_stamps(struct s3_client *client, const struct uuid *stored,
+                           struct tier_ledger *seen)
+{
+    const struct tier_name prefix = prefix_of(stored);
+    return s3_list(client,
+                   &(struct s3_listing){.prefix = prefix.text, .each = stamp_found, .arg = seen});
 }
 
 struct purge {
@@ -75,11 +108,9 @@ static enum err purge_one(void *arg, const struct s3_entry *entry)
 enum err tier_topic_purge(struct s3_client *client, const struct uuid *stored, int64_t marked_ms)
 {
     struct purge purge = {.client = client, .marked_ms = marked_ms};
-    char id[UUID_TEXT_SIZE + 1], prefix[sizeof(id) + sizeof("logs//")];
-    uuid_to_text(stored, id);
-    (void)snprintf(prefix, sizeof(prefix), "logs/%s/", id);
-    enum err err =
-        s3_list(client, &(struct s3_listing){.prefix = prefix, .each = purge_one, .arg = &purge});
+    const struct tier_name prefix = prefix_of(stored);
+    enum err err = s3_list(
+        client, &(struct s3_listing){.prefix = prefix.text, .each = purge_one, .arg = &purge});
     text_deinit(&purge.key);
     return err;
 }

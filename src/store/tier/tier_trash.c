@@ -16,7 +16,7 @@ struct trash {
 static enum err key_delete(struct trash *trash, const char *key)
 {
     const struct tier_owner self = tier_work_self(&trash->work);
-    enum err err = trash->is_owner ? ERR_OK : tier_walk_owner_check(&trash->work.scope, &self);
+    enum err err = trash->is_owner ? ERR_OK : tier_owner_check(&trash->work.scope, &self);
     trash->is_owner = !err;
     trash->delete_count++;
     return err ? err : s3_trash_delete(trash->work.scope.client, key, trash->aged.modified_ms);
@@ -48,6 +48,9 @@ static enum err object_found(void *arg, const struct tier_piece *whole)
         return TIER_WALK_STOP;
     if (whole->object.epoch > epochs_last(&scope->epochs) && scope->epochs.count > 0)
         return ERR_OK; /* a later leader has written it, and may have a lower start */
+    if (tier_ledger_standing(scope->ledger, whole->object.stamp) != TIER_NAMED &&
+        s3_trash_left_ms(scope->client, whole->modified_ms) > 0)
+        return ERR_OK; /* the server of another history has written it after the start */
     if (trash->delete_count >= TIER_DELETE_COUNT_MAX)
         return TIER_WALK_STOP;
     DCHECK(whole->next <= scope->first);
@@ -58,6 +61,7 @@ static enum err trash_run(struct tier_work *work)
 {
     struct trash *trash = CONTAINER_OF(work, struct trash, work);
     enum err err = tier_walk_starts(&work->scope, 0, start_found, trash);
+    work->scope.has_disregarded = true;
     return err || trash->aged.offset == 0 ? err
                                           : tier_walk_objects(&work->scope, 0, object_found, trash);
 }
@@ -77,7 +81,7 @@ static void trash_done(struct tier_work *work)
         state->trash_ns = trash->aged.offset == state->marked
                               ? UINT64_MAX
                               : due_ns(state, MAX(trash->left_ms, 1000));
-    if (work->job.err == ERR_BUSY && atomic_load(work->tier->is_held))
+    if (work->job.err == ERR_BUSY && tier_state_is_held(work->tier))
         work->job.err = ERR_OK; /* the bucket reports its hold */
     tier_step_finish(work);
 }

@@ -3,12 +3,12 @@
 #include "store/tier/tier_walk.h"
 
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdio.h>
 
 #include "store/tier/tier_mapping.h"
 
 #define START_PREFIX "start-"
-#define DIGIT_COUNT  20
 
 /* --- listings --------------------------------------------------------------------------------- */
 
@@ -24,6 +24,22 @@ static struct slice rest_of(struct slice text, size_t at)
     return slice_make(text.data + MIN(at, text.size), text.size - MIN(at, text.size));
 }
 
+/* Invariant 9. Returns false, and the result of the entry, if the listing must omit it. */
+static bool is_listed(const struct tier_scope *scope, const struct s3_entry *entry,
+                      struct tier_stamp stamp, enum err *out_err)
+{
+    enum tier_standing standing = tier_ledger_standing(scope->ledger, stamp);
+    *out_err = standing == TIER_UNKNOWN && scope->needs_all ? ERR_FENCED : ERR_OK;
+    if (standing == TIER_UNKNOWN)
+        atomic_store(&scope->ledger->is_doubted, true);
+    if (*out_err)
+        diag_set(scope->diag,
+                 "the ledger does not name the object %.*s; if this data comes from a backup, "
+                 "start leatd once with --recover bucket",
+                 (int)entry->key.size, (const char *)entry->key.data);
+    return standing == TIER_NAMED || (standing == TIER_DISREGARDED && scope->has_disregarded);
+}
+
 static enum err object_listed(void *arg, const struct s3_entry *entry)
 {
     const struct listing *listing = arg;
@@ -31,8 +47,10 @@ static enum err object_listed(void *arg, const struct s3_entry *entry)
     struct slice name = rest_of(entry->key, strlen(listing->scope->dir));
     if (name.size > 0 && name.data[0] > '9') /* the starts of many days may follow */
         return TIER_WALK_STOP;
-    if (!tier_object_parse(name, &whole.object) || entry->size != tier_object_size(&whole.object))
-        return ERR_OK;
+    enum err err = ERR_OK;
+    if (!tier_object_parse(name, &whole.object) || entry->size != tier_object_size(&whole.object) ||
+        !is_listed(listing->scope, entry, whole.object.stamp, &err))
+        return err;
     whole.first = whole.object.base;
     whole.next = whole.object.end;
     return listing->each_object(listing->arg, &whole);
@@ -116,6 +134,11 @@ enum err tier_walk_gap(const struct tier_walk *walk)
         diag_set(walk->scope->diag,
                  "the object with offset %" PRId64 " needs another key than bucket.key_file",
                  walk->cursor);
+    else if (atomic_load(&walk->scope->ledger->is_doubted))
+        diag_set(walk->scope->diag,
+                 "the ledger names no complete object for the offsets %" PRId64 " to %" PRId64
+                 ", and the bucket may have a later history than this server",
+                 walk->cursor, walk->gap_end - 1);
     else
         diag_set(walk->scope->diag,
                  "the bucket has no complete object for the offsets %" PRId64 " to %" PRId64
@@ -256,27 +279,49 @@ enum err tier_walk_state(const struct tier_scope *scope, const struct tier_objec
     return err;
 }
 
-/* --- the start and the owner ------------------------------------------------------------------ */
+enum err tier_walk_put(const struct tier_scope *scope, const char *key, struct s3_body body)
+{
+    enum err err = s3_put(scope->client, key, &body);
+    if (err != ERR_INVALID || !body.only_if_absent)
+        return err;
+    body.only_if_absent = false;
+    return s3_put(scope->client, key, &body);
+}
+
+/* --- the start -------------------------------------------------------------------------------- */
 
 struct tier_name tier_walk_start_name(const char *dir, struct tier_start start)
 {
     struct tier_name name;
-    (void)snprintf(name.text, sizeof(name.text), "%s" START_PREFIX "%020" PRId64 "-%" PRId64, dir,
-                   start.offset, (int64_t)start.epoch + 1);
+    int size = snprintf(name.text, sizeof(name.text), "%s" START_PREFIX "%020" PRId64 "-%" PRId64,
+                        dir, start.offset, (int64_t)start.epoch + 1);
+    if (start.stamp.number > 0)
+        (void)snprintf(name.text + size, sizeof(name.text) - (size_t)size, "-%" PRIu64 "-%" PRIu64,
+                       start.stamp.writer, start.stamp.number);
     return name;
+}
+
+bool tier_walk_start_parse(struct slice name, struct tier_start *out)
+{
+    uint64_t fields[4] = {0};
+    (void)tier_object_numbers(name, strlen(START_PREFIX), fields, COUNT_OF(fields));
+    if (fields[0] > INT64_MAX || fields[1] > INT32_MAX)
+        return false;
+    *out = (struct tier_start){(int64_t)fields[0], (int32_t)fields[1] - 1,
+                               .stamp = {fields[2], fields[3]}};
+    return slice_equal_text(name, tier_walk_start_name("", *out).text);
 }
 
 static enum err start_listed(void *arg, const struct s3_entry *entry)
 {
     const struct listing *listing = arg;
-    struct slice name = rest_of(entry->key, strlen(listing->scope->dir) + strlen(START_PREFIX));
-    uint64_t offset, epoch;
-    if (name.size <= DIGIT_COUNT || !text_parse_u64(slice_make(name.data, DIGIT_COUNT), &offset) ||
-        !text_parse_u64(rest_of(name, DIGIT_COUNT + 1), &epoch) || offset > INT64_MAX ||
-        epoch > INT32_MAX)
-        return ERR_OK;
-    return listing->each_start(
-        listing->arg, (struct tier_start){(int64_t)offset, (int32_t)epoch - 1, entry->modified_ms});
+    struct tier_start start;
+    enum err err = ERR_OK;
+    if (!tier_walk_start_parse(rest_of(entry->key, strlen(listing->scope->dir)), &start) ||
+        !is_listed(listing->scope, entry, start.stamp, &err))
+        return err;
+    start.modified_ms = entry->modified_ms;
+    return listing->each_start(listing->arg, start);
 }
 
 enum err tier_walk_starts(const struct tier_scope *scope, int64_t offset,
@@ -292,48 +337,4 @@ enum err tier_walk_starts(const struct tier_scope *scope, int64_t offset,
                                                                .each = start_listed,
                                                                .arg = &listing});
     return err == TIER_WALK_STOP ? ERR_OK : err;
-}
-
-static struct tier_name owner_name(const struct tier_scope *scope)
-{
-    struct tier_name name;
-    (void)snprintf(name.text, sizeof(name.text), "%sowner", scope->dir);
-    return name;
-}
-
-enum err tier_walk_owner(const struct tier_scope *scope, struct tier_owner *out)
-{
-    struct text text = {0};
-    uint64_t epoch = 0;
-    enum err err = s3_get(scope->client, owner_name(scope).text, 2 * sizeof(*out), &text);
-    *out = (struct tier_owner){.epoch = -1};
-    if (!err && (!text_parse_u64(rest_of(text_slice(&text), sizeof(out->id)), &epoch) ||
-                 epoch >= INT32_MAX - 1)) {
-        diag_set(scope->diag, "the object %s is damaged", owner_name(scope).text);
-        err = ERR_CORRUPT;
-    } else if (!err) {
-        memcpy(out->id, text.data, UUID_TEXT_SIZE);
-        out->epoch = (int32_t)epoch;
-    }
-    text_deinit(&text);
-    return err == ERR_NOT_FOUND ? ERR_OK : err;
-}
-
-enum err tier_walk_owner_put(const struct tier_scope *scope, const struct tier_owner *owner)
-{
-    char text[2 * sizeof(*owner)];
-    int size = snprintf(text, sizeof(text), "%s %d", owner->id, owner->epoch);
-    return s3_put(scope->client, owner_name(scope).text,
-                  &(struct s3_body){.size = (uint64_t)size, .data = text});
-}
-
-enum err tier_walk_owner_check(const struct tier_scope *scope, const struct tier_owner *self)
-{
-    struct tier_owner owner;
-    enum err err = tier_walk_owner(scope, &owner);
-    if (err || !owner.id[0] || (strcmp(owner.id, self->id) == 0 && owner.epoch <= self->epoch))
-        return err;
-    diag_set(scope->diag, "another server has restored it from the bucket, so this one neither "
-                          "copies nor deletes its records");
-    return ERR_FENCED;
 }

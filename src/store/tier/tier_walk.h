@@ -21,6 +21,9 @@ struct tier_scope {
     int64_t start;                      /* the local start */
     int64_t end;                        /* of the committed records */
     struct tier_keys *keys;
+    struct tier_ledger *ledger; /* listings omit the objects that it does not name */
+    bool needs_all;             /* they fail at an unknown object instead */
+    bool has_disregarded;       /* they include the objects of a history that was given up */
     struct s3_client *client;
     struct diag *diag; /* describes the errors that are not the client's */
 };
@@ -69,26 +72,21 @@ NODISCARD enum err tier_walk_batch(const struct tier_scope *scope, const struct 
 NODISCARD enum err tier_walk_state(const struct tier_scope *scope, const struct tier_object *object,
                                    struct epochs *out_epochs, struct text *out_producers);
 
+/* As s3_put(), but omits the body's condition if the store does not know conditions. */
+NODISCARD enum err tier_walk_put(const struct tier_scope *scope, const char *key,
+                                 struct s3_body body);
+
 /* A start of the log that a leader has recorded. */
 struct tier_start {
     int64_t offset;
     int32_t epoch;
     int64_t modified_ms; /* in a listing */
+    struct tier_stamp stamp;
 };
 struct tier_name tier_walk_start_name(const char *dir, struct tier_start start);
+/* Parses a name without its directory. */
+NODISCARD bool tier_walk_start_parse(struct slice name, struct tier_start *out);
 /* Calls each for the recorded starts at or after the offset, the highest last. */
 NODISCARD enum err tier_walk_starts(const struct tier_scope *scope, int64_t offset,
                                     enum err (*each)(void *arg, struct tier_start start),
                                     void *arg);
-
-/* The server that has restored the log last. */
-struct tier_owner {
-    char id[UUID_TEXT_SIZE + 1]; /* empty if the log was never restored */
-    int32_t epoch;
-};
-NODISCARD enum err tier_walk_owner(const struct tier_scope *scope, struct tier_owner *out);
-NODISCARD enum err tier_walk_owner_put(const struct tier_scope *scope,
-                                       const struct tier_owner *owner);
-/* Returns ERR_FENCED if another server, or a later copy of this one, has restored the log. */
-NODISCARD enum err tier_walk_owner_check(const struct tier_scope *scope,
-                                         const struct tier_owner *self);

@@ -8,9 +8,9 @@
 #include <inttypes.h>
 
 #include "lib/base/slice_prefix.h"
-#include "lib/s3/trash.h"
 #include "sim/server/archive.h"
 #include "sim/server/s3_model.h"
+#include "sim/server/sql_client.h"
 #include "sim/server/threads.h"
 #include "store/tier/tier_object.h"
 
@@ -30,7 +30,11 @@ static uint64_t wipe_count;
 static struct member *sole; /* the unreliable node, if it has the only replica of the archive */
 static struct member *twin; /* a second standalone server, which restores the bucket */
 static struct os_fake_snapshot *backup;
-static bool has_restored;   /* the twin has been started with the option */
+static int64_t backup_end;       /* of the archive's acknowledged records */
+static bool has_restored;        /* the twin has been started from the bucket or the backup */
+static struct sql_client keeper; /* the twin's operator */
+static bool must_release;
+static unsigned ledger_count;
 static bool must_own, owns; /* the twin takes the archive over */
 static struct core_timer timer;
 static int trash_s;
@@ -89,7 +93,10 @@ static void on_write(const struct s3_object *write, const struct s3_object *old)
     const char *slash = strrchr(write->key, '/'), *name = slash ? slash + 1 : write->key;
     bool is_ours = is_archived(write->key, "logs");
     struct tier_object object;
-    if (is_ours && !owns && !write->is_deletion && strcmp(name, "owner") == 0) {
+    ledger_count +=
+        !write->is_deletion && slice_has_prefix_text(slice_text(write->key), "ledgers/");
+    if (is_ours && !owns && !write->is_deletion && strcmp(name, "owner") == 0 &&
+        write->data.data[0] != ' ') {
         owns = true;
         restored.trimmed = original.trimmed;
     }
@@ -139,17 +146,31 @@ static bool is_described(void)
     return each && each->listed_ns <= sim_now_ns(sim);
 }
 
-/* The twin gets an empty disk, or what was durable at the time of the backup. */
+static void restored_start(void)
+{
+    restored.only = twin;
+    restored.sent_count = TWIN_FIRST_ID;
+    restored.client.topic_id = original.client.topic_id;
+    archive_start(&restored, sim, "restored");
+}
+
+/* The twin gets an empty disk, or what was durable at the time of the backup. Without the option,
+ * both servers write their own records at the same offsets, and a trim would take the other's. */
 static void restore(void)
 {
-    TRACE(&twin->host, "restores the bucket on %s", backup ? "a backup" : "an empty disk");
+    bool forks = backup && !original.may_trim && sim_dice(sim, 2);
+    TRACE(&twin->host, "%s on %s", forks ? "starts" : "restores the bucket",
+          backup ? "a backup" : "an empty disk");
     site_kill(&sim->site, twin->id, false, later_ns(&sim->site, 1000));
     os_fake_snapshot_restore(twin->host.fake, backup ? backup : twin->empty_disk);
     os_fake_crash(twin->host.fake, 0, OS_FAKE_CRASH_LOSE_ALL);
-    has_restored = twin->recovers_bucket = true;
+    has_restored = true;
+    twin->recovers_bucket = !forks;
     must_own = is_described();
     restored.log = original.log;
-    archive_lose(&restored, secured);
+    archive_lose(&restored, forks ? backup_end : secured);
+    if (forks)
+        restored_start();
 }
 
 /* The operator uses the option until a start has succeeded. If the original has trimmed the records
@@ -176,10 +197,7 @@ static void restore_notice(void)
     if (fault_kinds & 1u << S3_LATE)
         archive_lose(&restored, restored.log.end);
     original.may_delete = backup || sim_dice(sim, 2);
-    restored.only = twin;
-    restored.sent_count = TWIN_FIRST_ID;
-    restored.client.topic_id = original.client.topic_id;
-    archive_start(&restored, sim, "restored");
+    restored_start();
 }
 
 /* No node returns from a loss within this period. */
@@ -195,6 +213,23 @@ static void watch(struct core *core, struct core_timer *unused)
 struct s3_model *bucket_model(void)
 {
     return sim ? &s3 : NULL;
+}
+
+unsigned bucket_ledger_count(void)
+{
+    return ledger_count;
+}
+
+int64_t bucket_copied_take(void)
+{
+    int64_t end = copied;
+    copied = 0;
+    return end;
+}
+
+bool bucket_has_twin(void)
+{
+    return has_restored;
 }
 
 static void tiering_configure(struct log *log)
@@ -215,6 +250,7 @@ static void twin_add(void)
     member_init(twin, &site->world, site->count, 0);
     os_fake_os(twin->host.fake)->ops = os_fake_os(sim->clients.fake)->ops;
     text_add_text(&twin->properties, "node.id=1\n");
+    sql_client_open(twin);
 }
 
 static void configure(struct sim *configured)
@@ -226,6 +262,7 @@ static void configure(struct sim *configured)
     if (sim->hub_count == 1 && sim_dice(sim, 3) > 0)
         twin_add();
     threads_enable(sim);
+    sql_client_configure(sim);
     trash_s = (int)sim_dice(sim, 3) * 3;
     const char *block = FORMAT("bucket { " S3_MODEL_CONFIG ", timeout_ms: 2000, trash: %d\n%s }\n",
                                trash_s, sim_dice(sim, 2) ? "key_file: \"/bucket.key\"" : "");
@@ -249,24 +286,32 @@ static void configure(struct sim *configured)
     sim->archive = &original.log;
 }
 
+static void keeper_act(struct sql_client *client)
+{
+    if (must_release && !twin->recovers_bucket)
+        sql_client_release(client);
+}
+
+static void keeper_done(struct sql_client *client, bool is_ok, const char *text)
+{
+    must_release &= !is_ok;
+    SOMETIMES("bucket: a hold is released", is_ok && owns);
+    SOMETIMES("bucket: a backup is released beside the original", is_ok && !owns && restored.only);
+}
+
 static void start(struct sim *unused)
 {
+    keeper = (struct sql_client){.peer.only = twin, .act = keeper_act, .done = keeper_done};
+    if (twin)
+        sql_client_start(&keeper, sim, "keeper");
     archive_start(&original, sim, "archive");
     core_timer_init(&timer, watch);
     sim_wake_in(sim, &timer, 0);
 }
 
-/* As leat bucket release does. With transactions, the original would have to stop first. */
-static void release(void)
-{
-    bool was_held = s3_model_remove(&s3, S3_TRASH_HOLD);
-    SOMETIMES("bucket: a hold is released", was_held);
-}
-
 static void step(struct sim *unused)
 {
-    if (twin && !twin->recovers_bucket && !sim->needs_durability && sim_dice(sim, 4) == 0)
-        release();
+    must_release |= has_restored && sim_dice(sim, 3) == 0;
     enum s3_fault kind = (enum s3_fault)sim_dice(sim, S3_FAULT_COUNT);
     if (fault_kinds & 1u << kind)
         s3_model_fault(&s3, kind, later_ns(&sim->site, FAULT_MS_MAX));
@@ -277,6 +322,7 @@ static void step(struct sim *unused)
     if (!backup && sim_dice(sim, 4) > 0) {
         TRACE(&sim->site.members[1].host, "%s", "gets a backup");
         backup = os_fake_snapshot_new(sim->site.members[1].host.fake);
+        backup_end = original.log.end;
     } else if (copied > 0) {
         restore();
     }

@@ -1,12 +1,17 @@
-// The workload of a cluster that returns to an exact copy of its disks, while its bucket does not.
+// The workload of servers that return to an exact copy of their disks, while their bucket does not.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The cluster then uses offsets and leader epochs again, for which the bucket has other records.
+// They then use offsets and leader epochs again, for which the bucket has other records.
 // The restore loses acknowledged records, so it follows all checks, and only the archive is used.
 #include "sim/server/archive.h"
+#include "sim/server/bucket.h"
+#include "sim/server/sql_client.h"
 
 #define WRITE_MS_MAX 2000
 #define TIERING_MS   3000 /* longer than the archive's segment.ms and local.retention.ms */
+
+static bool is_released;
+static int64_t copied;
 
 static const char *stop_lack(struct sim *sim, void *arg)
 {
@@ -29,19 +34,27 @@ static void cluster_stop(struct sim *sim)
     sim_await(sim, stop_lack, NULL);
 }
 
-/* Writes some records, waits until they are in the bucket and off the disks, and reads all. */
-static void cluster_run(struct sim *sim, struct archive *archive)
+static void cluster_start(struct sim *sim)
 {
-    controller_change(&sim->site.controller);
+    if (sim->hub_count > 1)
+        controller_change(&sim->site.controller);
     for (int32_t id = 1; id <= sim->hub_count; id++) {
         sim->site.members[id].is_retired = false;
         sim->site.until_ns[id][FAULT_KILL] = 0;
     }
     sim_await(sim, sim_whole_lack, NULL);
+}
+
+static void archive_write(struct sim *sim, struct archive *archive)
+{
     archive->is_final = archive->may_trim = false;
     archive_start(archive, sim, "archive");
     sim_run_for(sim, 500 + sim_dice(sim, WRITE_MS_MAX));
     archive_check(archive);
+}
+
+static void archive_read(struct sim *sim, struct archive *archive)
+{
     sim_run_for(sim, TIERING_MS);
     sim_wake_in(sim, &archive->client.timer, 0);
     archive_check(archive);
@@ -70,29 +83,90 @@ static void controller_restore(struct controller *c, const struct controller *co
     }
 }
 
-/* An only replica may have lost records already. */
+static const char *stored_lack(struct sim *sim, void *count)
+{
+    return bucket_ledger_count() > *(unsigned *)count ? NULL : "no ledger is stored";
+}
+
+static void release_act(struct sql_client *client)
+{
+    if (!is_released)
+        sql_client_release(client);
+}
+
+static void release_done(struct sql_client *client, bool is_ok, const char *text)
+{
+    is_released = is_ok;
+}
+
+static const char *copy_lack(struct sim *sim, void *archive)
+{
+    int64_t end = bucket_copied_take();
+    copied = MAX(copied, end);
+    return !is_released                                    ? "the bucket is not released"
+           : copied < ((struct archive *)archive)->log.end ? "the released archive is not copied"
+                                                           : NULL;
+}
+
+/* The copy has a retention that would leave no record. The operator corrects it, and releases. */
+static void copy_run(struct sim *sim, struct archive *archive)
+{
+    static const char setting[] = "log.retention.bytes=1\n";
+    static struct sql_client keeper = {.act = release_act, .done = release_done};
+    bool is_short = sim_dice(sim, 2);
+    unsigned count = bucket_ledger_count();
+    for (int32_t id = 1; is_short && id <= sim->hub_count; id++)
+        text_add_text(&sim->site.members[id].properties, setting);
+    cluster_start(sim);
+    archive_write(sim, archive);
+    archive_read(sim, archive);
+    REQUIRE(&sim->site.world, bucket_ledger_count() == count, "%s",
+            "an overtaken server writes to the bucket");
+    if (is_short) {
+        cluster_stop(sim);
+        for (int32_t id = 1; id <= sim->hub_count; id++)
+            sim->site.members[id].properties.size -= strlen(setting);
+        cluster_start(sim);
+        archive_write(sim, archive);
+    }
+    (void)bucket_copied_take();
+    sql_client_start(&keeper, sim, "keeper");
+    sim_await(sim, copy_lack, archive);
+    archive_read(sim, archive);
+}
+
+/* An only replica may have lost records already, and the workload fleet needs its clients. */
 static void check(struct sim *sim)
 {
     static struct controller controller;
     struct os_fake_snapshot *disks[BROKERS + 1] = {0};
     struct site *site = &sim->site;
-    if (sim->hub_count == 1 || !sim->archive || sim->archive->sole_id)
+    if (!sim->archive || sim->archive->sole_id || bucket_has_twin() ||
+        (sim->hub_count == 1 && sim->is_short_of_memory))
         return;
     struct archive *archive = CONTAINER_OF(sim->archive, struct archive, log);
     int64_t end = archive->log.end;
+    if (archive->is_doomed)
+        return;
+    archive->may_delete = false;
     cluster_stop(sim);
     TRACE(&sim->clients, "%s", "operator copies the disks of the cluster");
     controller = site->controller;
     for (int32_t id = 1; id <= sim->hub_count; id++)
         disks[id] = os_fake_snapshot_new(site->members[id].host.fake);
-    cluster_run(sim, archive);
+    unsigned count = bucket_ledger_count();
+    cluster_start(sim);
+    archive_write(sim, archive);
+    archive_read(sim, archive);
+    sim_await(sim, stored_lack, &count);
     cluster_stop(sim);
     TRACE(&sim->clients, "%s", "operator puts the copies back");
-    controller_restore(&site->controller, &controller);
+    if (sim->hub_count > 1)
+        controller_restore(&site->controller, &controller);
     for (int32_t id = 1; id <= sim->hub_count; id++)
         os_fake_snapshot_restore(site->members[id].host.fake, disks[id]);
     archive_lose(archive, end);
-    cluster_run(sim, archive);
+    copy_run(sim, archive);
 }
 
 const struct workload rollback_workload = {"rollback", 75, .check = check};

@@ -59,16 +59,6 @@ static void s3_apply(struct s3_model *s3, struct s3_object *take_write)
         s3_object_free(take_write);
 }
 
-bool s3_model_remove(struct s3_model *s3, const char *key)
-{
-    struct s3_object *object = s3_find(s3, key);
-    if (!object)
-        return false;
-    *s3_seek(s3, key) = object->next;
-    s3_object_free(object);
-    return true;
-}
-
 /* Applies the writes whose time has come. */
 static void s3_settle(struct s3_model *s3)
 {

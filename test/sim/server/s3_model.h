@@ -49,6 +49,4 @@ struct s3_model {
 
 /* The bucket's clock begins as that of the os. The caller sets on_write. */
 void s3_model_init(struct s3_model *s3, struct world *world, struct os *os);
-/* Deletes an object at once. Returns false if it does not exist. */
-bool s3_model_remove(struct s3_model *s3, const char *key);
 void s3_model_fault(struct s3_model *s3, enum s3_fault fault, uint64_t until_ns);

@@ -51,36 +51,55 @@ static bool act(struct peer *peer)
     return client->is_pending;
 }
 
+void sql_client_open(struct member *member)
+{
+    text_add_format(&member->config,
+                    "http: 10.0.0.%u:%d\nconsole { trusted_networks: [\"10.0.0.0/8\"] }\n",
+                    member->host.address, HTTP_PORT);
+}
+
 void sql_client_configure(struct sim *sim)
 {
     static bool is_done;
     for (int32_t id = 1; !is_done && id <= sim->hub_count; id++)
-        text_add_format(&sim->site.members[id].config,
-                        "http: 10.0.0.%u:%d\nconsole { trusted_networks: [\"10.0.0.0/8\"] }\n",
-                        sim->site.members[id].host.address, HTTP_PORT);
+        sql_client_open(&sim->site.members[id]);
     is_done = true;
 }
 
 void sql_client_start(struct sql_client *client, struct sim *sim, const char *name)
 {
     static const struct peer_ops ops = {HTTP_PORT, greet, take};
-    client->peer = (struct peer){.sim = sim, .name = name, .ops = &ops, .act = act};
+    client->peer =
+        (struct peer){.sim = sim, .name = name, .ops = &ops, .act = act, .only = client->peer.only};
     peer_start(&client->peer);
+}
+
+static void head_send(struct sql_client *client, const char *route, size_t body_size)
+{
+    struct peer *peer = &client->peer;
+    client->is_pending = true;
+    client->response = (struct http_response){0};
+    text_clear(&client->body);
+    peer_write(peer, slice_text(FORMAT(
+                         "POST /api/v1/%s HTTP/1.1\r\nHost: 10.0.0.%u\r\n%s"
+                         "Content-Type: application/json\r\nContent-Length: %zu\r\n\r\n",
+                         route, peer->member->host.address,
+                         strstr(peer->member->config.data, "user: app") ? LOGIN : "", body_size)));
 }
 
 void sql_client_send(struct sql_client *client, const char *sql)
 {
     struct peer *peer = &client->peer;
     TRACE(&peer->sim->clients, "%s sends %s", peer->name, sql);
-    client->is_pending = true;
-    client->response = (struct http_response){0};
-    text_clear(&client->body);
-    peer_write(peer, slice_text(FORMAT(
-                         "POST /api/v1/sql HTTP/1.1\r\nHost: 10.0.0.%u\r\n%s"
-                         "Content-Type: application/json\r\nContent-Length: %zu\r\n\r\n" BODY_HEAD,
-                         peer->member->host.address,
-                         strstr(peer->member->config.data, "user: app") ? LOGIN : "",
-                         strlen(BODY_HEAD BODY_END) + strlen(sql))));
+    head_send(client, "sql", strlen(BODY_HEAD BODY_END) + strlen(sql));
+    peer_write(peer, SLICE_LITERAL(BODY_HEAD));
     peer_write(peer, slice_text(sql));
     peer_write(peer, SLICE_LITERAL(BODY_END));
+}
+
+void sql_client_release(struct sql_client *client)
+{
+    TRACE(&client->peer.sim->clients, "%s releases the bucket", client->peer.name);
+    head_send(client, "bucket/release", strlen("{}"));
+    peer_write(&client->peer, SLICE_LITERAL("{}"));
 }

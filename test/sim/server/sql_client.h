@@ -18,7 +18,11 @@ struct sql_client {
 
 /* Opens the HTTP ports. Later calls do nothing. */
 void sql_client_configure(struct sim *sim);
-/* Set act and done first. The name must outlive the client. */
+/* The same for a server that is not part of the hub. */
+void sql_client_open(struct member *member);
+/* Set act and done first, and optionally peer.only. The name must outlive the client. */
 void sql_client_start(struct sql_client *client, struct sim *sim, const char *name);
 /* The statement must need no escapes in JSON. */
 void sql_client_send(struct sql_client *client, const char *sql);
+/* As leat bucket release does. */
+void sql_client_release(struct sql_client *client);

@@ -1,0 +1,141 @@
+"""The ledger of a cluster: copies and backups of its nodes, and a broker of release 0.4."""
+# SPDX-License-Identifier: Apache-2.0
+import shutil
+import unittest
+
+import tiering
+from lib import command
+from lib import tiered
+
+OVERTAKEN = "a later history than this data"
+
+
+class LedgerTest(tiering.Case):
+    def names(self, suffix):
+        return [key for key in list(self.bucket.objects) if key.endswith(suffix)]
+
+    def tier(self):
+        self.log.fill(2)
+        self.log.wait_tiered()
+
+    def leat(self, number, *args):
+        node = self.members[number]
+        return command.run(f"127.0.0.1:{node.port}", *args, "--http", f"127.0.0.1:{node.http_port}")
+
+    def back_up(self, numbers):
+        for number in numbers:
+            node = self.members[number]
+            done = command.run(f"127.0.0.1:{node.port}", "backup", f"{node.data}.copy", "--data",
+                               str(node.data))
+            self.assertEqual(done.code, command.OK, done.err)
+
+    def put_back(self, numbers):
+        for number in numbers:
+            self.kill(number)
+        for number in numbers:
+            node = self.members[number]
+            setup = (node.data / "cluster.setup").read_text()
+            shutil.rmtree(node.data)
+            shutil.move(f"{node.data}.copy", node.data)
+            (node.data / "cluster.setup").write_text(setup)
+            node.start()
+
+    def elect_until(self, condition):
+        """A new leader may give way to a replica with more records, so the election is repeated."""
+        def holds():
+            self.elect_uncleanly("__leat_metadata")
+            self.leader = self.elect_uncleanly()
+            self.log.port = self.members[self.leader].port
+            return condition()
+        self.until(holds, self.warnings)
+
+    def warnings(self):
+        return [tiered.warning(node.http_port) for node in self.members.values()]
+
+    def serves(self):
+        return self.log.offset(tiered.LATEST) is not None and len(self.partition().isr) == 2
+
+    def test_a_cluster_from_an_exact_copy_waits_for_a_release_at_any_node(self):
+        self.create("orders", tiered.SETTINGS | {"min.insync.replicas": "1"})
+        self.tier()
+        sent = dict(self.log.sent)
+        for number, node in self.members.items():
+            self.kill(number)
+            shutil.copytree(node.data, f"{node.data}.copy",
+                            ignore=shutil.ignore_patterns("*.socket"))
+            node.start()
+            self.until(lambda: len(self.partition().isr) == 2, self.partition)
+        self.lead(1)
+        self.tier()
+        self.put_back(self.members)
+        self.elect_until(lambda: all(OVERTAKEN in each for each in self.warnings()))
+        self.until(lambda: self.leat(3, "bucket", "release", "--yes").code == command.OK)
+        self.elect_until(self.serves)
+        self.log.sent = dict(sent)
+        self.assertEqual(self.log.append(tiered.filler(7)), len(sent))
+        for _ in range(15):
+            self.log.append(tiered.filler(7))
+        self.log.wait_tiered()
+        for number in 1, 2:
+            self.lead(number)
+            self.log.check()
+        self.until(lambda: not any(self.warnings()), self.warnings)
+
+    def test_a_cluster_from_backups_continues_after_the_bucket_and_is_held(self):
+        self.create("orders", tiered.SETTINGS | {"min.insync.replicas": "1"})
+        for number in self.members:  # each at another moment
+            self.tier()
+            self.back_up([number])
+        self.tier()
+        self.put_back(self.members)
+        self.elect_until(self.serves)
+        self.check_continues(self.leader, self.copied())
+        self.until(lambda: "is held" in tiered.warning(self.members[3].http_port))
+
+    def test_the_only_replica_continues_after_the_bucket_when_it_comes_from_a_backup(self):
+        self.create("orders", tiered.SETTINGS, replicas=[1])
+        self.tier()
+        self.back_up([1])
+        self.tier()
+        self.kill(1)
+        node = self.members[1]
+        shutil.copy(node.data / "cluster.setup", f"{node.data}.copy")
+        shutil.rmtree(node.data)
+        shutil.move(f"{node.data}.copy", node.data)
+        self.bucket.fault = lambda *_: 503
+        node.start()
+        self.until(lambda: "orders partition 0" in tiered.warning(node.http_port))
+        self.kill(1)  # the second start must still know of the backup
+        self.bucket.fault = lambda *_: None
+        node.start()
+        self.check_continues(1, self.copied())
+
+    def test_the_new_names_wait_for_the_last_broker(self):
+        def register(request, plain=self.quorum.on_brokerregistration):
+            if request["broker_id"] in earlier:
+                request["features"] = [each for each in request["features"]
+                                       if each["name"] != "leat.ledger.bucket"]
+            return plain(request)
+
+        def formats():
+            return {(node.data / "format").read_text() for node in self.members.values()}
+
+        earlier, self.quorum.on_brokerregistration = {3}, register
+        self.kill(3)
+        self.members[3].start()
+        self.until(lambda: not self.quorum.brokers[3].is_fenced)
+        self.create("orders", tiered.SETTINGS | {"min.insync.replicas": "1"})
+        self.tier()
+        self.assertEqual((self.names((".v2", "/owner")), formats()), ([], {"5\n"}))
+        earlier.clear()
+        self.kill(3)
+        self.members[3].start()
+        self.until(lambda: self.tier() or self.names(".v2"))
+        self.until(lambda: formats() == {"7\n"}, formats)
+        self.assertEqual([self.bucket.objects[key] for key in self.names("/owner")], [b" ledger"])
+        self.lead(2)
+        self.log.check()
+
+
+if __name__ == "__main__":
+    unittest.main()
