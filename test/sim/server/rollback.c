@@ -45,10 +45,17 @@ static void cluster_start(struct sim *sim)
     sim_await(sim, sim_whole_lack, NULL);
 }
 
+static const char *write_lack(struct sim *sim, void *archive)
+{
+    return ((struct archive *)archive)->served_at ? NULL : "the archive accepts no record";
+}
+
 static void archive_write(struct sim *sim, struct archive *archive)
 {
+    archive->served_at = 0;
     archive->is_final = archive->may_trim = false;
     archive_start(archive, sim, "archive");
+    sim_await(sim, write_lack, archive);
     sim_run_for(sim, 500 + sim_dice(sim, WRITE_MS_MAX));
     archive_check(archive);
 }
