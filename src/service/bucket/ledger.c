@@ -326,15 +326,15 @@ static void wake(struct bucket *bucket)
     core_timer_set(bucket->core, &bucket->ledger.timer, core_now_ns(bucket->core));
 }
 
-void bucket_ledger_submit(struct bucket *bucket, struct tier_job *job, enum bucket_need need)
+void bucket_ledger_submit(struct bucket *bucket, struct tier_job *job, unsigned needs)
 {
-    job->writes = need == BUCKET_STAMP;
+    job->writes = needs & BUCKET_STAMP;
     if (is_stopped(bucket) || (job->writes && bucket->ledger.is_overtaken)) {
         job_forward(bucket, job, ERR_CANCELLED);
         return;
     }
     list_push_back(&bucket->ledger.waiting, &job->node);
-    bucket->ledger.next_needs |= need;
+    bucket->ledger.next_needs |= needs;
     wake(bucket);
 }
 

@@ -171,7 +171,7 @@ void bucket_ledger_stop(struct bucket *bucket);
 void bucket_ledger_close(struct bucket *bucket);
 /* Takes a job with its core and lane, and calls tier_pool_forward() after the next round. The job
  * gets ERR_OFFLINE if that fails, and ERR_FENCED instead of a stamp if this server is overtaken. */
-void bucket_ledger_submit(struct bucket *bucket, struct tier_job *job, enum bucket_need need);
+void bucket_ledger_submit(struct bucket *bucket, struct tier_job *job, unsigned needs);
 /* The same with BUCKET_STAMP. The argument is the bucket. */
 void bucket_ledger_stamp(void *arg, struct tier_job *job);
 /* Call every few seconds. Returns false while the bucket may have a later history. */

@@ -256,7 +256,8 @@ static void describe(const struct bucket *bucket, const struct broker_topic *top
     json_end(w);
 }
 
-/* The number shows a restored backup that its settings are out of date. One serves many topics. */
+/* The number shows a restored backup that its settings are out of date, and the check keeps this
+ * server from replacing the descriptions of a later history. Both serve many topics. */
 static void job_submit(struct bucket *bucket)
 {
     struct bucket_topics *topics = &bucket->topics;
@@ -267,7 +268,7 @@ static void job_submit(struct bucket *bucket)
     if (is_stamped)
         tier_pool_forward(bucket->pool, bucket->core, &topics->job);
     else
-        bucket_ledger_submit(bucket, &topics->job, BUCKET_STAMP);
+        bucket_ledger_submit(bucket, &topics->job, BUCKET_STAMP | BUCKET_CHECK);
 }
 
 static void job_start(struct bucket *bucket, struct bucket_topic *topic)
