@@ -164,7 +164,7 @@ class PartitionsTest(tables.TableCase):
                 (", retention = '1d'", "needs partition_by")):
             self.refused(self.statement(self.select, options), 400, words)
         self.refused(f"CREATE SINK s INTO t WITH (partition_by = 'day(day)') AS {self.select}", 400,
-                     "needs connector")
+                     "need connector")
 
 
 class LongTest(tables.TableCase):

@@ -121,6 +121,8 @@ class TablesTest(SinkCase):
             self.assertEqual(sorted(rows), wanted, reader)
         trio.until(lambda: not self.table().garbage(), lambda: self.table().garbage())
         for node in self.cluster:
+            trio.until(lambda node=node: self.table().metadata["properties"]["leat.cluster"] ==
+                       node.get("/v3/clusters")["data"][0]["cluster_id"], lambda: self.table().key)
             trio.until(lambda node=node: self.table().metadata == node.get(
                 "/iceberg/v1/namespaces/default/tables/t")["metadata"], lambda: self.table().key)
 

@@ -148,8 +148,10 @@ static enum err claim(struct iceberg_table *table, const struct iceberg_writer *
     }
     for (size_t i = 0; i < writer->column_count; i++)
         next.column_id_last = MAX(next.column_id_last, (int64_t)writer->columns[i].id);
-    bool is_needed =
-        !is_same || next.serial != writer->serial || next.spec_id != table->metadata.spec_id;
+    bool is_needed = !is_same || next.serial != writer->serial ||
+                     next.spec_id != table->metadata.spec_id ||
+                     !slice_equal(next.cluster_id, writer->cluster_id);
+    next.cluster_id = writer->cluster_id;
     next.writer = writer->id;
     next.serial = writer->serial;
     next.updated_ms = iceberg_table_next_ms(table);
@@ -169,6 +171,14 @@ static enum err refuse(struct iceberg_table *table, enum err err, const char *re
     return err;
 }
 
+/* A stored sink keeps its table even if its cluster gets another id. */
+bool iceberg_is_foreign(const struct iceberg_table *table, const struct iceberg_writer *writer)
+{
+    const struct iceberg_metadata *metadata = &table->metadata;
+    return metadata->cluster_id.size > 0 && !uuid_equal(&metadata->writer, &writer->id) &&
+           !slice_equal(metadata->cluster_id, writer->cluster_id);
+}
+
 /* Checks that the loaded version ends with the writer's last files, or just before them. */
 static enum err writer_check(struct iceberg_table *table, const struct iceberg_writer *writer)
 {
@@ -179,7 +189,13 @@ static enum err writer_check(struct iceberg_table *table, const struct iceberg_w
         return last ? refuse(table, ERR_CORRUPT, "its objects have been deleted") : ERR_OK;
     if (metadata->serial > writer->serial && is_own)
         return refuse(table, ERR_FENCED, "a newer definition of this sink has written it");
-    if (!is_own && (last || metadata->serial >= writer->serial))
+    bool is_taken = !is_own && (last || metadata->serial >= writer->serial);
+    if (iceberg_is_foreign(table, writer) && (is_taken || !writer->adopts)) {
+        diag_set(&table->diag, "it belongs to the cluster %.*s", (int)metadata->cluster_id.size,
+                 (const char *)metadata->cluster_id.data);
+        return ERR_FENCED;
+    }
+    if (is_taken)
         return refuse(table, ERR_FENCED, "another sink has taken it over");
     if (last && (metadata->file_number < last->number - 1 || metadata->spec_count <= last->spec_id))
         return refuse(table, ERR_CORRUPT, "its newest snapshots are missing");

@@ -47,6 +47,7 @@ struct iceberg_metadata {
     int64_t spec_count;
     int64_t spec_id;
     struct uuid writer;
+    struct slice cluster_id; /* of the writer; empty if version 0.4 has written this version */
     int64_t serial;
     struct iceberg_snapshot
         *snapshots; /* the current one is the last; there is room for one more */
@@ -121,6 +122,8 @@ NODISCARD enum err iceberg_upload(struct iceberg_table *table, const struct parq
 struct iceberg_writer {
     struct uuid id;
     int64_t serial; /* greater for each later writer, and whenever the columns change */
+    struct slice cluster_id;
+    bool adopts; /* it may take over a table of another cluster */
     struct parquet_column *columns;
     size_t column_count;
     enum iceberg_unit unit;
@@ -133,6 +136,8 @@ struct iceberg_writer {
     const struct iceberg_file *last;
     size_t last_count;
 };
+/* Returns true if the loaded version belongs to another writer in another cluster. */
+bool iceberg_is_foreign(const struct iceberg_table *table, const struct iceberg_writer *writer);
 /* Returns the partition for a value of the column time_index. */
 int64_t iceberg_partition(const struct iceberg_writer *writer, const struct parquet_value *value);
 /* Returns the id of the writer's partition specification in the loaded version, or the next one.

@@ -359,6 +359,24 @@ static void a_later_writer_takes_the_table_over(void **state)
     assert_int_equal(settle(world, &world->writer), ERR_FENCED);
 }
 
+static void a_writer_of_another_cluster_must_adopt_the_table(void **state)
+{
+    struct world *world = *state;
+    struct iceberg_writer other = world->writer;
+    other.id.bytes[0]++;
+    other.serial++;
+    other.cluster_id = SLICE_LITERAL("b");
+    commit(world, 1);             /* without an id, like version 0.4 */
+    for (int i = 0; i < 2; i++) { /* the writer records its id, and then a changed one */
+        world->writer.cluster_id = i ? SLICE_LITERAL("a") : SLICE_LITERAL("c");
+        assert_int_equal(settle(world, &world->writer), ERR_OK);
+        assert_int_equal(settle(world, &other), ERR_FENCED);
+    }
+    other.adopts = world->writer.adopts = true;
+    assert_int_equal(settle(world, &other), ERR_OK);
+    assert_int_equal(settle(world, &world->writer), ERR_FENCED);
+}
+
 static void a_cut_manifest_is_not_copied(void **state)
 {
     struct world *world = *state;
@@ -698,6 +716,7 @@ int main(void)
         TEST(a_stalled_writer_deletes_nothing_and_is_then_fenced),
         TEST(two_writers_of_one_file_add_it_once),
         TEST(a_later_writer_takes_the_table_over),
+        TEST(a_writer_of_another_cluster_must_adopt_the_table),
         TEST(a_cut_manifest_is_not_copied),
         TEST(commits_continue_while_listings_lack_their_versions),
         TEST(sixteen_files_of_a_level_become_one),

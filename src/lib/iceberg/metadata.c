@@ -1,13 +1,15 @@
 // Reads and writes vN.metadata.json.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The format is that of Iceberg's specification. The properties leat.writer and leat.serial name
-// the writer that may change the table. Its progress is in leat.file-writer, leat.file-number and
-// leat.file, and that of merging in leat.merged-manifests. A snapshot's summary has leat.writer.
+// The format is that of Iceberg's specification. The properties leat.cluster, leat.writer and
+// leat.serial name the writer that may change the table. Its progress is in leat.file-writer,
+// leat.file-number and leat.file, and that of merging in leat.merged-manifests. A snapshot's
+// summary has leat.writer.
 //
-// Version 0.4 drops the progress from the properties, and reads it from the summary: leat.file, and
-// the rows of the newest manifest in leat.manifest-records. Only a plain table has these two, so
-// that version takes any other for the work of another program, and leaves it unchanged.
+// Version 0.4 drops the cluster and the progress from the properties. It reads the progress from
+// the summary: leat.file, and the rows of the newest manifest in leat.manifest-records. Only a
+// plain table has these two, so that version takes any other for the work of another program, and
+// leaves it unchanged.
 #include "lib/iceberg/metadata.h"
 
 #include <stdio.h>
@@ -160,6 +162,7 @@ enum err iceberg_metadata_parse(struct slice json, struct arena *arena,
         return ERR_CORRUPT;
     struct iceberg_metadata metadata = {
         .uuid = json_get_string(root, "table-uuid"),
+        .cluster_id = json_get_string(properties, "leat.cluster"),
         .is_plain = true,
         .location = json_get_string(root, "location"),
         .snapshots = arena_alloc_array(arena, snapshots->count + 1ul, sizeof(*metadata.snapshots))};
@@ -343,6 +346,8 @@ void iceberg_metadata_add(const struct iceberg_metadata *metadata, struct text *
     json_int(w, "default-sort-order-id", 0);
     json_raw(w, "sort-orders", SLICE_LITERAL("[{\"order-id\":0,\"fields\":[]}]"));
     json_object(w, "properties");
+    if (metadata->cluster_id.size > 0)
+        json_string(w, "leat.cluster", metadata->cluster_id);
     writer_add(w, "leat.writer", &metadata->writer);
     quoted_add(w, "leat.serial", metadata->serial);
     if (metadata->sequence > 0) {

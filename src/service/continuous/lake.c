@@ -124,6 +124,8 @@ enum err continuous_lake_open(struct continuous_task *task)
     lake->writer =
         (struct iceberg_writer){.id = definition->state.id,
                                 .serial = definition->serial,
+                                .cluster_id = continuous_lake_cluster_id(continuous),
+                                .adopts = definition->statement.options.adopts,
                                 .columns = continuous_lake_columns(task->query->plan, &lake->arena),
                                 .column_count = count,
                                 .snapshot_count_max = definition->statement.options.snapshot_count};

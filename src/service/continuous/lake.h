@@ -7,7 +7,7 @@
 
 /* The key in the state topic of the last data file. Each commit has it after its progress. */
 #define CONTINUOUS_LAKE_KEY 't'
-/* The level of the nodes that can continue a merged or partitioned table. */
+/* The level of the nodes that can continue a merged table, and run any sink. */
 #define CONTINUOUS_LAKE_LEVEL 3
 /* The mark of a state file that has steps which are not committed. */
 #define CONTINUOUS_LAKE_UNCOMMITTED INT64_MAX
@@ -28,6 +28,10 @@ const char *continuous_lake_refusal(const struct continuous *continuous,
 /* Returns why a new statement is refused although a stored one keeps running, or NULL. */
 const char *continuous_lake_warning(const struct continuous *continuous,
                                     const struct syntax_statement *statement);
+/* Returns the part of a definition that needs CONTINUOUS_LAKE_LEVEL, or NULL. */
+const char *continuous_lake_newer_part(const struct continuous_definition *definition);
+/* A standalone server has an id too. Any thread may call this once the definitions are loaded. */
+struct slice continuous_lake_cluster_id(const struct continuous *continuous);
 /* Returns a column for each of the plan's fields, without its id, or NULL if out of memory. */
 struct parquet_column *continuous_lake_columns(const struct operator_plan *plan,
                                                struct arena *arena);

@@ -1,6 +1,7 @@
 // Checks a sink into an Iceberg table, the bucket and the table before the sink is stored.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/registry/node.h"
+#include "cluster/describe.h"
 #include "lib/s3/probe.h"
 #include "service/continuous/change.h"
 #include "service/continuous/lake.h"
@@ -28,6 +29,22 @@ const char *continuous_lake_warning(const struct continuous *continuous,
         return "This server encrypts its objects with bucket.key_file, but an Iceberg table is "
                "stored in clear. Add the option unencrypted = true to accept that.";
     return NULL;
+}
+
+const char *continuous_lake_newer_part(const struct continuous_definition *definition)
+{
+    const struct syntax_options *options = &definition->statement.options;
+    return options->partition_by                       ? "The option partition_by"
+           : options->has_adopt                        ? "The option adopt"
+           : continuous_definition_follows(definition) ? "Types from the schema registry"
+                                                       : NULL;
+}
+
+struct slice continuous_lake_cluster_id(const struct continuous *continuous)
+{
+    const struct cluster *cluster = continuous->options.cluster;
+    return slice_text(cluster ? cluster_describe_id(cluster)
+                              : broker_cluster_id(broker_of(continuous->core)));
 }
 
 struct parquet_column *continuous_lake_columns(const struct operator_plan *plan,
@@ -124,11 +141,12 @@ enum err continuous_lake_check(struct continuous_change *change)
         refusal = continuous_lake_warning(change->continuous, &change->statement);
     if (refusal)
         return continuous_change_fail(change, ERR_INVALID, "%s", refusal);
+    const char *part = continuous_lake_newer_part(&change->draft);
     struct diag why;
-    if (change->statement.options.partition_by &&
+    if (part && !change->request.addition &&
         broker_registry_node_check_level(change->continuous->core, CONTINUOUS_LAKE_LEVEL,
-                                         "The option partition_by cannot be used", &why))
-        return continuous_change_fail(change, ERR_INVALID, "%s.", why.text);
+                                         "cannot be used", &why))
+        return continuous_change_fail(change, ERR_INVALID, "%s %s.", part, why.text);
     list_for_each (node, &change->continuous->queries) {
         const struct continuous_query *other = LIST_ENTRY(node, struct continuous_query, node);
         if (other == change->query || !continuous_lake_is(other->definition) ||
@@ -144,6 +162,26 @@ enum err continuous_lake_check(struct continuous_change *change)
 
 /* --- the bucket and the table ----------------------------------------------------------------- */
 
+/* A sink that has lost its table does not get it back by a replacement, because the table has rows
+ * that the sink does not know. */
+static enum err owner_check(struct continuous_change *change, const struct iceberg_table *table)
+{
+    const struct continuous_definition *old = change->query ? change->query->definition : NULL;
+    const struct iceberg_writer writer = {.id = old ? old->state.id : (struct uuid){{0}},
+                                          .cluster_id =
+                                              continuous_lake_cluster_id(change->continuous)};
+    const struct slice owner = table->metadata.cluster_id;
+    if (!iceberg_is_foreign(table, &writer) ||
+        (change->statement.options.adopts && (!old || old->serial > table->metadata.serial)))
+        return ERR_OK;
+    diag_set(&change->diag,
+             "The table %s belongs to the cluster %.*s, and this one is %.*s. Use another name or "
+             "prefix, or take the table over: %screate the sink with adopt = true.",
+             table->name, (int)owner.size, (const char *)owner.data, (int)writer.cluster_id.size,
+             (const char *)writer.cluster_id.data, old ? "drop and " : "");
+    return ERR_INVALID;
+}
+
 static enum err table_check(struct continuous_change *change, struct iceberg_table *table)
 {
     struct parquet_column *columns = continuous_lake_columns(change->plan, &change->arena);
@@ -158,8 +196,10 @@ static enum err table_check(struct continuous_change *change, struct iceberg_tab
     }
     diag_set(&table->diag, "the server is low on memory");
     enum err err = columns ? iceberg_load(table) : ERR_NO_MEMORY;
+    if (!err && owner_check(change, table))
+        return ERR_INVALID;
     if (!err)
-        err = iceberg_assign(table, columns, operator_plan_fields(change->plan)->count);
+        err = iceberg_assign(table, columns, writer.column_count);
     if (!err)
         err = iceberg_assign_spec(table, &writer, &spec_id);
     if (err) {

@@ -9,6 +9,7 @@
 #include "lib/base/exposition.h"
 #include "lib/base/units.h"
 #include "lib/json/json.h"
+#include "service/continuous/lake.h"
 #include "service/continuous/rights.h"
 #include "service/continuous/shared.h"
 #include "service/continuous/task.h"
@@ -142,10 +143,8 @@ static void creation_add(struct query_rows *rows, const struct continuous_defini
 
 static void version_add(struct query_rows *rows, const struct continuous_definition *definition)
 {
-    bool is_new =
-        continuous_definition_follows(definition) || definition->statement.options.partition_by;
     const char *version = continuous_definition_is_legacy(definition) ? "0.3"
-                          : is_new                                    ? "0.5"
+                          : continuous_lake_newer_part(definition)    ? "0.5"
                                                                       : "0.4";
     query_rows_add_text(rows, slice_text(definition->is_unreadable ? NULL : version));
 }

@@ -377,7 +377,7 @@ static const char *option_set(struct syntax_options *options, const struct synta
         return "The options are start, idle, on_idle, on_error, parallelism, ttl, commit, "
                "typed_output, "
                "time_zone, format, subject, version, envelope, rebuild, connector, snapshots, "
-               "unencrypted, partition_by and retention.";
+               "unencrypted, adopt, partition_by and retention.";
     return read_duration(value, is_value(name, "ttl") ? &options->ttl_ms : &options->idle_ms) ||
                    is_value(value, "off")
                ? NULL
@@ -424,6 +424,10 @@ static const char *table_option_set(struct syntax_statement *statement,
         return "A view writes its own topic. Use CREATE SINK for an Iceberg table.";
     if (is_value(name, "unencrypted"))
         return flag_set(&options->is_unencrypted, value);
+    if (is_value(name, "adopt")) {
+        options->has_adopt = true;
+        return flag_set(&options->adopts, value);
+    }
     if (is_value(name, "connector")) {
         options->connector = SYNTAX_CONNECTOR_ICEBERG;
         return is_value(value, "iceberg") ? NULL : "The only connector is 'iceberg'.";
@@ -474,7 +478,7 @@ static const char *any_option_set(struct parser *parser, const struct syntax_tok
         return envelope_set(statement, value);
     if (statement->object == SYNTAX_SOURCE)
         return "The options of a source are time_zone and envelope.";
-    if (syntax_token_is(&word, "connector snapshots unencrypted"))
+    if (syntax_token_is(&word, "connector snapshots unencrypted adopt"))
         return table_option_set(statement, name, value);
     if (is_value(name, "partition_by"))
         return partition_set(parser);
@@ -514,8 +518,8 @@ static void check_connector(struct parser *parser, uint32_t first, uint32_t comm
         refuse(parser, commit_at, COMMIT_RANGE);
     if (!options->connector && (options->snapshot_count || options->is_unencrypted))
         refuse(parser, first, "The options snapshots and unencrypted need connector = 'iceberg'.");
-    if (!options->connector && options->partition_by)
-        refuse(parser, first, "The option partition_by needs connector = 'iceberg'.");
+    if (!options->connector && (options->partition_by || options->has_adopt))
+        refuse(parser, first, "The options partition_by and adopt need connector = 'iceberg'.");
     if (options->retention_ms && !options->partition_by)
         refuse(parser, first, "The option retention needs partition_by.");
     if (!options->connector)

@@ -89,6 +89,8 @@ struct syntax_options {
     enum syntax_connector connector;
     uint32_t snapshot_count; /* the option snapshots; 0 without a connector */
     bool is_unencrypted;
+    bool has_adopt;
+    bool adopts;
     enum syntax_partition partition_by;
     struct slice partition_column;
     int64_t retention_ms; /* 0: partitions are kept forever */
