@@ -64,6 +64,43 @@ class MergesTest(tables.TableCase):
         self.assertEqual(replaced & self.table().objects.keys(), set())
         self.assert_table()
 
+    def test_files_whose_list_is_lost_are_kept_and_reported(self):
+        def warnings(marker):
+            return sum("cannot delete" in line and marker in line for line in self.server.lines)
+
+        def damage(words, change):
+            with self.bucket.lock:
+                key = max(key for key in self.bucket.objects if words in key)
+                data = change(self.bucket.objects.pop(key))
+                self.bucket.objects |= {key: data} if data else {}
+
+        self.configure(self.bucket.config(trash='"1h"'))
+        self.server.restart()
+        self.make_topic()
+        self.create(options=", snapshots = 2")
+        self.fill(2)
+        for i, (words, change) in enumerate((
+                ("-removed", lambda _: None), ("-removed", lambda data: data[:100]),
+                ("/trash/", lambda data: data[:-1]), ("/trash/", lambda data: data))):
+            self.fill(14)
+            self.until_files(i + 1)
+            if words == "-removed":
+                damage(words, change)
+            self.fill(2)
+            if words == "/trash/":
+                damage(words, change)
+        markers = sorted(key for key in self.table().objects if key.startswith("trash/"))
+        case.eventually(lambda: [*map(warnings, markers)] == [1, 1, 0, 0], WAIT_S)
+        with self.bucket.lock:
+            self.bucket.modified = dict.fromkeys(self.bucket.modified, time.time() - 3700)
+        self.server.restart()
+        case.eventually(lambda: markers[3] not in self.table().objects and warnings(markers[2]),
+                        WAIT_S)
+        objects = self.table().objects
+        self.assertEqual(sorted(key for key in objects if key.startswith("trash/")), markers[:3])
+        self.assertEqual(sum(key.endswith(".parquet") for key in objects), 3 * 16 + 4 + 2)
+        self.assert_table()
+
     def test_a_missing_file_stops_the_merge_but_not_the_sink(self):
         self.make_topic()
         self.create()

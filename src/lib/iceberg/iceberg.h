@@ -4,6 +4,7 @@
 
 #include "lib/base/arena.h"
 #include "lib/base/budget.h"
+#include "lib/base/log.h"
 #include "lib/base/uuid.h"
 #include "lib/os/os.h"
 #include "lib/parquet/parquet.h"
@@ -66,14 +67,15 @@ struct iceberg_metadata {
     int64_t manifest_row_count; /* in the newest manifest of a plain table */
 };
 
-/* The caller sets the first five members and zeroes the others. */
+/* The caller sets the first six members and zeroes the others. */
 struct iceberg_table {
     struct s3_client *client;
     struct os *os;
     struct budget *budget;
-    const char *url;  /* as in struct s3_options */
-    const char *name; /* a part of a key; it has no slash */
-    struct diag diag; /* describes the last error */
+    struct logger *logger; /* may be NULL */
+    const char *url;       /* as in struct s3_options */
+    const char *name;      /* a part of a key; it has no slash */
+    struct diag diag;      /* describes the last error */
     /* The wall times at which iceberg_tidy() has work. Like diag, they outlast iceberg_deinit(). */
     int64_t change_ms;
     int64_t trash_ms;

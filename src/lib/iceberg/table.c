@@ -87,6 +87,7 @@ void iceberg_deinit(struct iceberg_table *table)
     *table = (struct iceberg_table){.client = table->client,
                                     .os = table->os,
                                     .budget = table->budget,
+                                    .logger = table->logger,
                                     .url = table->url,
                                     .name = table->name,
                                     .diag = table->diag,

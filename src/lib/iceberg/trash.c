@@ -5,6 +5,9 @@
 // expires it, their names are copied from the note in S's manifest to the marker trash/S-ID.txt.
 // They are deleted when that marker has aged and the table has no snapshot before S. A marker is
 // only written for a committed snapshot, so it is true even if a deposed writer has written it.
+//
+// If the note is lost, the files stay. The marker then has a sentence instead of their names. Such
+// a marker, like a damaged one, is kept and is reported whenever the trash is emptied.
 #include "lib/iceberg/trash.h"
 
 #include "lib/base/point.h"
@@ -21,7 +24,33 @@ static void due_note(struct iceberg_table *table, int64_t left_ms)
     table->trash_ms = MIN(table->trash_ms, due_ms);
 }
 
-/* Without the note, the files stay. It is also missing if another writer has expired it. */
+static void loss_report(const struct iceberg_table *table, const char *marker)
+{
+    log_warn(table->logger, "iceberg",
+             "the table %s has files that it does not use and cannot delete, because the list of "
+             "them is missing or damaged; delete them and the marker %s",
+             table->name, marker);
+}
+
+/* The note is also missing if another writer has expired it, which a later version reveals. An
+ * earlier attempt may have written the names, so an existing marker is kept. */
+static enum err loss_mark(struct iceberg_table *table, const char *manifest, const char *marker)
+{
+    struct text text = {0};
+    enum err err = iceberg_table_get(
+        table, iceberg_table_key(table, ICEBERG_TABLE_VERSION, table->version + 1).text, &text);
+    text_deinit(&text);
+    if (err != ERR_NOT_FOUND)
+        return err ? err : ERR_EXISTS;
+    text_add_format(&text, "The manifest %s was missing or damaged.\n", manifest);
+    const struct s3_body body = {.data = text.data, .size = text.size, .only_if_absent = true};
+    err = text.failed ? ERR_NO_MEMORY : s3_put(table->client, marker, &body);
+    text_deinit(&text);
+    if (!err)
+        loss_report(table, marker);
+    return err == ERR_EXISTS ? ERR_OK : iceberg_table_result(table, err);
+}
+
 static enum err marker_write(struct iceberg_table *table, const struct iceberg_snapshot *snapshot)
 {
     const struct iceberg_table_key key =
@@ -32,12 +61,13 @@ static enum err marker_write(struct iceberg_table *table, const struct iceberg_s
     struct text manifest = {0};
     enum err err = iceberg_table_get(table, key.text, &manifest);
     struct slice note = err ? SLICE_NULL : iceberg_manifest_note(text_slice(&manifest));
-    if (note.size > 0) {
+    if (note.size > 0)
         err = iceberg_table_put(table, marker.text, note);
-        due_note(table, s3_trash_left_ms(table->client, table->os->ops->wall_ms(table->os)));
-    }
+    else if (!err || err == ERR_NOT_FOUND)
+        err = loss_mark(table, key.text, marker.text);
+    due_note(table, s3_trash_left_ms(table->client, table->os->ops->wall_ms(table->os)));
     text_deinit(&manifest);
-    return err == ERR_NOT_FOUND ? ERR_OK : err;
+    return err;
 }
 
 /* A merge does not count as a snapshot, or it would shorten the time that readers have. */
@@ -82,26 +112,38 @@ struct emptying {
     enum err err; /* of a request other than the listing */
 };
 
+/* Ends each line with a NUL. Returns false unless the text is a list of names. */
+static bool names_split(struct text *names)
+{
+    size_t start = 0;
+    for (size_t at = 0; at < names->size; at++) {
+        if (names->data[at] != '\n')
+            continue;
+        if (!iceberg_table_is_removable(slice_make(names->data + start, at - start)))
+            return false;
+        names->data[at] = 0;
+        start = at + 1;
+    }
+    return start > 0 && start == names->size;
+}
+
 static enum err marker_execute(struct emptying *emptying, const char *key, int64_t marked_ms)
 {
     struct iceberg_table *table = emptying->table;
     struct text names = {0};
     enum err err = iceberg_table_get(table, key, &names);
-    for (char *at = names.data, *end;
-         !err && at && (end = memchr(at, '\n', names.size - (size_t)(at - names.data)));
-         at = end + 1) {
-        *end = 0;
-        if (!iceberg_table_is_removable(slice_make(at, (size_t)(end - at))))
-            continue;
-        err = iceberg_table_result(
-            table,
-            s3_trash_delete(table->client, iceberg_table_key(table, "%s", at).text, marked_ms));
+    bool is_list = !err && names_split(&names);
+    for (size_t at = 0; is_list && !err && at < names.size; at += strlen(names.data + at) + 1) {
+        const struct iceberg_table_key file = iceberg_table_key(table, "%s", names.data + at);
+        err = iceberg_table_result(table, s3_trash_delete(table->client, file.text, marked_ms));
         emptying->count++;
         SOMETIMES("iceberg: a file leaves the trash", !err);
     }
     text_deinit(&names);
-    if (!err)
+    if (!err && is_list)
         err = iceberg_table_result(table, s3_trash_delete(table->client, key, marked_ms));
+    else if (!err)
+        loss_report(table, key);
     return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 

@@ -119,6 +119,7 @@ enum err continuous_lake_open(struct continuous_task *task)
     lake->table = (struct iceberg_table){.client = lake->client,
                                          .os = core_os(task->core),
                                          .budget = reactor_budget(continuous->options.reactor),
+                                         .logger = core_logger(task->core),
                                          .url = continuous->options.bucket->url,
                                          .name = definition->target.name};
     lake->writer =
