@@ -5,11 +5,14 @@ import datetime
 import decimal
 import itertools
 import json
+import math
 import re
+import struct
 import threading
 import unittest
 
 from bucket import tables
+from lib import case
 
 ALL = "SELECT * FROM orders"
 MOMENT = datetime.datetime(2026, 1, 2, 3, 4, 5, 678901, datetime.UTC)
@@ -135,6 +138,53 @@ class TypesTest(SchemaCase):
             ("First", {"a": 1}, "string", '{"a":1}')))}
         self.check(cases, protobuf([f"{each[0]} {name}" for name, each in cases.items()],
                                    "enum E { A = 0; B = 1; } message First { int32 a = 1; }"))
+
+    def test_nan_and_infinities_are_stored_and_merged(self):
+        values = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf, 2.0**62: 2.0**62}
+        self.write(avro(d="double", f="float", o=["null", "double"]), {"d": 0, "f": 0, "o": None})
+        self.create("SELECT *, d + 1 AS sum, CAST(d AS INTEGER) IS NULL AS none FROM orders")
+        rows = [(0, 0, None, 1, False)]
+        schemas = (avro(d="double", f="float", o=["null", "double"]),
+                   protobuf(["double d", "float f", "google.protobuf.DoubleValue o"]))
+        for schema, (given, value) in [*itertools.product(schemas * 2, values.items())][:15]:
+            self.until(records_out=len(rows))
+            single = given if isinstance(given, str) else 0.5
+            self.write(schema, {"d": given, "f": single, "o": given})
+            rows.append((value, values.get(single, single), value,
+                         None if value is math.nan else value + 1, value is math.nan))
+        self.expect(*rows)
+        self.until_files(1)
+        self.assert_rows(rows)
+
+    def test_a_nan_in_a_declared_field_a_union_and_a_joined_table(self):
+        self.make_topic("names")
+        self.registry("/subjects/names-value/versions", avro(n="int", x="double"))
+        self.leat("produce", "names", "--key", "1", "--schema", "names-value", "--http",
+                  f"127.0.0.1:{self.http_port}", '{"n": 1, "x": "NaN"}')
+        self.rows("CREATE SOURCE names (n INTEGER, x REAL)")
+        (record,) = self.encode(avro(n="int", u=["double", "boolean"]), {"n": 1, "u": 0.5})
+        self.send([record[:-8] + struct.pack("<d", math.nan)])
+        self.create("SELECT u, x, x + 1 AS y FROM orders JOIN LATEST(names) USING (n)")
+        self.expect(("NaN", math.nan, None))
+
+    def test_timestamps_that_lose_nanoseconds_are_counted(self):
+        def metric():
+            return int(re.search(rb'leat_query_rounded_timestamps_total{query="lake"} (\d+)',
+                                 self.request("GET", "/metrics").read())[1])
+        times = [{"at": MOMENT.isoformat()[:-6] + f"{digits}Z"} for digits in ("000", "999")]
+        self.write(avro(at=logical("long", "timestamp-nanos")), times[0])
+        self.create("SELECT *, CAST(_value ->> 'at' AS INTEGER) % 1000 AS rest FROM orders")
+        self.expect((MOMENT, 0))
+        self.assertEqual(metric(), 0)
+        self.write(avro(at=logical("long", "timestamp-nanos")), times[1])
+        self.write(protobuf(["google.protobuf.Timestamp at"]), *times)
+        rows = (MOMENT, 0), (MOMENT, 999), (MOMENT, 678), (MOMENT, 678)
+        self.expect(*rows)
+        case.eventually(lambda: "without their nanoseconds" in "".join(self.server.lines),
+                        tables.WAIT_S)
+        self.server.restart(kill=True)
+        self.expect(*rows)
+        self.assertEqual(metric(), 2)
 
     def test_a_statement_that_needs_no_schema_keeps_its_results(self):
         self.write(avro(b="boolean"), {"b": True})

@@ -24,8 +24,8 @@
 //
 // A source has only the first two lines. Progress is the record 'r' of a state topic:
 //
-//   {"in":N, "out":N, "dead":N, "skipped":N, "skips":N, "frontier":N, "revision":BASE64,
-//    "clocked":true, "topics":[UUID, ...]}
+//   {"in":N, "out":N, "dead":N, "skipped":N, "rounded":N, "skips":N, "frontier":N,
+//    "revision":BASE64, "clocked":true, "topics":[UUID, ...]}
 #include "service/continuous/definition.h"
 
 #include <stdlib.h>
@@ -167,6 +167,8 @@ void continuous_definition_encode_progress(const struct continuous_progress *pro
     json_int(w, "out", progress->counts.records_out);
     json_int(w, "dead", progress->counts.dead_letters);
     json_int(w, "skipped", progress->counts.skipped);
+    if (progress->counts.rounded > 0)
+        json_int(w, "rounded", progress->counts.rounded);
     json_int(w, "skips", progress->skip_count);
     json_int(w, "frontier", progress->frontier);
     json_flag(w, "clocked", progress->is_clocked);
@@ -466,7 +468,8 @@ static enum err progress_decode(const struct json_node *root, size_t input_count
     struct continuous_progress progress = {.counts = {.records_in = json_get_int(root, "in"),
                                                       .records_out = json_get_int(root, "out"),
                                                       .dead_letters = json_get_int(root, "dead"),
-                                                      .skipped = json_get_int(root, "skipped")},
+                                                      .skipped = json_get_int(root, "skipped"),
+                                                      .rounded = json_get_int(root, "rounded")},
                                            .skip_count = json_get_int(root, "skips"),
                                            .frontier = json_get_int(root, "frontier")};
     struct uuid *id = progress.topic_ids;

@@ -81,6 +81,7 @@ struct continuous_counts {
     int64_t records_out;
     int64_t dead_letters;
     int64_t skipped;
+    int64_t rounded; /* see operator_result.rounded_count */
 };
 
 /* The record that a task stores with each step, besides the state of its operator. */

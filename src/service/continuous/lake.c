@@ -54,6 +54,7 @@ struct continuous_lake {
     int64_t number;            /* of the table's last files when it was settled */
     int64_t spec_id;           /* at that time */
     bool is_settled;
+    bool has_rounded;  /* the log has the warning */
     enum err tidy_err; /* of the last attempt; ERR_LOADING if another task was tidying */
     uint32_t tidy_failure_count;
     uint64_t tidy_from_ns;
@@ -318,6 +319,13 @@ static enum err result_take(struct continuous_task *task)
     if (continuous_lake_parts_add(&lake->parts, &lake->writer, result, lake->row))
         return ERR_NO_MEMORY;
     task->progress.counts.records_out += (int64_t)result->output_count;
+    task->progress.counts.rounded += (int64_t)result->rounded_count;
+    if (result->rounded_count > 0 && !lake->has_rounded)
+        log_warn(lake->table.logger, "continuous",
+                 "query %s: the table %s stores timestamps without their nanoseconds; the metric "
+                 "leat_query_rounded_timestamps_total counts them",
+                 (const char *)task->query->definition->statement.name.data, lake->table.name);
+    lake->has_rounded |= result->rounded_count > 0;
     result->output_count = 0;
     CHECK(result->change_count <= 1);
     if (result->change_count == 1) {

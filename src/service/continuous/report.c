@@ -50,6 +50,7 @@ static void task_add(struct summary *summary, const struct continuous_status *st
     summary->counts.records_out += status->counts.records_out;
     summary->counts.dead_letters += status->counts.dead_letters;
     summary->counts.skipped += status->counts.skipped;
+    summary->counts.rounded += status->counts.rounded;
     summary->lag = summary->lag < 0 || status->lag < 0 ? -1 : summary->lag + status->lag;
     summary->state_size += (int64_t)status->state_size;
     if (status->behind_partition >= 0 &&
@@ -254,7 +255,17 @@ void continuous_report_sources(struct continuous *continuous, struct query_rows 
 
 /* --- metrics ---------------------------------------------------------------------------------- */
 
-enum family { STATE, LAG, WATERMARK, RECORDS_IN, RECORDS_OUT, DEAD_LETTERS, SKIPPED, STATE_SIZE };
+enum family {
+    STATE,
+    LAG,
+    WATERMARK,
+    RECORDS_IN,
+    RECORDS_OUT,
+    DEAD_LETTERS,
+    SKIPPED,
+    ROUNDED,
+    STATE_SIZE
+};
 
 static const char *const families[][3] = {
     [STATE] = {"leat_query_state", "gauge", "1 for the state of a continuous query, else 0."},
@@ -264,6 +275,8 @@ static const char *const families[][3] = {
     [RECORDS_OUT] = {"leat_query_records_out_total", "counter", "Records that the query wrote."},
     [DEAD_LETTERS] = {"leat_query_dead_letters_total", "counter", "Dead letters of the query."},
     [SKIPPED] = {"leat_query_skipped_total", "counter", "Bad records that the query skipped."},
+    [ROUNDED] = {"leat_query_rounded_timestamps_total", "counter",
+                 "Timestamps that a sink wrote to an Iceberg table without their nanoseconds."},
     [STATE_SIZE] = {"leat_query_state_bytes", "gauge", "The size of the query's state."},
 };
 
@@ -287,6 +300,7 @@ static void samples_add(struct text *out, enum family family, struct continuous_
                               [RECORDS_OUT] = summary.counts.records_out,
                               [DEAD_LETTERS] = summary.counts.dead_letters,
                               [SKIPPED] = summary.counts.skipped,
+                              [ROUNDED] = summary.counts.rounded,
                               [STATE_SIZE] = summary.state_size};
     if (family == STATE) {
         for (size_t i = 0; i < COUNT_OF(states); i++) {

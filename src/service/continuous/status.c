@@ -26,6 +26,7 @@ static const struct {
                {"out", offsetof(struct continuous_status, counts.records_out)},
                {"dead", offsetof(struct continuous_status, counts.dead_letters)},
                {"skipped", offsetof(struct continuous_status, counts.skipped)},
+               {"rounded", offsetof(struct continuous_status, counts.rounded)},
                {"lag", offsetof(struct continuous_status, lag)},
                {"frontier", offsetof(struct continuous_status, frontier)},
                {"watermark", offsetof(struct continuous_status, watermark_ms)},

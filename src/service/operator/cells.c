@@ -1,5 +1,7 @@
 // Converts the results of a query to the typed cells of a table's row.
 // SPDX-License-Identifier: Apache-2.0
+#include <math.h>
+
 #include "service/operator/state.h"
 
 #define US_PER_MS 1000
@@ -75,6 +77,17 @@ static bool fit(struct operator_task *task, struct syntax_data_type type, struct
     }
 }
 
+/* SQLite has no NaN, so it arrives as a marked NULL. A cast to another type leaves it NULL. */
+static void nan_restore(struct syntax_data_type type, struct query_value *value)
+{
+    if (value->type != SQLITE_NULL || value->mark != QUERY_VALUE_INEXACT)
+        return;
+    if (type.kind == SYNTAX_REAL)
+        *value = (struct query_value){.type = SQLITE_FLOAT, .real = NAN};
+    else if (type.kind == SYNTAX_TEXT)
+        *value = query_value_bytes(SLICE_LITERAL("NaN"));
+}
+
 bool operator_cells_add(struct operator_task *task, const struct query_value *results,
                         const struct operator_row *row)
 {
@@ -82,11 +95,14 @@ bool operator_cells_add(struct operator_task *task, const struct query_value *re
     struct query_value *cell =
         operator_file_allocate(task, &task->arena, plan->fields.count * sizeof(*cell));
     const struct operator_output output = {.cells = cell};
+    uint64_t rounded_count = 0;
     for (size_t i = 0; cell && i < plan->column_count; i++) {
         const struct operator_column *column = &plan->columns[i];
         if (column->role != OPERATOR_MEMBER)
             continue;
         *cell = results[i];
+        nan_restore(column->type, cell);
+        rounded_count += cell->type == SQLITE_INTEGER && cell->mark == QUERY_VALUE_INEXACT;
         if (cell->type != SQLITE_NULL && !fit(task, column->type, cell)) {
             diag_set(&task->diag, "The value of the column %s does not fit its type in the table.",
                      column->name);
@@ -97,6 +113,7 @@ bool operator_cells_add(struct operator_task *task, const struct query_value *re
             cell->bytes = operator_file_copy(task, &task->arena, cell->bytes);
         cell++;
     }
+    task->out->rounded_count += rounded_count;
     operator_output_append(task, &output);
     return true;
 }

@@ -324,6 +324,7 @@ struct operator_result {
     size_t change_count;
     uint64_t record_count; /* records taken from streams */
     uint64_t late_count;
+    uint64_t rounded_count;     /* timestamps in the rows of a table that have lost nanoseconds */
     int64_t input_watermark_ms; /* the query's watermark */
     /* The partition that holds it back; behind_partition is -1 if there is none. */
     size_t behind_input;

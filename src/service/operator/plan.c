@@ -265,6 +265,7 @@ static void source_complete(struct operator_planner *planner, size_t index)
     }
     unread_mark(planner, source);
     operator_scan_needs(source, input);
+    input->uses_marks |= plan->statement.options.connector == SYNTAX_CONNECTOR_ICEBERG;
     text_add_format(&planner->signature, "input %s %d %s;", input->name.data, input->is_table,
                     is_timeless ? "" : time_name(source));
     if (plan->statement.options.parallelism > 1 && !input->is_table &&

@@ -46,6 +46,10 @@ static struct query_value field_of(struct operator_task *task, int column)
 {
     struct query_row *row = operator_scan_fields(task);
     struct query_value value = query_row_field(row, (size_t)column - QUERY_COLUMN_FIELDS);
+    /* SQLite keeps the mark of a value that it only copies. */
+    if (task->plan->statement.options.connector &&
+        query_row_is_inexact(row, (size_t)column - QUERY_COLUMN_FIELDS))
+        value.mark = QUERY_VALUE_INEXACT;
     if (row->result || row->is_bad)
         fields_verify(task, row);
     return value;

@@ -12,7 +12,8 @@
 #include "lib/base/hash.h"
 #include "lib/base/varint.h"
 
-static const uint8_t marks[] = {0, QUERY_VALUE_BOOL, QUERY_VALUE_NESTED, QUERY_VALUE_JSON};
+static const uint8_t marks[] = {0, QUERY_VALUE_BOOL, QUERY_VALUE_NESTED, QUERY_VALUE_JSON,
+                                QUERY_VALUE_INEXACT};
 
 static bool has_bytes(const struct query_value *value)
 {

@@ -482,6 +482,20 @@ bool query_row_key(struct query_row *row, struct text *out)
     return true;
 }
 
+bool query_row_is_inexact(struct query_row *row, size_t field)
+{
+    const struct syntax_data_type type = row->context->fields->list[field].type;
+    const struct slice json = row->marks.size > 0 ? query_row_json(row, field) : SLICE_NULL;
+    const struct schemas_mark *mark = query_typed_mark(row->marks, row->value, json);
+    int64_t time_ns;
+    if (!mark || mark->kind < SCHEMAS_MARK_TIME)
+        return mark && mark->kind == SCHEMAS_MARK_NAN;
+    if (type.kind != SYNTAX_TIMESTAMP || type.precision != 6)
+        return false;
+    return mark->scale == 9 && query_json_integer(json, &time_ns) ? time_ns % 1000 != 0
+                                                                  : mark->rest_ns % 1000 != 0;
+}
+
 bool query_row_is_unchanged(struct query_row *row, size_t field)
 {
     struct query_row_slot *slot = &row->slots[field];

@@ -73,6 +73,9 @@ NODISCARD bool query_row_key(struct query_row *row, struct text *out);
 bool query_row_is_plain(const struct query_field *field);
 /* Returns the member of a wanted field, or null if it is absent or computed. */
 struct slice query_row_json(struct query_row *row, size_t field);
+/* Returns true if SQL cannot hold the value of a wanted field: it is a NaN, which becomes NULL, or
+ * a TIMESTAMP(6) that has lost nanoseconds. */
+bool query_row_is_inexact(struct query_row *row, size_t field);
 /* Returns true if Debezium has left out the value of a wanted field because it has not changed, or
  * if the field is computed from such a value. */
 bool query_row_is_unchanged(struct query_row *row, size_t field);

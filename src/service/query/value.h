@@ -7,7 +7,12 @@
 #include "service/query/fields.h"
 
 /* Subtypes that record what a value was in JSON. Only SQLite's own one affects functions. */
-enum query_value_mark { QUERY_VALUE_BOOL = 'B', QUERY_VALUE_NESTED = 'N', QUERY_VALUE_JSON = 'J' };
+enum query_value_mark {
+    QUERY_VALUE_BOOL = 'B',
+    QUERY_VALUE_NESTED = 'N',
+    QUERY_VALUE_JSON = 'J',
+    QUERY_VALUE_INEXACT = 'X', /* see query_row_is_inexact(); only for the rows of Iceberg tables */
+};
 
 struct query_value {
     uint8_t type; /* SQLITE_NULL and so on */

@@ -112,11 +112,11 @@ static bool float_read(struct reader *reader, bool is_double)
     if (is_double) {
         uint64_t bits = le64_get(bytes.data);
         memcpy(&number, &bits, sizeof(number));
-        schemas_decode_double_write(reader->out, number);
+        schemas_decode_double_write(reader->marks, reader->out, number);
     } else {
         uint32_t bits = le32_get(bytes.data);
         memcpy(&half, &bits, sizeof(half));
-        schemas_decode_float_write(reader->out, half);
+        schemas_decode_float_write(reader->marks, reader->out, half);
     }
     return true;
 }

@@ -53,20 +53,22 @@ void schemas_decode_bytes_write(struct text *out, struct slice bytes)
     json_end(w);
 }
 
-void schemas_decode_double_write(struct text *out, double number)
+void schemas_decode_double_write(struct text *marks, struct text *out, double number)
 {
+    if (isnan(number))
+        schemas_decode_mark(marks, out, (struct schemas_mark){.kind = SCHEMAS_MARK_NAN});
     if (isinf(number))
         text_add_text(out, number < 0 ? "-9e999" : "9e999");
     else
         schemas_json_write_double(out, number);
 }
 
-void schemas_decode_float_write(struct text *out, float number)
+void schemas_decode_float_write(struct text *marks, struct text *out, float number)
 {
     char digits[32];
     int precision = 0;
     if (!isfinite(number)) {
-        schemas_decode_double_write(out, (double)number);
+        schemas_decode_double_write(marks, out, (double)number);
         return;
     }
     do {

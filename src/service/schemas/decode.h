@@ -31,9 +31,10 @@ void schemas_decode_uuid_write(struct text *out, const uint8_t uuid[SCHEMAS_DECO
 void schemas_decode_mark(struct text *marks, struct text *out, struct schemas_mark mark);
 /* Writes valid UTF-8 as a JSON string, and other bytes as {"base64": "..."}. */
 void schemas_decode_bytes_write(struct text *out, struct slice bytes);
-/* Writes the shortest digits that round-trip. Infinities are 9e999 and -9e999; NaN is null. */
-void schemas_decode_double_write(struct text *out, double number);
-void schemas_decode_float_write(struct text *out, float number);
+/* Writes the shortest digits that round-trip. Infinities are 9e999 and -9e999; NaN is null,
+ * with a mark. */
+void schemas_decode_double_write(struct text *marks, struct text *out, double number);
+void schemas_decode_float_write(struct text *marks, struct text *out, float number);
 /* Writes unscaled / 10^scale as a number with all its digits. unscaled is big-endian, in two's
  * complement. A value over SCHEMAS_DECODE_DECIMAL_SIZE_MAX bytes is written as bytes, because
  * the cost of the conversion is quadratic. */

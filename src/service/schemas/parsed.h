@@ -62,6 +62,7 @@ enum err schemas_parsed_refuse(struct diag *diag, const char *message, struct sl
 enum schemas_mark_kind {
     SCHEMAS_MARK_NONE,
     SCHEMAS_MARK_BYTES,      /* a string has the bytes themselves, not their base64 */
+    SCHEMAS_MARK_NAN,        /* null stands for a NaN */
     SCHEMAS_MARK_DECIMAL,    /* with a fixed scale */
     SCHEMAS_MARK_DATE,       /* days since 1970 */
     SCHEMAS_MARK_TIME,       /* since 1970, in units of 10^-scale seconds */

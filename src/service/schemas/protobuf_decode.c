@@ -143,11 +143,11 @@ static void number_write(struct reader *reader, enum schemas_protobuf_kind kind,
     switch (kind) {
     case SCHEMAS_PROTOBUF_DOUBLE:
         memcpy(&real, &value, sizeof(real));
-        schemas_decode_double_write(reader->out, real);
+        schemas_decode_double_write(reader->marks, reader->out, real);
         return;
     case SCHEMAS_PROTOBUF_FLOAT:
         memcpy(&half, &bits, sizeof(half));
-        schemas_decode_float_write(reader->out, half);
+        schemas_decode_float_write(reader->marks, reader->out, half);
         return;
     case SCHEMAS_PROTOBUF_BOOL:
         text_add_text(reader->out, value ? "true" : "false");
