@@ -1,6 +1,7 @@
 """The files of Iceberg tables: merges, the trash, partitions and their retention."""
 # SPDX-License-Identifier: Apache-2.0
 import collections
+import datetime
 import itertools
 import json
 import os
@@ -204,6 +205,33 @@ class PartitionsTest(tables.TableCase):
                      "need connector")
 
 
+class RightsTest(tables.TableCase):
+    has_nats, user, config = True, "admin", tables.RightsTest.config
+
+    def test_masked_partitions_are_merged_only_with_the_rights_of_the_creator(self):
+        http = ("--http", f"127.0.0.1:{self.http_port}")
+        self.server.intruders.enter("SHOP", self.server.port, "carol", "carol")
+        self.make_topic()
+        self.leat("mask", "create", "days", "orders", "born=const:1970-01-02", *http)
+        self.leat("mask", "allow", "days", "ana", *http)
+        self.leat("acl", "allow", "ana", "alter", "cluster:")
+        self.leat("acl", "allow", "ana", "write", "t")
+        self.create("SELECT CAST(born AS DATE) AS born FROM orders",
+                    ", on_error = 'skip', partition_by = 'day(born)'", user="ana")
+        self.bucket.fault = lambda _, key: 403 if "merged" in key else None
+        for i in range(16):
+            self.commit([{"born": f"{1980 + i}-01-01"}])
+        self.leat("acl", "delete", "--yes", "ana", "write", "t")
+        self.until("ana may not write", state="paused")
+        self.bucket.fault = lambda *_: None
+        self.server.restart()
+        self.until("ana may not write", state="paused")
+        self.assertEqual([file["partition"] for file in self.files()], [{"leat_day_1": 1}] * 16)
+        self.leat("acl", "allow", "ana", "write", "t")
+        self.until_files(1)
+        self.assert_rows([(datetime.date(1970, 1, 2),)] * 16)
+
+
 class LongTest(tables.TableCase):
     """Every other kill hits a merge, during which the table is also read."""
 
@@ -232,7 +260,7 @@ class LongTest(tables.TableCase):
     def test_many_commits_and_kills_leave_few_files(self):
         self.make_topic()
         self.create(options=", commit = '1ms'")
-        chance, kill_count = random.Random(seed.SEED), 0
+        chance, kill_count, merge_count = random.Random(seed.SEED), 0, 0
         kills = max(min(tables.KILLS, COMMITS // 20), 2)
         due = sorted(chance.sample(range(COMMITS - 20), kills), reverse=True)
         producer = None
@@ -249,6 +277,7 @@ class LongTest(tables.TableCase):
             self.stalls = bool(due) and i >= due[-1] and kill_count % 2 == 0
             if self.is_stalled:
                 self.assert_prefix()
+                merge_count += 1
             elif self.stalls or not due or i < due[-1]:
                 continue
             self.server.kill()
@@ -261,6 +290,8 @@ class LongTest(tables.TableCase):
         self.assert_no_garbage()
         bound = min(100, 15 * len(f"{i:x}"))  # for each level
         case.eventually(lambda: len(self.files()) <= bound, WAIT_S, 0.02, self.files)
+        self.assertEqual((kill_count, merge_count), (kills, (kills + 1) // 2))
+        print(f"Read during {merge_count} merges by {'; '.join(self.readings())}")
         print(f"{i} records, {kill_count} kills, {len(self.files())} live files, "
               f"{sum('/tables/' in key for _, key in self.bucket.requests) / i:.1f} requests each")
 

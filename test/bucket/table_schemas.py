@@ -9,10 +9,15 @@ import math
 import re
 import struct
 import threading
+import time
 import unittest
 
+import confluent_kafka
+
 from bucket import tables
+from lib import batch
 from lib import case
+from lib import raw
 
 ALL = "SELECT * FROM orders"
 MOMENT = datetime.datetime(2026, 1, 2, 3, 4, 5, 678901, datetime.UTC)
@@ -318,6 +323,86 @@ class ChangesTest(SchemaCase):
         name(avro(n="int", name="string", size="int"), {"n": 2, "name": "two", "size": 5})
         self.write(avro(n="int"), {"n": 1}, {"n": 2})
         self.expect((1, "one", None), (1, "one", None), (2, "two", 5))
+
+
+class DaysCase(SchemaCase):
+    """The sink follows the schemas, and its table is partitioned and merged."""
+
+    options = ", partition_by = 'day(day)', snapshots = 2"
+    fields = {"n": "int", "day": logical("int", "date")}
+
+    def records(self, *days, **more):
+        return self.encode(avro(**self.fields, **dict.fromkeys(more, "int")),
+                           *({"n": next(self.numbers), "day": day, **more} for day in days))
+
+    def fill(self, count, *days, **more):
+        for _ in range(count):
+            self.commit(self.records(*days, **more))
+
+    def send(self, records, topic="orders"):
+        """Sends one batch, so that the records are in one commit."""
+        data = batch.build([(None, value) for value in records], int(time.time() * 1000))
+        with raw.Client(self.server.port) as client:
+            self.assertEqual(client.produce(topic, 0, data)[0], 0)
+
+
+class TransactionsTest(DaysCase):
+    def test_aborted_records_add_no_column_no_partition_and_no_row(self):
+        self.records("2201-01-01")
+        self.create(ALL, self.options)
+        producer = confluent_kafka.Producer({**case.connect(self.server.address),
+                                             "transactional.id": "t"})
+        producer.init_transactions(tables.WAIT_S)
+        for i in range(16):
+            for end, record in (
+                    (producer.abort_transaction, self.records("2202-01-01", aborted=1)[0]),
+                    (producer.commit_transaction, self.records("2201-01-01")[0])):
+                producer.begin_transaction()
+                producer.produce("orders", record, partition=0)
+                self.assertEqual(producer.flush(tables.WAIT_S), 0)
+                end(tables.WAIT_S)
+            self.until(state="running", records_out=i + 1)
+        self.until_files(1)
+        self.assert_rows((n, datetime.date(2201, 1, 1)) for n in range(2, 33, 2))
+
+
+class SampleTest(DaysCase, tables.SampleCase):
+    sample = tables.SAMPLE.with_name("iceberg-merged-killed.tar.xz")
+    days = "2201-01-01", "2201-01-02"
+
+    def write(self):
+        """`table_schemas.py SampleTest.write` has written the sample."""
+        self.configure(self.bucket.config(trash='"1h"', more=f'key_file: "{self.key_file()}"'))
+        self.server.restart()
+        self.encode(avro(**self.fields), {"n": 0, "day": 0})
+        self.create(ALL)
+        self.fill(1, "2001-01-01")
+        self.create(ALL, self.options + ", retention = '30d'", "CREATE OR REPLACE")
+        self.fill(16, *self.days)
+        self.until_files(1 + 2)
+        self.fill(2, *self.days, added=1)
+        self.fill(1, "2001-01-01", added=1)
+        self.until_files(1 + 2 + 4)
+        self.leave_pending(self.records(*self.days, added=1))
+        self.save(self.sample)
+
+    def test_the_stored_sample_continues(self):
+        """It has a file without a partition, merged files whose inputs are in the trash, an expired
+        partition whose file is not yet there, an added column, and two files to be appended."""
+        self.load(self.sample)
+        self.assertEqual((len(self.table().rows()), len(self.table().trash())), (37, 32))
+        self.server.start()
+        self.until(state="running", records_out=40)
+        self.numbers = itertools.count(40)
+        self.fill(13, *self.days, added=1, later=2)
+        self.until_files(1 + 2 + 2)
+        self.fill(2, self.days[0])
+        self.assert_rows(
+            (row["n"], datetime.date(1970, 1, 1) + datetime.timedelta(row["day"]), row["added"],
+             row["later"])
+            for row in self.rows("SELECT n, day, added, later FROM orders WHERE n <> 37"))
+        case.eventually(lambda: sum(key.endswith(".parquet") for key in self.table().objects) == 7,
+                        tables.WAIT_S, 0.02, lambda: self.table().objects.keys())
 
 
 class RightsTest(SchemaCase):

@@ -534,33 +534,42 @@ class SampleCase(TableCase):
         self.make_topic()
         self.create()
         self.commit()
+        self.leave_pending(2)
+
+    def leave_pending(self, records):
         self.bucket.fault = lambda method, key: (
             503 if method == "PUT" and "/manifest-" in key else None)
-        self.send(2)
+        self.send(records)
         self.until(state="retrying")
+
+    def save(self, sample):
+        self.server.kill()
+        for name, data in self.bucket.objects.items():
+            (self.server.folder / "bucket" / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.server.folder / "bucket" / name).write_bytes(data)
+        with tarfile.open(sample, "x:xz") as archive:
+            for name in ("data", "bucket"):
+                archive.add(self.server.folder / name, name)
+
+    def load(self, sample):
+        self.server.kill()
+        shutil.rmtree(self.server.data)
+        with tarfile.open(sample) as archive:
+            archive.extractall(self.server.folder)
+        root = self.server.folder / "bucket"
+        self.bucket.objects = {str(path.relative_to(root)): path.read_bytes()
+                               for path in root.rglob("*") if path.is_file()}
 
 
 class SampleTest(SampleCase):
     def write(self):
         """`tables.py SampleTest.write` has written the sample."""
         self.leave_a_file_pending()
-        self.server.kill()
-        for name, data in self.bucket.objects.items():
-            (self.server.folder / "bucket" / name).parent.mkdir(parents=True, exist_ok=True)
-            (self.server.folder / "bucket" / name).write_bytes(data)
-        with tarfile.open(SAMPLE, "w:xz") as archive:
-            for name in ("data", "bucket"):
-                archive.add(self.server.folder / name, name)
+        self.save(SAMPLE)
 
     def test_the_stored_sample_continues(self):
         """The server of the sample was killed when its second file was chosen but not appended."""
-        self.server.kill()
-        shutil.rmtree(self.server.data)
-        with tarfile.open(SAMPLE) as archive:
-            archive.extractall(self.server.folder)
-        root = self.server.folder / "bucket"
-        self.bucket.objects = {str(path.relative_to(root)): path.read_bytes()
-                               for path in root.rglob("*") if path.is_file()}
+        self.load(SAMPLE)
         self.assertEqual(len(self.table().rows()), 2)
         self.assertNotIn("leat.cluster", self.table().metadata["properties"])
         self.server.start()

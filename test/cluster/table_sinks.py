@@ -158,6 +158,24 @@ class TablesTest(SinkCase):
                              f"n{more}".split(", "))
 
 
+class PartitionsTest(SinkCase):
+    def define(self, more=""):
+        create = CREATE.format(", CAST(day AS DATE) AS day").replace(
+            "commit", "partition_by = 'day(day)', commit")
+        trio.until(lambda: self.sql(create).status == 200, lambda: self.sql(create).text)
+
+    def value(self):
+        return json.dumps({"n": self.count, "day": f"1970-01-0{self.count + 1}"})
+
+    def test_another_node_appends_a_chosen_file_to_its_partition(self):
+        self.cluster.kill(self.interrupt("manifest-", "close"))
+        self.send()
+        self.wait()
+        table = self.table()
+        self.assertEqual([file["partition"] for file in table.files(table.snapshots[-1])],
+                         [{"leat_day_2": day} for day in range(3)])
+
+
 class SchemasTest(SinkCase):
     """Each record has an Avro schema with one more field."""
 
