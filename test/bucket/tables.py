@@ -322,7 +322,7 @@ class MemoryTest(TableCase):
         self.make_topic()
         self.create(self.select, ", commit = '1ms'")
         noise = random.Random(1)
-        for _ in range(14):
+        for _ in range(16):
             self.commit([{"text": noise.randbytes(50000).hex()} for _ in range(8)])
         case.eventually(lambda: any(b"merged" in file["file_path"] for file in self.files()),
                         WAIT_S)

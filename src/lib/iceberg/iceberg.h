@@ -132,7 +132,7 @@ struct iceberg_writer {
     size_t time_index; /* the column of the partitions, a timestamp or, unless by hours, a date */
     int64_t retention_ms;      /* after the end of a partition; 0: forever */
     size_t snapshot_count_max; /* of the snapshots that append files */
-    size_t file_size_max;      /* of a merged file, and of the inputs of one commit together */
+    size_t file_size_max;      /* of a merged file */
     size_t group_size_max;     /* see parquet_new() */
     /* The last files that the writer has durably chosen for their number, or NULL. */
     const struct iceberg_file *last;

@@ -537,6 +537,18 @@ static void large_files_are_left_alone(void **state)
     assert_in_range(live_count(world, 22), 2, 12);
 }
 
+static void sixteen_files_that_need_several_outputs_take_one_snapshot(void **state)
+{
+    struct world *world = *state;
+    commit(world, 1);
+    world->writer.file_size_max = 5 * (size_t)world->files[0].size / 2;
+    commit_and_tidy(world, 14);
+    assert_int_equal(live_count(world, 15), 15);
+    commit(world, 1);
+    assert_int_equal(tidy_once(world), ERR_OK);
+    assert_int_equal(live_count(world, 16), 8);
+}
+
 static void a_failure_of_any_request_of_a_merge_loses_and_leaves_nothing(void **state)
 {
     struct world *world = *state;
@@ -722,6 +734,7 @@ int main(void)
         TEST(sixteen_files_of_a_level_become_one),
         TEST(full_manifests_are_merged_and_joined),
         TEST(large_files_are_left_alone),
+        TEST(sixteen_files_that_need_several_outputs_take_one_snapshot),
         TEST(a_failure_of_any_request_of_a_merge_loses_and_leaves_nothing),
         TEST(replaced_files_wait_for_their_snapshots_the_trash_and_the_hold),
         TEST(a_marker_deletes_nothing_before_its_expiry_is_committed),

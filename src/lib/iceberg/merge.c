@@ -3,7 +3,9 @@
 //
 // A file's level is the logarithm of its rows to the base 16. Sixteen files of one level and one
 // partition become a file of a higher level, so a row is rewritten once for each level, and at most
-// 15 files of each level remain. A file that has half of the greatest size is never merged.
+// 15 files of each level remain. A file that has half of the greatest size is never merged. If the
+// sixteen are too large for one file, they become several in one snapshot, because a snapshot costs
+// as many requests as a dozen inputs.
 //
 // A table may have any number of files, so a merge considers only a *window*: the first manifest
 // after merged_count, and the next one if the two should be joined. That is usually the open
@@ -16,6 +18,7 @@
 #include "lib/parquet/copy.h"
 
 #define INPUTS_MAX       64 /* of one change, which bounds the time for which the writer waits */
+#define OUTPUTS_MAX      (ICEBERG_MERGE_COUNT / 2) /* likewise, in files of the greatest size */
 #define WINDOW_FILES_MAX (3 * ICEBERG_MANIFEST_FILES)
 #define VALUES_PER_BYTE  2  /* a file that is compressed further counts as larger than it is */
 #define QUIET_SNAPSHOTS  16 /* a partition without a new file for this long is complete */
@@ -69,7 +72,7 @@ static struct group group_of(const struct plan *plan, const struct candidate *fi
 static void group_add(struct plan *plan, struct group group)
 {
     if (group.count < 2 || plan->input_count + group.count > INPUTS_MAX ||
-        plan->weight + group.weight > (int64_t)plan->writer->file_size_max)
+        plan->weight + group.weight > OUTPUTS_MAX * (int64_t)plan->writer->file_size_max)
         return;
     plan->groups[plan->group_count++] = group;
     plan->input_count += group.count;
@@ -103,9 +106,12 @@ static void partition_plan(struct plan *plan, const struct candidate *first, siz
     for (size_t start = 0, end = 0; start < count; start = end) {
         while (end < count && first[end].level == first[start].level)
             end++;
-        const struct group group = group_of(plan, first + start, end - start);
-        if (end - start >= count_min || group.count < end - start)
+        for (size_t at = start; end - start >= count_min && at < end;) {
+            const struct group group = group_of(plan, first + at, end - at);
+            CHECK(group.count > 0);
             group_add(plan, group);
+            at += group.count;
+        }
     }
 }
 
