@@ -1,4 +1,4 @@
-"""The files of Iceberg tables: merges, the trash, partitions and their retention."""
+"""The files of Iceberg tables: merges, the trash, partitions, their retention and their owner."""
 # SPDX-License-Identifier: Apache-2.0
 import collections
 import datetime
@@ -203,6 +203,39 @@ class PartitionsTest(tables.TableCase):
             self.refused(self.statement(self.select, options), 400, words)
         self.refused(f"CREATE SINK s INTO t WITH (partition_by = 'day(day)') AS {self.select}", 400,
                      "need connector")
+
+
+class OwnerTest(tables.TableCase):
+    """Two servers share a prefix. The second could also be the first after the loss of its disk."""
+
+    def test_a_sink_of_another_cluster_must_adopt_the_table(self):
+        self.make_topic()
+        self.create()
+        self.commit()
+        first = self.cluster_id()
+        other = OwnerTest()
+        self.addCleanup(other.doCleanups)
+        other.setUp()
+        other.configure(self.bucket.config())
+        other.server.restart()
+        other.make_topic()
+        other.send([{"n": 100}])
+        before = self.table().objects
+        for more in ("", ", adopt = false"):
+            other.refused(self.statement(options=f", start = 'earliest'{more}"), 400,
+                          f"belongs to the cluster {first}")
+        other.refused(self.statement(options=", adopt = true"), 400, "The table t has rows")
+        self.assertEqual(self.table().objects, before)
+        self.commit(1)
+        other.create(options=", start = 'earliest', adopt = true")
+        other.until(state="running", records_out=1, min_version="0.5")
+        other.create(verb="CREATE OR REPLACE")
+        self.send(1)
+        self.until(f"it belongs to the cluster {other.cluster_id()}", state="retrying")
+        self.refused(self.statement(options=", adopt = true", verb="CREATE OR REPLACE"), 400,
+                     "drop and create the sink")
+        other.commit([{"n": 101}])
+        self.assertEqual(sorted(row[2] for row in self.table().rows()), [0, 1, 2, 100, 101])
 
 
 class RightsTest(tables.TableCase):

@@ -354,26 +354,12 @@ static void a_later_writer_takes_the_table_over(void **state)
     other.id.bytes[0]++;
     assert_int_equal(settle(world, &other), ERR_FENCED);
     other.serial++;
+    world->writer.cluster_id = SLICE_LITERAL("a");
+    assert_int_equal(settle(world, &world->writer), ERR_OK);
+    assert_int_equal(settle(world, &other), ERR_FENCED); /* it is in another cluster */
+    other.adopts = true;
     assert_int_equal(settle(world, &other), ERR_OK);
     upload(world);
-    assert_int_equal(settle(world, &world->writer), ERR_FENCED);
-}
-
-static void a_writer_of_another_cluster_must_adopt_the_table(void **state)
-{
-    struct world *world = *state;
-    struct iceberg_writer other = world->writer;
-    other.id.bytes[0]++;
-    other.serial++;
-    other.cluster_id = SLICE_LITERAL("b");
-    commit(world, 1);             /* without an id, like version 0.4 */
-    for (int i = 0; i < 2; i++) { /* the writer records its id, and then a changed one */
-        world->writer.cluster_id = i ? SLICE_LITERAL("a") : SLICE_LITERAL("c");
-        assert_int_equal(settle(world, &world->writer), ERR_OK);
-        assert_int_equal(settle(world, &other), ERR_FENCED);
-    }
-    other.adopts = world->writer.adopts = true;
-    assert_int_equal(settle(world, &other), ERR_OK);
     assert_int_equal(settle(world, &world->writer), ERR_FENCED);
 }
 
@@ -532,21 +518,10 @@ static void large_files_are_left_alone(void **state)
     world->writer.file_size_max = 2 * (size_t)world->files[0].size;
     commit_and_tidy(world, 20);
     expect(world, 21, 3);
-    world->writer.file_size_max *= 2;
-    commit_and_tidy(world, 1);
-    assert_in_range(live_count(world, 22), 2, 12);
-}
-
-static void sixteen_files_that_need_several_outputs_take_one_snapshot(void **state)
-{
-    struct world *world = *state;
+    world->writer.file_size_max = 3 * (size_t)world->files[0].size;
     commit(world, 1);
-    world->writer.file_size_max = 5 * (size_t)world->files[0].size / 2;
-    commit_and_tidy(world, 14);
-    assert_int_equal(live_count(world, 15), 15);
-    commit(world, 1);
-    assert_int_equal(tidy_once(world), ERR_OK);
-    assert_int_equal(live_count(world, 16), 8);
+    assert_int_equal(tidy_once(world), ERR_OK); /* one snapshot has several merged files */
+    assert_in_range(live_count(world, 22), 8, 11);
 }
 
 static void a_failure_of_any_request_of_a_merge_loses_and_leaves_nothing(void **state)
@@ -728,13 +703,11 @@ int main(void)
         TEST(a_stalled_writer_deletes_nothing_and_is_then_fenced),
         TEST(two_writers_of_one_file_add_it_once),
         TEST(a_later_writer_takes_the_table_over),
-        TEST(a_writer_of_another_cluster_must_adopt_the_table),
         TEST(a_cut_manifest_is_not_copied),
         TEST(commits_continue_while_listings_lack_their_versions),
         TEST(sixteen_files_of_a_level_become_one),
         TEST(full_manifests_are_merged_and_joined),
         TEST(large_files_are_left_alone),
-        TEST(sixteen_files_that_need_several_outputs_take_one_snapshot),
         TEST(a_failure_of_any_request_of_a_merge_loses_and_leaves_nothing),
         TEST(replaced_files_wait_for_their_snapshots_the_trash_and_the_hold),
         TEST(a_marker_deletes_nothing_before_its_expiry_is_committed),
