@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A leader that was in sync has all records of the bucket, and must not wait for it. That leaves
-// the leader of an unclean election, an empty one, whose disk may have been replaced, and one whose
-// node comes from a backup.
+// the leader of an unclean election, an empty leader, whose disk may have been replaced, and a
+// leader whose node comes from a backup.
 #include "cluster/replication/tiered.h"
 
 #include "cluster/metadata/buckets.h"

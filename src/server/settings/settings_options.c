@@ -470,7 +470,7 @@ const char *server_settings_help(void)
            "topics from the bucket\n                     bucket-key: accepts another "
            "bucket.key_file\n      --before TIME  with --recover bucket: undo the deletions since "
            "TIME\n      --from ID      with --recover bucket: restore the topics of this cluster\n "
-           "     --ledger ID    with --recover bucket: continue this one of two histories\n "
+           "     --ledger ID    with --recover bucket: continue the history of this ledger\n "
            "     --decrypt      convert the encrypted data "
            "directory to a plain one, and exit\n  -v, --version      print the version and "
            "exit\n  -h, --help         print this help and exit\n\nADDR is address:port, "

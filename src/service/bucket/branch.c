@@ -108,8 +108,7 @@ static void take(struct tier_ledger *names, const struct tier_ledger *other)
 }
 
 /* The stamps of the objects replace a ledger that the bucket has lost. The earlier server may still
- * run, and must not stop this one, so its writers are closed. Those of a running cluster are not.
- */
+ * run, and must not stop this server, so its writers are closed. A running cluster's stay open. */
 enum err bucket_branch_adopt(struct bucket *bucket, struct diag *diag)
 {
     struct bucket_ledger *ledger = &bucket->ledger;

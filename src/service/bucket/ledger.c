@@ -239,7 +239,7 @@ static bool share(struct bucket *bucket)
     return true;
 }
 
-/* It has all that the registry had before this number, so one of two such ledgers has the other. */
+/* The registry orders the numbers, so a later ledger of a cluster includes each earlier one. */
 static bool publish(struct bucket *bucket)
 {
     return encode(bucket, bucket->ledger.is_numbered) && job_start(bucket, publish_run);

@@ -63,8 +63,8 @@ enum bucket_need {
 struct bucket_ledger {
     struct tier_ledger names;
     const struct tier_ledger *seen; /* the writers and clusters of a restore, or NULL */
-    struct tier_stamp stamp;        /* the last one of this process */
-    struct tier_stamp shared;       /* the last one that was sent to the registry */
+    struct tier_stamp stamp;        /* the latest stamp of this process */
+    struct tier_stamp shared;       /* the latest stamp that was sent to the registry */
     uint64_t stored_count;          /* the change of `names` that the catalogue has */
     bool is_overtaken;
     bool is_formatted;

@@ -1,4 +1,4 @@
-// Stores ledgers in the bucket, and finds those of other histories.
+// Stores ledgers in the bucket, and finds the ledgers of other histories.
 // SPDX-License-Identifier: Apache-2.0
 //
 // The key is "ledgers/WRITER-NUMBER", in decimal. An object is never overwritten, because a request

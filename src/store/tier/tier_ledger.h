@@ -3,7 +3,7 @@
 //
 // Each process that writes to the bucket is a *writer* with a random id, and numbers its writes.
 // The ledger has the highest number of each writer. It is part of every backup, so it does not name
-// what was written after that backup.
+// the objects that were written after that backup.
 #pragma once
 
 #include "lib/base/err.h"
