@@ -55,6 +55,19 @@ class LedgerTest(tiering.Case):
     def serves(self):
         return self.log.offset(tiered.LATEST) is not None and len(self.partition().isr) == 2
 
+    def test_a_node_that_had_the_option_asks_the_bucket_after_its_next_start_too(self):
+        node = self.members[3]
+        self.log.port = node.port
+        self.create("orders", tiered.SETTINGS, replicas=[3])
+        self.tier()
+        self.recover("0 topics from the bucket")
+        self.until(lambda: self.log.offset(tiered.LATEST))
+        self.kill(3)
+        node.args, self.bucket.fault = [], lambda *_: 503
+        node.start()
+        self.until(lambda: "cannot read from the bucket" in node.tail(), node.tail)
+        self.assertIsNone(self.log.offset(tiered.LATEST))
+
     def test_a_cluster_from_an_exact_copy_waits_for_a_release_at_any_node(self):
         self.create("orders", tiered.SETTINGS | {"min.insync.replicas": "1"})
         self.tier()

@@ -411,6 +411,8 @@ class TieringTest(Case):
         self.assertIn("the setting nats.subjects=bound.> of bound is not restored",
                       "".join(self.members[3].lines))
         self.assertIn("bound", self.quorum.topic_ids)
+        for node in self.members.values():  # Only node 3 has a reason to ask the bucket.
+            self.until(lambda node=node: "is held" in tiered.warning(node.http_port))
 
     def test_an_empty_cluster_restores_the_topics(self):
         def own(value):

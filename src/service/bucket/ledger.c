@@ -7,8 +7,10 @@
 //
 // The catalogue's entry "bucket-ledger" and the registry's entries "ledger/NODE" have encoded
 // ledgers. Each node adds all of the latter to its own, so backups from different moments give the
-// latest of their ledgers. The entry "bucket-backup", with the byte 1, exists for some minutes
-// after the first start of a node's backup.
+// latest of their ledgers. A restore or a release also writes its ledger to "ledger/hold", so that
+// the other nodes look for the hold at once. The entry "bucket-backup" has the byte 1 for some
+// minutes after the first start of a node's backup. It has 2 afterwards, or after a start with
+// --recover bucket, as long as new leaders must compare their logs with the bucket.
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -22,6 +24,7 @@
 #define LEDGER_FACT     "bucket-ledger"
 #define BACKUP_FACT     "bucket-backup"
 #define REGISTRY_PREFIX "ledger/"
+#define HOLD_ENTRY      REGISTRY_PREFIX "hold"
 #define RETRY_NS        (NS_PER_S / 2)
 #define RETRY_NS_MAX    (10 * NS_PER_S)
 #define SWEEP_NS        (3600 * NS_PER_S)
@@ -230,12 +233,14 @@ static bool share(struct bucket *bucket)
     struct bucket_ledger *ledger = &bucket->ledger;
     if (!encode(bucket, ledger->registry && (ledger->is_numbered || ledger->must_share)))
         return false;
-    const struct broker_registry_change change = {slice_text(ledger->key),
-                                                  text_slice(&ledger->bytes)};
+    const struct broker_registry_change changes[] = {
+        {slice_text(ledger->key), text_slice(&ledger->bytes)},
+        {SLICE_LITERAL(HOLD_ENTRY), text_slice(&ledger->bytes)}};
     ledger->must_share = false;
     ledger->shared = ledger->stamp;
     ledger->call = (struct broker_registry_call){.done = registry_done};
-    broker_registry_write(ledger->registry, 0, &change, 1, &ledger->call);
+    broker_registry_write(ledger->registry, 0, changes, ledger->must_publish ? 2 : 1,
+                          &ledger->call);
     return true;
 }
 
@@ -343,15 +348,35 @@ void bucket_ledger_stamp(void *arg, struct tier_job *job)
     bucket_ledger_submit(arg, job, BUCKET_STAMP);
 }
 
+static void behind_store(struct bucket *bucket)
+{
+    const struct bucket_ledger *ledger = &bucket->ledger;
+    store_fact_put(bucket->options.store, SLICE_LITERAL(BACKUP_FACT),
+                   ledger->is_behind ? slice_text(ledger->is_backup ? "\1" : "\2") : SLICE_NULL,
+                   NULL, NULL);
+}
+
+/* While a leader cannot continue after the bucket, neither it nor a successor may begin at its own
+ * end. A follower has only the hold as a sign of an unfinished restore. */
+static void behind_expire(struct bucket *bucket)
+{
+    struct bucket_ledger *ledger = &bucket->ledger;
+    struct tier_status status;
+    tier_status(bucket->tier, &status);
+    ledger->is_behind = status.failing_count > 0 || atomic_load(&bucket->trash.is_held);
+    if (ledger->is_behind && !ledger->is_backup)
+        return;
+    ledger->is_backup = false;
+    store_remote_behind_set(bucket->options.store, ledger->is_behind);
+    behind_store(bucket);
+}
+
 bool bucket_ledger_tick(struct bucket *bucket)
 {
     struct bucket_ledger *ledger = &bucket->ledger;
     if (ledger->is_behind && ledger->behind_ns > 0 &&
-        core_now_ns(bucket->core) >= ledger->behind_ns) {
-        ledger->is_behind = ledger->is_backup = false;
-        store_remote_behind_set(bucket->options.store, false);
-        store_fact_put(bucket->options.store, SLICE_LITERAL(BACKUP_FACT), SLICE_NULL, NULL, NULL);
-    }
+        core_now_ns(bucket->core) >= ledger->behind_ns)
+        behind_expire(bucket);
     bool is_doubted = atomic_load(&ledger->names.is_doubted);
     if (is_doubted && !ledger->is_busy && ledger->failures == 0)
         wake(bucket);
@@ -373,6 +398,8 @@ static void entry_changed(struct broker_registry_listener *listener,
                               tier_ledger_standing(&own, ledger->shared) != TIER_NAMED;
         tier_ledger_deinit(&own);
     }
+    if (slice_equal_text(entry->key, HOLD_ENTRY))
+        bucket_trash_wake(bucket);
     (void)!tier_ledger_merge(&ledger->names, entry->value);
     if (ledger->names.change_count != before || ledger->must_share)
         wake(bucket);
@@ -383,7 +410,10 @@ static void fact_found(void *arg, struct slice key, struct slice value)
     struct bucket_ledger *ledger = arg;
     if (slice_equal_text(key, LEDGER_FACT))
         ledger->err = tier_ledger_merge(&ledger->names, value);
-    ledger->is_backup |= slice_equal_text(key, BACKUP_FACT);
+    if (slice_equal_text(key, BACKUP_FACT)) {
+        ledger->is_behind = true;
+        ledger->is_backup = slice_equal_text(value, "\1");
+    }
 }
 
 enum err bucket_ledger_open(struct bucket *bucket)
@@ -403,7 +433,8 @@ enum err bucket_ledger_open(struct bucket *bucket)
     store_fact_each(store, fact_found, ledger);
     ledger->is_backup =
         bucket->options.maps && (ledger->is_backup || store_format_is_backup(store));
-    ledger->is_behind = ledger->is_backup || (bucket->options.maps && bucket->options.restores);
+    ledger->is_behind = bucket->options.maps &&
+                        (ledger->is_behind || ledger->is_backup || bucket->options.restores);
     store_remote_behind_set(store, ledger->is_behind);
     return ledger->err;
 }
@@ -411,9 +442,8 @@ enum err bucket_ledger_open(struct bucket *bucket)
 void bucket_ledger_start(struct bucket *bucket)
 {
     struct bucket_ledger *ledger = &bucket->ledger;
-    if (ledger->is_backup)
-        store_fact_put(bucket->options.store, SLICE_LITERAL(BACKUP_FACT), SLICE_LITERAL("\1"), NULL,
-                       NULL);
+    if (ledger->is_behind)
+        behind_store(bucket);
     if (bucket->options.maps && broker_settings_now(bucket->core)->has_tier) {
         (void)snprintf(ledger->key, sizeof(ledger->key), REGISTRY_PREFIX "%" PRId32,
                        broker_node_id(broker_of(bucket->core)));

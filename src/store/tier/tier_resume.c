@@ -151,10 +151,10 @@ static enum err lead_run(struct tier_work *work)
     enum err err = tier_history_find(&work->scope, &history);
     if (!err && history.epoch - work->scope.mapping->shift > prepared->range.epoch) {
         diag_set(work->scope.diag,
-                 "the bucket has records of a later leader epoch than %d; if the "
-                 "cluster's metadata comes from a backup, restore the bucket in "
-                 "a new cluster",
-                 prepared->range.epoch);
+                 "the bucket has the leader epoch %d, but the metadata is at %d; if that comes "
+                 "from a backup, restart the leader until it has caught up, or restore the bucket "
+                 "in a new cluster",
+                 history.epoch - work->scope.mapping->shift, prepared->range.epoch);
         err = ERR_FENCED;
     }
     if (!err)
