@@ -43,3 +43,14 @@ run_bucket_test() {
     LEAT_STORES="$stores" "$python" -B "$root/test/compat/stores.py" -v "$@"
     [ $# -gt 0 ] || LEAT_LARGE=1 "$python" -B "$root/test/bucket/faults.py" -v
 }
+
+run_restore_test() {
+    have javac || die "restore-test needs javac (default-jdk-headless)"
+    install_stores
+    provide build talk
+    build dev leatd leat
+    LEAT_KAFKA_JARS=$(controller_jars)
+    export LEAT_KAFKA_JARS LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat"
+    export LEAT_STORES="$stores" PYTHONPATH="$root/test"
+    "$python" -B "$root/test/compat/restores.py" -v "$@"
+}

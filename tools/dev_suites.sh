@@ -41,6 +41,8 @@ Suites, which test/SUITES assigns to CI or to the rotation:
                            Maven
   bucket-test [TEST]       tiered storage and its manual against MinIO and SeaweedFS, which
                            micromamba fetches from conda-forge
+  restore-test [TEST]      the manual's restore procedures with tiered topics on MinIO, for one
+                           server and for a cluster whose controllers Maven fetches
   iceberg-test [TEST]      Iceberg tables after 100 kills, read by pyiceberg, DuckDB and Iceberg's
                            Java library, which pip and Maven fetch; and their manual against MinIO.
                            TEST can be "sample", which is short and needs no Java
@@ -116,7 +118,7 @@ run_cluster_test() {
     provide_cluster cluster-test
     [ $# -gt 0 ] || set -- cluster replicas rolling shares subjects joined moves continuous \
         repaired founded configured agreed upgraded procedures credentials
-    case " $* " in *" upgraded "* | *" upgraded.RollingTest"* | *" upgraded.Mixed"*)
+    case " $* " in *" upgraded "* | *" upgraded."[!S]*) # SamplesTest needs no release
         previous=${LEAT_PREVIOUS_COMMIT:-1ba827e1}
         [ -n "${LEAT_PREVIOUS:-}" ] || build_release "$previous"
         export LEAT_PREVIOUS="${LEAT_PREVIOUS:-$root/build/$previous/build/leatd}"
@@ -307,6 +309,7 @@ run_downgrade_test() {
     downgrade_to 1f8cfcc7 upgrade/downgrade.py DowngradeTest
     downgrade_to f0a057f6 upgrade/downgrade.py MqttTest QueriesTest TieringTest
     downgrade_to 1ba827e1 upgrade/reverted.py
+    downgrade_to 1ba827e1 upgrade/survivor.py
 }
 
 run_docs_test() {
@@ -388,6 +391,7 @@ run_suite() {
     flink-test) run_flink_test ;;
     schemas-test) run_schemas_test "$@" ;;
     bucket-test) run_bucket_test "$@" ;;
+    restore-test) run_restore_test "$@" ;;
     iceberg-test) run_iceberg_test "$@" ;;
     sql-test) run_sql_test "$@" ;;
     downgrade-test) run_downgrade_test ;;

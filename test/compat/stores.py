@@ -48,8 +48,8 @@ class Store:
              "x-amz-content-sha256: UNSIGNED-PAYLOAD", *words,
              f"{self.endpoint}/{bucket.NAME}{query}"], capture_output=True, text=True, check=False)
 
-    def keys(self):
-        done = self.curl(query="?list-type=2")
+    def keys(self, prefix=""):
+        done = self.curl(query=f"?list-type=2&prefix={prefix}")
         self.assertEqual(done.returncode, 0)
         return re.findall(r"<Key>(.*?)</Key>", done.stdout)
 

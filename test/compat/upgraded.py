@@ -8,6 +8,7 @@ import http.client
 import itertools
 import json
 import os
+import shutil
 import sys
 import unittest
 from unittest import mock
@@ -15,12 +16,16 @@ from unittest import mock
 import founded
 import mask_races
 import placed
+import roaming
 import trio
 
 from lib import barrier
 from lib import browser
+from lib import bucket
 from lib import case
+from lib import controllers
 from lib import leatd
+from lib import tiered
 from nats import replies
 from upgrade import interface
 from upgrade import make
@@ -253,3 +258,63 @@ class RollingTest(founded.FoundedCase):
             self.until(lambda: fields <= self.fields(), lambda: fields - self.fields())
         self.load_stop()
         self.judge()
+
+
+class TieredTest(founded.FoundedCase):
+
+    def setUp(self):
+        if is_before_04():
+            self.skipTest("the release has no tiered topics")
+        self.bucket = self.enterContext(bucket.Bucket())
+        self.nodes = [self.node(name) for name in ("n1", "n2", "n3")]
+        for node in self.nodes:
+            node.variables = controllers.variables() if shutil.which("javac") else {}
+            node.configure(self.nodes,
+                           more=f"kafka {{\n{founded.KAFKA}}}\n{self.bucket.config(trash=None)}")
+            with previous_program():
+                node.start()
+        self.wait_whole()
+        self.log = roaming.Log("orders", self.nodes)
+        self.log.create()
+
+    def replace(self, node):
+        self.until(lambda: node.report()["stop"]["safe"], node.report)
+        node.restart()
+        self.wait_whole()
+
+    def objects(self, suffix):
+        with self.bucket.lock:
+            return {key: data for key, data in self.bucket.objects.items() if key.endswith(suffix)}
+
+    def formats(self):
+        return {(node.data / "format").read_text().strip() for node in self.nodes}
+
+    def tier_on_each_node(self):
+        for node in self.nodes:
+            self.log.lead(node)
+            self.log.tier()
+        self.log.check_everywhere()
+
+    def test_the_ledger_begins_after_the_last_upgrade(self):
+        first, second, last = self.nodes
+        self.log.tier()
+        for node in first, second:
+            self.replace(node)
+        self.tier_on_each_node()
+        with previous_program():
+            self.replace(first)
+        self.tier_on_each_node()
+        self.replace(first)
+        earlier, count = self.objects(".v1"), len(self.bucket.requests)
+        self.assertEqual((self.objects((".v2", "/owner")), self.formats()), ({}, {"5"}))
+
+        self.replace(last)
+        self.tier_on_each_node()
+        self.assertEqual(self.formats(), {"7"})
+        self.assertTrue(earlier and self.objects(".v2"))
+        self.assertEqual(self.objects(".v1").keys(), earlier.keys())
+        self.assertEqual([(method, key) for method, key in self.bucket.requests[count:]
+                          if method in ("PUT", "DELETE") and key in earlier], [])
+        self.until(lambda: not any(tiered.warning(node.http_port) for node in self.nodes))
+        with previous_program(), self.assertRaisesRegex(leatd.ServerError, "has data format 7"):
+            last.restart()
