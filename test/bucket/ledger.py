@@ -149,7 +149,7 @@ class LedgerTest(faults.Case):
         self.bucket.fault = lambda method, _: 503 if method == "PUT" else None
         server.restart()
         (key,) = self.ledgers()
-        self.bucket.objects[key] = self.bucket.objects[key][:-1] + b"?"
+        self.bucket.objects[key] = b"?" + self.bucket.objects[key][1:]
         with self.assertRaisesRegex(leatd.ServerError, "is damaged.*move it away"):
             self.node("--recover", "bucket").start()
         end = log.offset(tiered.EARLIEST_LOCAL)

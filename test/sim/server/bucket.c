@@ -174,12 +174,15 @@ static void restore(void)
 }
 
 /* The operator uses the option until a start has succeeded. If the original has trimmed the records
- * of the backup, the restore cannot confirm them, and asks for an empty directory. */
+ * of the backup, the restore cannot confirm them, and asks for an empty directory. It also does so
+ * if an attempt has failed at its end, and the original has continued since. */
 static void restore_notice(void)
 {
-    if (backup && original.trimmed > 0 && strstr(twin->failure.text, "an empty data directory")) {
+    if (twin && twin->recovers_bucket && strstr(twin->failure.text, "an empty data directory") &&
+        ((backup && original.trimmed > 0) || strstr(twin->failure.text, "have both continued"))) {
         os_fake_snapshot_free(backup);
         backup = NULL;
+        twin->failure.text[0] = 0;
         restore();
     }
     if (!twin || !twin->recovers_bucket || !twin->server || twin->server->is_waiting ||
