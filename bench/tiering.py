@@ -184,7 +184,8 @@ class Start:
             server, _ = start(bench, store)
             create(bench, TIERED | {"local.retention.ms": "1"})
             bench.generate(server, **self.shape, count=1, seconds=0)
-            edge.wait(bench, lambda: logs(store) and len(store.objects) > 1, "nothing is copied")
+            edge.wait(bench, lambda: logs(store) and any(
+                "/topics/" in key for key in list(store.objects)), "nothing is copied")
             server.stop()
             store.multiply(count)
             bench.fresh_data()
