@@ -10,11 +10,11 @@ import unittest
 
 import manual
 import procedures
+import roaming
 import stores
 from procedures import METADATA
 from procedures import RECOVERY
 from procedures import WHOLE
-from roaming import Log
 
 from lib import bucket
 from lib import case
@@ -55,13 +55,14 @@ class Case(procedures.ProcedureCase):
         cls.store.setUp()
 
     def install(self, node):
-        node.install(procedures.KAFKA, bucket.Bucket.config(self.store, self.id(), trash=None))
+        node.install(procedures.KAFKA + roaming.KAFKA,
+                     bucket.Bucket.config(self.store, self.id(), trash=None))
 
     def keys(self):
         return self.store.keys(f"{self.id()}%2F")
 
     def create(self, name="orders", replicas=None):
-        log = Log(name, self.nodes)
+        log = roaming.Log(name, self.nodes)
         log.create(replicas)
         log.tier()
         return log

@@ -8,6 +8,8 @@ from lib import bucket
 from lib import case
 from lib import tiered
 
+# The repair would move the leader during a request.
+KAFKA = 'leat.repair: "off"\n'
 numbers = itertools.count()
 
 

@@ -269,8 +269,8 @@ class TieredTest(founded.FoundedCase):
         self.nodes = [self.node(name) for name in ("n1", "n2", "n3")]
         for node in self.nodes:
             node.variables = controllers.variables() if shutil.which("javac") else {}
-            node.configure(self.nodes,
-                           more=f"kafka {{\n{founded.KAFKA}}}\n{self.bucket.config(trash=None)}")
+            node.configure(self.nodes, more=f"kafka {{\n{founded.KAFKA}{roaming.KAFKA}}}\n"
+                           + self.bucket.config(trash=None))
             with previous_program():
                 node.start()
         self.wait_whole()
