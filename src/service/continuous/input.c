@@ -25,6 +25,11 @@ bool continuous_input_keeps_latest(const struct broker_topic *topic, const char 
                                 : strcmp(topic->config->cleanup_policy, "compact") == 0;
 }
 
+/* A cluster gives a topic a new id when it restores it. */
+#define RESTORED_HINT                                                                              \
+    " If it was restored from the bucket, that repeats its rows; create the query again with a "   \
+    "WHERE on _offset instead."
+
 /* In these topics old records are removed because newer ones replace them, so that is no loss. */
 static bool keeps_latest(const struct continuous_input *input)
 {
@@ -38,10 +43,12 @@ static enum err position_check(struct continuous_task *task, struct continuous_p
     struct continuous_input *input = partition->input;
     bool is_new = !uuid_equal(&task->progress.topic_ids[input->index], &input->source.topic->id);
     if (is_new && !continuous_input_may_skip(task))
-        return continuous_task_fail(task, CONTINUOUS_HALT_LOSS,
-                                    "The source %s was deleted and created again. RESUME reads the "
-                                    "new topic from its beginning.",
-                                    input->stored->name);
+        return continuous_task_fail(
+            task, CONTINUOUS_HALT_LOSS,
+            "The source %s was deleted and created again. RESUME reads the "
+            "new topic from its beginning.%s",
+            input->stored->name,
+            input->source.topic->config->remote_storage_enable ? RESTORED_HINT : "");
     if (is_new && input->planned->is_changing)
         continuous_reread_begin(input);
     if (partition->position >= 0 && partition->position < partition->log_start &&
