@@ -248,8 +248,10 @@ static enum err check_existence(struct continuous_change *change)
         return refuse(change, false, "has this name");
     if (definition->phase == CONTINUOUS_DROPPING && statement->verb != SYNTAX_DROP)
         return refuse(change, false, "is being dropped");
-    if (creates && !statement->or_replace)
+    if (creates && !statement->or_replace) {
+        change->result.fault = SYNTAX_FAULT_EXISTS;
         return refuse(change, statement->if_not_exists, "already exists");
+    }
     if (definition->is_unreadable && statement->verb != SYNTAX_DROP)
         return refuse(change, false,
                       "can only be dropped, because this version cannot read its definition");
@@ -266,6 +268,7 @@ static enum err prepare_source(struct continuous_change *change,
     if (broker_topic_find(change->continuous->core, BROKER_SCOPE_BOTH, topic->stored))
         return continuous_change_check_shared(change, topic);
     change->result.offset = change->statement.name_offset;
+    change->result.fault = SYNTAX_FAULT_NO_TABLE;
     return continuous_change_fail(
         change, ERR_INVALID,
         "There is no topic %s. A source describes an existing topic; create the topic first.",
@@ -395,19 +398,26 @@ static enum err check_server(struct continuous_change *change)
     return ERR_OK;
 }
 
+#define LEVEL_OF_0_5 3
+
 /* A node of an earlier release would ignore a definition that it cannot parse. */
 static enum err check_releases(struct continuous_change *change)
 {
     struct continuous *continuous = change->continuous;
+    const struct syntax_statement *statement = &change->statement;
+    const char *feature = "The statement uses a newer option or type";
     struct diag why;
-    enum err err = change->statement.verb == SYNTAX_CREATE
-                       ? broker_registry_node_check_levels(
-                             continuous->core, "The statement uses a newer option or type", &why)
-                       : ERR_OK;
+    if (statement->verb != SYNTAX_CREATE)
+        return ERR_OK;
+    enum err err = broker_registry_node_check_levels(continuous->core, feature, &why);
     change->is_legacy = err != ERR_OK;
+    if (!err)
+        err = broker_registry_node_check_level(continuous->core, LEVEL_OF_0_5, feature, &why);
+    change->has_0_4 = err != ERR_OK;
     if (err == ERR_NO_MEMORY)
         return fail_for_memory(change);
-    return err && syntax_is_extended(&change->statement)
+    return (change->is_legacy && syntax_is_extended(statement)) ||
+                   (change->has_0_4 && statement->is_after_0_4)
                ? continuous_change_fail(change, ERR_INVALID, "%s.", why.text)
                : ERR_OK;
 }
@@ -480,6 +490,7 @@ static struct continuous_change *change_new(struct continuous *continuous)
         return NULL;
     change->continuous = continuous;
     change->result.offset = SIZE_MAX;
+    change->result.fault = SYNTAX_FAULT_OTHER;
     arena_init(&change->arena, 0);
     text_init(&change->value);
     return change;
@@ -551,12 +562,13 @@ static enum err admit(struct continuous_change *change)
 {
     const struct syntax_statement *statement = &change->statement;
     struct continuous_result *result = &change->result;
-    struct syntax_error error;
+    struct syntax_error error = {0};
     enum err err = syntax_parse(&change->arena, change->request.sql, &change->statement, &error);
     if (!err && statement->verb == SYNTAX_CREATE)
         err = query_computed_check(statement, core_os(change->continuous->core), &error);
     if (err) {
         result->offset = error.offset;
+        result->fault = error.fault;
         return continuous_change_fail(change, err, "%s", error.diag.text);
     }
     if (statement->verb == SYNTAX_QUERY ||

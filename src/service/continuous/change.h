@@ -25,6 +25,7 @@ struct continuous_change {
     struct s3_client *bucket; /* while the job checks an Iceberg table */
     struct diag diag;         /* the reason why a job or a call failed */
     bool is_legacy;           /* a node of the cluster runs a release that lacks the newer forms */
+    bool has_0_4;             /* a node runs version 0.4, or an earlier one */
     bool is_stopping;         /* waits for the query's tasks to stop */
     bool is_removing;         /* writes a tombstone instead of the draft */
     size_t step;              /* the next topic to create or delete, or the next task to fence */

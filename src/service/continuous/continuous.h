@@ -75,11 +75,12 @@ void continuous_wait(struct continuous *continuous, struct continuous_waiter *wa
 struct continuous_result {
     enum err err; /* ERR_INVALID, ERR_ACCESS, or an error after which the client may try again */
     struct diag message;
-    size_t offset;         /* of the error in the statement; SIZE_MAX if unknown */
-    const char *operation; /* "create", "alter" or "drop"; NULL for EXPLAIN and syntax errors */
-    const char *kind;      /* "source", "view" or "sink" */
-    const char *action;    /* "created", "replaced", "paused", "resumed", "dropped", "unchanged" */
-    bool is_stored;        /* the catalogue has changed, even if a later part of the work failed */
+    size_t offset;           /* of the error in the statement; SIZE_MAX if unknown */
+    enum syntax_fault fault; /* of the error ERR_INVALID */
+    const char *operation;   /* "create", "alter" or "drop"; NULL for EXPLAIN and syntax errors */
+    const char *kind;        /* "source", "view" or "sink" */
+    const char *action; /* "created", "replaced", "paused", "resumed", "dropped", "unchanged" */
+    bool is_stored;     /* the catalogue has changed, even if a later part of the work failed */
     enum audit_action audit_action; /* set with operation */
     struct slice name;
     struct slice statement;

@@ -12,6 +12,8 @@
 #include "service/continuous/task.h"
 #include "service/query/topic.h"
 
+#define DELAY_VISITS_MAX 1000
+
 static enum err fail_with_diag(struct continuous_change *change, enum err err)
 {
     if (err == ERR_NO_MEMORY)
@@ -26,6 +28,7 @@ struct planning {
     struct continuous_change *change;
     struct query_engine engine;
     bool uses_schemas;
+    bool lacks_topic;
     struct continuous_follow_topic *typed;
 };
 
@@ -43,6 +46,7 @@ static enum err topic_open(struct planning *planning, struct slice name, struct 
     struct query_engine *engine = &planning->engine;
     enum query_source_status status = query_topic_open(engine, name, "", out);
     if (status == QUERY_SOURCE_UNKNOWN) {
+        planning->lacks_topic = true;
         diag_set(diag, "There is no topic %.*s.", (int)name.size, (const char *)name.data);
         return ERR_INVALID;
     }
@@ -55,6 +59,27 @@ static enum err topic_open(struct planning *planning, struct slice name, struct 
     (*out)->next = engine->topics;
     engine->topics = *out;
     return ERR_OK;
+}
+
+/* Returns the greatest delay of a view's sources, whose order it keeps unless it waits for the
+ * watermark. Views can form many paths, so *left limits the visits. */
+static int64_t delay_of(const struct continuous_query *view, size_t *left)
+{
+    const struct operator_summary *summary =
+        view && view->plan ? operator_plan_summary(view->plan) : NULL;
+    int64_t delay_ms = 0;
+    for (size_t i = 0; summary && !summary->waits && i<summary->input_count && * left> 0; i++) {
+        --*left;
+        if (summary->inputs[i].is_table)
+            continue;
+        int64_t own_ms = summary->inputs[i].is_watermark_given
+                             ? delay_of(continuous_find(view->continuous, CONTINUOUS_KEY_QUERY,
+                                                        view->definition->inputs[i].stored),
+                                        left)
+                             : operator_plan_delay(view->plan, i);
+        delay_ms = MAX(delay_ms, own_ms);
+    }
+    return delay_ms;
 }
 
 static enum err describe(void *arg, struct slice name, struct operator_topic *out,
@@ -90,6 +115,7 @@ static enum err describe(void *arg, struct slice name, struct operator_topic *ou
     *out = (struct operator_topic){.name = query_source_name(&opened->source),
                                    .source = source ? &source->definition->statement : NULL,
                                    .view = view ? view->plan : NULL,
+                                   .delay_ms = delay_of(view, &(size_t){DELAY_VISITS_MAX}),
                                    .sample = &opened->fields};
     return planning->uses_schemas ? continuous_follow_plan_describe(planning->change, opened,
                                                                     &planning->typed, out, diag)
@@ -191,13 +217,15 @@ static enum err plan_run(struct continuous_job *job)
         .arg = &planning,
         .meter = &job->meter,
         .is_legacy = change->is_legacy,
+        .has_0_4 = change->has_0_4,
         .earlier =
             change->query && !continuous_replace_rebuilds(change) ? change->query->plan : NULL};
-    struct syntax_error error;
+    struct syntax_error error = {0};
     enum err err = plan_make(&planning, &request, &error);
     if (err) {
         change->diag = error.diag;
         change->result.offset = error.offset;
+        change->result.fault = planning.lacks_topic ? SYNTAX_FAULT_NO_TABLE : error.fault;
     } else if (!change->query || continuous_replace_rebuilds(change)) {
         err = inputs_fill(&planning);
     } else if (change->query->plan && !change->is_legacy) {
@@ -233,9 +261,11 @@ static enum err topic_reserve(struct continuous_change *change, struct slice nam
     enum err err = continuous_change_name(change, name, out);
     if (!err)
         err = continuous_change_authorize(change, SECURITY_ACL_CREATE, out);
-    if (!err && broker_topic_find(core, BROKER_SCOPE_BOTH, out->stored))
+    if (!err && broker_topic_find(core, BROKER_SCOPE_BOTH, out->stored)) {
+        change->result.fault = SYNTAX_FAULT_EXISTS;
         err = continuous_change_fail(change, ERR_INVALID, "The topic %s already exists. %s",
                                      out->name, advice);
+    }
     out->id = id_new(core);
     return err;
 }
@@ -376,6 +406,7 @@ static enum err check_target(struct continuous_change *change)
         return continuous_change_fail(change, ERR_INVALID,
                                       "The stream %s %s, so a query cannot write to it.",
                                       target->name, refusal);
+    change->result.fault = topic ? SYNTAX_FAULT_OTHER : SYNTAX_FAULT_NO_TABLE;
     return continuous_change_fail(change, ERR_INVALID,
                                   topic ? "The topic %s belongs to a view, and only that writes it."
                                         : "There is no topic, stream or bucket %s.",

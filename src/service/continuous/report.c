@@ -144,8 +144,10 @@ static void creation_add(struct query_rows *rows, const struct continuous_defini
 
 static void version_add(struct query_rows *rows, const struct continuous_definition *definition)
 {
+    bool is_new = continuous_lake_newer_part(definition) || definition->statement.is_after_0_4 ||
+                  operator_plan_is_after_0_4(definition->plan);
     const char *version = continuous_definition_is_legacy(definition) ? "0.3"
-                          : continuous_lake_newer_part(definition)    ? "0.5"
+                          : is_new                                    ? "0.5"
                                                                       : "0.4";
     query_rows_add_text(rows, slice_text(definition->is_unreadable ? NULL : version));
 }

@@ -1,9 +1,11 @@
 // The functions of arrays, which are JSON text.
 // SPDX-License-Identifier: Apache-2.0
 #include <ctype.h>
+#include <math.h>
 
 #include "lib/json/json.h"
 #include "service/function/call.h"
+#include "service/syntax/token.h"
 
 /* Reads the elements or members of the first argument. */
 struct walk {
@@ -14,14 +16,20 @@ struct walk {
     struct text scratch;
 };
 
-static void walk_init(struct walk *walk, struct function_call *call)
+static void walk_enter(struct walk *walk, struct slice json)
 {
     struct json_token token;
-    *walk = (struct walk){.call = call, .kind = JSON_NULL};
-    text_init(&walk->scratch);
-    json_reader_init(&walk->reader, function_call_text(call, 0));
+    walk->kind = JSON_NULL;
+    json_reader_init(&walk->reader, json);
     if (json_next(&walk->reader, &token) && (token.kind == JSON_ARRAY || token.kind == JSON_OBJECT))
         walk->kind = token.kind;
+}
+
+static void walk_init(struct walk *walk, struct function_call *call)
+{
+    *walk = (struct walk){.call = call};
+    text_init(&walk->scratch);
+    walk_enter(walk, function_call_text(call, 0));
 }
 
 static bool walk_next(struct walk *walk)
@@ -84,24 +92,126 @@ static void give_element(struct walk *walk)
     }
 }
 
+/* Moves to the member or the element that an argument names. */
+static bool walk_to_key(struct walk *walk, int index)
+{
+    struct function_call *call = walk->call;
+    bool is_found = false;
+    int64_t left = 0;
+    if (walk->kind == JSON_OBJECT) {
+        struct slice key = function_call_text(call, index);
+        while (!is_found && walk_next(walk))
+            is_found = slice_equal(walk_text(walk, &walk->key), key);
+    } else if (sqlite3_value_numeric_type(call->values[index]) != SQLITE_TEXT &&
+               function_call_integer(call, index, &left)) {
+        while (left > 0 && walk_next(walk))
+            is_found = --left == 0;
+    }
+    return is_found && !call->has_failed;
+}
+
 void function_array_subscript(struct function_call *call)
 {
     struct walk walk;
     walk_init(&walk, call);
-    bool is_found = false;
-    int64_t left = 0;
-    if (walk.kind == JSON_OBJECT) {
-        struct slice key = function_call_text(call, 1);
-        while (!is_found && walk_next(&walk))
-            is_found = slice_equal(walk_text(&walk, &walk.key), key);
-    } else if (sqlite3_value_numeric_type(call->values[1]) != SQLITE_TEXT &&
-               function_call_integer(call, 1, &left)) {
-        while (left > 0 && walk_next(&walk))
-            is_found = --left == 0;
-    }
-    if (is_found && !call->has_failed)
+    if (walk_to_key(&walk, 1))
         give_element(&walk);
     text_deinit(&walk.scratch);
+}
+
+/* As for the fields of a record, a name in another case matches only if none is equal. */
+static bool walk_to_name(struct walk *walk, struct slice name)
+{
+    struct json_token similar = {0};
+    while (walk->kind == JSON_OBJECT && walk_next(walk)) {
+        struct slice key = walk_text(walk, &walk->key);
+        if (slice_equal(key, name))
+            return true;
+        if (!similar.source.data && syntax_token_alike(key, name))
+            similar = walk->value;
+    }
+    walk->value = similar;
+    return similar.source.data && !walk->call->has_failed;
+}
+
+/* Equal objects must have equal text, so the blanks between their tokens are left out. */
+static void give_compact(struct function_call *call, struct slice json)
+{
+    sqlite3_str *out = function_call_begin(call);
+    size_t start = 0;
+    bool is_in_string = false;
+    for (size_t i = 0; i < json.size; i++)
+        if (json.data[i] == '"') {
+            is_in_string = !is_in_string;
+        } else if (json.data[i] == '\\') {
+            i++;
+        } else if (!is_in_string && json.data[i] <= ' ') {
+            function_call_add(out, slice_make(json.data + start, i - start));
+            start = i + 1;
+        }
+    function_call_add(out, slice_make(json.data + start, json.size - start));
+    function_call_end(call, out);
+}
+
+/* Converts the member as a field of that type is converted, where that loses nothing. */
+static void give_member(struct walk *walk, uint8_t form)
+{
+    sqlite3_context *context = walk->call->context;
+    struct slice text = walk_text(walk, &walk->value);
+    int64_t integer;
+    double real;
+    if (walk->value.kind == JSON_NULL || walk->call->has_failed)
+        return;
+    bool is_number = (form == 'i' || form == 'r') && text_parse_double(text, &real);
+    bool is_text = form == 't' || form == 's';
+    if (walk->value.kind == JSON_OBJECT || walk->value.kind == JSON_ARRAY) {
+        give_compact(walk->call, text);
+        if (!is_text && !walk->call->has_failed)
+            sqlite3_result_subtype(context, FUNCTION_JSON_SUBTYPE);
+    } else if (is_text) {
+        function_call_give_text(walk->call, text);
+    } else if (is_number && form == 'r') {
+        sqlite3_result_double(context, real);
+    } else if (is_number && text_parse_i64(text, &integer)) {
+        sqlite3_result_int64(context, integer);
+    } else if (is_number && fabs(real) < 0x1p53 && real == floor(real)) {
+        sqlite3_result_int64(context, (int64_t)real);
+    } else {
+        give_element(walk);
+    }
+}
+
+void function_array_member(struct function_call *call)
+{
+    struct walk walk;
+    struct slice form = function_call_text(call, 1);
+    bool is_found = form.size == 1;
+    walk_init(&walk, call);
+    if (walk.reader.error)
+        function_call_reject(call, 0, "valid JSON");
+    for (int i = 2; i < call->count && is_found; i++) {
+        if (i > 2)
+            walk_enter(&walk, walk.value.source);
+        is_found = form.data[0] == 's' ? walk_to_key(&walk, i)
+                                       : walk_to_name(&walk, function_call_text(call, i));
+    }
+    if (is_found)
+        give_member(&walk, form.data[0]);
+    text_deinit(&walk.scratch);
+}
+
+void function_array_nested(struct function_call *call)
+{
+    struct walk walk;
+    struct json_token token;
+    sqlite3_result_value(call->context, call->values[0]);
+    if (function_call_type(call, 0) != SQLITE_TEXT)
+        return;
+    walk_init(&walk, call);
+    while (walk.kind != JSON_NULL && json_next(&walk.reader, &token)) {
+    }
+    if (walk.kind != JSON_NULL && !walk.reader.error)
+        sqlite3_result_subtype(call->context, FUNCTION_JSON_SUBTYPE);
 }
 
 void function_array_cardinality(struct function_call *call)

@@ -28,12 +28,25 @@ static const int *columns_of(const struct operator_node *node)
     return node->task->plan->scan_columns[node - node->task->chain->nodes];
 }
 
+/* Returns true if Debezium has left out a value of the current record. */
+static bool is_incomplete(struct operator_node *node)
+{
+    struct operator_task *task = node->task;
+    if (task->plan->sources[task->row.input].fields.envelope == SYNTAX_ENVELOPE_NONE)
+        return false;
+    for (size_t i = 0; i < node->stage->column_count; i++)
+        if (columns_of(node)[i] >= QUERY_COLUMN_FIELDS &&
+            query_row_is_unchanged(operator_scan_fields(task),
+                                   (size_t)columns_of(node)[i] - QUERY_COLUMN_FIELDS))
+            return true;
+    return false;
+}
+
 /* Appends the row of the current record. Debezium leaves out values that old has. */
 static void row_put(struct operator_node *node, struct slice old, struct text *out)
 {
     struct operator_task *task = node->task;
-    bool has_old = old.size > 0 &&
-                   task->plan->sources[task->row.input].fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
+    bool has_old = old.size > 0 && is_incomplete(node);
     for (size_t i = 0; i < node->stage->column_count; i++) {
         int column = columns_of(node)[i];
         struct query_value value = QUERY_VALUE_NULL;
@@ -45,20 +58,6 @@ static void row_put(struct operator_node *node, struct slice old, struct text *o
             value = operator_scan_column(task, column);
         operator_values_put(out, &value, 1);
     }
-}
-
-/* Returns true if Debezium has left out a value of the current record. */
-static bool is_incomplete(struct operator_node *node)
-{
-    struct operator_task *task = node->task;
-    if (task->plan->sources[task->row.input].fields.envelope != SYNTAX_ENVELOPE_DEBEZIUM)
-        return false;
-    for (size_t i = 0; i < node->stage->column_count; i++)
-        if (columns_of(node)[i] >= QUERY_COLUMN_FIELDS &&
-            query_row_is_unchanged(operator_scan_fields(task),
-                                   (size_t)columns_of(node)[i] - QUERY_COLUMN_FIELDS))
-            return true;
-    return false;
 }
 
 static struct operator_origin origin_of(const struct operator_task *task, int64_t watermark_ms)

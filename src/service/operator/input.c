@@ -123,9 +123,15 @@ static bool supersede(struct operator_task *task, bool is_deleted)
 
 static void copy_record(struct operator_task *task, const struct operator_record *record)
 {
+    const struct query_fields *fields = &task->plan->sources[task->row.input].fields;
     bool is_deleted =
-        !record->raw_value.data || (task->plan->sources[task->row.input].fields.envelope &&
-                                    operator_scan_fields(task)->change == QUERY_ENVELOPE_DELETE);
+        !record->raw_value.data ||
+        (fields->envelope && operator_scan_fields(task)->change != QUERY_ENVELOPE_UPSERT);
+    /* The row stays, with NULL for a value that does not fit. Every task reads it, and one reports
+     * it. */
+    if (record->raw_value.data && (fields->is_declared || fields->envelope) &&
+        task->options.task_index == 0)
+        (void)operator_scan_check(task);
     if (task->partitions[task->row.input].count > 1 && !supersede(task, is_deleted))
         return;
     if (is_deleted) {

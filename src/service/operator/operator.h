@@ -28,6 +28,7 @@ struct operator_topic {
     struct slice name;                     /* the topic's exact name; null: as in the query */
     const struct syntax_statement *source; /* its CREATE SOURCE, or NULL */
     const struct operator_plan *view;      /* the view that writes it, or NULL */
+    int64_t delay_ms;                      /* by which the rows of that view may be out of order */
     const struct query_fields *sample;     /* the fields of its newest records, or NULL */
     const struct query_fields *fields;     /* if set, the complete list of its fields */
 };
@@ -40,6 +41,7 @@ struct operator_plan_request {
     void *arg;
     struct query_meter *meter;
     bool is_legacy; /* a node of the cluster can load only plans of version 1 */
+    bool has_0_4;   /* a node of the cluster runs version 0.4 or an earlier one */
     const struct operator_plan *earlier; /* whose state the query must keep, or NULL */
 };
 /* Chooses the operator. SQLite must be initialized. Errors, all described in error: ERR_INVALID for
@@ -54,6 +56,10 @@ NODISCARD enum err operator_plan_load(struct slice saved, struct query_meter *me
                                       struct operator_plan **out, struct syntax_error *error);
 /* Returns true if the saved plan has version 1 and no inherited layout. */
 bool operator_plan_is_legacy(struct slice saved);
+/* Returns true if version 0.4 lacks a function that the saved plan calls. */
+bool operator_plan_is_after_0_4(struct slice saved);
+/* Returns the delay of a stream's watermark, unless its view gives that watermark. */
+int64_t operator_plan_delay(const struct operator_plan *plan, size_t input);
 /* Returns the members of the JSON values that the query writes, for struct query_declaration. */
 const struct query_fields *operator_plan_fields(const struct operator_plan *plan);
 const struct query_fields *operator_plan_input_fields(const struct operator_plan *plan,

@@ -126,7 +126,8 @@ static void add_member(struct operator_task *task, const struct query_value *val
         add_value(out, value, 0);
         text_add_text(out, "\"");
     } else {
-        add_value(out, value, plan->columns[column].mark);
+        add_value(out, value,
+                  kind == SYNTAX_JSON ? QUERY_VALUE_NESTED : plan->columns[column].mark);
     }
 }
 

@@ -14,7 +14,7 @@
 void operator_plan_source_describe(struct operator_planner *planner, struct operator_source *source,
                                    const struct operator_topic *topic)
 {
-    source->delay_ms = DELAY_MS_DEFAULT;
+    source->delay_ms = MAX(topic->delay_ms, (int64_t)DELAY_MS_DEFAULT);
     if (topic->source && topic->source->time_column.data) {
         source->declared_time =
             slice_text(operator_plan_format(planner, "%s", topic->source->time_column.data));
@@ -383,7 +383,7 @@ static void plan_select(struct operator_planner *planner)
  * differently, keeps the lags that its text shows. */
 static void annotate_again(struct operator_planner *planner)
 {
-    struct operator_binding binding = {.loaded = planner->plan};
+    struct operator_binding binding = {.loaded = planner->plan, .is_uncorrected = true};
     struct syntax_error error;
     enum err err = operator_plan_bind(&binding, &planner->plan->statement, &error);
     if (err == ERR_NO_MEMORY)
@@ -442,8 +442,8 @@ static void plan_statement(struct operator_planner *planner)
                                 (size_t)(written.data - plan->statement.text.data);
 }
 
-static enum err plan_make(struct operator_planner *planner, struct slice text,
-                          struct operator_plan **out, struct syntax_error *error)
+enum err operator_plan_make(struct operator_planner *planner, struct slice text,
+                            struct operator_plan **out, struct syntax_error *error)
 {
     struct operator_plan *plan = planner->plan = calloc(1, sizeof(*plan));
     planner->select.tokens.error = error;
@@ -464,118 +464,6 @@ static enum err plan_make(struct operator_planner *planner, struct slice text,
     return planner->err;
 }
 
-static enum err refuse(struct syntax_error *error, const char *message)
-{
-    diag_set(&error->diag, "%s", message);
-    error->offset = SIZE_MAX;
-    return ERR_INVALID;
-}
-
-/* The planner knows the forms that replace those of other dialects, so its message is preferred to
- * that of the parser. */
-static void explain_refusal(const struct operator_plan_request *request, struct syntax_error *error)
-{
-    struct operator_planner planner = {.request = request, .meter = request->meter, .version = 1};
-    struct operator_plan *plan = NULL;
-    struct syntax_error own;
-    if (plan_make(&planner, request->statement->text, &plan, &own) == ERR_INVALID)
-        *error = own;
-    operator_plan_free(plan);
-}
-
-static enum err plan_bound(struct operator_binding *binding, int64_t version,
-                           struct operator_plan **out, struct syntax_error *error)
-{
-    const struct operator_plan_request *request = binding->request;
-    struct operator_planner planner = {
-        .request = request, .binding = binding, .meter = request->meter, .version = version};
-    return plan_make(&planner, request->statement->text, out, error);
-}
-
-/* Returns true if the plan reads a whole table for each record. */
-static bool scans_table(const struct operator_plan *plan)
-{
-    for (size_t i = 0; i < plan->chain.stage_count; i++) {
-        const struct plan_stage *stage = &plan->chain.stages[i];
-        if (stage->kind == PLAN_JOIN && stage->is_lookup && stage->key_count == 0)
-            return true;
-    }
-    for (size_t i = 0; i < plan->summary.input_count && plan->kind != OPERATOR_CHAIN; i++)
-        if (plan->summary.inputs[i].is_table && plan->sources[i].probe_count == 0)
-            return true;
-    return false;
-}
-
-static bool joins_debezium(const struct operator_plan *plan)
-{
-    for (size_t i = 0; i < plan->summary.input_count; i++)
-        if (plan->summary.inputs[i].is_table &&
-            plan->sources[i].fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM)
-            return true;
-    return false;
-}
-
-/* Only a chain indexes a table by an expression, and continues after every truncate event. The plan
- * stays if no chain can do better. */
-static void plan_improve(struct operator_binding *binding, struct operator_plan **plan)
-{
-    const struct operator_plan_request *request = binding->request;
-    struct operator_plan *chain = NULL;
-    struct syntax_error error;
-    if (request->is_legacy || (request->earlier && request->earlier->kind != OPERATOR_CHAIN) ||
-        !(scans_table(*plan) || joins_debezium(*plan)) ||
-        operator_plan_bind_chain(binding, &error) ||
-        plan_bound(binding, OPERATOR_PLAN_STAGED, &chain, &error))
-        return;
-    bool is_better = (!scans_table(chain) || (scans_table(*plan) && joins_debezium(*plan))) &&
-                     chain->summary.is_changing == (*plan)->summary.is_changing;
-    operator_plan_free(is_better ? *plan : chain);
-    *plan = is_better ? chain : *plan;
-}
-
-/* The other operators are faster, and older releases have them, so a chain is the last choice. */
-static enum err plan_choose(struct operator_binding *binding, struct operator_plan **out,
-                            struct syntax_error *error)
-{
-    enum err err = plan_bound(binding, binding->is_extended ? OPERATOR_PLAN_TYPED : 1, out, error);
-    bool is_misfit = operator_plan_is_misfit(&binding->bound.tree) ||
-                     binding->request->statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
-    if (!err && !is_misfit)
-        plan_improve(binding, out);
-    if (err != ERR_INVALID && (err || !is_misfit))
-        return err;
-    operator_plan_free(*out);
-    *out = NULL;
-    /* An error that the meter has recorded would recur. */
-    if (binding->request->meter->err)
-        return binding->request->meter->err;
-    err = operator_plan_bind_chain(binding, error);
-    return err ? err : plan_bound(binding, OPERATOR_PLAN_STAGED, out, error);
-}
-
-enum err operator_plan_new(const struct operator_plan_request *request, struct operator_plan **out,
-                           struct syntax_error *error)
-{
-    struct operator_binding binding = {.request = request};
-    struct operator_plan *plan = NULL;
-    if (request->statement->select.size > OPERATOR_SELECT_SIZE_MAX)
-        return refuse(error, "A continuous query is a SELECT of at most 64 KiB.");
-    enum err err = operator_plan_bind(&binding, request->statement, error);
-    if (err == ERR_INVALID && !binding.bound.is_parsed)
-        explain_refusal(request, error);
-    if (!err)
-        err = plan_choose(&binding, &plan, error);
-    if (!err && request->is_legacy && (binding.is_extended || plan->kind == OPERATOR_CHAIN))
-        err = refuse(error, "This query needs types, functions or operators that a node of the "
-                            "cluster does not have. Upgrade all nodes first.");
-    arena_deinit(&binding.arena);
-    if (err)
-        operator_plan_free(plan);
-    else
-        *out = plan;
-    return err;
-}
-
 enum err operator_plan_load(struct slice saved, struct query_meter *meter,
                             struct operator_plan **out, struct syntax_error *error)
 {
@@ -585,8 +473,9 @@ enum err operator_plan_load(struct slice saved, struct query_meter *meter,
     planner.version = operator_values_take_integer(&planner.saved);
     bool is_known = planner.version >= 1 && planner.version <= OPERATOR_PLAN_STAGED;
     enum err err =
-        is_known ? plan_make(&planner, operator_values_take_bytes(&planner.saved), &plan, error)
-                 : ERR_OK;
+        is_known
+            ? operator_plan_make(&planner, operator_values_take_bytes(&planner.saved), &plan, error)
+            : ERR_OK;
     if (is_known && planner.saved.data && (err || planner.saved.size == 0)) {
         if (!err)
             *out = plan;
@@ -629,6 +518,11 @@ bool operator_plan_uses_field(const struct operator_plan *plan, size_t input, si
 {
     const struct operator_source *source = &plan->sources[input];
     return source->slots[QUERY_COLUMN_FIELDS + field] >= 0 && !source->fields.list[field].is_unread;
+}
+
+int64_t operator_plan_delay(const struct operator_plan *plan, size_t input)
+{
+    return plan->sources[input].delay_ms;
 }
 
 const struct operator_summary *operator_plan_summary(const struct operator_plan *plan)

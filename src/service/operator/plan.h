@@ -30,8 +30,9 @@ struct operator_binding {
     struct operator_plan *loaded; /* a plan of version 1, whose inputs describe the topics */
     struct arena arena;
     struct plan bound;
-    bool is_rewritten; /* bound.sql differs from the statement's SELECT */
-    bool is_extended;  /* version 1 cannot express the plan */
+    bool is_uncorrected; /* see struct plan_request */
+    bool is_rewritten;   /* bound.sql differs from the statement's SELECT */
+    bool is_extended;    /* version 1 cannot express the plan */
     /* A topic has one event time in a chain, which its first window or span names. */
     struct operator_time {
         struct operator_time *next;
@@ -72,6 +73,9 @@ struct operator_call {
 };
 
 /* plan.c */
+/* Makes or loads a plan. The caller sets the first members of the planner, and its version. */
+NODISCARD enum err operator_plan_make(struct operator_planner *planner, struct slice text,
+                                      struct operator_plan **out, struct syntax_error *error);
 /* Appends an input, and gives it no fields yet. */
 void operator_plan_input_add(struct operator_planner *planner, struct slice name);
 void operator_plan_source_describe(struct operator_planner *planner, struct operator_source *source,
@@ -230,7 +234,6 @@ void operator_plan_mark_key(struct operator_planner *planner);
 bool operator_plan_is_misfit(const struct syntax_tree *tree);
 
 /* plan_trace.c */
-bool operator_plan_is_window(const struct syntax_from *from);
 /* Returns operator_column.lag_ms for a result column. */
 int64_t operator_plan_lag(const struct operator_plan *plan, const struct syntax_query *query,
                           size_t column);
@@ -239,8 +242,6 @@ bool operator_plan_has_empty_star(const struct syntax_query *query, size_t colum
 /* Returns operator_column.mark for a result column. */
 uint8_t operator_plan_mark(const struct operator_plan *plan, const struct syntax_query *query,
                            size_t column);
-/* Returns 0, 1 or 2 if the value is window_start, window_end or window_time, and otherwise -1. */
-int operator_plan_bound(const struct syntax_expr *expr);
 
 /* plan_saved.c */
 void operator_plan_save(struct operator_planner *planner);

@@ -164,7 +164,8 @@ static enum err select_bind(struct operator_binding *binding,
                                          .error = error,
                                          .describe = describe,
                                          .arg = binding,
-                                         .time_zone = statement->options.time_zone};
+                                         .time_zone = statement->options.time_zone,
+                                         .is_uncorrected = binding->is_uncorrected};
     struct plan *bound = &binding->bound;
     enum err err = plan_bind(&request, bound);
     bound->tree.emit = statement->emit;

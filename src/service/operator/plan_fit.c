@@ -4,6 +4,7 @@
 // Hold sees one window at a time. That is right only if each part of the query that reads windows
 // is tied to the others by the equality of a window's bound.
 #include "service/operator/plan.h"
+#include "service/plan/scope.h"
 
 #define WINDOWS_MAX 64 /* SQLite joins no more tables */
 
@@ -35,12 +36,6 @@ static uint64_t bit_of(const struct windows *windows, const struct syntax_expr *
     return 0;
 }
 
-static bool are_same_bound(const struct syntax_expr *a, const struct syntax_expr *b)
-{
-    int bound = a && b ? operator_plan_bound(a) : -1;
-    return bound >= 0 && bound == operator_plan_bound(b);
-}
-
 static void tie_condition(struct windows *windows, const struct syntax_expr *condition)
 {
     if (!condition || condition->kind != SYNTAX_EXPR_BINARY)
@@ -51,7 +46,7 @@ static void tie_condition(struct windows *windows, const struct syntax_expr *con
         tie_condition(windows, b);
     } else if ((slice_equal_text(condition->text, "=") ||
                 slice_equal_text(condition->text, "IS")) &&
-               are_same_bound(a, b)) {
+               plan_scope_are_same_bound(a, b)) {
         uint64_t both = bit_of(windows, a) | bit_of(windows, b);
         windows->tied |= both & windows->tied ? both : 0;
         windows->is_correlated |= !bit_of(windows, a) != !bit_of(windows, b);
@@ -67,51 +62,14 @@ static void tie_joins(struct windows *windows, const struct syntax_from *from)
     tie_condition(windows, from->on);
 }
 
-/* Returns true for (..., window_start) IN (SELECT ..., window_start ...). */
-static bool is_tied_by_in(const struct syntax_expr *expr)
-{
-    if (expr->kind != SYNTAX_EXPR_IN || expr->query->cores->next)
-        return false;
-    const struct syntax_results *columns = &expr->query->cores->columns;
-    const struct syntax_expr *value =
-        expr->operands->kind == SYNTAX_EXPR_ROW ? expr->operands->operands : expr->operands;
-    for (size_t i = 0; i < columns->count && value; i++, value = value->next)
-        if (are_same_bound(value, columns->list[i].expr))
-            return true;
-    return false;
-}
-
 /* --- the walk --------------------------------------------------------------------------------- */
-
-/* Returns true for the event time of a window's group, or of rows that a subquery has windowed. */
-static bool is_time_of_windows(const struct syntax_expr *expr, bool is_nested)
-{
-    if (!expr)
-        return false;
-    if (expr->kind != SYNTAX_EXPR_NAME)
-        return is_time_of_windows(expr->operands, is_nested || expr->is_aggregate);
-    if (expr->from && expr->from->kind == SYNTAX_FROM_QUERY && expr->from->query)
-        return expr->column < expr->from->query->cores->columns.count &&
-               is_time_of_windows(expr->from->query->cores->columns.list[expr->column].expr, true);
-    return is_nested && expr->from && operator_plan_is_window(expr->from) && expr->time.is_set;
-}
-
-/* A function with OVER applies to each window, unless its order shows that it means several. */
-static bool spans_windows(const struct syntax_window *over)
-{
-    bool spans = over->order && (operator_plan_bound(over->order->expr) >= 0 ||
-                                 is_time_of_windows(over->order->expr, false));
-    for (const struct syntax_expr *term = over->partition; term; term = term->next)
-        spans &= operator_plan_bound(term) < 0;
-    return spans;
-}
 
 static void check_exprs(struct fit *fit, const struct syntax_expr *list)
 {
     for (const struct syntax_expr *expr = list; expr; expr = expr->next) {
         if (expr->query && check_query(fit, expr->query) == UNCORRELATED)
-            fit->is_wrong |= !is_tied_by_in(expr);
-        fit->is_wrong |= expr->over && spans_windows(expr->over);
+            fit->is_wrong |= !plan_scope_is_tied_by_in(expr);
+        fit->is_wrong |= expr->over && plan_scope_spans_windows(expr->over);
         check_exprs(fit, expr->operands);
         check_exprs(fit, expr->filter);
     }
@@ -129,7 +87,7 @@ static void check_stream(struct fit *fit, const struct syntax_from *from)
 
 static void check_from(struct fit *fit, const struct syntax_from *from, struct windows *windows)
 {
-    bool reads_windows = operator_plan_is_window(from);
+    bool reads_windows = plan_scope_is_window(from);
     if (from->kind == SYNTAX_FROM_JOIN) {
         check_from(fit, from->left, windows);
         check_from(fit, from->right, windows);

@@ -328,9 +328,7 @@ static void plan_held_windows(struct operator_planner *planner)
         operator_plan_sql(planner, (struct syntax_range){end, planner->select.tokens.count}));
     const struct syntax_range all = {0, planner->select.tokens.count};
     if (top->is_distinct || operator_plan_search(planner, all, "LIMIT OVER") < all.end)
-        planner->plan->summary.note =
-            "DISTINCT, LIMIT and OVER apply to each window separately. To apply them across "
-            "windows, write the windows to a view and query that.";
+        planner->plan->summary.note = PLAN_CHAIN_EACH_WINDOW;
     planner->plan->scan_sql = planner->plan->key_count ? sql : operator_plan_prune(planner, sql);
 }
 

@@ -181,6 +181,15 @@ bool operator_plan_is_legacy(struct slice saved)
     return operator_values_take_integer(&saved) == 1;
 }
 
+bool operator_plan_is_after_0_4(struct slice saved)
+{
+    static const char *const functions[] = {"leat_member(", "leat_nested("};
+    for (size_t i = 0; i < COUNT_OF(functions) && saved.size > 0; i++)
+        if (memmem(saved.data, saved.size, functions[i], strlen(functions[i])))
+            return true;
+    return false;
+}
+
 void operator_plan_save(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;

@@ -276,7 +276,7 @@ static void fail(struct operator_planner *planner, int result)
 {
     struct syntax_error *error = planner->select.tokens.error;
     if (planner->meter->err && !planner->err) {
-        *error = (struct syntax_error){planner->meter->diag, SIZE_MAX};
+        *error = (struct syntax_error){.diag = planner->meter->diag, .offset = SIZE_MAX};
         planner->err = planner->meter->err;
     } else if (result == SQLITE_NOMEM) {
         no_memory(planner);

@@ -164,6 +164,8 @@ static void explain(struct operator_planner *planner)
     struct operator_plan *plan = planner->plan;
     struct operator_summary *summary = &plan->summary;
     summary->kind = "chain";
+    if (planner->binding && planner->binding->chain.note)
+        summary->note = planner->binding->chain.note;
     operator_plan_explain_inputs(planner, plan->chain.stage_count);
     for (size_t i = 0; i < plan->chain.stage_count && !planner->err; i++) {
         struct text line = {0};

@@ -1,6 +1,7 @@
-// Follows result columns to their origins: for watermarks, for *, and for joins of windows.
+// Follows result columns to their origins: for watermarks, for *, and for marks.
 // SPDX-License-Identifier: Apache-2.0
 #include "service/operator/plan.h"
+#include "service/plan/scope.h"
 
 #define NONE INT64_MAX
 
@@ -57,11 +58,6 @@ static int64_t trace_expr(const struct trace *trace, const struct syntax_expr *e
     return trace->rate(trace, from, expr->column);
 }
 
-bool operator_plan_is_window(const struct syntax_from *from)
-{
-    return from->kind >= SYNTAX_FROM_TUMBLE && from->kind <= SYNTAX_FROM_SESSION;
-}
-
 /* Returns the topic below a LATEST or a window, or NULL. */
 static const struct plan_topic *topic_of(const struct syntax_from *from)
 {
@@ -76,7 +72,7 @@ static int64_t rate_lag(const struct trace *trace, const struct syntax_from *fro
 {
     const struct operator_plan *plan = trace->plan;
     const struct plan_topic *topic = topic_of(from);
-    bool is_window = operator_plan_is_window(from);
+    bool is_window = plan_scope_is_window(from);
     if (is_window && (column == WINDOW_END || column == WINDOW_TIME))
         return column == WINDOW_TIME && plan->kind == OPERATOR_SESSIONS;
     if (!topic || from->kind == SYNTAX_FROM_LATEST || plan->kind == OPERATOR_SESSIONS)
@@ -143,19 +139,4 @@ uint8_t operator_plan_mark(const struct operator_plan *plan, const struct syntax
                         column) == 0)
             return marks[i];
     return 0;
-}
-
-/* --- windows ---------------------------------------------------------------------------------- */
-
-static int64_t rate_bound(const struct trace *trace, const struct syntax_from *from, size_t column)
-{
-    return operator_plan_is_window(from) && column == trace->column ? 0 : NONE;
-}
-
-int operator_plan_bound(const struct syntax_expr *expr)
-{
-    for (size_t column = WINDOW_START; column <= WINDOW_TIME; column++)
-        if (trace_expr(&(struct trace){rate_bound, NONE, .column = column}, expr) == 0)
-            return (int)column;
-    return -1;
 }

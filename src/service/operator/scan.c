@@ -57,7 +57,7 @@ static struct query_value field_of(struct operator_task *task, int column)
 
 static bool is_deleted(struct operator_task *task)
 {
-    return task->plan->sources[task->row.input].fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM &&
+    return task->plan->sources[task->row.input].fields.envelope != SYNTAX_ENVELOPE_NONE &&
            operator_scan_fields(task)->change == QUERY_ENVELOPE_DELETE;
 }
 

@@ -53,6 +53,7 @@ static void bind_inexact(struct binder *binder, struct syntax_expr *expr, char s
     if (sign == '%') { /* SQLite's % drops the fractions */
         expr->kind = SYNTAX_EXPR_CALL;
         expr->text = SLICE_LITERAL("mod");
+        expr->is_changed = true;
     }
     expr->type = BINDER_TYPE(REAL);
 }
@@ -240,6 +241,7 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
     struct syntax_expr *a = expr->operands, *b = a->next;
     char sign = (char)expr->text.data[0];
     bool is_additive = sign == '+' || sign == '-';
+    plan_idiom_arithmetic(binder, expr);
     if (is_additive && bind_times(binder, expr, sign == '-'))
         return;
     if (a->type.kind == SYNTAX_DATE || b->type.kind == SYNTAX_DATE)
@@ -264,6 +266,8 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
     if (a->type.kind == SYNTAX_INTEGER || a->type.kind == SYNTAX_REAL)
         (void)plan_type_infer(binder, b, a->type);
     expr->type = number_result(expr, sign);
+    if (sign == '%' && expr->type.kind == SYNTAX_REAL && !binder->request->is_uncorrected)
+        bind_inexact(binder, expr, sign);
     if (is_additive && a->type.precision != 6)
         shift_time(binder, expr, a, b);
     if (sign == '+' && b->type.precision != 6)

@@ -209,7 +209,7 @@ static void convert_clock(struct binder *binder, struct syntax_expr *time)
 static void convert_micros(struct binder *binder, const struct syntax_expr *call,
                            struct syntax_expr *argument, struct arguments *arguments)
 {
-    if (argument->type.kind == SYNTAX_SPAN && !is(call, "epoch_ms epoch_us") &&
+    if (plan_idiom_is_interval(binder, argument) && !is(call, "epoch_ms epoch_us") &&
         !plan_node_is(plan_node_string(binder, call->operands), "epoch"))
         plan_node_refuse(binder, argument->range,
                          "An INTERVAL is a number of milliseconds and has no calendar fields. "
@@ -219,6 +219,18 @@ static void convert_micros(struct binder *binder, const struct syntax_expr *call
     bool is_micros = argument->type.kind == SYNTAX_TIMESTAMP && argument->type.precision == 6;
     arguments->time_digits = MAX(arguments->time_digits, (uint8_t)(is_micros ? 6 : 3));
     plan_cast_to(binder, argument, BINDER_TIMESTAMP(6), false);
+}
+
+/* SQLite's functions take the JSON in a column for a string. */
+static void convert_json(struct binder *binder, struct syntax_expr *argument)
+{
+    if (argument->type.kind != SYNTAX_JSON || argument->kind != SYNTAX_EXPR_NAME ||
+        binder->request->is_uncorrected) {
+        plan_cast_json(binder, argument);
+        return;
+    }
+    plan_node_call(binder, argument, "leat_nested");
+    argument->type = BINDER_TYPE(JSON);
 }
 
 static struct arguments convert_arguments(struct binder *binder, struct syntax_expr *call,
@@ -239,7 +251,7 @@ static struct arguments convert_arguments(struct binder *binder, struct syntax_e
         else if (takes == FUNCTION_TAKES_NUMBER)
             plan_cast_number(binder, argument);
         else if (takes == FUNCTION_TAKES_JSON)
-            plan_cast_json(binder, argument);
+            convert_json(binder, argument);
         else if (takes == FUNCTION_TAKES_ANY && is(call, "iif bool_and bool_or"))
             plan_cast_condition(binder, argument);
         else if (takes != FUNCTION_TAKES_ANY || strncmp(function->target, "json", 4) == 0 ||
@@ -359,6 +371,7 @@ static _Noreturn void refuse_function(struct binder *binder, const struct syntax
     for (size_t i = 0; (function = function_at(i)); i++)
         if (!(function->flags & FUNCTION_INTERNAL))
             nearest_offer(&nearest, slice_text(function->name));
+    binder->fault = SYNTAX_FAULT_NO_FUNCTION;
     plan_node_refuse(binder, call->range, "There is no function %s.%s%s%s",
                      (const char *)call->text.data, nearest.best.data ? " Did you mean " : "",
                      (const char *)slice_or_empty(nearest.best).data, nearest.best.data ? "?" : "");
@@ -435,24 +448,20 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
         call->time = (struct syntax_time){true, arguments.time.lag_ms + lag_ms};
     if (call->order)
         bind_ordered(binder, call);
+    else if (is(call, "round"))
+        plan_idiom_round(binder, call);
 }
 
 /* As in PostgreSQL, TIMESTAMP '2024-06-10 12:00' AT TIME ZONE z is that local time in z. */
 static void localize_literal(struct binder *binder, struct syntax_expr *call)
 {
     const size_t date_size = strlen("2024-06-10");
-    struct syntax_expr *zone = call->operands, *time = zone->next;
+    const struct syntax_expr *time = call->operands->next;
     if (time->kind != SYNTAX_EXPR_CAST || !plan_node_is(time->text, "TIMESTAMP"))
         return;
     struct slice text = plan_node_string(binder, time->operands);
-    if (text.size < date_size || strpbrk((const char *)text.data + date_size, "+-Zz"))
-        return;
-    call->operands = time;
-    time->next = zone;
-    zone->next = NULL;
-    rename_call(call, "convert_tz");
-    struct slice own = binder->request->time_zone;
-    plan_node_append(call, plan_node_quoted(binder, own.data ? own : SLICE_LITERAL("UTC")));
+    if (text.size >= date_size && !strpbrk((const char *)text.data + date_size, "+-Zz"))
+        plan_idiom_localize(binder, call);
 }
 
 void plan_call_bind(struct binder *binder, struct syntax_expr *call)
@@ -467,7 +476,8 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
         refuse_function(binder, call);
     bind_parts(binder, call, function);
     if (function) {
-        bind_known(binder, call, function);
+        plan_idiom_call(binder, call); /* it may call another function */
+        bind_known(binder, call, function_find(call->text, plan_node_count(call->operands)));
         if (call->over && is(call, "arg_min arg_max"))
             rename_call(call, is(call, "arg_min") ? "leat_over_arg_min" : "leat_over_arg_max");
         return;

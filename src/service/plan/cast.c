@@ -344,6 +344,7 @@ static bool bind_untyped(struct binder *binder, struct syntax_expr *cast)
     } else if (syntax_token_is(&word, "DATETIME")) {
         cast->target = BINDER_TIMESTAMP(3);
     } else if (!is_single || !syntax_token_is(&word, "NUMERIC DECIMAL DEC")) {
+        binder->fault = SYNTAX_FAULT_NO_OBJECT;
         plan_node_refuse(binder, cast->range,
                          "There is no type %s. The types are INTEGER, REAL, DECIMAL(p, s) with p "
                          "up to 38, TEXT, BOOLEAN, DATE, TIMESTAMP, INTERVAL, JSON and BLOB.",
@@ -365,7 +366,8 @@ static bool bind_untyped(struct binder *binder, struct syntax_expr *cast)
 void plan_cast_bind(struct binder *binder, struct syntax_expr *cast)
 {
     struct syntax_expr *value = cast->operands;
-    if (cast->target.kind == SYNTAX_ANY && bind_untyped(binder, cast))
+    if ((cast->target.kind == SYNTAX_ANY && bind_untyped(binder, cast)) ||
+        plan_idiom_bytea(binder, cast))
         return;
     struct syntax_data_type type = cast->target;
     if (!plan_type_infer(binder, value, type) && is_sqlite_cast(cast)) {

@@ -51,6 +51,18 @@ static void check_distinct(struct chain_builder *builder, const struct syntax_co
                               "offsets of records. Name the columns.");
 }
 
+/* Groups the rows by all of their columns. A window that is not among them is not in the key of a
+ * record, which then has none. */
+static struct chain_node *deduplicate(struct chain_builder *builder, struct chain_relation *rows,
+                                      struct chain_columns columns, bool is_whole, bool has_calls)
+{
+    struct chain_columns keys = columns;
+    bool is_implicit = !is_whole && plan_chain_frame_keys(builder, rows, &keys);
+    struct chain_node *node = plan_chain_aggregate(builder, rows, keys, PLAN_AGGREGATE, has_calls);
+    rows->label = is_implicit ? (struct chain_columns){0} : columns;
+    return node;
+}
+
 static struct result build_core(struct chain_builder *builder, struct chain_select *select,
                                 struct chain_link *link)
 {
@@ -100,7 +112,7 @@ static struct result build_core(struct chain_builder *builder, struct chain_sele
         check_distinct(builder, core);
         struct chain_columns keys = result.columns;
         plan_chain_merge(builder, &keys, select->keys);
-        (void)plan_chain_aggregate(builder, &result.rows, keys, PLAN_AGGREGATE, false);
+        (void)deduplicate(builder, &result.rows, keys, select->is_whole, false);
     }
     return result;
 }
@@ -130,6 +142,26 @@ static struct chain_column *unite_column(struct chain_builder *builder, struct c
         plan_chain_units(pair[0]->type) == plan_chain_units(pair[1]->type))
         plan_chain_fact(builder, facts, NULL, column, lag_ms);
     return column;
+}
+
+/* Gives a union of equal windows their frame. lists has the sources of the node's columns. */
+static void unite_frames(struct chain_builder *builder, const struct result *sides,
+                         const struct chain_columns *lists, struct chain_relation *rows)
+{
+    const struct chain_frame *a = plan_chain_frame(builder, &sides[0].rows);
+    const struct chain_frame *b = plan_chain_frame(builder, &sides[1].rows);
+    struct chain_columns columns = {0};
+    if (!plan_chain_frame_is_alike(a, b))
+        return;
+    for (size_t i = 0; i < a->columns.count; i++) {
+        struct chain_column *pair[] = {a->columns.list[i], b->columns.list[i]};
+        int at = plan_chain_find(lists[0], pair[0]);
+        bool is_listed = at >= 0 && plan_chain_at(builder, lists[1], (size_t)at) == pair[1];
+        plan_chain_add(builder, &columns,
+                       is_listed ? plan_chain_at(builder, rows->node->defined, (size_t)at)
+                                 : unite_column(builder, rows->node, sides, pair, &rows->facts));
+    }
+    plan_chain_frame_begin(builder, rows, a->window, columns);
 }
 
 /* The key of the result is the number of the side, and then the key of that side. */
@@ -171,11 +203,12 @@ static struct result unite(struct chain_builder *builder, struct result *sides)
                                                     : &result.rows.label,
                            column);
     }
+    unite_frames(builder, sides, lists, &result.rows);
     return result;
 }
 
 static struct result combine(struct chain_builder *builder, struct result *sides,
-                             enum syntax_compound compound)
+                             enum syntax_compound compound, bool is_whole)
 {
     if (sides[0].columns.count != sides[1].columns.count)
         plan_chain_refuse(builder, NULL,
@@ -184,8 +217,8 @@ static struct result combine(struct chain_builder *builder, struct result *sides
     if (compound == SYNTAX_COMPOUND_UNION_ALL)
         return result;
     struct chain_column *side = plan_chain_at(builder, result.rows.key, 0);
-    struct chain_node *node = plan_chain_aggregate(
-        builder, &result.rows, result.columns, PLAN_AGGREGATE, compound != SYNTAX_COMPOUND_UNION);
+    struct chain_node *node = deduplicate(builder, &result.rows, result.columns, is_whole,
+                                          compound != SYNTAX_COMPOUND_UNION);
     if (compound == SYNTAX_COMPOUND_UNION)
         return result;
     const char *first = plan_chain_call(builder, node, PLAN_MIN, side)->ref;
@@ -200,8 +233,9 @@ static struct result combine(struct chain_builder *builder, struct result *sides
 /* --- queries ---------------------------------------------------------------------------------- */
 
 static void apply_limit(struct chain_builder *builder, const struct syntax_query *query,
-                        struct chain_link *link, struct result *result)
+                        const struct chain_request *request, struct result *result)
 {
+    struct chain_link *link = request->link;
     int64_t limit = 0, offset = 0;
     if (!query->limit || !plan_chain_constant(query->limit, &limit) || limit < 1 ||
         (query->offset && (!plan_chain_constant(query->offset, &offset) || offset < 0))) {
@@ -219,6 +253,8 @@ static void apply_limit(struct chain_builder *builder, const struct syntax_query
         return;
     }
     require_equalities(builder, link);
+    top.keeps_label =
+        !request->is_whole && plan_chain_frame_keys(builder, &result->rows, &top.keys);
     struct chain_column *place = plan_chain_top(builder, &result->rows, &top);
     place->is_constant = limit == 1;
     if (offset > 0)
@@ -231,18 +267,19 @@ static struct result build_query(struct chain_builder *builder, const struct syn
 {
     const struct syntax_core *first = query->cores;
     bool has_limit = query->limit || query->offset;
-    struct chain_select select = {.core = first, .order = first->next ? NULL : query->order};
+    struct chain_select select = {
+        .core = first, .order = first->next ? NULL : query->order, .is_whole = request->is_whole};
     if (request->rank_limit > 0 && !first->next && !has_limit) {
         select.ranked = first->columns.list[request->ranked_column].expr;
         select.rank_limit = request->rank_limit;
     }
     struct result result = build_core(builder, &select, first->next ? NULL : request->link);
     for (const struct syntax_core *core = first->next; core && !builder->err; core = core->next) {
-        struct result sides[] = {result,
-                                 build_core(builder, &(struct chain_select){.core = core}, NULL)};
+        select = (struct chain_select){.core = core, .is_whole = request->is_whole};
+        struct result sides[] = {result, build_core(builder, &select, NULL)};
         if (core->compound != SYNTAX_COMPOUND_UNION_ALL)
             check_distinct(builder, core);
-        result = combine(builder, sides, core->compound);
+        result = combine(builder, sides, core->compound, request->is_whole);
     }
     for (const struct syntax_order *order = query->order; first->next && order;
          order = order->next) {
@@ -253,7 +290,7 @@ static struct result build_query(struct chain_builder *builder, const struct syn
                        plan_chain_at(builder, result.columns, order->expr->column));
     }
     if (has_limit)
-        apply_limit(builder, query, request->link, &result);
+        apply_limit(builder, query, request, &result);
     result.rows.is_sorted =
         query->order && !plan_chain_is_unique(builder, &result.rows, result.keys, false);
     return result;
@@ -292,13 +329,10 @@ static struct chain_columns choose_key(struct chain_builder *builder, struct res
         if (is_omitted(query->cores, i) ||
             !syntax_token_alike(query->columns.list[i].name, SLICE_LITERAL("_key")))
             continue;
-        struct chain_columns key = plan_chain_one(&result->columns.list[i]);
-        if (is_changing && !plan_chain_is_unique(builder, &result->rows, key, true))
-            plan_chain_refuse(builder, query->cores->columns.list[i].expr,
-                              "This view keeps one row for each key, so _key must include every "
-                              "term of GROUP BY, the keys and the place of a rank, or the keys of "
-                              "the joined tables. Leave _key out to get such a key.");
-        return key;
+        if (is_changing)
+            plan_chain_check_key(builder, &result->rows, result->columns.list[i],
+                                 query->cores->columns.list[i].expr);
+        return plan_chain_one(&result->columns.list[i]);
     }
     return is_changing ? result->rows.key : result->rows.label;
 }
@@ -365,5 +399,7 @@ enum err plan_chain_build(const struct plan *plan, struct plan_chain *out)
         plan_chain_finish(builder, &chain);
     if (!builder->err)
         *out = chain;
+    out->note = builder->note;
+    out->has_lossy_key = builder->has_lossy_key;
     return builder->err;
 }

@@ -12,6 +12,9 @@
 #define PLAN_CHAIN_COLUMN "leat_column"
 /* The table of a PLAN_PARTITION stage, whose columns are c0, c1 and so on. */
 #define PLAN_CHAIN_ROWS "leat_rows"
+#define PLAN_CHAIN_EACH_WINDOW                                                                     \
+    "DISTINCT, LIMIT and OVER apply to each window separately. To apply them across windows, "     \
+    "use EMIT CHANGES, or write the windows to a view and query that."
 
 enum plan_stage_kind {
     /* The named columns of an input. For a changing input it keeps the row of each key, and a
@@ -144,6 +147,9 @@ struct plan_chain {
     bool has_record_key;  /* the key is an input record's _key, which may be NULL */
     int timestamp_column; /* gives the timestamp of an output record in milliseconds, or -1 */
     bool uses_watermark;
+    /* These two are not saved, and are also set after an error. */
+    const char *note;   /* a warning for the creator, or NULL */
+    bool has_lossy_key; /* the error is that _key gives different rows the same value */
 };
 
 /* The chain is in the arena of the plan's tokens. Errors, described in the error of those tokens:

@@ -35,7 +35,10 @@ struct chain_column {
     struct syntax_data_type type;
     enum chain_affinity affinity;
     const struct syntax_expr *unstable; /* a call in sql that is not deterministic */
-    struct plan_call call;              /* in an AGGREGATE or OVER */
+    /* If it is the value of an expression: that, and the columns that stand for its parts. */
+    const struct syntax_expr *expr;
+    const struct chain_known *known;
+    struct plan_call call; /* in an AGGREGATE or OVER */
     struct chain_column *argument, *fallback;
     struct chain_column *twin; /* equal to it after an inner join */
     /* A bound of a window, or such a bound plus a constant. Adding to_last_ms gives the window's
@@ -78,6 +81,13 @@ struct chain_fact {
     int64_t ms;
 };
 
+/* The window to which each row of a relation belongs. After a join there are equivalent ones. */
+struct chain_frame {
+    const struct chain_frame *next;
+    const struct syntax_from *window;
+    struct chain_columns columns; /* its three bounds, and the keys of a session */
+};
+
 struct chain_relation {
     struct chain_node *node;
     const struct chain_fact *facts;
@@ -86,6 +96,7 @@ struct chain_relation {
     /* The key and the timestamp of an output record, if the relation is append-only. */
     struct chain_columns label;
     struct chain_column *stamp;
+    const struct chain_frame *frames;
     bool is_table;  /* it reads only tables that the query names with LATEST */
     bool is_small;  /* the query bounds its number of rows */
     bool is_sorted; /* by an ORDER BY that no stage carries out */
@@ -120,6 +131,7 @@ struct chain_top {
     const struct syntax_order *order;
     struct chain_columns order_columns;
     int64_t limit;
+    bool keeps_label; /* the query does not name the window among the keys */
 };
 
 /* How the rows of two relations are matched, in a join or by a correlated subquery. */
@@ -155,6 +167,8 @@ struct chain_builder {
     struct chain_binding *bindings;
     size_t visit;
     size_t work;
+    const char *note; /* these two are for struct plan_chain */
+    bool has_lossy_key;
     struct chain_column spare_column;
     struct chain_node spare_node;
 };
@@ -266,6 +280,30 @@ void plan_chain_add_bounds(struct chain_builder *builder, const struct chain_rel
 struct chain_columns plan_chain_window(struct chain_builder *builder, struct chain_relation *rows,
                                        const struct syntax_from *from, struct chain_columns input);
 
+/* --- chain_scope.c --- */
+
+/* Gives the rows a new window, with the columns of struct chain_frame. */
+void plan_chain_frame_begin(struct chain_builder *builder, struct chain_relation *rows,
+                            const struct syntax_from *window, struct chain_columns columns);
+/* Returns a frame whose columns the rows have, or NULL. */
+const struct chain_frame *plan_chain_frame(struct chain_builder *builder,
+                                           const struct chain_relation *rows);
+/* Adds the columns of the frame unless the keys determine them. Returns true if it has added them
+ * to keys without any window. */
+bool plan_chain_frame_keys(struct chain_builder *builder, const struct chain_relation *rows,
+                           struct chain_columns *keys);
+/* Returns true if both frames, which may be NULL, have the same windows. */
+bool plan_chain_frame_is_alike(const struct chain_frame *a, const struct chain_frame *b);
+/* Sets the frames of the rows of link->outer, which a join has made of the two sides. */
+void plan_chain_frame_join(struct chain_builder *builder, const struct chain_link *link,
+                           struct chain_relation *const *sides, enum plan_join join);
+
+/* --- chain_key.c --- */
+
+/* Refuses a column _key that does not identify the changing rows. expr gives the position. */
+void plan_chain_check_key(struct chain_builder *builder, const struct chain_relation *rows,
+                          struct chain_column *key, const struct syntax_expr *expr);
+
 /* --- chain_expr.c --- */
 
 /* Translates an expression. The caller sets the first members, and zeroes the rest. */
@@ -363,6 +401,7 @@ struct chain_select {
     const struct syntax_core *core;
     const struct syntax_order *order;
     struct chain_columns keys;
+    bool is_whole;                    /* see struct chain_request */
     const struct syntax_expr *ranked; /* a row_number() of which only low values are used */
     int64_t rank_limit;
 };
@@ -386,6 +425,7 @@ struct chain_column *plan_chain_top(struct chain_builder *builder, struct chain_
 
 struct chain_request {
     struct chain_link *link; /* receives the correlation; NULL if there must be none */
+    bool is_whole;           /* its DISTINCT, LIMIT and OVER span windows, as in (SELECT ...) */
     size_t ranked_column; /* the caller keeps only its values up to rank_limit, unless that is 0 */
     int64_t rank_limit;
 };

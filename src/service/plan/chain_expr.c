@@ -437,6 +437,8 @@ struct chain_column *plan_chain_value(struct chain_builder *builder, struct chai
         scope->guard ? plan_chain_format(builder, "iif(%s, %s, NULL)", scope->guard, term.sql)
                      : term.sql);
     column->type = expr->type;
+    column->expr = expr;
+    column->known = scope->known;
     column->affinity = affinity_of(expr);
     column->unstable = term.unstable;
     column->is_arrival = term.unstable == expr && slice_equal_text(expr->text, "now");

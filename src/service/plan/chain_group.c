@@ -4,6 +4,7 @@
 
 #include "service/function/function.h"
 #include "service/plan/chain_build.h"
+#include "service/plan/scope.h"
 
 /* A call of an aggregate or of a window function. */
 struct found {
@@ -281,7 +282,7 @@ struct chain_column *plan_chain_top(struct chain_builder *builder, struct chain_
     rows->other_key = rows->key;
     rows->key = top->keys;
     plan_chain_add(builder, &rows->key, place);
-    rows->label = is_first ? rows->label : rows->key;
+    rows->label = is_first || top->keeps_label ? rows->label : rows->key;
     rows->is_small |= top->keys.count == 0;
     if (node->times[0])
         stamp_window(builder, rows, node->times[0]);
@@ -332,6 +333,8 @@ static struct chain_top read_window(struct chain_builder *builder, struct chain_
     for (const struct syntax_expr *key = window->partition; key; key = key->next)
         plan_chain_add(builder, &top.keys, plan_chain_value(builder, scope, key));
     plan_chain_merge(builder, &top.keys, select->keys);
+    if (!select->is_whole && !plan_scope_spans_windows(window))
+        top.keeps_label = plan_chain_frame_keys(builder, &scope->rows, &top.keys);
     for (const struct syntax_order *order = window->order; order; order = order->next)
         plan_chain_add(builder, &top.order_columns, plan_chain_value(builder, scope, order->expr));
     return top;

@@ -273,6 +273,7 @@ void plan_chain_join(struct chain_builder *builder, struct chain_link *link,
             builder, rows,
             plan_chain_format(builder, "coalesce(%s, %s)", left.stamp->ref, inner->stamp->ref));
     }
+    plan_chain_frame_join(builder, link, sides, join);
     rows->is_table &= inner->is_table;
     rows->is_small &= inner->is_small || join >= PLAN_SEMI;
     if (link->top.limit > 0 && join < PLAN_SEMI) {
@@ -414,6 +415,22 @@ static bool is_inline(struct chain_builder *builder, const struct syntax_from *f
                                                   !plan_chain_reads_topics(builder, from->query));
 }
 
+/* The numbering of json_each's rows makes SQLite forget which values are JSON. */
+static void restore_nested(struct chain_builder *builder, struct chain_relation *rows,
+                           const struct syntax_from *item, struct chain_binding *binding)
+{
+    enum { VALUE = 1, TYPE };
+    if (binding->columns.count <= TYPE || !item->columns.list[VALUE].is_used)
+        return;
+    struct chain_column **list = binding->columns.list;
+    const char *ref = list[VALUE]->ref;
+    list[VALUE] = plan_chain_compute(
+        builder, rows,
+        plan_chain_format(builder, "iif(%s IN ('object', 'array'), json(%s), %s)", list[TYPE]->ref,
+                          ref, ref));
+    list[VALUE]->affinity = AFFINITY_BLOB;
+}
+
 /* Joins an item that reads no topic, such as json_each(), by evaluating it for each row. */
 static void join_inline(struct chain_builder *builder, struct chain_scope *scope,
                         const struct syntax_from *join, const struct syntax_from *item)
@@ -450,6 +467,8 @@ static void join_inline(struct chain_builder *builder, struct chain_scope *scope
                    plan_chain_column(builder, map, "row_number() OVER ()"));
     scope->rows.other_key = (struct chain_columns){0};
     scope->rows.is_small = false;
+    if (item->kind == SYNTAX_FROM_FUNCTION && !builder->plan->is_uncorrected)
+        restore_nested(builder, &scope->rows, item, binding);
 }
 
 /* Returns true if it has also joined the subquery, so that the conditions apply afterwards. */
@@ -457,7 +476,7 @@ static bool build_lateral(struct chain_builder *builder, struct chain_link *link
                           const struct syntax_from *join, struct chain_scope *inner)
 {
     const struct syntax_from *item = join->right;
-    struct chain_request request = {.link = link};
+    struct chain_request request = {.link = link, .is_whole = true};
     struct chain_columns columns = plan_chain_query(builder, item->query, &request, &inner->rows);
     bool is_joined = link->is_total || link->top.limit > 0;
     if (link->is_total)

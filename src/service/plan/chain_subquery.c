@@ -4,6 +4,7 @@
 // The equalities that correlate a subquery become the keys of the join, and also of every
 // aggregate, window and limit in the subquery.
 #include "service/plan/chain_build.h"
+#include "service/plan/scope.h"
 
 #define NEEDS_EQUALITY                                                                             \
     "This subquery can be correlated only by equalities, such as b.id = a.id. Write a LEFT JOIN "  \
@@ -19,7 +20,8 @@ static struct subquery build(struct chain_builder *builder, struct chain_scope *
                              const struct syntax_expr *expr)
 {
     struct subquery subquery = {.link.outer = scope};
-    struct chain_request request = {.link = &subquery.link};
+    struct chain_request request = {.link = &subquery.link,
+                                    .is_whole = !plan_scope_is_tied_by_in(expr)};
     subquery.columns = plan_chain_query(builder, expr->query, &request, &subquery.rows);
     builder->at = expr->range.end > 0 ? expr->range.begin : builder->at;
     if (subquery.link.is_total && expr->kind != SYNTAX_EXPR_SUBQUERY)

@@ -463,6 +463,9 @@ struct chain_columns plan_chain_window(struct chain_builder *builder, struct cha
         bounds[i]->to_last_ms = to_last_ms[i];
         plan_chain_add(builder, &columns, bounds[i]);
     }
+    struct chain_columns frame = columns;
+    plan_chain_merge(builder, &frame, window->keys);
+    plan_chain_frame_begin(builder, rows, from, frame);
     for (size_t i = 0; i < input.count; i++)
         plan_chain_add(builder, &columns, input.list[i]);
     return columns;

@@ -93,6 +93,7 @@ static void compare(struct binder *binder, struct syntax_expr *operands,
                     struct syntax_query **query)
 {
     size_t width = width_of(operands), count = plan_node_count(operands), at = 0;
+    plan_idiom_comparison(binder, operands);
     struct syntax_expr **cells = list_new(binder, count + 1);
     struct syntax_query **converted =
         plan_node_array(binder, count + 1, sizeof(struct syntax_query *));
@@ -229,9 +230,7 @@ static void bind_subscript(struct binder *binder, struct syntax_expr *expr)
         plan_node_refuse(binder, expr->range, "A value of the type %s has no elements.",
                          plan_type_name(expr->operands->type));
     plan_cast_number(binder, expr->operands->next);
-    expr->kind = SYNTAX_EXPR_CALL;
-    expr->text = SLICE_LITERAL("leat_subscript");
-    expr->is_changed = true;
+    plan_nested_subscript(binder, expr);
 }
 
 static void bind_operator(struct binder *binder, struct syntax_expr *expr)

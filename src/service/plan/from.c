@@ -154,8 +154,8 @@ void plan_from_take_columns(struct binder *binder, struct syntax_from *from,
         struct slice base = names ? names->names[names->name_count - 1] : result->name, name = base;
         for (unsigned i = 1; plan_name_find(binder, columns, name) != SIZE_MAX; i++)
             name = plan_node_format(binder, "%s:%u", (const char *)base.data, i);
-        columns->list[columns->count] =
-            (struct syntax_result){.name = name, .type = result->type, .time = result->time};
+        columns->list[columns->count] = (struct syntax_result){
+            .name = name, .type = result->type, .time = result->time, .shape = result->shape};
         names = names ? names->next : NULL;
     }
 }
@@ -212,38 +212,69 @@ static void bind_function(struct binder *binder, struct syntax_from *from)
         from->columns = columns_new(binder, 0);
         from->columns.is_open = true;
     } else {
+        binder->fault = SYNTAX_FAULT_NO_TABLE;
         plan_node_refuse(binder, from->range,
                          "There is no table function %s. Use UNNEST, json_each or json_tree.",
                          (const char *)from->name.data);
     }
 }
 
-/* Gives UNNEST its element and its position, or the key and the value of an object. */
-static void rename_function(struct binder *binder, struct binder_item *item)
+/* As in Flink, several names for an array of rows stand for its members. Returns NULL for
+ * anything else. */
+static const struct slice *member_names(struct binder *binder, const struct syntax_from *from,
+                                        struct slice shape)
+{
+    size_t count = plan_node_count(from->column_names);
+    if (count < 2U + from->has_ordinality || !plan_nested_is_array(shape))
+        return NULL;
+    count -= from->has_ordinality;
+    struct slice *names = plan_node_array(binder, count, sizeof(*names));
+    struct slice row = plan_nested_shape(binder, shape, SLICE_NULL);
+    size_t member_count = plan_nested_members(binder, row, names, count);
+    if (member_count != count)
+        plan_node_refuse(binder, from->range,
+                         "UNNEST of this array takes one name for its element, or one for each "
+                         "member of a row. Add WITH ORDINALITY for the position.");
+    return names;
+}
+
+/* Gives UNNEST its element or the members of that, and its position. For an object it has the key
+ * and the value. shape is that of the argument. */
+static void rename_function(struct binder *binder, struct binder_item *item, struct slice shape)
 {
     struct syntax_from *from = item->from;
     bool is_series = plan_node_is(from->name, "generate_series");
     const struct syntax_expr *names = from->column_names;
+    const struct slice *members = member_names(binder, from, shape);
     size_t name_count = plan_node_count(names);
-    if (from->columns.is_open || name_count > (is_series ? 1U : 2U) ||
+    if (from->columns.is_open || (!members && name_count > (is_series ? 1U : 2U)) ||
         (is_series && from->has_ordinality) ||
         (plan_node_is(from->name, "unnest") && plan_node_count(from->arguments) != 1))
         plan_node_refuse(binder, from->range,
                          "Write UNNEST(array) AS t(element), UNNEST(array) WITH ORDINALITY AS "
                          "t(element, position), or UNNEST(object) AS t(key, value).");
-    bool is_object = name_count == 2 && !from->has_ordinality;
-    struct syntax_results renamed = columns_new(binder, is_object || from->has_ordinality ? 2 : 1);
+    bool is_object = !members && name_count == 2 && !from->has_ordinality;
+    struct syntax_results renamed =
+        columns_new(binder, members ? name_count : 1U + (is_object || from->has_ordinality));
+    item->merges = plan_node_array(binder, renamed.count, sizeof(*item->merges));
     from->alias = item->name;
     for (size_t i = 0; i < renamed.count; i++) {
-        bool is_key = is_series || is_object == (i == 0);
+        bool is_position = from->has_ordinality && i + 1 == renamed.count;
+        bool is_key = is_series || is_position || (is_object && i == 0);
         struct syntax_expr *value = plan_name_column(binder, item, is_key ? EACH_KEY : EACH_VALUE);
-        if (i == 1 && from->has_ordinality) {
+        if (!is_key)
+            plan_nested_element(binder, value, shape);
+        if (is_position) {
             plan_node_operate(binder, value, "+", "1");
             value->type = BINDER_TYPE(INTEGER);
+        } else if (members) {
+            plan_nested_follow(binder, value, &members[i], 1);
         }
         struct slice name = i ? SLICE_LITERAL("ordinality") : item->name;
-        renamed.list[i] = (struct syntax_result){
-            .name = names ? names->names[0] : name, .type = value->type, .expr = value};
+        renamed.list[i] = (struct syntax_result){.name = names ? names->names[0] : name,
+                                                 .type = value->type,
+                                                 .shape = value->shape,
+                                                 .expr = value};
         names = names ? names->next : NULL;
     }
     item->renamed = renamed;
@@ -294,13 +325,17 @@ static struct binder_item *add_item(struct binder *binder, struct syntax_from *f
     struct binder_scope *scope = binder->scope;
     struct binder_item *item = plan_node_array(binder, 1, sizeof(*item)), **end = &scope->items;
     size_t use_count = scope->use_count;
+    bool is_unnest = from->kind == SYNTAX_FROM_FUNCTION && plan_node_is(from->name, "unnest");
+    struct slice shape = is_unnest && from->arguments && !binder->request->is_uncorrected
+                             ? plan_name_shape(binder, from->arguments)
+                             : SLICE_NULL;
     plan_from_bind_table(binder, from);
     const struct syntax_from *named = from;
     while (named->left)
         named = named->left;
     item->from = from;
     item->name = from->alias.data ? from->alias : named->name;
-    item->merges = plan_node_array(binder, from->columns.count + 2, sizeof(*item->merges));
+    item->merges = plan_node_array(binder, from->columns.count, sizeof(*item->merges));
     while (*end)
         end = &(*end)->next;
     *end = item;
@@ -310,8 +345,8 @@ static struct binder_item *add_item(struct binder *binder, struct syntax_from *f
     if (item->is_packed)
         plan_window_note(binder, from);
     if (from->kind == SYNTAX_FROM_FUNCTION &&
-        (plan_node_is(from->name, "unnest") || from->column_names || from->has_ordinality))
-        rename_function(binder, item);
+        (is_unnest || from->column_names || from->has_ordinality))
+        rename_function(binder, item, shape);
     scope->must_qualify |= item->is_packed || item->renamed.list;
     if (scope->must_qualify)
         qualify_all(binder);

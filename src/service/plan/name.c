@@ -66,6 +66,7 @@ struct syntax_expr *plan_name_column(struct binder *binder, struct binder_item *
     expr->column = column;
     expr->type = result->type;
     expr->time = result->time;
+    expr->shape = result->shape;
     expr->sql = column_sql(binder, item, column);
     expr->is_changed = expr->sql.data != NULL;
     plan_from_use(item->from, column);
@@ -110,6 +111,7 @@ static void take_column(struct binder *binder, struct syntax_expr *expr, struct 
         expr->column = value->column;
         expr->type = value->type;
         expr->time = value->time;
+        expr->shape = value->shape;
     }
 }
 
@@ -214,6 +216,7 @@ static _Noreturn void refuse_name(struct binder *binder, const struct syntax_exp
             for (size_t i = 0; i < plan_name_columns(item)->count; i++)
                 nearest_offer(&nearest, plan_name_columns(item)->list[i].name);
     written = written.size > 0 && expr->name_count > 1 ? written : name;
+    binder->fault = SYNTAX_FAULT_NO_COLUMN;
     plan_node_refuse(binder, expr->range, "There is no column %.*s.%s%.*s%s", (int)written.size,
                      (const char *)written.data, nearest.best.data ? " Did you mean " : "",
                      (int)nearest.best.size, (const char *)slice_or_empty(nearest.best).data,
@@ -258,10 +261,12 @@ static bool resolve(struct binder *binder, struct syntax_expr *expr, struct slic
         struct match match = scope_search(binder, scope, table, name);
         size_t alias =
             match.count > 0 || table.data ? SIZE_MAX : plan_name_find_alias(binder, scope, name);
-        if (match.count > 1 && !binder->request->is_ad_hoc)
+        if (match.count > 1 && !binder->request->is_ad_hoc) {
+            binder->fault = SYNTAX_FAULT_AMBIGUOUS;
             plan_node_refuse(binder, expr->range,
                              "Several tables have a column %s: write TABLE.%s.",
                              (const char *)name.data, (const char *)name.data);
+        }
         if (match.count == 1)
             take_column(binder, expr, match, table.data != NULL);
         else if (alias != SIZE_MAX)
@@ -296,21 +301,19 @@ static bool has_empty_topic(const struct binder *binder)
     return false;
 }
 
-/* Applies the remaining names to a column that holds JSON. */
-static void follow_path(struct binder *binder, struct syntax_expr *expr, const struct slice *names,
-                        size_t count)
+struct slice plan_name_shape(struct binder *binder, const struct syntax_expr *expr)
 {
-    if (expr->type.kind != SYNTAX_ANY && expr->type.kind != SYNTAX_JSON &&
-        expr->type.kind != SYNTAX_TEXT)
-        plan_node_refuse(binder, expr->range, "A value of the type %s has no field %s.",
-                         plan_type_name(expr->type), (const char *)names[0].data);
-    text_add_text(&binder->scratch, "$");
-    for (size_t i = 0; i < count; i++)
-        text_add_format(&binder->scratch, ".\"%s\"", (const char *)names[i].data);
-    struct syntax_expr *path = plan_node_quoted(binder, plan_node_take_text(binder));
-    plan_cast_plain_names(binder, expr, path);
-    plan_node_enclose(binder, expr, SYNTAX_EXPR_BINARY, "->>");
-    plan_node_append(expr, path);
+    if (expr->kind != SYNTAX_EXPR_NAME)
+        return SLICE_NULL;
+    size_t at = expr->name_count > 1 && is_table(binder, expr->names[0]);
+    struct match match = {0};
+    for (struct binder_scope *scope = binder->scope; scope && !match.count; scope = scope->outer)
+        match = scope_search(binder, scope, at ? expr->names[0] : SLICE_NULL, expr->names[at]);
+    struct slice shape =
+        match.count == 1 ? plan_name_columns(match.item)->list[match.column].shape : SLICE_NULL;
+    while (++at < expr->name_count)
+        shape = plan_nested_shape(binder, shape, expr->names[at]);
+    return shape;
 }
 
 void plan_name_bind(struct binder *binder, struct syntax_expr *expr)
@@ -335,5 +338,5 @@ void plan_name_bind(struct binder *binder, struct syntax_expr *expr)
         bind_unknown(binder, expr, table, names[at]);
     }
     if (at + 1 < count)
-        follow_path(binder, expr, names + at + 1, count - at - 1);
+        plan_nested_follow(binder, expr, names + at + 1, count - at - 1);
 }

@@ -26,8 +26,9 @@ void plan_node_refuse(struct binder *binder, struct syntax_range range, const ch
     va_start(arguments, format);
     (void)vsnprintf(diag.text, sizeof(diag.text), format, arguments);
     va_end(arguments);
-    plan_node_exit(binder,
-                   syntax_token_fail(&binder->plan->tree.tokens, range.begin, "%s", diag.text));
+    enum err err = syntax_token_fail(&binder->plan->tree.tokens, range.begin, "%s", diag.text);
+    binder->request->error->fault = binder->fault;
+    plan_node_exit(binder, err);
 }
 
 void *plan_node_array(struct binder *binder, size_t count, size_t size)

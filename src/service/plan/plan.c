@@ -98,10 +98,11 @@ enum err plan_bind_expr(const struct plan_request *request, const struct syntax_
                         struct plan *out, struct syntax_expr **out_expr)
 {
     struct binder binder = {.request = request, .plan = out};
-    *out = (struct plan){
-        .tree = {
-            .tokens = {.text = request->text, .arena = request->arena, .error = request->error},
-            .packs = request->is_ad_hoc}};
+    *out = (struct plan){.tree = {.tokens = {.text = request->text,
+                                             .arena = request->arena,
+                                             .error = request->error},
+                                  .packs = request->is_ad_hoc},
+                         .is_uncorrected = request->is_uncorrected};
     text_init(&binder.scratch);
     run(&binder, columns, out_expr);
     text_deinit(&binder.scratch);

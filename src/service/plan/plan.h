@@ -38,6 +38,9 @@ struct plan_request {
     size_t parameter_count;
     bool has_untyped_parameters; /* none is inferred: their values are converted like fields */
     bool is_ad_hoc;              /* unknown names and functions are left for SQLite to report */
+    /* Gives the statement the meaning that version 0.4 gave it, also where that was wrong. The
+     * state of a stored query may depend on it. */
+    bool is_uncorrected;
 };
 
 /* Everything is in the request's arena. */
@@ -46,6 +49,8 @@ struct plan {
     struct slice sql;        /* in the dialect of service/syntax/select.h, without EMIT */
     struct syntax_data_type *parameters;
     size_t parameter_count;
+    const char *warning;   /* about a form that PostgreSQL reads differently, or NULL */
+    bool is_uncorrected;   /* as in the request */
     bool is_deterministic; /* it calls nothing like now() or random() */
     bool is_parsed;        /* also set after an error, unless the parser reported it */
 };

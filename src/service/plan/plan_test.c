@@ -101,8 +101,8 @@ static void plain_queries_are_not_changed(void **state)
 static void rewritten_queries_keep_their_names(void **state)
 {
     check(report_sql, "SELECT o.a.b, -price FROM t WHERE _timestamp > '1970-01-02'",
-          "SELECT \"o\" ->> '$.\"a\".\"b\"' AS \"b\", leat_decimal_negate(price) AS \"-price\" "
-          "FROM t WHERE _timestamp > 86400000");
+          "SELECT leat_member(\"o\", 'a', 'a', 'b') AS \"b\", leat_decimal_negate(price) AS "
+          "\"-price\" FROM t WHERE _timestamp > 86400000");
     check(report_sql, "SELECT * FROM changing c", "SELECT * FROM LATEST(\"changing\") AS \"c\"");
     check(report_sql, "SELECT TUMBLE_END(ts, 5) e FROM t GROUP BY TUMBLE(ts, 5)",
           "SELECT \"window_end\" AS \"e\" FROM TUMBLE(\"t\", \"ts\", 5) GROUP BY \"window_start\", "

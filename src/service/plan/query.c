@@ -12,8 +12,11 @@ static bool star_covers(const struct syntax_expr *star, const struct binder_item
 static void add_result(struct binder *binder, struct slice name, struct syntax_expr *value)
 {
     struct syntax_results *columns = &binder->scope->core->columns;
-    columns->list[columns->count++] = (struct syntax_result){
-        .name = name, .type = value->type, .time = value->time, .expr = value};
+    columns->list[columns->count++] = (struct syntax_result){.name = name,
+                                                             .type = value->type,
+                                                             .time = value->time,
+                                                             .shape = value->shape,
+                                                             .expr = value};
 }
 
 /* Returns the number of columns, which it adds to the result if adds is set. */
@@ -116,7 +119,10 @@ static void bind_values(struct binder *binder, struct syntax_core *core)
     columns_allocate(binder, core, width);
     for (size_t i = 0; i < width; i++) {
         struct syntax_data_type type = plan_type_unify(binder, cells, count);
-        if (plan_type_is_encoded(type))
+        bool is_converted = plan_type_is_encoded(type);
+        for (at = 0; at < count; at++)
+            is_converted |= type.kind == SYNTAX_REAL && cells[at]->is_changed;
+        if (is_converted)
             plan_node_unpack(binder, core->values);
         add_result(binder, plan_node_format(binder, "column%zu", i + 1), cells[0]);
         core->columns.list[i].type = type;
@@ -301,6 +307,7 @@ static void column_unify(struct binder *binder, struct syntax_query *query,
         values[i] = plan_node_array(binder, 1, sizeof(*values[i]));
         *values[i] = core->values ? (struct syntax_expr){.kind = SYNTAX_EXPR_NAME} : *own->expr;
         values[i]->type = own->type;
+        result->shape = slice_equal(result->shape, own->shape) ? result->shape : SLICE_NULL;
         result->time.is_set &= own->time.is_set && core->compound <= SYNTAX_COMPOUND_UNION;
         result->time.lag_ms = MAX(result->time.lag_ms, own->time.lag_ms);
     }

@@ -96,6 +96,7 @@ struct binder {
     bool needs_pass; /* a field or the type of a parameter became known too late */
     struct text scratch;
     enum err err;
+    enum syntax_fault fault; /* of the refusal that follows */
     jmp_buf exit;
 };
 
@@ -186,6 +187,35 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr);
 void plan_arithmetic_decimal(struct binder *binder, struct syntax_expr *expr, char sign);
 void plan_call_bind(struct binder *binder, struct syntax_expr *call);
 
+/* --- idiom.c: the operands are bound --- */
+
+/* These precede the binding of the operator or the call. */
+void plan_idiom_arithmetic(struct binder *binder, struct syntax_expr *expr);
+void plan_idiom_comparison(struct binder *binder, const struct syntax_expr *operands);
+void plan_idiom_call(struct binder *binder, struct syntax_expr *call);
+/* Follows the binding of round() over a number that is not a DECIMAL. */
+void plan_idiom_round(struct binder *binder, struct syntax_expr *call);
+/* Makes timezone(zone, time) read the fields of the time in the zone. */
+void plan_idiom_localize(struct binder *binder, struct syntax_expr *call);
+bool plan_idiom_is_interval(const struct binder *binder, const struct syntax_expr *expr);
+/* Returns true if it has replaced the cast by a literal. */
+bool plan_idiom_bytea(struct binder *binder, struct syntax_expr *cast);
+
+/* --- nested.c --- */
+
+/* Applies the names of a path to a bound value that holds JSON. */
+void plan_nested_follow(struct binder *binder, struct syntax_expr *expr, const struct slice *names,
+                        size_t count);
+void plan_nested_subscript(struct binder *binder, struct syntax_expr *expr);
+/* Gives an element of an array or a map of this shape its type. */
+void plan_nested_element(struct binder *binder, struct syntax_expr *expr, struct slice shape);
+/* Returns the shape of a member, or with a null name that of the elements. It may be null. */
+struct slice plan_nested_shape(struct binder *binder, struct slice shape, struct slice name);
+bool plan_nested_is_array(struct slice shape);
+/* Returns the number of a row's members, or 0, and stores the first names. */
+size_t plan_nested_members(struct binder *binder, struct slice shape, struct slice *out,
+                           size_t count_max);
+
 /* --- name.c --- */
 
 /* Returns the index of the first column of that name, or SIZE_MAX. */
@@ -200,6 +230,8 @@ bool plan_name_add_field(struct binder *binder, const struct syntax_from *from, 
 void plan_name_refer(struct binder *binder, struct syntax_expr *expr, size_t column);
 size_t plan_name_find_alias(struct binder *binder, const struct binder_scope *scope,
                             struct slice name);
+/* Returns the shape of a column or a path that is not bound yet, or null. */
+struct slice plan_name_shape(struct binder *binder, const struct syntax_expr *expr);
 void plan_name_bind(struct binder *binder, struct syntax_expr *expr);
 struct syntax_results *plan_name_columns(struct binder_item *item);
 bool plan_name_is_item(const struct binder_item *item, struct slice table);

@@ -161,13 +161,35 @@ static bool needs_cast(const struct syntax_expr *expr, struct syntax_data_type t
            (type.kind == SYNTAX_TIMESTAMP && expr->type.kind == SYNTAX_TIMESTAMP);
 }
 
+/* SQLite would divide an integer as one, also where its alternatives are reals. Unlike CAST, the
+ * function does not turn the text in an INTEGER field into 0. */
+static void make_real(struct binder *binder, struct syntax_expr *expr)
+{
+    struct slice number = plan_node_number(binder, expr);
+    if (number.data && expr->kind == SYNTAX_EXPR_LITERAL) {
+        number = plan_node_format(binder, "%.*s.0", (int)number.size, (const char *)number.data);
+        plan_node_replace(expr, plan_node_literal(binder, number));
+    } else {
+        plan_node_call(binder, expr, "leat_to_real");
+        plan_node_append_integer(binder, expr, 0);
+    }
+    expr->type = BINDER_TYPE(REAL);
+}
+
 struct syntax_data_type plan_type_unify(struct binder *binder, struct syntax_expr **list,
                                         size_t count)
 {
     struct syntax_data_type type = common_type(survey_take(binder, list, count), false);
-    for (size_t i = 0; i < count; i++)
-        if (!plan_type_infer(binder, list[i], type) && needs_cast(list[i], type))
+    for (size_t i = 0; i < count; i++) {
+        enum syntax_type own = list[i]->type.kind;
+        if (plan_type_infer(binder, list[i], type))
+            continue;
+        if (needs_cast(list[i], type))
             plan_cast_to(binder, list[i], type, false);
+        else if (type.kind == SYNTAX_REAL && own != SYNTAX_REAL && own != SYNTAX_ANY &&
+                 !binder->request->is_uncorrected)
+            make_real(binder, list[i]);
+    }
     return type;
 }
 

@@ -17,9 +17,11 @@ static const struct syntax_result *bind_column(struct binder *binder, struct syn
     size_t column = plan_name_find(binder, &input->columns, name->names[0]);
     if (column == SIZE_MAX) {
         if ((!input->columns.is_open || !plan_name_add_field(binder, input, name->names[0])) &&
-            !binder->request->is_ad_hoc && !binder->needs_pass)
+            !binder->request->is_ad_hoc && !binder->needs_pass) {
+            binder->fault = SYNTAX_FAULT_NO_COLUMN;
             plan_node_refuse(binder, name->range, "There is no column %s.",
                              (const char *)name->names[0].data);
+        }
         return NULL;
     }
     plan_from_use(input, column);

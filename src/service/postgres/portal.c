@@ -193,27 +193,18 @@ static void on_output(void *arg, struct slice bytes)
 
 /* --- errors ----------------------------------------------------------------------------------- */
 
-/* Invalid statements have only a message, whose words give their class. */
-static const char *code_of_invalid(const char *message, size_t offset, bool has_begun)
+static const char *code_of_invalid(enum syntax_fault fault, size_t offset, bool has_begun)
 {
-    static const char *const codes[][2] = {
-        {"There is no topic", "42P01"},
-        {"There is no table", "42P01"},
-        {"There is no column", "42703"},
-        {"There is no function", "42883"},
-        {"There is no parameter", "42P02"},
-        {"There is no ", "42704"},
-        {"Several tables have", "42702"},
-        {"already exists", "42710"},
-        {"Syntax error", "42601"},
-        {"are read-only", "25006"},
-        {"is incomplete", "42601"},
-        {"ivision by zero", "22012"},
-        {"overflow", "22003"},
+    static const char *const codes[] = {
+        [SYNTAX_FAULT_GRAMMAR] = "42601",      [SYNTAX_FAULT_NO_TABLE] = "42P01",
+        [SYNTAX_FAULT_NO_COLUMN] = "42703",    [SYNTAX_FAULT_NO_FUNCTION] = "42883",
+        [SYNTAX_FAULT_NO_PARAMETER] = "42P02", [SYNTAX_FAULT_NO_OBJECT] = "42704",
+        [SYNTAX_FAULT_AMBIGUOUS] = "42702",    [SYNTAX_FAULT_EXISTS] = "42710",
+        [SYNTAX_FAULT_READ_ONLY] = "25006",    [SYNTAX_FAULT_OVERFLOW] = "22003",
     };
-    for (size_t i = 0; i < COUNT_OF(codes); i++)
-        if (strstr(message, codes[i][0]))
-            return codes[i][1];
+    CHECK(fault < COUNT_OF(codes));
+    if (fault != SYNTAX_FAULT_OTHER)
+        return codes[fault];
     return offset != SIZE_MAX ? "42601" : has_begun ? "22000" : "42000";
 }
 
@@ -247,13 +238,13 @@ static const char *code_of(enum err err)
 }
 
 static void set_error(struct postgres_portal *portal, enum err err, const char *message,
-                      size_t offset)
+                      size_t offset, enum syntax_fault fault)
 {
     if (portal->error.code)
         return;
     (void)postgres_command_fail(
         &portal->error,
-        err == ERR_INVALID ? code_of_invalid(message, offset, portal->is_described) : code_of(err),
+        err == ERR_INVALID ? code_of_invalid(fault, offset, portal->is_described) : code_of(err),
         "%s", message);
     if (offset < portal->same_size && portal->command.query_offset != SIZE_MAX)
         portal->error.offset = portal->start + portal->command.query_offset + offset;
@@ -289,7 +280,7 @@ static void on_query_done(void *arg, const struct query_end *end)
     if (end->err == ERR_ACCESS)
         admin_audit_query(portal->postgres->core, &actor, end->message);
     if (end->err)
-        set_error(portal, end->err, end->message, end->offset);
+        set_error(portal, end->err, end->message, end->offset, end->fault);
     on_end(portal);
 }
 
@@ -359,7 +350,7 @@ static void take_result(struct postgres_portal *portal, const struct continuous_
     struct postgres_session *session = portal->session;
     struct text rows = {0};
     if (result->err) {
-        set_error(portal, result->err, result->message.text, result->offset);
+        set_error(portal, result->err, result->message.text, result->offset, result->fault);
         return;
     }
     if (result->operation && result->message.text[0])

@@ -19,6 +19,7 @@ static enum err fail(struct query_engine *engine, enum err err, const struct syn
 {
     engine->meter->diag = error->diag;
     engine->error_at = error->offset;
+    engine->fault = error->fault;
     return engine->meter->err = err;
 }
 
@@ -196,6 +197,7 @@ static enum err check_zone(struct query_engine *engine)
              "There is no time zone %.*s. Use a name such as Europe/Berlin, or an offset such as "
              "+05:30.",
              (int)MIN(name.size, (size_t)80), (const char *)name.data);
+    engine->fault = SYNTAX_FAULT_NO_OBJECT;
     return engine->meter->err = ERR_INVALID;
 }
 
@@ -216,6 +218,8 @@ enum err query_binding_bind(struct query_engine *engine)
     arena_deinit(&engine->plan_arena);
     arena_init(&engine->plan_arena, engine->arena.size_max);
     enum err err = plan_bind(&request, &engine->plan);
+    if (!err && engine->plan.warning && !engine->note.text[0])
+        diag_set(&engine->note, "%s", engine->plan.warning);
     if (!err || engine->meter->err)
         return engine->meter->err;
     if (err != ERR_INVALID || engine->plan.is_parsed)

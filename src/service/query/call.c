@@ -195,7 +195,8 @@ static void add_end(struct query_call *call)
         json_uint(w, "records", call->meter.records);
         json_uint(w, "bytes", call->meter.bytes);
         json_uint(w, "milliseconds", call->spent_ns / 1000000);
-        json_string_nonempty(w, "note", slice_text(call->engine.note.text));
+        const struct diag note = query_engine_take_note(&call->engine);
+        json_string_nonempty(w, "note", slice_text(note.text));
     }
     json_end(w);
     json_end(w);
@@ -213,6 +214,7 @@ static void finish(struct query_call *call)
     sqlite3_finalize(call->statement);
     query_subscription_close(call);
     call->end.offset = call->engine.error_at;
+    call->end.fault = call->engine.fault;
     query_engine_close(&call->engine);
     query_meter_settle(call->meter.memory);
 }

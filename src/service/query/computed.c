@@ -76,7 +76,7 @@ static enum err column_bind(struct plan_request request, const struct syntax_res
 }
 
 enum err query_computed_bind(struct query_fields *fields, const struct syntax_statement *source,
-                             struct syntax_error *error)
+                             bool is_stored, struct syntax_error *error)
 {
     struct arena arena, scratch;
     struct plan_topic topic = {0};
@@ -93,12 +93,15 @@ enum err query_computed_bind(struct query_fields *fields, const struct syntax_st
             err = no_memory(error);
         } else {
             struct query_field *field = query_fields_find(fields, column->name);
-            const struct plan_request request = {.text = column->computed,
-                                                 .arena = &scratch,
-                                                 .error = error,
-                                                 .time_zone = source->options.time_zone};
+            struct plan_request request = {.text = column->computed,
+                                           .arena = &scratch,
+                                           .error = error,
+                                           .time_zone = source->options.time_zone};
             topic.columns.count = QUERY_COLUMN_FIELDS + (size_t)(field - fields->list);
             err = column_bind(request, &topic.columns, field);
+            request.is_uncorrected = true;
+            if (err == ERR_INVALID && is_stored)
+                err = column_bind(request, &topic.columns, field);
             topic.columns.list[topic.columns.count].type = field->type;
             if (err && error->offset != SIZE_MAX)
                 error->offset += (size_t)(column->computed.data - source->text.data);
@@ -140,5 +143,6 @@ enum err query_computed_check(const struct syntax_statement *statement, struct o
     diag_set(&error->diag, "There is no time zone %s. Write a name such as 'Europe/Berlin'.",
              (const char *)name.data);
     error->offset = SIZE_MAX;
+    error->fault = SYNTAX_FAULT_NO_OBJECT;
     return ERR_INVALID;
 }

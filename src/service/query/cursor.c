@@ -301,7 +301,7 @@ static bool field_matches(struct query_cursor *cursor)
     if (!value.data || query_json_kind(value) != QUERY_JSON_TEXT)
         return value.data != NULL || cursor->row.result;
     struct slice text = slice_make(value.data + 1, value.size - 2);
-    return slice_equal(text, text_slice(&cursor->equal)) ||
+    return slice_equal(text, text_slice(&cursor->equal)) || query_envelope_is_unchanged(value) ||
            (text.size > 0 && memchr(text.data, '\\', text.size));
 }
 
@@ -478,6 +478,7 @@ enum err query_cursor_next(struct query_cursor *cursor)
               : cursor->plan.order & QUERY_PLAN_MERGED ? next_merged(cursor)
                                                        : next_sequential(cursor);
         cursor->is_extracted = false;
+        cursor->is_misfit = false;
         cursor->is_decoded = false;
     } while (!err && cursor->has_equal && !field_matches(cursor));
     cursor->is_end = err != ERR_OK;
@@ -576,11 +577,28 @@ static bool has_history(const struct query_cursor *cursor)
     return !cursor->is_plain && cursor->topic->history.use != QUERY_HISTORY_RECORDS;
 }
 
-/* Debezium's event for a delete counts as a tombstone, and so does a truncated record. */
+/* Reports a record that does not match its source. */
+static void note_misfit(struct query_cursor *cursor, const char *problem, const char *effect)
+{
+    struct diag words;
+    if (cursor->is_misfit || cursor->is_plain)
+        return;
+    cursor->is_misfit = true;
+    if (cursor->topic->engine->misfit_count++ > 0)
+        return;
+    diag_set(&words, "%s %s", problem, effect);
+    cursor->topic->engine->note.text[0] = 0; /* this one matters most */
+    note(cursor, words.text);
+}
+
+/* Debezium's event for a delete counts as a tombstone, and so does a truncated record. In a table,
+ * an invalid event also deletes its row, as in a view. */
 static bool is_deleted(struct query_cursor *cursor)
 {
-    if (cursor->topic->fields.envelope != SYNTAX_ENVELOPE_DEBEZIUM)
-        return false;
+    const struct query_fields *fields = &cursor->topic->fields;
+    if (fields->envelope != SYNTAX_ENVELOPE_DEBEZIUM)
+        return fields->envelope && fields->is_declared &&
+               query_cursor_fields(cursor)->change == QUERY_ENVELOPE_DELETE;
     enum query_envelope_change change = query_cursor_fields(cursor)->change;
     if (change != QUERY_ENVELOPE_DELETE && has_history(cursor) &&
         query_history_is_truncated(cursor))
@@ -588,24 +606,31 @@ static bool is_deleted(struct query_cursor *cursor)
     if (change == QUERY_ENVELOPE_TRUNCATE)
         note(cursor, "The record is a truncate event of Debezium, so its fields are NULL.");
     else if (change == QUERY_ENVELOPE_INVALID)
-        note(cursor, "The value is not a change event of Debezium, so its fields are NULL.");
-    return change == QUERY_ENVELOPE_DELETE;
+        note_misfit(cursor, "The value is not a change event of Debezium.",
+                    has_history(cursor) ? "Its key has no row." : "Its fields are NULL.");
+    return change == QUERY_ENVELOPE_DELETE ||
+           (change == QUERY_ENVELOPE_INVALID && has_history(cursor));
 }
 
 static struct query_value field_of(struct query_cursor *cursor, size_t field)
 {
     struct query_row *row = query_cursor_fields(cursor);
     struct query_value value = query_row_field(row, field);
-    if (row->is_bad && !cursor->topic->engine->note.text[0]) {
-        struct diag words;
-        diag_set(&words, "%s Such values are NULL.", row->problem.text);
-        note(cursor, words.text);
-    }
-    if (cursor->topic->fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM &&
-        query_row_is_unchanged(row, field)) {
+    const struct query_fields *fields = &cursor->topic->fields;
+    if (row->is_bad)
+        note_misfit(cursor, row->problem.text, "Such values are NULL.");
+    if (fields->envelope && query_row_is_unchanged(row, field)) {
         if (has_history(cursor))
             return query_history_value(cursor, field);
         note(cursor, "Debezium has left out an unchanged value. LATEST restores it.");
+    } else if (!query_row_fits(&fields->list[field], &value)) {
+        struct diag words;
+        diag_set(&words, "The value of %s does not fit the type %s.", fields->list[field].name,
+                 query_fields_type(&fields->list[field]));
+        note_misfit(cursor, words.text, "Such values keep their own type.");
+    } else if (value.type == SQLITE_NULL && fields->is_declared && !fields->list[field].computed &&
+               !query_row_has_fields(row)) {
+        note_misfit(cursor, "The value is not a JSON object.", "Its fields are NULL.");
     }
     return value;
 }

@@ -32,6 +32,7 @@ struct query_cursor {
     struct heap heap;
     struct query_cursor_part *at; /* the part that holds the current record */
     struct query_row row;
+    bool is_misfit;    /* the current record is counted in the engine's misfit_count */
     bool is_extracted; /* row shows the current record */
     bool is_decoded;
     struct slice value; /* if is_decoded: the record's value, or its JSON in decoded */

@@ -60,7 +60,8 @@ enum err query_describe(struct query_fields *fields, struct slice time_column, s
         const struct query_field *field = &fields->list[i - QUERY_COLUMN_FIELDS];
         list[i].name = arena_copy(arena, slice_text(field->name));
         list[i].type = field->type;
-        if (!list[i].name.data)
+        list[i].shape = arena_copy(arena, slice_text(field->shape));
+        if (!list[i].name.data || (field->shape && !list[i].shape.data))
             return ERR_NO_MEMORY;
         if (field->key_place > 0)
             key[field->key_place - 1] = i;

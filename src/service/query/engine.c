@@ -245,6 +245,7 @@ static enum err create_system_table(struct query_engine *engine, const char *nam
             "tables, columns, groups, lag, connections, users, acls, metrics, history, errors, "
             "queries and sources.",
             name);
+        engine->fault = SYNTAX_FAULT_NO_TABLE;
         return fail(engine, ERR_INVALID);
     }
     engine->systems[engine->system_count++] = table;
@@ -261,6 +262,7 @@ static enum err refuse_topic(struct query_engine *engine, enum query_source_stat
         return fail(engine, status == QUERY_SOURCE_FAILED ? ERR_IO : ERR_ACCESS);
     if (status == QUERY_SOURCE_UNREADABLE)
         return fail(engine, ERR_INVALID);
+    engine->fault = SYNTAX_FAULT_NO_TABLE;
     if (query_engine_find_system(engine, name))
         diag_set(&meter->diag, "There is no topic %s. Did you mean sys.%s?", name, name);
     else if (query_source_suggest(&source, slice_text(name), near, sizeof(near)))
@@ -430,4 +432,15 @@ enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sql
     }
     query_binding_choose_error(engine);
     return engine->meter->err;
+}
+
+struct diag query_engine_take_note(struct query_engine *engine)
+{
+    struct diag note = engine->note;
+    if (engine->misfit_count > 1)
+        diag_set(&note, "%.400s The query has read %llu records that do not match their source.",
+                 engine->note.text, (unsigned long long)engine->misfit_count);
+    engine->note.text[0] = 0;
+    engine->misfit_count = 0;
+    return note;
 }

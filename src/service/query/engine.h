@@ -46,6 +46,7 @@ struct query_engine {
     char spellings[QUERY_TABLE_NAMES_MAX];
     size_t spelling_count;
     size_t error_at;            /* byte offset in the text; SIZE_MAX if unknown */
+    enum syntax_fault fault;    /* of the error ERR_INVALID */
     struct query_topic *topics; /* topics that the query uses, last opened first */
     /* system tables used, in order of creation */
     const struct query_table *systems[QUERY_ENGINE_TABLES_MAX];
@@ -55,6 +56,7 @@ struct query_engine {
     bool counts_times; /* the rows also carry a partition's minimum and maximum timestamp */
     int64_t row_count; /* number of records that the current row represents */
     struct diag note;  /* warning that the result may be incomplete; empty if none */
+    uint64_t misfit_count; /* records that do not match their source; note names the first */
     struct query_sandbox sandbox;
     struct arena arena;          /* holds select */
     struct syntax_select select; /* the bound query; has_additions if text differs from it */
@@ -67,6 +69,8 @@ void query_engine_close(struct query_engine *engine);
 /* Prepares the query, creating a table for each topic that it uses. Call it once per engine. */
 NODISCARD enum err query_engine_prepare(struct query_engine *engine, struct slice sql,
                                         sqlite3_stmt **out);
+/* Returns the note with the number of records that do not match their source, and clears both. */
+struct diag query_engine_take_note(struct query_engine *engine);
 /* Returns the system table of that name, or NULL. */
 const struct query_table *query_engine_find_system(const struct query_engine *engine,
                                                    const char *name);

@@ -29,13 +29,14 @@ static struct event event_read(struct slice json)
 }
 
 enum query_envelope_change query_envelope_open(enum syntax_envelope envelope, struct slice value,
-                                               struct slice *out_row)
+                                               struct text *document, struct slice *out_row)
 {
     *out_row = envelope == SYNTAX_ENVELOPE_DEBEZIUM ? SLICE_NULL : value;
+    if (envelope != SYNTAX_ENVELOPE_DEBEZIUM)
+        return value.data ? QUERY_ENVELOPE_UPSERT : QUERY_ENVELOPE_DELETE;
+    text_clear(document);
     if (!value.data)
         return QUERY_ENVELOPE_DELETE;
-    if (envelope != SYNTAX_ENVELOPE_DEBEZIUM)
-        return QUERY_ENVELOPE_UPSERT;
     struct event event = event_read(value);
     if (!event.operation.data && event.payload.data) {
         /* Some versions of Kafka Connect write a tombstone in this form. */
@@ -47,7 +48,9 @@ enum query_envelope_change query_envelope_open(enum syntax_envelope envelope, st
     uint8_t letter = is_letter ? event.operation.data[1] : 0;
     if (letter == 'd' || letter == 't')
         return letter == 'd' ? QUERY_ENVELOPE_DELETE : QUERY_ENVELOPE_TRUNCATE;
-    if ((letter != 'c' && letter != 'r' && letter != 'u') || !event.after.data ||
+    if (event.after.size > 0 && event.after.data[0] == '"')
+        event.after = query_json_text(event.after, document);
+    if ((letter != 'c' && letter != 'r' && letter != 'u') || event.after.size == 0 ||
         event.after.data[0] != '{')
         return QUERY_ENVELOPE_INVALID;
     *out_row = event.after;
@@ -60,16 +63,33 @@ struct slice query_envelope_payload(struct slice json)
     return payload.data && query_json_member(json, "schema").data ? payload : json;
 }
 
+struct slice query_envelope_unwrap(struct slice value)
+{
+    struct query_json_member schema, payload;
+    size_t at = 0;
+    /* Every record of a source gets here, so most must leave before a member is scanned. */
+    while (at < value.size && (value.data[at] == '{' || value.data[at] <= ' '))
+        at++;
+    if (value.size - at < 8 || memcmp(value.data + at, "\"schema\"", 8) != 0)
+        return SLICE_NULL;
+    bool is_wrapper = query_json_begin(&value) && query_json_next(&value, &schema) &&
+                      query_json_next(&value, &payload) &&
+                      slice_equal_text(payload.name, "payload") && query_json_is_end(value);
+    return is_wrapper ? payload.value : SLICE_NULL;
+}
+
 bool query_envelope_is_unchanged(struct slice json)
 {
     static const char *const placeholders[] = {
         "\"__debezium_unavailable_value\"", "[\"__debezium_unavailable_value\"]",
         "\"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==\"", /* bytea */
         "[\"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==\"]",
-        "[\"b68a35a7-17ad-35b3-af2a-ae46edb4545a\"]", /* uuid[] */
-        /* An array of integers, and an hstore. */
+        "\"5f5f646562657a69756d5f756e617661696c61626c655f76616c7565\"", /* bytea in hexadecimal */
+        "[\"b68a35a7-17ad-35b3-af2a-ae46edb4545a\"]",                   /* uuid[] */
+        /* An array of integers, and an hstore as a map and as a string. */
         ("[95,95,100,101,98,101,122,105,117,109,95,117,110,97,118,97,105,108,97,98,108,101,95,118,"
          "97,108,117,101]"),
+        "{\"__debezium_unavailable_value\":\"__debezium_unavailable_value\"}",
         "\"{\\\"__debezium_unavailable_value\\\":\\\"__debezium_unavailable_value\\\"}\""};
     for (size_t i = 0; i < COUNT_OF(placeholders) && json.size >= strlen(placeholders[0]); i++)
         if (slice_equal_text(json, placeholders[i]))
@@ -99,6 +119,20 @@ static struct slice unquoted(struct slice json)
 {
     return json.size >= 2 && json.data[0] == '"' ? slice_make(json.data + 1, json.size - 2)
                                                  : slice_or_empty(json);
+}
+
+struct slice query_envelope_scalar(struct slice json)
+{
+    struct query_json_member first;
+    for (struct slice rest = json;
+         rest.data && query_json_begin(&rest) && query_json_next(&rest, &first);) {
+        if (first.name.size > 7 && memcmp(first.name.data, "$number", 7) == 0)
+            return unquoted(first.value);
+        if (!slice_equal_text(first.name, "$date") && !slice_equal_text(first.name, "$oid"))
+            break;
+        rest = json = first.value;
+    }
+    return json;
 }
 
 /* As in a record, a name in another case matches only if none is equal. */
@@ -137,6 +171,7 @@ struct query_envelope_type query_envelope_type(struct slice schema, const char *
                  {"org.apache.kafka.connect.data.Date", SCHEMAS_MARK_DATE, 0},
                  {"org.apache.kafka.connect.data.Timestamp", SCHEMAS_MARK_TIME, 3},
                  {"io.debezium.time.Timestamp", SCHEMAS_MARK_LOCAL_TIME, 3},
+                 {"io.debezium.time.IsoTimestamp", SCHEMAS_MARK_LOCAL_TIME, 6},
                  {"io.debezium.time.MicroTimestamp", SCHEMAS_MARK_LOCAL_TIME, 6},
                  {"io.debezium.time.NanoTimestamp", SCHEMAS_MARK_LOCAL_TIME, 9}};
     struct query_envelope_type type = {0};
@@ -147,6 +182,15 @@ struct query_envelope_type query_envelope_type(struct slice schema, const char *
         if (slice_equal_text(name, times[i].name))
             type.time = (struct schemas_mark){
                 .kind = times[i].kind, .precision = times[i].scale, .scale = times[i].scale};
+    /* Debezium uses Connect's type only for a column without a zone. The schemas of its flattened
+     * rows and of its keys are named after the table, with these endings. */
+    struct slice table = unquoted(member_of(schema, "name"));
+    bool is_debezium = after.data ||
+                       (table.size > 6 && memcmp(table.data + table.size - 6, ".Value", 6) == 0) ||
+                       (table.size > 4 && memcmp(table.data + table.size - 4, ".Key", 4) == 0);
+    if (is_debezium && type.time.kind == SCHEMAS_MARK_TIME)
+        type.time.kind = SCHEMAS_MARK_LOCAL_TIME;
+    type.is_string = slice_equal_text(unquoted(member_of(field, "type")), "string");
     type.is_decimal = slice_equal_text(name, "io.debezium.data.VariableScaleDecimal") ||
                       (slice_equal_text(name, "org.apache.kafka.connect.data.Decimal") &&
                        scale_read(member_of(member_of(field, "parameters"), "scale"), &type.scale));

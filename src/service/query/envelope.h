@@ -13,9 +13,14 @@ enum query_envelope_change {
 };
 
 /* value is the record's decoded value. Sets out_row to the part of it that has the fields of an
- * upsert, and otherwise to null. */
+ * upsert, and otherwise to null. A document of MongoDB is a string, which is decoded into document.
+ * That text is empty for other values, and the caller checks whether it has failed. */
 enum query_envelope_change query_envelope_open(enum syntax_envelope envelope, struct slice value,
-                                               struct slice *out_row);
+                                               struct text *document, struct slice *out_row);
+/* Returns the payload if the value is Kafka Connect's wrapper and nothing else, or null. */
+struct slice query_envelope_unwrap(struct slice value);
+/* Returns the value in MongoDB's form for a number, a time or an id, and other JSON as it is. */
+struct slice query_envelope_scalar(struct slice json);
 /* Returns the JSON inside the wrapper {"schema": ..., "payload": ...} of Kafka Connect, or the JSON
  * itself if it has none. */
 struct slice query_envelope_payload(struct slice json);
@@ -26,6 +31,7 @@ bool query_envelope_is_unchanged(struct slice json);
 struct query_envelope_type {
     struct schemas_mark time; /* of a date or timestamp */
     bool is_decimal;
+    bool is_string;
     int32_t scale; /* of a decimal that is a string */
 };
 /* Returns the schema of a key or value, or null if it has none. */

@@ -114,37 +114,55 @@ static void add_hint(const char *hint, struct text *out)
         text_add_format(out, " %s", hint);
 }
 
-static void explain(struct query_engine *engine, const char *message, struct text *out)
+/* A message may quote the user's data, so only its beginning shows what it is. */
+static enum syntax_fault explain(struct query_engine *engine, const char *message, struct text *out)
 {
     const char *rest;
-    if ((rest = after_prefix(message, "no such column: ")))
+    if ((rest = after_prefix(message, "no such column: "))) {
         explain_column(engine, rest, out);
-    else if ((rest = after_prefix(message, "no such function: ")) ||
-             (rest = after_prefix(message, "not authorized to use function: "))) {
+        return is_qualifier(engine->written, slice_text(rest)) ? SYNTAX_FAULT_OTHER
+                                                               : SYNTAX_FAULT_NO_COLUMN;
+    }
+    if ((rest = after_prefix(message, "no such function: ")) ||
+        (rest = after_prefix(message, "not authorized to use function: "))) {
         text_add_format(out, "There is no function %s.", rest);
         add_hint(query_hints_function(slice_text(rest)), out);
-    } else if ((rest = after_prefix(message, "ambiguous column name: ")))
+        return SYNTAX_FAULT_NO_FUNCTION;
+    }
+    if ((rest = after_prefix(message, "ambiguous column name: "))) {
         text_add_format(out, "Several tables have a column %s: write TABLE.%s.", rest, rest);
-    else if ((rest = after_prefix(message, "near ")) && strstr(rest, ": syntax error")) {
+        return SYNTAX_FAULT_AMBIGUOUS;
+    }
+    if ((rest = after_prefix(message, "near ")) && strstr(rest, ": syntax error")) {
         text_add_format(out, "Syntax error near %.*s.",
                         (int)(strstr(rest, ": syntax error") - rest), rest);
         add_hint(query_hints_syntax(engine->sql, engine->error_at), out);
-    } else if (after_prefix(message, "incomplete input"))
+        return SYNTAX_FAULT_GRAMMAR;
+    }
+    if (after_prefix(message, "incomplete input")) {
         text_add_text(out, "The query is incomplete.");
-    else if (after_prefix(message, "parser stack overflow"))
+        return SYNTAX_FAULT_GRAMMAR;
+    }
+    if (after_prefix(message, "not authorized") ||
+        (after_prefix(message, "table ") && strstr(message, "may not be modified"))) {
+        text_add_text(out, "Queries are read-only: they must begin with SELECT, WITH or VALUES.");
+        return SYNTAX_FAULT_READ_ONLY;
+    }
+    if (after_prefix(message, "parser stack overflow"))
         text_add_text(out, "The query is nested too deeply. Each operator over decimals counts as "
                            "a level, so group a long sum with parentheses.");
-    else if (after_prefix(message, "not authorized") || strstr(message, "may not be modified"))
-        text_add_text(out, "Queries are read-only: they must begin with SELECT, WITH or VALUES.");
     else
         explain_other(message, out);
+    return after_prefix(message, "integer overflow") || after_prefix(message, "decimal overflow")
+               ? SYNTAX_FAULT_OVERFLOW
+               : SYNTAX_FAULT_OTHER;
 }
 
 void query_error_explain(struct query_engine *engine, const char *message)
 {
     struct text reason;
     text_init(&reason);
-    explain(engine, message, &reason);
+    engine->fault = explain(engine, message, &reason);
     add_hint(syntax_token_invisible(engine->sql), &reason);
     diag_set(&engine->meter->diag, "%s", reason.failed ? err_text(ERR_NO_MEMORY) : reason.data);
     text_deinit(&reason);

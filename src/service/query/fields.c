@@ -18,6 +18,7 @@ void query_fields_remove(struct query_fields *fields, size_t index)
     CHECK(index < fields->count);
     free(field->name);
     free(field->computed);
+    free(field->shape);
     memmove(field, field + 1, (--fields->count - index) * sizeof(*field));
 }
 
@@ -115,7 +116,7 @@ static enum err declare(struct query_fields *fields, const struct syntax_stateme
         return ERR_NO_MEMORY;
     for (size_t i = 0; i < source->column_count; i++) {
         struct query_field *field = query_fields_add(fields, source->columns[i].name);
-        if (!field)
+        if (!field || !name_set(&field->shape, source->columns[i].shape))
             return ERR_NO_MEMORY;
         field->type = source->columns[i].type;
         field->format = source->columns[i].format;
@@ -129,6 +130,8 @@ static enum err declare(struct query_fields *fields, const struct syntax_stateme
         if (!field)
             return ERR_NO_MEMORY;
         field->key_place = ++fields->key_count;
+        if (source->options.key_format)
+            field->format = source->options.key_format;
     }
     return ERR_OK;
 }
@@ -138,13 +141,14 @@ enum err query_fields_declare_checked(struct query_fields *fields,
                                       struct syntax_error *error)
 {
     return declare(fields, source) ? syntax_token_no_memory(&(struct syntax_tokens){.error = error})
-                                   : query_computed_bind(fields, source, error);
+                                   : query_computed_bind(fields, source, false, error);
 }
 
 enum err query_fields_declare(struct query_fields *fields, const struct syntax_statement *source)
 {
     struct syntax_error error;
-    return query_fields_declare_checked(fields, source, &error);
+    return declare(fields, source) ? ERR_NO_MEMORY
+                                   : query_computed_bind(fields, source, true, &error);
 }
 
 enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more)
@@ -210,19 +214,18 @@ static bool learn_member(struct query_fields *fields, struct slice name, struct 
 enum err query_fields_discover(struct query_fields *fields, struct slice value, struct slice marks)
 {
     struct query_json_member member;
-    struct text scratch;
-    bool has_memory = true;
+    struct text scratch = {0}, document = {0};
     struct slice rest;
-    (void)query_envelope_open(fields->envelope, value, &rest);
-    if (!object_begin(&rest))
-        return ERR_OK;
-    fields->record_count++;
-    text_init(&scratch);
-    while (has_memory && query_json_next(&rest, &member))
+    (void)query_envelope_open(fields->envelope, value, &document, &rest);
+    bool has_memory = !document.failed, is_object = object_begin(&rest);
+    fields->record_count += is_object;
+    marks = document.size > 0 ? SLICE_NULL : marks;
+    while (is_object && has_memory && query_json_next(&rest, &member))
         has_memory = learn_member(fields, name_of(&member, &scratch), member.value,
                                   query_typed_mark(marks, value, member.value)) &&
                      !scratch.failed;
     text_deinit(&scratch);
+    text_deinit(&document);
     return has_memory ? ERR_OK : ERR_NO_MEMORY;
 }
 

@@ -22,6 +22,7 @@ struct query_field {
     enum syntax_format format;
     /* Of a computed column: an expression for SQLite, in which ?N is column N - 1 of the topic. */
     char *computed;
+    char *shape;        /* see struct syntax_column; only the binder needs it, so it is not saved */
     uint32_t key_place; /* in the primary key, from 1; 0 for other fields */
     bool is_view_key;   /* part of the key of the view that writes it; only a hint for lookups */
     bool is_unread;     /* it may be wanted, but a bad value is only NULL */
@@ -64,7 +65,8 @@ struct query_field *query_fields_find(const struct query_fields *fields, struct 
 /* Adds a field, which may move the others in memory. Returns NULL if out of memory. */
 struct query_field *query_fields_add(struct query_fields *fields, struct slice name);
 /* Applies a source. If it has columns, they replace the fields. Errors: ERR_NO_MEMORY, and
- * ERR_INVALID for a wrong computed column; the second function describes them in error. */
+ * ERR_INVALID for a wrong computed column. The second function is for a new source: it describes
+ * them in error, and refuses the expressions that only version 0.4 accepted. */
 NODISCARD enum err query_fields_declare(struct query_fields *fields,
                                         const struct syntax_statement *source);
 NODISCARD enum err query_fields_declare_checked(struct query_fields *fields,

@@ -118,7 +118,7 @@ static void field_take(struct loader *loader, struct query_fields *fields)
     field->type.kind = (enum syntax_type)number_take(loader, SYNTAX_SPAN);
     field->type.precision = (uint8_t)number_take(loader, PRECISION_MAX);
     field->type.scale = (uint8_t)number_take(loader, PRECISION_MAX);
-    field->format = (enum syntax_format)number_take(loader, SYNTAX_FORMAT_BASE64);
+    field->format = (enum syntax_format)number_take(loader, SYNTAX_FORMAT_BINARY_KEY);
     field->key_place = number_take(loader, QUERY_FIELDS_NAMED_MAX);
     field->computed = text_take(loader);
     fields->key_count += field->key_place > 0;

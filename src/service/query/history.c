@@ -103,6 +103,7 @@ bool query_history_is_truncated(struct query_cursor *cursor)
                            "which deletes each row.");
         return false;
     }
+    history->has_events |= cursor->topic->fields.envelope != SYNTAX_ENVELOPE_DEBEZIUM;
     int result = history->has_events ? SQLITE_OK : scan(cursor->topic, 0, event_visit, history);
     history->has_events = !result;
     if (result)

@@ -411,13 +411,12 @@ enum err query_postgres_begin(struct query_call *call)
 
 void query_postgres_add_note(struct query_call *call)
 {
-    char *note = call->engine.note.text;
+    const struct diag note = query_engine_take_note(&call->engine);
     size_t size = call->output.text.size;
-    if (note[0])
+    if (note.text[0])
         wire_postgres_add_report(&call->output.text,
                                  &(struct wire_postgres_report){
-                                     .severity = "WARNING", .code = "01000", .message = note});
-    note[0] = 0;
+                                     .severity = "WARNING", .code = "01000", .message = note.text});
     if (!call->output.text.failed)
         return;
     call->output.text.size = size;

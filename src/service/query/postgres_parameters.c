@@ -191,6 +191,7 @@ static enum err bind_all(struct query_call *call, size_t *out_count)
             diag_set(&call->meter.diag,
                      "There is no parameter %.200s. Parameters are $1, $2 and so on.",
                      name ? name : "?");
+            call->engine.fault = SYNTAX_FAULT_NO_PARAMETER;
             return call->meter.err = ERR_INVALID;
         }
         *out_count = MAX(*out_count, (size_t)number);

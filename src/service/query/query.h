@@ -4,6 +4,7 @@
 
 #include "broker/authorizer.h"
 #include "service/schemas/schemas.h"
+#include "service/syntax/syntax.h"
 
 struct query;      /* the query service; all functions run on core 0 */
 struct query_call; /* a running query */
@@ -123,6 +124,7 @@ struct query_end {
     enum err err;        /* INVALID, ACCESS, TIMEOUT, LIMIT, CANCELLED, CLOSED, NO_MEMORY, ... */
     const char *message; /* user-facing message; valid if err is set */
     size_t offset;       /* position of the error in the query text; SIZE_MAX if unknown */
+    enum syntax_fault fault; /* of the error ERR_INVALID */
     /* Output was delivered before the error; JSON output then ends with an error line. False if the
      * query was cancelled. */
     bool has_begun;

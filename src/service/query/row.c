@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/query/row.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "lib/json/json.h"
@@ -53,6 +54,24 @@ bool query_row_is_plain(const struct query_field *field)
     return !field->computed && !field->key_place && query_fields_conversion(field) <= SYNTAX_JSON;
 }
 
+bool query_row_has_fields(const struct query_row *row)
+{
+    return row->change == QUERY_ENVELOPE_DELETE || !row->object.data ||
+           query_fields_is_object(row->object);
+}
+
+bool query_row_fits(const struct query_field *field, const struct query_value *value)
+{
+    enum syntax_type type = query_fields_conversion(field);
+    if (value->type == SQLITE_NULL || field->computed)
+        return true;
+    if (type == SYNTAX_BOOLEAN)
+        return value->type == SQLITE_INTEGER && (uint64_t)value->integer <= 1;
+    if (type == SYNTAX_INTEGER)
+        return value->type == SQLITE_INTEGER;
+    return type != SYNTAX_REAL || value->type == SQLITE_FLOAT;
+}
+
 static bool arguments_find(struct query_row_slot *slot, const char *sql, size_t field)
 {
     int column;
@@ -101,6 +120,7 @@ void query_row_deinit(struct query_row *row)
     free(row->checked);
     free(row->slots);
     text_deinit(&row->scratch);
+    text_deinit(&row->document);
     for (size_t i = 0; i < COUNT_OF(row->heads); i++)
         text_deinit(&row->heads[i]);
     *row = (struct query_row){0};
@@ -150,6 +170,10 @@ static void make_ready(struct query_row *row)
         if (!slot->is_plain)
             row->checked[row->checked_count++] = (uint32_t)i;
     }
+    /* Any other source shows the wrapper's members, and its queries may read them. */
+    row->may_unwrap = fields->is_declared && fields->envelope != SYNTAX_ENVELOPE_DEBEZIUM &&
+                      !query_fields_find(fields, SLICE_LITERAL("schema")) &&
+                      !query_fields_find(fields, SLICE_LITERAL("payload"));
     row->is_ready = true;
 }
 
@@ -157,12 +181,21 @@ void query_row_set(struct query_row *row, struct slice value, struct slice marks
 {
     if (!row->is_ready)
         make_ready(row);
-    row->change = query_envelope_open(row->context->fields->envelope, value, &row->object);
+    row->change =
+        query_envelope_open(row->context->fields->envelope, value, &row->document, &row->object);
+    struct slice payload = row->may_unwrap ? query_envelope_unwrap(value) : SLICE_NULL;
+    row->is_wrapped = payload.data != NULL;
+    if (row->is_wrapped) {
+        row->object = payload;
+        row->change = slice_equal_text(payload, "null") ? QUERY_ENVELOPE_DELETE
+                      : query_fields_is_object(payload) ? QUERY_ENVELOPE_UPSERT
+                                                        : QUERY_ENVELOPE_INVALID;
+    }
     row->value = value;
-    row->marks = marks;
+    row->marks = row->document.size > 0 ? SLICE_NULL : marks;
     row->generation++;
     row->checked_next = 0;
-    row->result = SQLITE_OK;
+    row->result = row->document.failed ? SQLITE_NOMEM : SQLITE_OK;
     row->is_bad = row->is_extracted = false;
 }
 
@@ -204,33 +237,66 @@ static bool is_quoted(struct slice key)
     return key.size >= 2 && key.data[0] == '"' && key.data[key.size - 1] == '"';
 }
 
-/* Returns the JSON of a column of the primary key, which it may build in row->scratch. */
-static struct slice key_json(struct query_row *row, const struct query_field *field)
+/* Appends the JSON of a column of the primary key, unless the key is a binary integer. */
+static void key_spell(struct query_row *row, const struct query_field *field,
+                      struct query_value key, struct text *out)
 {
-    struct query_value key = row->column(row->arg, QUERY_COLUMN_KEY);
     enum syntax_type type = query_fields_conversion(field);
-    struct text *out = &row->scratch;
-    double number;
-    if (key.type == SQLITE_NULL)
-        return SLICE_NULL;
     struct slice part = key.type == SQLITE_TEXT ? key_part(row, field, key.bytes) : SLICE_NULL;
-    text_clear(out);
+    double number;
     if (part.data || row->context->fields->key_count > 1) {
         text_add(out, part);
     } else if (type == SYNTAX_BLOB) {
         query_value_add_json(out, &(struct query_value){.type = SQLITE_BLOB, .bytes = key.bytes});
     } else if (key.type == SQLITE_BLOB) {
-        /* Kafka's serializers of integers write 4 or 8 bytes. */
-        if (key.bytes.size == 4 || key.bytes.size == 8)
-            text_add_format(out, "%lld",
-                            key.bytes.size == 4 ? (long long)(int32_t)be32_get(key.bytes.data)
-                                                : (long long)be64_get(key.bytes.data));
+        return;
     } else if (is_quoted(key.bytes) ||
                (type != SYNTAX_TEXT && query_json_real(key.bytes, &number)) ||
                (type == SYNTAX_BOOLEAN && query_json_kind(key.bytes) == QUERY_JSON_BOOL)) {
         text_add(out, key.bytes);
     } else {
         json_quote(out, key.bytes, JSON_PLAIN);
+    }
+}
+
+/* Kafka's serializers of integers write 4 or 8 bytes, which may happen to be text. json is the
+ * result of key_spell(). */
+static bool is_binary(const struct query_field *field, struct slice key, struct slice json)
+{
+    enum syntax_type type = query_fields_conversion(field);
+    if ((key.size != 4 && key.size != 8) || field->format == SYNTAX_FORMAT_TEXT_KEY)
+        return false;
+    if (json.size == 0)
+        return true;
+    for (size_t i = 0; i < key.size && type == SYNTAX_ANY; i++)
+        if (key.data[i] < ' ')
+            return true;
+    if (type != SYNTAX_INTEGER)
+        return false;
+    struct text scratch = {0};
+    bool is_integer = query_value_field(json, type, &scratch).type == SQLITE_INTEGER;
+    text_deinit(&scratch);
+    /* key_part() reads only the beginning of an array or an object. */
+    uint8_t last = key.data[key.size - 1];
+    return !is_integer || !(isdigit(last) || strchr("\"]}", last));
+}
+
+/* Returns the JSON of a column of the primary key, which it builds in row->scratch. */
+static struct slice key_json(struct query_row *row, const struct query_field *field)
+{
+    struct query_value key = row->column(row->arg, QUERY_COLUMN_KEY);
+    struct text *out = &row->scratch;
+    if (key.type == SQLITE_NULL)
+        return SLICE_NULL;
+    text_clear(out);
+    if (field->format != SYNTAX_FORMAT_BINARY_KEY)
+        key_spell(row, field, key, out);
+    if (row->context->fields->key_count == 1 && !out->failed &&
+        is_binary(field, key.bytes, text_slice(out))) {
+        text_clear(out);
+        text_add_format(out, "%lld",
+                        key.bytes.size == 4 ? (long long)(int32_t)be32_get(key.bytes.data)
+                                            : (long long)be64_get(key.bytes.data));
     }
     return out->size > 0 && !out->failed ? text_slice(out) : SLICE_NULL;
 }
@@ -246,6 +312,8 @@ static void complain(struct query_row *row, const struct query_field *field, str
         advice = " If it is not milliseconds, declare its FORMAT, such as 'micros'.";
     else if (field->type.kind == SYNTAX_DECIMAL && !is_number && !field->format)
         advice = " If it is Debezium's binary form, declare FORMAT 'base64'.";
+    else if (field->type.kind == SYNTAX_BLOB && !field->format)
+        advice = " Declare its FORMAT, which is 'base64' or 'hex'.";
     query_typed_add_name(&type, field->type);
     if (!row->is_bad)
         diag_set(&row->problem, "The value of %s does not fit the type %s.%s", field->name,
@@ -285,11 +353,15 @@ static struct query_value convert(struct query_row *row, size_t index, struct sl
     bool is_of_key = !input.json.data && field->key_place;
     if (is_of_key)
         input.json = key_json(row, field);
+    else if (row->document.size > 0 && field->type.kind && field->type.kind != SYNTAX_JSON)
+        input.json = query_envelope_scalar(json);
+    /* A tombstone has no wrapper in its value, and must name the same row. */
+    bool has_schema = row->context->fields->envelope == SYNTAX_ENVELOPE_DEBEZIUM ||
+                      (is_of_key ? row->may_unwrap : row->is_wrapped);
     const struct query_envelope_type *type =
-        input.json.data && row->context->fields->envelope == SYNTAX_ENVELOPE_DEBEZIUM
-            ? type_of(row, index, is_of_key)
-            : NULL;
+        input.json.data && has_schema ? type_of(row, index, is_of_key) : NULL;
     if (type) {
+        input.may_be_hex = type->is_string;
         input.mark = &type->time;
         input.json = query_envelope_number(*type, input.json, &slot->number);
         row->result = slot->number.failed ? SQLITE_NOMEM : row->result;
@@ -352,7 +424,7 @@ static struct query_value known_field(struct query_row *row, size_t index)
 {
     struct query_row_slot *slot = &row->slots[index];
     struct query_value value = slot->value;
-    if (slot->is_plain) {
+    if (slot->is_plain && !row->is_wrapped) {
         value = query_value_field(query_row_json(row, index),
                                   query_fields_conversion(&row->context->fields->list[index]),
                                   &row->scratch);
@@ -425,7 +497,9 @@ struct query_value query_row_field(struct query_row *row, size_t field)
 bool query_row_check(struct query_row *row)
 {
     if (row->change == QUERY_ENVELOPE_INVALID && !row->is_bad) {
-        diag_set(&row->problem, "The value is not a change event of Debezium.");
+        diag_set(&row->problem, "%s",
+                 row->is_wrapped ? "The payload of the value is not a JSON object."
+                                 : "The value is not a change event of Debezium.");
         row->is_bad = true;
     }
     for (size_t i = 0; i < row->checked_count && !row->is_bad && !row->result; i++)
@@ -446,7 +520,7 @@ void query_row_put(struct text *out, struct query_value value)
 bool query_row_key(struct query_row *row, struct text *out)
 {
     const struct query_fields *fields = row->context->fields;
-    const char *different = NULL;
+    const struct query_field *different = NULL;
     for (size_t i = 0; i < fields->count; i++) {
         if (!fields->list[i].key_place)
             continue;
@@ -469,14 +543,19 @@ bool query_row_key(struct query_row *row, struct text *out)
         query_row_put(out, known_field(row, i));
         if (row->is_bad || out->failed || out->size - start != 2 * size ||
             memcmp(out->data + start, out->data + start + size, size) != 0)
-            different = fields->list[i].name;
+            different = &fields->list[i];
         out->size = start + size;
         row->is_bad = false;
     }
     if (different) {
+        bool may_be_binary =
+            fields->key_count == 1 && different->type.kind <= SYNTAX_INTEGER && !different->format;
         diag_set(&row->problem,
-                 "The column %s of the primary key differs between the value and the record key.",
-                 different);
+                 "The column %s of the primary key differs between the value and the record key.%s",
+                 different->name,
+                 may_be_binary ? " If the keys are binary integers, give the source the option "
+                                 "key_format = 'binary'."
+                               : "");
         row->is_bad = true;
     }
     return true;
@@ -499,7 +578,7 @@ bool query_row_is_inexact(struct query_row *row, size_t field)
 bool query_row_is_unchanged(struct query_row *row, size_t field)
 {
     struct query_row_slot *slot = &row->slots[field];
-    if (row->context->fields->envelope != SYNTAX_ENVELOPE_DEBEZIUM)
+    if (row->context->fields->envelope == SYNTAX_ENVELOPE_NONE)
         return false;
     if (!slot->arguments)
         return query_envelope_is_unchanged(query_row_json(row, field));

@@ -40,9 +40,12 @@ struct query_row {
     size_t checked_next; /* the computed fields before it are evaluated */
     bool is_ready;
     bool is_extracted;
+    bool may_unwrap;
+    bool is_wrapped;     /* object is the payload of Kafka Connect's wrapper, without an envelope */
     uint64_t generation; /* counts the records */
     struct slice value, object, marks;
     struct text scratch;
+    struct text document; /* see query_envelope_open() */
     struct text heads[2]; /* of the last value and key: the bytes up to the end of the schema */
 };
 
@@ -69,15 +72,20 @@ NODISCARD bool query_row_check(struct query_row *row);
  * has no primary key; only sets is_bad if the value has another one. */
 NODISCARD bool query_row_key(struct query_row *row, struct text *out);
 /* Returns true if the field is query_value_field() of its member, unless the envelope is
- * Debezium's. */
+ * Debezium's or the record has a schema of Kafka Connect. */
 bool query_row_is_plain(const struct query_field *field);
+/* Returns false if the record has a value that should be an object, but is not one. */
+bool query_row_has_fields(const struct query_row *row);
+/* Returns false if the value has another type than the INTEGER, REAL or BOOLEAN that a source
+ * declares for the field. */
+bool query_row_fits(const struct query_field *field, const struct query_value *value);
 /* Returns the member of a wanted field, or null if it is absent or computed. */
 struct slice query_row_json(struct query_row *row, size_t field);
 /* Returns true if SQL cannot hold the value of a wanted field: it is a NaN, which becomes NULL, or
  * a TIMESTAMP(6) that has lost nanoseconds. */
 bool query_row_is_inexact(struct query_row *row, size_t field);
 /* Returns true if Debezium has left out the value of a wanted field because it has not changed, or
- * if the field is computed from such a value. */
+ * if the field is computed from such a value. That also happens in flattened rows. */
 bool query_row_is_unchanged(struct query_row *row, size_t field);
 
 /* Binds a copy of the value, without its mark. Returns SQLite's code. */

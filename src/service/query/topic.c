@@ -129,19 +129,20 @@ static void discover_fields(struct query_topic *topic)
 static enum query_topic_search sample_search(struct query_topic *topic, struct sample *sample,
                                              struct query_wanted *wanted)
 {
-    struct text scratch;
+    struct text scratch = {0}, document = {0};
     enum err err = ERR_OK;
-    text_init(&scratch);
     while (!err && !wanted->values[0].data && query_meter_check(topic->engine->meter)) {
         err = query_reader_next(&sample->reader);
         struct slice object = SLICE_NULL;
         if (!err)
             (void)query_envelope_open(
                 topic->fields.envelope,
-                query_decode_value(&topic->decode, &sample->reader.record, &scratch), &object);
-        if (!query_fields_extract(wanted, object))
+                query_decode_value(&topic->decode, &sample->reader.record, &scratch), &document,
+                &object);
+        if (document.failed || !query_fields_extract(wanted, object))
             err = ERR_NO_MEMORY;
     }
+    text_deinit(&document);
     text_deinit(&scratch);
     query_reader_close(&sample->reader);
     if (wanted->values[0].data)

@@ -2,6 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/query/typed.h"
 
+#include <ctype.h>
+#include <stdlib.h>
+
 #include "lib/base/base64.h"
 
 _Static_assert(FUNCTION_DECIMAL_TEXT_SIZE >= FUNCTION_TIME_TEXT_SIZE, "one buffer takes both");
@@ -81,6 +84,10 @@ static bool micros_of(const struct query_typed_input *input, struct slice text, 
 {
     bool is_string = query_json_kind(input->json) == QUERY_JSON_TEXT;
     enum schemas_mark_kind kind = input->mark ? input->mark->kind : SCHEMAS_MARK_NONE;
+    /* Debezium appends Z to a time that has no zone. */
+    if (is_string && kind == SCHEMAS_MARK_LOCAL_TIME && text.size > 0 &&
+        text.data[text.size - 1] == 'Z')
+        text.size--;
     if (is_string && function_time_parse(text, input->zone, out_us))
         return true;
     if (input->format >= SYNTAX_FORMAT_SECONDS)
@@ -123,7 +130,10 @@ static bool days_of(const struct query_typed_input *input, struct slice text, in
     int64_t time_us;
     if (kind == QUERY_JSON_NESTED)
         return days_of_object(text, out);
-    if (kind == QUERY_JSON_TEXT && function_time_parse_date(text, out))
+    /* Debezium appends Z to a date, as ISO 8601 allows. */
+    bool has_z = text.size > 0 && text.data[text.size - 1] == 'Z';
+    if (kind == QUERY_JSON_TEXT &&
+        function_time_parse_date(slice_make(text.data, text.size - has_z), out))
         return true;
     if (!input->format && (!input->mark || input->mark->kind < SCHEMAS_MARK_TIME))
         return kind == QUERY_JSON_NUMBER && days_of_number(text, out);
@@ -186,13 +196,47 @@ static bool decimal_of(const struct query_typed_input *input, struct slice text,
                             input->type, out);
 }
 
+/* text may be in scratch. Returns null if it is not hexadecimal. */
+static struct slice hex_of(struct slice text, struct text *scratch)
+{
+    if (text.data != (const uint8_t *)scratch->data) {
+        text_clear(scratch);
+        text_add(scratch, text);
+    }
+    if (text.size == 0)
+        return text;
+    if (scratch->failed || text.size % 2 != 0)
+        return SLICE_NULL;
+    for (size_t i = 0; i < text.size; i += 2) {
+        const char pair[] = {scratch->data[i], scratch->data[i + 1], 0};
+        if (!isxdigit((uint8_t)pair[0]) || !isxdigit((uint8_t)pair[1]))
+            return SLICE_NULL;
+        scratch->data[i / 2] = (char)strtoul(pair, NULL, 16);
+    }
+    return slice_make(scratch->data, text.size / 2);
+}
+
+/* Such text is also valid base64, which would give other bytes. */
+static bool looks_like_hex(struct slice text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (!isxdigit(text.data[i]) || isupper(text.data[i]))
+            return false;
+    return text.size > 0;
+}
+
 static struct slice bytes_of(const struct query_typed_input *input, struct slice text,
                              struct text *scratch)
 {
     if (query_json_kind(input->json) == QUERY_JSON_NESTED)
         return base64_of(query_json_member(text, "base64"), scratch);
-    return input->mark && input->mark->kind == SCHEMAS_MARK_BYTES ? text
-                                                                  : base64_of(input->json, scratch);
+    if (input->mark && input->mark->kind == SCHEMAS_MARK_BYTES)
+        return text;
+    if (input->format == SYNTAX_FORMAT_HEX)
+        return query_json_kind(input->json) == QUERY_JSON_TEXT ? hex_of(text, scratch) : SLICE_NULL;
+    if (!input->format && input->may_be_hex && looks_like_hex(text))
+        return SLICE_NULL;
+    return base64_of(input->json, scratch);
 }
 
 bool query_typed_read(const struct query_typed_input *input, struct text *scratch,

@@ -21,6 +21,7 @@ struct query_typed_input {
     const struct schemas_mark *mark; /* may be NULL */
     struct syntax_data_type type;    /* TIMESTAMP, DATE, DECIMAL or BLOB */
     enum syntax_format format;
+    bool may_be_hex; /* a BLOB whose schema declares a string, which has no fixed encoding */
     struct function_time_zone zone;
 };
 /* Returns false if the value does not fit the type, or if scratch->failed. The bytes of the result

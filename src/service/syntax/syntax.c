@@ -93,6 +93,7 @@ static struct slice take_name(struct parser *parser)
 static void take_object(struct parser *parser)
 {
     struct syntax_statement *statement = parser->statement;
+    bool had_failed = parser->err != ERR_OK;
     if (take(parser, "SOURCE")) {
         statement->object = SYNTAX_SOURCE;
     } else if (take(parser, "SINK")) {
@@ -102,6 +103,8 @@ static void take_object(struct parser *parser)
         require(parser, "VIEW");
     } else {
         expected(parser, "SOURCE, MATERIALIZED VIEW or SINK. Topics themselves are read-only");
+        if (!had_failed)
+            parser->tokens.error->fault = SYNTAX_FAULT_READ_ONLY;
     }
     if (statement->verb == SYNTAX_CREATE && take(parser, "IF")) {
         require(parser, "NOT");
@@ -156,16 +159,22 @@ static void take_format(struct parser *parser, struct syntax_column *column)
     static const char *const names[] = {
         [SYNTAX_FORMAT_ISO] = "iso",       [SYNTAX_FORMAT_SECONDS] = "seconds",
         [SYNTAX_FORMAT_MILLIS] = "millis", [SYNTAX_FORMAT_MICROS] = "micros",
-        [SYNTAX_FORMAT_NANOS] = "nanos",   [SYNTAX_FORMAT_BASE64] = "base64"};
+        [SYNTAX_FORMAT_NANOS] = "nanos",   [SYNTAX_FORMAT_BASE64] = "base64",
+        [SYNTAX_FORMAT_HEX] = "hex"};
     for (size_t format = SYNTAX_FORMAT_ISO; format < COUNT_OF(names); format++)
         if (is_value(peek(parser), names[format]))
             column->format = (enum syntax_format)format;
-    bool is_time = column->type.kind == SYNTAX_TIMESTAMP || column->type.kind == SYNTAX_DATE;
-    if (!column->format ||
-        (column->format == SYNTAX_FORMAT_BASE64 ? column->type.kind != SYNTAX_DECIMAL : !is_time))
+    enum syntax_type kind = column->type.kind;
+    bool fits = kind == SYNTAX_TIMESTAMP || kind == SYNTAX_DATE;
+    if (column->format >= SYNTAX_FORMAT_BASE64)
+        fits = kind == SYNTAX_BLOB ||
+               (kind == SYNTAX_DECIMAL && column->format == SYNTAX_FORMAT_BASE64);
+    parser->statement->is_after_0_4 |= kind == SYNTAX_BLOB;
+    if (!column->format || !fits)
         refuse(parser, parser->at,
                "The FORMAT of a TIMESTAMP or DATE is 'iso', 'seconds', 'millis', 'micros' or "
-               "'nanos', and that of a DECIMAL is 'base64'. Other types have none.");
+               "'nanos', that of a DECIMAL is 'base64', and that of BYTES is 'base64' or 'hex'. "
+               "Other types have none.");
     parser->at += !parser->err;
 }
 
@@ -234,7 +243,11 @@ static void take_column(struct parser *parser)
         statement->is_extended = true;
         column.computed = take_expression(parser);
     } else {
+        const uint8_t *start = peek(parser)->text.data;
         column.type = take_type(parser);
+        struct slice last = peek(parser)[-1].text;
+        if (column.type.kind == SYNTAX_JSON)
+            column.shape = slice_make(start, (size_t)(last.data + last.size - start));
     }
     while (!parser->err && syntax_token_is(peek(parser), "NOT NULL FORMAT PRIMARY")) {
         if (take(parser, "FORMAT")) {
@@ -414,6 +427,21 @@ static const char *envelope_set(struct syntax_statement *statement,
                : "The option envelope is 'upsert' or 'debezium'.";
 }
 
+static const char *key_format_set(struct syntax_statement *statement,
+                                  const struct syntax_token *value)
+{
+    const struct syntax_column *column =
+        statement->key_count == 1 ? column_find(statement, statement->key[0]) : NULL;
+    statement->is_after_0_4 = true;
+    statement->options.key_format =
+        is_value(value, "binary") ? SYNTAX_FORMAT_BINARY_KEY : SYNTAX_FORMAT_TEXT_KEY;
+    if (statement->key_count != 1 || (column && column->type.kind > SYNTAX_INTEGER))
+        return "The option key_format needs a source whose PRIMARY KEY is one INTEGER column.";
+    return is_value(value, "binary") || is_value(value, "text")
+               ? NULL
+               : "The option key_format is 'binary' or 'text'.";
+}
+
 static const char *table_option_set(struct syntax_statement *statement,
                                     const struct syntax_token *name,
                                     const struct syntax_token *value)
@@ -476,8 +504,10 @@ static const char *any_option_set(struct parser *parser, const struct syntax_tok
         return string_set(parser, &options->time_zone);
     if (is_value(name, "envelope"))
         return envelope_set(statement, value);
+    if (is_value(name, "key_format"))
+        return key_format_set(statement, value);
     if (statement->object == SYNTAX_SOURCE)
-        return "The options of a source are time_zone and envelope.";
+        return "The options of a source are time_zone, envelope and key_format.";
     if (syntax_token_is(&word, "connector snapshots unencrypted adopt"))
         return table_option_set(statement, name, value);
     if (is_value(name, "partition_by"))

@@ -13,9 +13,25 @@ enum syntax_limit {
 };
 #define SYNTAX_DURATION_MS_MAX (INT64_C(1) << 50)
 
+/* The class of an error in a statement, for the protocols that report one. */
+enum syntax_fault {
+    SYNTAX_FAULT_OTHER,
+    SYNTAX_FAULT_GRAMMAR, /* need not be set for an error that has a position */
+    SYNTAX_FAULT_NO_TABLE,
+    SYNTAX_FAULT_NO_COLUMN,
+    SYNTAX_FAULT_NO_FUNCTION,
+    SYNTAX_FAULT_NO_PARAMETER,
+    SYNTAX_FAULT_NO_OBJECT, /* a type or a time zone */
+    SYNTAX_FAULT_AMBIGUOUS,
+    SYNTAX_FAULT_EXISTS,
+    SYNTAX_FAULT_READ_ONLY,
+    SYNTAX_FAULT_OVERFLOW,
+};
+
 struct syntax_error {
     struct diag diag;
     size_t offset; /* in the statement's text; SIZE_MAX if unknown */
+    enum syntax_fault fault;
 };
 
 enum syntax_verb { SYNTAX_QUERY, SYNTAX_CREATE, SYNTAX_DROP, SYNTAX_PAUSE, SYNTAX_RESUME };
@@ -59,7 +75,11 @@ enum syntax_format {
     SYNTAX_FORMAT_MILLIS,
     SYNTAX_FORMAT_MICROS,
     SYNTAX_FORMAT_NANOS,
-    SYNTAX_FORMAT_BASE64, /* DECIMAL: the unscaled value in two's complement, big-endian */
+    SYNTAX_FORMAT_BASE64, /* also DECIMAL: the unscaled value in two's complement, big-endian */
+    /* Version 0.4 does not know the following ones. */
+    SYNTAX_FORMAT_HEX,
+    SYNTAX_FORMAT_TEXT_KEY, /* the option key_format, for the field of the primary key */
+    SYNTAX_FORMAT_BINARY_KEY,
 };
 /* With an envelope, a record replaces or deletes the row of its key. */
 enum syntax_envelope { SYNTAX_ENVELOPE_NONE, SYNTAX_ENVELOPE_UPSERT, SYNTAX_ENVELOPE_DEBEZIUM };
@@ -81,6 +101,7 @@ struct syntax_options {
     uint32_t parallelism;
     struct slice time_zone;        /* null: UTC */
     enum syntax_envelope envelope; /* a source with a primary key always has one */
+    enum syntax_format key_format;
     enum syntax_encoding encoding; /* the option format */
     struct slice subject;          /* of the schema to write with; null: derive a schema */
     int32_t version;               /* of the subject; 0: the latest */
@@ -100,6 +121,7 @@ struct syntax_column {
     struct slice name;
     struct syntax_data_type type;
     enum syntax_format format;
+    struct slice shape;    /* of JSON: the text of its type, such as ARRAY<INT>; otherwise null */
     struct slice computed; /* the expression after AS, as part of the statement's text, or null */
     size_t offset;         /* of the name */
 };
@@ -128,7 +150,8 @@ struct syntax_statement {
     int64_t delay_ms;
     struct slice *key; /* the names in PRIMARY KEY; none for PRIMARY KEY (_key) */
     size_t key_count;
-    bool is_extended; /* see syntax_is_extended() */
+    bool is_extended;  /* see syntax_is_extended() */
+    bool is_after_0_4; /* version 0.4 cannot parse this source */
 };
 
 /* Returns true if the text begins with CREATE, ALTER, DROP or EXPLAIN CREATE. It allocates nothing

@@ -344,6 +344,7 @@ enum err syntax_token_fail(const struct syntax_tokens *tokens, uint32_t at, cons
         const struct diag plain = tokens->error->diag;
         diag_set(&tokens->error->diag, "%s %s", plain.text, hint);
     }
+    tokens->error->fault = SYNTAX_FAULT_OTHER;
     tokens->error->offset = (size_t)(tokens->list[at].text.data - tokens->text.data);
     return ERR_INVALID;
 }

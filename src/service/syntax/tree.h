@@ -20,6 +20,7 @@ struct syntax_result {
     struct slice name; /* unquoted, NUL-terminated */
     struct syntax_data_type type;
     struct syntax_time time;
+    struct slice shape;       /* that a source declares, or null; see struct syntax_column */
     bool is_processing;       /* of a topic: it is computed as PROCTIME(), and has no WATERMARK */
     bool is_hidden;           /* * leaves it out */
     bool is_used;             /* of an item of FROM: the query refers to it, also through * */
@@ -89,6 +90,7 @@ struct syntax_expr {
     struct slice sql; /* if set, it is printed in place of the node, unless is_canonical */
     struct syntax_data_type type;
     struct syntax_time time;
+    struct slice shape;
     struct syntax_from *from; /* of a name: its table; NULL if several open tables may have it */
     size_t column;            /* in from->columns */
     bool is_aggregate;        /* a call of an aggregate without OVER */

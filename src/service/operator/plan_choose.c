@@ -1,0 +1,198 @@
+// Chooses the plan of a new query, or of a replacement.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/operator/plan.h"
+
+static enum err refuse(struct syntax_error *error, const char *message)
+{
+    diag_set(&error->diag, "%s", message);
+    error->offset = SIZE_MAX;
+    error->fault = SYNTAX_FAULT_OTHER;
+    return ERR_INVALID;
+}
+
+/* The planner knows the forms that replace those of other dialects, so its message is preferred to
+ * that of the parser. */
+static void explain_refusal(const struct operator_plan_request *request, struct syntax_error *error)
+{
+    struct operator_planner planner = {.request = request, .meter = request->meter, .version = 1};
+    struct operator_plan *plan = NULL;
+    struct syntax_error own;
+    if (operator_plan_make(&planner, request->statement->text, &plan, &own) == ERR_INVALID)
+        *error = own;
+    operator_plan_free(plan);
+}
+
+static enum err plan_bound(struct operator_binding *binding, int64_t version,
+                           struct operator_plan **out, struct syntax_error *error)
+{
+    const struct operator_plan_request *request = binding->request;
+    struct operator_planner planner = {
+        .request = request, .binding = binding, .meter = request->meter, .version = version};
+    return operator_plan_make(&planner, request->statement->text, out, error);
+}
+
+/* Returns true if the plan reads a whole table for each record. */
+static bool scans_table(const struct operator_plan *plan)
+{
+    for (size_t i = 0; i < plan->chain.stage_count; i++) {
+        const struct plan_stage *stage = &plan->chain.stages[i];
+        if (stage->kind == PLAN_JOIN && stage->is_lookup && stage->key_count == 0)
+            return true;
+    }
+    for (size_t i = 0; i < plan->summary.input_count && plan->kind != OPERATOR_CHAIN; i++)
+        if (plan->summary.inputs[i].is_table && plan->sources[i].probe_count == 0)
+            return true;
+    return false;
+}
+
+static bool joins_debezium(const struct operator_plan *plan)
+{
+    for (size_t i = 0; i < plan->summary.input_count; i++)
+        if (plan->summary.inputs[i].is_table &&
+            plan->sources[i].fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM)
+            return true;
+    return false;
+}
+
+/* Only a chain indexes a table by an expression, and continues after every truncate event. The plan
+ * stays if no chain can do better. */
+static void plan_improve(struct operator_binding *binding, struct operator_plan **plan)
+{
+    const struct operator_plan_request *request = binding->request;
+    struct operator_plan *chain = NULL;
+    struct syntax_error error;
+    if (request->is_legacy || (request->earlier && request->earlier->kind != OPERATOR_CHAIN) ||
+        !(scans_table(*plan) || joins_debezium(*plan)) ||
+        operator_plan_bind_chain(binding, &error) ||
+        plan_bound(binding, OPERATOR_PLAN_STAGED, &chain, &error))
+        return;
+    bool is_better = (!scans_table(chain) || (scans_table(*plan) && joins_debezium(*plan))) &&
+                     chain->summary.is_changing == (*plan)->summary.is_changing;
+    operator_plan_free(is_better ? *plan : chain);
+    *plan = is_better ? chain : *plan;
+}
+
+/* The other operators are faster, and older releases have them, so a chain is the last choice. */
+static enum err plan_choose(struct operator_binding *binding, struct operator_plan **out,
+                            struct syntax_error *error)
+{
+    enum err err = plan_bound(binding, binding->is_extended ? OPERATOR_PLAN_TYPED : 1, out, error);
+    bool is_misfit = operator_plan_is_misfit(&binding->bound.tree) ||
+                     binding->request->statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
+    if (!err && !is_misfit)
+        plan_improve(binding, out);
+    if (err != ERR_INVALID && (err || !is_misfit))
+        return err;
+    operator_plan_free(*out);
+    *out = NULL;
+    /* An error that the meter has recorded would recur. */
+    if (binding->request->meter->err)
+        return binding->request->meter->err;
+    err = operator_plan_bind_chain(binding, error);
+    return err ? err : plan_bound(binding, OPERATOR_PLAN_STAGED, out, error);
+}
+
+/* Fold and rank check only that _key names their keys. The builder of chains sees what it does with
+ * them. */
+static enum err key_check(struct operator_binding *binding, struct operator_plan *plan,
+                          struct syntax_error *error)
+{
+    bool has_key = false;
+    for (size_t i = 0; i < plan->column_count; i++)
+        has_key |= plan->columns[i].role == OPERATOR_KEY;
+    if (!has_key || !plan->summary.is_changing || plan->kind == OPERATOR_CHAIN ||
+        plan->statement.object != SYNTAX_VIEW)
+        return ERR_OK;
+    enum err err = operator_plan_bind_chain(binding, error);
+    plan->summary.note = binding->chain.note ? binding->chain.note : plan->summary.note;
+    return err != ERR_INVALID || binding->chain.has_lossy_key ? err : ERR_OK;
+}
+
+/* EMIT FINAL is true of any row that never changes, but this spelling promises a wait. */
+static bool lacks_window(const struct operator_plan *plan)
+{
+    const struct syntax_statement *statement = &plan->statement;
+    const uint8_t *end = statement->select.data + statement->select.size;
+    struct slice rest =
+        slice_make(end, statement->text.size - (size_t)(end - statement->text.data));
+    (void)syntax_token_next(&rest);
+    struct syntax_token second = syntax_token_next(&rest);
+    return statement->emit == SYNTAX_EMIT_FINAL && syntax_token_is(&second, "ON") &&
+           !plan->summary.uses_watermark;
+}
+
+/* Sets out_is_newer if the error is that another node could not load the plan. */
+static enum err plan_new(struct operator_binding *binding, struct operator_plan **out,
+                         bool *out_is_newer, struct syntax_error *error)
+{
+    const struct operator_plan_request *request = binding->request;
+    struct operator_plan *plan = NULL;
+    enum err err = operator_plan_bind(binding, request->statement, error);
+    if (err == ERR_INVALID && !binding->bound.is_parsed)
+        explain_refusal(request, error);
+    if (!err)
+        err = plan_choose(binding, &plan, error);
+    if (!err && !plan->summary.note)
+        plan->summary.note = binding->bound.warning;
+    if (!err)
+        err = key_check(binding, plan, error);
+    if (!err && !binding->is_uncorrected && lacks_window(plan))
+        err = refuse(error, "The query has no window, so its rows would be written at once. Remove "
+                            "EMIT ON WINDOW CLOSE, or add ORDER BY on the column of the WATERMARK "
+                            "to wait for it.");
+    *out_is_newer =
+        !err && ((request->is_legacy && (binding->is_extended || plan->kind == OPERATOR_CHAIN)) ||
+                 (request->has_0_4 && operator_plan_is_after_0_4(plan->saved)));
+    if (*out_is_newer)
+        err = refuse(error, "This query needs types, functions or operators that a node of the "
+                            "cluster does not have. Upgrade all nodes first.");
+    arena_deinit(&binding->arena);
+    if (err)
+        operator_plan_free(plan);
+    else
+        *out = plan;
+    return err;
+}
+
+static bool continues(const struct operator_plan_request *request, struct operator_plan **plan)
+{
+    return (request->is_legacy || !operator_plan_inherit(plan, request->earlier, request->meter)) &&
+           operator_plan_continues(*plan, request->earlier);
+}
+
+/* The corrections since version 0.4 must not take the state from a query that is replaced, and must
+ * not refuse a statement that worked before a rolling upgrade began. */
+enum err operator_plan_new(const struct operator_plan_request *request, struct operator_plan **out,
+                           struct syntax_error *error)
+{
+    const struct operator_plan *earlier = request->earlier;
+    struct operator_plan *plan = NULL, *old = NULL;
+    struct syntax_error unused;
+    bool is_newer = false, is_old_newer;
+    if (request->statement->select.size > OPERATOR_SELECT_SIZE_MAX)
+        return refuse(error, "A continuous query is a SELECT of at most 64 KiB.");
+    enum err err =
+        plan_new(&(struct operator_binding){.request = request}, &plan, &is_newer, error);
+    bool is_repeated = earlier && earlier->statement.emit == request->statement->emit &&
+                       slice_equal(earlier->statement.select, request->statement->select);
+    bool needs_old = err ? err == ERR_INVALID && (is_newer || is_repeated)
+                         : earlier && !continues(request, &plan);
+    if (needs_old && !request->meter->err &&
+        !plan_new(&(struct operator_binding){.request = request, .is_uncorrected = true}, &old,
+                  &is_old_newer, &unused) &&
+        (!earlier || continues(request, &old))) {
+        old->summary.note =
+            is_newer
+                ? "The query has the meaning of version 0.4, because a node runs that version. "
+                  "Replace it with rebuild = true after the upgrade."
+                : "The query keeps the meaning of version 0.4, on which its state depends. "
+                  "The option rebuild = true applies the corrections of later versions.";
+        operator_plan_free(plan);
+        *out = old;
+        return ERR_OK;
+    }
+    operator_plan_free(old);
+    if (!err)
+        *out = plan;
+    return err;
+}

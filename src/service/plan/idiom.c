@@ -1,0 +1,206 @@
+// Corrects, refuses or reports the idioms of PostgreSQL to which SQLite gives another meaning.
+// SPDX-License-Identifier: Apache-2.0
+//
+// An idiom that is nonsense in SQLite gets PostgreSQL's meaning, or is refused. An idiom that is
+// valid in both keeps SQLite's meaning, with a warning. The operands are bound.
+#include <ctype.h>
+
+#include "service/plan/state.h"
+
+static bool is_call(const struct syntax_expr *expr, const char *names)
+{
+    return expr->kind == SYNTAX_EXPR_CALL && plan_node_is(expr->text, names);
+}
+
+static bool is_operator(const struct syntax_expr *expr, const char *signs)
+{
+    return expr->kind == SYNTAX_EXPR_BINARY && plan_node_is(expr->text, signs);
+}
+
+/* Returns the expression that defines a subquery's column, or the expression itself. */
+static const struct syntax_expr *origin_of(const struct syntax_expr *expr)
+{
+    while (expr->kind == SYNTAX_EXPR_NAME && expr->from && expr->from->query &&
+           expr->column < expr->from->query->cores->columns.count)
+        expr = expr->from->query->cores->columns.list[expr->column].expr;
+    return expr;
+}
+
+/* --- operators -------------------------------------------------------------------------------- */
+
+static bool has_parentheses(const struct binder *binder, const struct syntax_expr *expr)
+{
+    const struct syntax_token *first = &binder->plan->tree.tokens.list[expr->range.begin];
+    return syntax_token_is(first, "(") && first->last + 1 == expr->range.end;
+}
+
+void plan_idiom_arithmetic(struct binder *binder, struct syntax_expr *expr)
+{
+    struct syntax_expr *operands[] = {expr->operands, expr->operands->next};
+    for (size_t i = 0; i < COUNT_OF(operands) && !binder->request->is_uncorrected; i++) {
+        struct syntax_expr *operand = operands[i];
+        bool is_text = operand->type.kind == SYNTAX_TEXT;
+        if (is_operator(operand, "||") && !has_parentheses(binder, operand))
+            binder->plan->warning = "Unlike in PostgreSQL, || is evaluated before arithmetic. Put "
+                                    "the arithmetic in parentheses.";
+        /* SQLite would compute with the year. */
+        if (!is_text || operands[1 - i]->type.kind == SYNTAX_SPAN)
+            continue;
+        if (is_call(origin_of(operand), "date"))
+            plan_cast_to(binder, operand, BINDER_TYPE(DATE), false);
+        else if (is_call(origin_of(operand), "datetime") &&
+                 !plan_type_is_encoded(operands[1 - i]->type))
+            plan_node_refuse(binder, operand->range,
+                             "The function datetime() returns text. Cast it to TIMESTAMP, or add "
+                             "an INTERVAL.");
+    }
+}
+
+void plan_idiom_comparison(struct binder *binder, const struct syntax_expr *operands)
+{
+    bool has_member = false, has_spelling = false;
+    for (const struct syntax_expr *expr = operands; expr; expr = expr->next)
+        has_member |= is_operator(expr, "->>");
+    for (const struct syntax_expr *expr = operands; expr && has_member; expr = expr->next) {
+        struct slice text = plan_node_string(binder, expr);
+        double number;
+        has_spelling |=
+            text.data && (text_parse_double(text, &number) || plan_node_is(text, "true false"));
+    }
+    if (has_spelling)
+        binder->plan->warning = "Unlike in PostgreSQL, ->> returns a JSON number or boolean as a "
+                                "number, which equals no string. Compare it with a number, TRUE or "
+                                "FALSE, unless the JSON has a string there.";
+}
+
+/* --- calls ------------------------------------------------------------------------------------ */
+
+/* A difference of microseconds is a REAL of milliseconds. */
+static bool is_duration(const struct syntax_expr *expr)
+{
+    expr = origin_of(expr);
+    if (expr->type.kind != SYNTAX_REAL || !expr->operands)
+        return false;
+    const struct syntax_expr *first = expr->operands;
+    if (is_call(expr, "min max sum avg abs"))
+        return first->type.kind == SYNTAX_SPAN || is_duration(first);
+    return is_operator(expr, "/") && is_operator(first, "-") &&
+           (first->operands->type.kind == SYNTAX_TIMESTAMP ||
+            first->operands->next->type.kind == SYNTAX_TIMESTAMP);
+}
+
+bool plan_idiom_is_interval(const struct binder *binder, const struct syntax_expr *expr)
+{
+    return expr->type.kind == SYNTAX_SPAN ||
+           (!binder->request->is_uncorrected && is_duration(expr));
+}
+
+/* Returns true if AT TIME ZONE has made the value a local time. A time that is shifted to UTC is
+ * unchanged, and usually stands for a column without a zone that holds UTC. */
+static bool is_local(struct binder *binder, const struct syntax_expr *expr)
+{
+    expr = origin_of(expr);
+    plan_node_charge(binder, 1);
+    if (is_call(expr, "timezone"))
+        return !plan_node_is(plan_node_string(binder, expr->operands), "UTC");
+    if (is_operator(expr, "- * /"))
+        return is_local(binder, expr->operands) && !is_local(binder, expr->operands->next);
+    if (!is_operator(expr, "+") &&
+        !is_call(expr, "date_trunc date_bin date_add epoch_ms min max coalesce leat_time_bucket "
+                       "leat_add_months leat_timestamp_date leat_date_timestamp"))
+        return false;
+    for (const struct syntax_expr *operand = expr->operands; operand; operand = operand->next)
+        if (is_local(binder, operand))
+            return true;
+    return false;
+}
+
+void plan_idiom_localize(struct binder *binder, struct syntax_expr *call)
+{
+    struct syntax_expr *zone = call->operands, *time = zone->next;
+    struct slice own = binder->request->time_zone;
+    call->operands = time;
+    time->next = zone;
+    zone->next = NULL;
+    call->text = SLICE_LITERAL("convert_tz");
+    plan_node_append(call, plan_node_quoted(binder, own.data ? own : SLICE_LITERAL("UTC")));
+}
+
+static bool is_number_pattern(struct slice pattern)
+{
+    bool has_digits = false;
+    for (size_t i = 0; i < pattern.size; i++) {
+        if (!strchr("09.,$%+- DGLSVFMIPR", toupper(pattern.data[i])))
+            return false;
+        has_digits |= isdigit(pattern.data[i]) != 0;
+    }
+    return has_digits;
+}
+
+/* Returns pow(10, max(-digits, 0)). */
+static struct syntax_expr *unit_of(struct binder *binder, const struct syntax_expr *digits)
+{
+    struct syntax_expr *power = plan_node_copy(binder, digits);
+    struct syntax_expr *unit = plan_node_literal(binder, SLICE_LITERAL("10"));
+    plan_node_enclose(binder, power, SYNTAX_EXPR_UNARY, "-");
+    plan_node_call(binder, power, "max");
+    plan_node_append_integer(binder, power, 0);
+    plan_node_call(binder, unit, "pow");
+    plan_node_append(unit, power);
+    return unit;
+}
+
+/* SQLite takes negative digits for 0. */
+void plan_idiom_round(struct binder *binder, struct syntax_expr *call)
+{
+    struct syntax_expr *value = call->operands, *digits = value->next;
+    if (!digits || digits->kind == SYNTAX_EXPR_LITERAL || binder->request->is_uncorrected)
+        return;
+    plan_node_enclose(binder, value, SYNTAX_EXPR_BINARY, "/");
+    plan_node_append(value, unit_of(binder, digits));
+    plan_node_enclose(binder, call, SYNTAX_EXPR_BINARY, "*");
+    plan_node_append(call, unit_of(binder, digits));
+    call->type = BINDER_TYPE(REAL);
+}
+
+void plan_idiom_call(struct binder *binder, struct syntax_expr *call)
+{
+    const struct syntax_expr *second = call->operands ? call->operands->next : NULL;
+    double number;
+    if (!second || binder->request->is_uncorrected)
+        return;
+    if (is_call(call, "timezone") && is_local(binder, second))
+        plan_idiom_localize(binder, call);
+    struct slice text =
+        is_call(call, "to_char substr substring") ? plan_node_string(binder, second) : SLICE_NULL;
+    if (text.data && is_call(call, "to_char") && is_number_pattern(text) &&
+        call->operands->type.kind != SYNTAX_TIMESTAMP && call->operands->type.kind != SYNTAX_DATE)
+        plan_node_refuse(binder, second->range,
+                         "The function to_char() formats only times. For a number, write "
+                         "printf('%%.2f', x).");
+    if (text.data && !is_call(call, "to_char") && !text_parse_double(text, &number))
+        plan_node_refuse(binder, second->range,
+                         "The function substring() takes a position. For a pattern, write "
+                         "regexp_extract(s, pattern).");
+}
+
+/* --- literals --------------------------------------------------------------------------------- */
+
+bool plan_idiom_bytea(struct binder *binder, struct syntax_expr *cast)
+{
+    bool may_be = cast->target.kind == SYNTAX_BLOB && !binder->request->is_uncorrected;
+    struct slice text = may_be ? plan_node_string(binder, cast->operands) : SLICE_NULL;
+    bool is_bytea = false; /* the parser has renamed the type */
+    for (uint32_t at = cast->range.begin; text.data && at < cast->range.end; at++)
+        is_bytea |= syntax_token_is(&binder->plan->tree.tokens.list[at], "BYTEA");
+    if (!is_bytea || !memchr(text.data, '\\', text.size))
+        return false;
+    const char *digits = (const char *)text.data + 2;
+    if (text.size % 2 != 0 || memcmp(text.data, "\\x", 2) != 0 ||
+        strspn(digits, "0123456789abcdefABCDEF") != text.size - 2)
+        plan_node_refuse(binder, cast->operands->range,
+                         "Write bytes as pairs of hexadecimal digits, such as '\\x00ff'::bytea.");
+    plan_node_replace(cast, plan_node_literal(binder, plan_node_format(binder, "x'%s'", digits)));
+    cast->type = BINDER_TYPE(BLOB);
+    return true;
+}
