@@ -246,27 +246,15 @@ class ClusterTest(Case):
 
     def test_the_backups_of_running_nodes(self):
         copied = self.return_to_backups(lambda: None)
-        self.raise_the_epoch(self.log)
         self.release(HELD)
         self.continues(self.log, copied)
         self.finish()
 
-    def test_backups_whose_leader_epoch_is_behind_need_a_new_cluster(self):
+    def test_backups_whose_leader_epoch_is_far_behind(self):
         copied = self.return_to_backups(lambda: [self.log.lead(node) for node in self.nodes * 5])
-        self.until(lambda: "restore the bucket in a new cluster" in "".join(self.warnings()),
-                   self.warnings)
-        self.restore_in_a_new_cluster(copied)
-
-    def raise_the_epoch(self, log):
-        """Restarts the leader as long as it reports that its epoch is behind the bucket's."""
-        def is_decided():
-            leader = log.leader()
-            epoch = log.describe()[1]["leader_epoch"]
-            return log.offset(tiered.LATEST) is not None or (
-                f"metadata is at {epoch};" in tiered.warning(leader.http_port) and leader)
-        while (leader := self.until(is_decided, self.warnings)) is not True:
-            leader.run("systemctl restart leat")
-            self.until(lambda: leader.report()["state"] == "running", leader.report)
+        self.continues(self.log, copied)
+        self.release(HELD)
+        self.finish()
 
     def return_to_an_exact_copy(self, *args):
         """Returns the ends of the copy and of the bucket."""
@@ -296,7 +284,6 @@ class ClusterTest(Case):
 
     def test_an_exact_copy_continues_after_the_bucket(self):
         _, copied = self.return_to_an_exact_copy(*RECOVER)
-        self.raise_the_epoch(self.log)
         self.continues(self.log, copied)
         self.release(HELD)
         self.finish()

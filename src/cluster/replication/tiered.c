@@ -7,6 +7,7 @@
 #include "cluster/replication/tiered.h"
 
 #include "cluster/metadata/buckets.h"
+#include "cluster/replication/log_dirs.h"
 #include "cluster/replication/throttle.h"
 #include "lib/base/text_setting.h"
 
@@ -74,6 +75,8 @@ bool cluster_tiered_holds(const struct cluster_home *home, struct cluster_replic
     if (!is_tiered || !may_lack_records(home, replica))
         return false;
     enum err err = store_remote_prepare_lead(replica->log, replica->leader_epoch);
+    if (err == ERR_EPOCH_STALE) /* each election raises the epoch of restored metadata */
+        cluster_log_dirs_yield(replica, true);
     if (err)
         return err != ERR_NOT_FOUND;
     struct slice name = name_of(home, replica);

@@ -151,11 +151,10 @@ static enum err lead_run(struct tier_work *work)
     enum err err = tier_history_find(&work->scope, &history);
     if (!err && history.epoch - work->scope.mapping->shift > prepared->range.epoch) {
         diag_set(work->scope.diag,
-                 "the bucket has the leader epoch %d, but the metadata is at %d; if that comes "
-                 "from a backup, restart the leader until it has caught up, or restore the bucket "
-                 "in a new cluster",
+                 "the bucket has the leader epoch %d, but the metadata is at %d; the leaders hand "
+                 "over until it has caught up",
                  history.epoch - work->scope.mapping->shift, prepared->range.epoch);
-        err = ERR_FENCED;
+        err = ERR_EPOCH_STALE;
     }
     if (!err)
         err = history_compare(prepared, &history, &is_ahead);
@@ -181,7 +180,7 @@ enum err tier_resume_prepare_lead(struct store_log *log, int32_t leader_epoch)
         if (!prepared->work.job.err)
             return prepared->base.end > 0 ? ERR_OK : ERR_NOT_FOUND;
         if (tier_state_now_ns(state) - prepared->loaded_ns < REPEAT_NS)
-            return ERR_AGAIN;
+            return prepared->work.job.err == ERR_EPOCH_STALE ? ERR_EPOCH_STALE : ERR_AGAIN;
     }
     tier_resume_forget(state);
     prepared = state->resume = tier_work_new(state, &ops, sizeof(*prepared));
