@@ -145,7 +145,8 @@ class Large(bucket.Bucket):
         at = bisect.bisect(self.keys, after)
         page = {key: self.objects[key] for key in self.keys[at:at + self.page_size + 1]}
         return bucket.Bucket.list(
-            types.SimpleNamespace(objects=page, modified={}, page_size=self.page_size), query)
+            types.SimpleNamespace(objects=page, modified={}, page_size=self.page_size,
+                                  is_listed=self.is_listed), query)
 
     def put(self, key: str, *rest: Any) -> Any:
         if self.keys and key.endswith(".v2"):

@@ -277,8 +277,10 @@ class RestoreTest(Case):
         self.wait_warning(old, "a later history")
         with log.client() as client:
             self.assertEqual(client.delete_topic(log.name), 0)
-        tiered.release(old.http_port)
-        case.eventually(lambda: "stay in the bucket" in old.tail(), tiered.WAIT_S)
+        count = self.bucket.requests.count(("LIST", "p/ledgers/"))
+        case.eventually(lambda: self.bucket.requests.count(("LIST", "p/ledgers/")) > count + 1,
+                        tiered.WAIT_S)
+        self.assertFalse([key for key in list(self.bucket.objects) if "/trash/" in key])
         self.assertEqual(self.objects(), before)
         copy.check(2)
 

@@ -1,5 +1,6 @@
 """A server uses only the objects that its ledger names, and waits if the bucket is ahead of it."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import re
 import shutil
 import unittest
@@ -68,15 +69,71 @@ class LedgerTest(faults.Case):
     def restored(self, log, *args):
         """Checks that an empty server restores the records of this log."""
         end = log.offset(tiered.EARLIEST_LOCAL)
-        copy = tiered.Log(log.name, self.node("--recover", "bucket", *args).start().port)
+        server = self.node("--recover", "bucket", *args).start()
+        copy = tiered.Log(log.name, server.port)
         copy.sent = {offset: log.sent[offset] for offset in range(end)}
         copy.check()
+        return server
 
     def test_a_restore_takes_the_history_that_was_released(self):
         _, _, new, fork = self.part()
         tiered.release(new.http_port)
         fork.wait_tiered()
         self.restored(fork)
+
+    def create(self, server, name):
+        log = tiered.Log(name, server.port)
+        with log.client() as client:
+            self.assertEqual(client.create_topic(name, 1, tiered.SETTINGS)[0], 0)
+        log.fill(2)
+        return log
+
+    def described(self):
+        return {json.loads(data)["name"]: key for key, data in list(self.bucket.objects.items())
+                if "/topics/" in key}
+
+    def test_a_release_gives_up_a_later_restore_and_its_topics(self):
+        self.trash = '"1h"'
+        old = self.node()
+        log = self.begin(old)
+        log.fill(2)
+        log.wait_tiered()
+        new, fork = self.copy(old, log)
+        old.kill()
+        restored = self.node("--recover", "bucket").start()
+        with tiered.Log(log.name, restored.port).client() as client:
+            self.assertEqual(client.delete_topic(log.name), 0)
+        for name in log.name, "abandoned":
+            self.create(restored, name).wait_tiered()
+        case.eventually(lambda: "abandoned" in self.described(), tiered.WAIT_S)
+        restored.kill()
+
+        self.wait_warning(new.start(), OVERTAKEN)
+        later = self.create(new, "later")
+        tiered.release(new.http_port)
+        fork.fill(2)
+        fork.wait_tiered()
+        later.wait_tiered()
+        server = self.restored(fork)
+        self.assertIn("omits the topic abandoned", server.tail())
+        self.assertIn("restored 2 topics", server.tail())
+
+    def test_a_restore_takes_the_descriptions_of_both_ids_of_a_restored_server(self):
+        first = self.node()
+        log = self.begin(first)
+        log.fill(2)
+        self.create(first, "other").wait_tiered()
+        log.wait_tiered()
+        key = case.eventually(lambda: self.described().get(log.name), tiered.WAIT_S)
+        earlier = self.bucket.objects[key]
+        first.kill()
+        second = self.node("--recover", "bucket").start()
+        cluster = json.loads(earlier)["cluster"].encode()
+        case.eventually(lambda: not any(cluster in self.bucket.objects[each]
+                                        for each in self.described().values()), tiered.WAIT_S)
+        second.kill()
+        self.bucket.objects[key] = earlier
+        self.assertIn("restored 2 topics", self.node("--recover", "bucket").start().tail())
 
     def test_an_operator_chooses_between_two_histories(self):
         old = self.node()

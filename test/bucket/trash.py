@@ -91,6 +91,20 @@ class TrashTest(faults.Case):
         log.check(1)
         self.assertEqual((self.keys("/trash/"), len(self.keys("/topics/"))), ([], 1))
 
+    def test_the_journal_of_a_deleted_topic_is_not_replayed_after_its_restore(self):
+        server, log, end = self.tiered_log(2)
+        for _ in range(2):  # the second deletion is that of a restored log
+            self.trim(log, 1)
+            self.delete(log)
+            server.args = ["--recover", "bucket", "--before", LONG_AGO]
+            server.restart(kill=True)
+            log.sent = {offset: log.sent[offset] for offset in range(end)}
+            self.assertEqual(log.append(tiered.filler(7)), end)
+            server.args = []
+            server.restart(kill=True)
+            log.check()
+            case.eventually(lambda: self.keys("/topics/"), tiered.WAIT_S)
+
     def test_a_deleted_topic_stays_if_its_name_is_taken(self):
         server, log, _ = self.tiered_log(2)
         self.delete(log)

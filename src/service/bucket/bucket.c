@@ -41,6 +41,7 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
                                                .keys = &bucket->keys,
                                                .ledger = &bucket->ledger.names,
                                                .stamp = bucket_ledger_stamp,
+                                               .writer = bucket->ledger.stamp.writer,
                                                .is_key_new = bucket->recorded_key_id < 0 ||
                                                              options->accepts_key,
                                                .is_held = &bucket->trash.is_held,

@@ -17,11 +17,23 @@ struct choice {
     struct bucket *bucket;
     struct s3_client *client;
     struct tier_ledger *seen;
+    struct tier_branch *branches; /* all ledgers in the bucket */
     struct text candidates;
+    struct text ids;      /* of the counted clusters, each with its NUL */
     struct text clusters; /* "ID (topic NAME), ..."; a deleted topic counts only for this cluster */
     unsigned cluster_count;
     bool has_own;
 };
+
+/* A restore gives a server a new id, and its descriptions get that id one after the other. */
+static bool is_same(const struct choice *choice, const char *one, const char *other)
+{
+    const struct tier_branch *each = choice->branches;
+    while (each && !(tier_ledger_has_cluster(&each->ledger, one) &&
+                     tier_ledger_has_cluster(&each->ledger, other)))
+        each = each->next;
+    return each || strcmp(one, other) == 0;
+}
 
 /* A running cluster has its own topics already, unless it is to undo their deletion. */
 static void cluster_note(struct choice *choice, const char *id, struct slice topic)
@@ -30,10 +42,11 @@ static void cluster_note(struct choice *choice, const char *id, struct slice top
     bool is_own = strcmp(id, choice->bucket->cluster_id) == 0;
     if (is_own && options->maps && !options->before_ms)
         return;
-    choice->has_own |= is_own;
-    if (choice->clusters.size > 0 &&
-        memmem(choice->clusters.data, choice->clusters.size, id, strlen(id)))
-        return;
+    choice->has_own |= is_same(choice, id, choice->bucket->cluster_id);
+    for (size_t at = 0; at < choice->ids.size; at += strlen(choice->ids.data + at) + 1)
+        if (is_same(choice, id, choice->ids.data + at))
+            return;
+    text_add(&choice->ids, slice_make(id, strlen(id) + 1));
     text_add_format(&choice->clusters, "%s%s (topic %.*s)", choice->cluster_count++ ? ", " : "", id,
                     (int)MIN(topic.size, (size_t)40), (const char *)slice_or_empty(topic).data);
 }
@@ -65,9 +78,10 @@ static enum err description_found(void *arg, const struct s3_entry *entry)
     arena_deinit(&arena);
     text_deinit(&bytes);
     text_add(&choice->candidates, slice_make(&found, sizeof(found)));
-    return choice->candidates.failed || choice->clusters.failed ? ERR_NO_MEMORY
-           : err == ERR_CORRUPT                                 ? ERR_OK
-                                                                : err;
+    return choice->candidates.failed || choice->clusters.failed || choice->ids.failed
+               ? ERR_NO_MEMORY
+           : err == ERR_CORRUPT ? ERR_OK
+                                : err;
 }
 
 static enum err candidates_take(const struct choice *choice, struct text *out, struct diag *diag)
@@ -83,7 +97,7 @@ static enum err candidates_take(const struct choice *choice, struct text *out, s
             log_error(core_logger(choice->bucket->core), "bucket",
                       "the restore omits %s, which cannot be read or names no cluster",
                       bucket_description_key(each.description).text);
-        if (from && strcmp(each.cluster, from) != 0)
+        if (from && !is_same(choice, each.cluster, from))
             continue;
         text_add(out, slice_make(&each.description, sizeof(each.description)));
         if (each.cluster[0])
@@ -107,7 +121,9 @@ enum err bucket_choice_make(struct bucket *bucket, struct s3_client *client, str
     struct choice choice = {.bucket = bucket, .client = client, .seen = seen};
     struct s3_listing listing = {
         .prefix = BUCKET_TOPICS_DIR, .each = description_found, .arg = &choice};
-    enum err err = s3_list(client, &listing);
+    enum err err = tier_branch_find(&(struct tier_ledger){0}, client, &choice.branches);
+    if (!err)
+        err = s3_list(client, &listing);
     listing.prefix = BUCKET_TRASH_DIR;
     if (!err && bucket->options.before_ms > 0)
         err = s3_list(client, &listing);
@@ -120,5 +136,7 @@ enum err bucket_choice_make(struct bucket *bucket, struct s3_client *client, str
     }
     text_deinit(&choice.candidates);
     text_deinit(&choice.clusters);
+    text_deinit(&choice.ids);
+    tier_branch_free(choice.branches);
     return err;
 }

@@ -3,10 +3,13 @@
 //
 // A description in the trash is the marker of its topic's deletion. It keeps its bytes, so an
 // encrypted one is still bound to its key below "topics/". An empty marker has no description.
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "lib/base/slice_prefix.h"
+#include "lib/json/json.h"
 #include "service/bucket/state.h"
+#include "store/tier/tier_object.h"
 
 #define DESCRIPTION_SIZE_MAX ((size_t)1 << 20)
 
@@ -50,6 +53,27 @@ enum err bucket_description_read(struct bucket *bucket, struct s3_client *client
         return err;
     diag_set(diag, "it is damaged, or needs another key than bucket.key_file");
     return ERR_CORRUPT;
+}
+
+void bucket_description_stamp_add(struct text *description, struct tier_stamp stamp)
+{
+    if (description->size == 0 || stamp.number == 0)
+        return;
+    description->size--; /* the closing brace */
+    text_add_format(description, ",\"stamp\":\"%" PRIu64 "-%" PRIu64 "\"}", stamp.writer,
+                    stamp.number);
+}
+
+struct tier_stamp bucket_description_stamp(struct slice description)
+{
+    uint64_t fields[2] = {0};
+    struct json_node *root;
+    struct arena arena;
+    arena_init(&arena, 0);
+    if (json_parse(description, JSON_TREE_UNIQUE, &arena, &root) == ERR_OK)
+        (void)tier_object_numbers(json_get_string(root, "stamp"), 0, fields, COUNT_OF(fields));
+    arena_deinit(&arena);
+    return (struct tier_stamp){fields[0], fields[1]};
 }
 
 enum err bucket_description_move(struct s3_client *client, struct bucket_description from)

@@ -286,6 +286,9 @@ static void round_end(struct bucket *bucket)
         if (ledger->is_behind && ledger->behind_ns == 0)
             ledger->behind_ns = now_ns + BEHIND_NS;
     }
+    /* A restore needs the description of a topic as soon as its records can leave the disk. */
+    if (!ledger->err && ledger->is_numbered && bucket->topics.failures > 0)
+        core_timer_set(bucket->core, &bucket->topics.timer, now_ns);
     while ((node = list_pop_front(&ledger->served)))
         job_forward(bucket, LIST_ENTRY(node, struct tier_job, node), ledger->err);
     /* A cluster's registry is often unavailable for some seconds after a start. */

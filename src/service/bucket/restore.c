@@ -47,6 +47,8 @@ struct bucket_restore {
     /* the current topic */
     struct bucket_description topic;
     struct uuid id; /* on this server or cluster; zero if it does not exist */
+    bool is_new;    /* this restore creates it */
+    bool is_abandoned;
     struct text description;
     struct arena arena;
     struct broker_topic_create create;
@@ -93,8 +95,8 @@ static void name_refuse(struct bucket_restore *restore)
 {
     const struct slice name = restore->create.name;
     if (!restore->topic.is_trashed) {
-        topic_fail(restore, "another topic has its name; move the description of the unwanted one "
-                            "away");
+        topic_fail(restore, "another topic has its name; delete that topic, or move the unwanted "
+                            "description away");
         return;
     }
     log_error(core_logger(restore->bucket->core), "bucket",
@@ -163,7 +165,7 @@ static void partition_next(struct bucket_restore *restore, struct slot *slot)
         (restore->left_count == 1 && restore->running_count > 0))
         return;
     uint32_t index = --restore->left_count;
-    *slot = (struct slot){.restore.call.done = partition_done,
+    *slot = (struct slot){.restore = {.call.done = partition_done, .is_new = restore->is_new},
                           .all = restore,
                           .index = index,
                           .job = {.run = map_run, .done = map_done},
@@ -404,8 +406,19 @@ static bool description_parse(struct bucket_restore *restore)
 static enum err description_read(struct tier_job *job, struct s3_client *client)
 {
     struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
-    return bucket_description_read(restore->bucket, client, restore->topic, &restore->description,
-                                   &job->diag);
+    struct bucket *bucket = restore->bucket;
+    enum err err =
+        bucket_description_read(bucket, client, restore->topic, &restore->description, &job->diag);
+    restore->is_abandoned =
+        !err && tier_ledger_standing(&bucket->ledger.names,
+                                     bucket_description_stamp(text_slice(&restore->description))) ==
+                    TIER_DISREGARDED;
+    if (!restore->is_abandoned)
+        return err;
+    /* The other history may have replaced the description of a topic that both have. */
+    err = tier_topic_find_named(&bucket->ledger.names, client, &restore->topic.id);
+    restore->is_abandoned = err == ERR_NOT_FOUND;
+    return restore->is_abandoned ? ERR_OK : err;
 }
 
 static void description_done(struct tier_job *job)
@@ -418,6 +431,15 @@ static void description_done(struct tier_job *job)
         topic_fail(restore, job->err ? job->diag.text : "it is damaged, or from a later release");
         return;
     }
+    if (restore->is_abandoned &&
+        !broker_topic_find_id(core, BROKER_SCOPE_BOTH, &restore->topic.id)) {
+        log_warn(
+            core_logger(core), "bucket",
+            "the restore omits the topic %.*s, because only a history that was given up has it",
+            (int)restore->create.name.size, (const char *)restore->create.name.data);
+        topic_next(restore);
+        return;
+    }
     if (restore->cluster_id) {
         claim(restore);
         return;
@@ -425,6 +447,7 @@ static void description_done(struct tier_job *job)
     const struct broker_topic *topic =
         broker_topic_find_id(core, BROKER_SCOPE_LOCAL, &restore->topic.id);
     restore->id = restore->topic.id;
+    restore->is_new = !topic;
     if (topic)
         settings_adopt(restore, topic);
     else

@@ -150,6 +150,9 @@ struct bucket_key {
 struct bucket_key bucket_description_key(struct bucket_description description);
 /* Returns false if the key is not that of a description. */
 NODISCARD bool bucket_description_parse(struct slice key, struct bucket_description *out);
+/* Adds the stamp to a description in clear, and reads it; it is zero if there is none. */
+void bucket_description_stamp_add(struct text *description, struct tier_stamp stamp);
+struct tier_stamp bucket_description_stamp(struct slice description);
 /* The others are for jobs. Replaces out with the stored bytes. */
 NODISCARD enum err bucket_description_get(struct s3_client *client,
                                           struct bucket_description description, struct text *out);

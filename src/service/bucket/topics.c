@@ -1,11 +1,12 @@
 // Describes the tiered topics in the bucket, and moves deleted ones into the trash.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The description "topics/TOPICID.json" has the id under which the objects are stored. It
-// is {"version": 1, "cluster", "name", "partitions", "settings": {}}; 0.4 wrote no cluster id.
-// With a key it is encrypted, and ends in ".sealed". The catalogue has the key "tier/" and the
-// topic id (16 bytes) for each such local topic, and for each deleted cluster topic that is not in
-// the trash yet. Its value is a version byte, 1. An entry without a topic is a deletion.
+// The description "topics/TOPICID.json" has the id under which the objects are stored. It is
+// {"version": 1, "cluster", "name", "partitions", "settings": {}, "stamp": "WRITER-NUMBER"}; 0.4
+// wrote no cluster id and no stamp. With a key it is encrypted, and ends in ".sealed". The
+// catalogue has the key "tier/" and the topic id (16 bytes) for each such local topic, and for each
+// deleted cluster topic that is not in the trash yet. Its value is a version byte, 1. An entry
+// without a topic is a deletion.
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -158,7 +159,7 @@ static enum err job_run(struct tier_job *job, struct s3_client *client)
     struct os *os = bucket->options.s3.os;
     uint8_t salt[16];
     struct tier_topic *ids = &topics->ids;
-    ids->has_ledger |= job->stamp.number > 0 && !topics->deletes;
+    ids->has_ledger = job->stamp.number > 0 && !topics->deletes;
     enum err err = tier_keys_sync(&bucket->keys, client);
     if (!err && bucket->options.maps && uuid_equal(&ids->id, &ids->stored))
         err = tier_topic_find(client, ids, !topics->deletes, &job->diag);
@@ -173,6 +174,9 @@ static enum err job_run(struct tier_job *job, struct s3_client *client)
     if (topics->deletes)
         return err;
     os->ops->random(os, salt, sizeof(salt));
+    bucket_description_stamp_add(text, job->stamp);
+    if (!err && text->failed)
+        err = ERR_NO_MEMORY;
     if (!err && text->size > 0 && key->id && !tier_seal_text(key, name.text, salt, text))
         err = ERR_NO_MEMORY;
     if (!err)
@@ -263,8 +267,11 @@ static void job_submit(struct bucket *bucket)
     struct bucket_topics *topics = &bucket->topics;
     bool is_stamped = topics->is_stamped && !atomic_load(&bucket->ledger.names.is_doubted);
     topics->is_stamped = true;
-    topics->job = (struct tier_job){
-        .run = job_run, .done = job_done, .core = bucket->core, .lane = TIER_LANE_LIST};
+    topics->job = (struct tier_job){.run = job_run,
+                                    .done = job_done,
+                                    .core = bucket->core,
+                                    .lane = TIER_LANE_LIST,
+                                    .stamp = topics->job.stamp};
     if (is_stamped)
         tier_pool_forward(bucket->pool, bucket->core, &topics->job);
     else
@@ -289,14 +296,12 @@ static void job_start(struct bucket *bucket, struct bucket_topic *topic)
         schedule(topic, RETRY_NS);
     } else if (topic->is_deleted || !topic->is_described || topic->crc != topics->crc) {
         topics->current = topic;
-        topics->ids =
-            (struct tier_topic){.id = topic->id,
-                                .stored = topic->stored,
-                                .is_deleted = topic->is_deleted,
-                                .has_ledger = !topic->is_deleted && bucket->ledger.is_formatted,
-                                .is_checked = topic->is_checked,
-                                .epochs = topic->epochs,
-                                .epoch_count = topic->epoch_count};
+        topics->ids = (struct tier_topic){.id = topic->id,
+                                          .stored = topic->stored,
+                                          .is_deleted = topic->is_deleted,
+                                          .is_checked = topic->is_checked,
+                                          .epochs = topic->epochs,
+                                          .epoch_count = topic->epoch_count};
         topics->deletes = topic->is_deleted;
         /* Invariants 1 and 3: only a recorded deletion purges, and never during a restore. */
         DCHECK(!topics->deletes || (topic->is_recorded && !live && !bucket->options.restores));

@@ -32,6 +32,7 @@ struct tier {
     struct tier_keys *keys;
     struct tier_ledger *ledger;
     void (*stamp)(void *arg, struct tier_job *job);
+    uint64_t writer;
     char owner[UUID_TEXT_SIZE + 1];
     _Atomic bool is_paused;
     _Atomic bool *is_held; /* see lib/s3/trash.h */

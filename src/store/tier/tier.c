@@ -346,6 +346,7 @@ enum err tier_open(const struct tier_options *options, struct tier **out)
     tier->keys = options->keys;
     tier->ledger = options->ledger;
     tier->stamp = options->stamp;
+    tier->writer = options->writer;
     tier->store = store;
     tier->pool = options->pool;
     tier->is_halted = options->is_halted;

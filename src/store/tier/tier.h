@@ -17,6 +17,7 @@ struct tier_options {
     /* Called on core 0 with a job that will write. It sets the stamp and calls tier_pool_forward().
      * Without it, objects have the names of release 0.4. */
     void (*stamp)(void *arg, struct tier_job *job);
+    uint64_t writer; /* of this process; 0 without stamps */
     bool is_key_new; /* earlier objects may have another key, so each log looks for them */
     /* These two are as in the options of the pool's clients. Retention waits during a hold. */
     _Atomic bool *is_held;
@@ -70,6 +71,9 @@ NODISCARD enum err tier_topic_check(const struct tier *tier, struct s3_client *c
 /* Adds the stamps of all the topic's objects to `seen`. */
 NODISCARD enum err tier_topic_stamps(struct s3_client *client, const struct uuid *stored,
                                      struct tier_ledger *seen);
+/* Returns ERR_NOT_FOUND if the ledger names no object of the topic. */
+NODISCARD enum err tier_topic_find_named(struct tier_ledger *ledger, struct s3_client *client,
+                                         const struct uuid *stored);
 /* Deletes the objects of a topic whose marker has aged. Returns ERR_AGAIN after 1,000 objects. */
 NODISCARD enum err tier_topic_purge(struct s3_client *client, const struct uuid *stored,
                                     int64_t marked_ms);

@@ -72,11 +72,20 @@ void tier_ledger_add(struct tier_ledger *ledger, struct tier_stamp stamp, bool c
     ledger->change_count++;
 }
 
-void tier_ledger_add_cluster(struct tier_ledger *ledger, const char *cluster_id)
+static uint64_t writer_of(const char *cluster_id)
 {
     static const uint64_t key[2];
-    tier_ledger_add(ledger, (struct tier_stamp){hash_siphash(key, slice_text(cluster_id)), 0},
-                    false);
+    return hash_siphash(key, slice_text(cluster_id));
+}
+
+void tier_ledger_add_cluster(struct tier_ledger *ledger, const char *cluster_id)
+{
+    tier_ledger_add(ledger, (struct tier_stamp){writer_of(cluster_id), 0}, false);
+}
+
+bool tier_ledger_has_cluster(const struct tier_ledger *ledger, const char *cluster_id)
+{
+    return find(ledger, writer_of(cluster_id)) != NULL;
 }
 
 struct tier_relation tier_ledger_relate(const struct tier_ledger *ledger,

@@ -49,6 +49,7 @@ enum tier_standing tier_ledger_standing(const struct tier_ledger *ledger, struct
 void tier_ledger_add(struct tier_ledger *ledger, struct tier_stamp stamp, bool closes);
 /* Adds a writer without numbers for a cluster id, so that all ledgers of that cluster share one. */
 void tier_ledger_add_cluster(struct tier_ledger *ledger, const char *cluster_id);
+bool tier_ledger_has_cluster(const struct tier_ledger *ledger, const char *cluster_id);
 /* Replaces the contents of out. */
 void tier_ledger_encode(const struct tier_ledger *ledger, struct text *out);
 /* Adds all entries of an encoded ledger. Returns ERR_CORRUPT or ERR_NO_MEMORY. */

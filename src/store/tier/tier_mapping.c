@@ -190,6 +190,7 @@ enum err tier_map(const struct tier *tier, struct s3_client *client, struct tier
         return err;
     uuid_to_text(&map->key.topic, owner.id);
     owner.epoch = mapping.shift;
+    owner.writer = tier->writer;
     return tier_owner_put(&scope, &owner);
 }
 

@@ -2,10 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The object "owner" has "CLUSTERID EPOCH" of the last restore, or nothing. The text " ledger"
-// follows from the first object with a stamp on. Release 0.4 takes that for damage, so it neither
-// copies, deletes nor restores a log of which it would see only a part.
+// follows from the first object with a stamp on, and after a restore also " WRITER". Release 0.4
+// takes that for damage, so it neither copies, deletes nor restores a log of which it would see
+// only a part.
 #include "store/tier/tier_owner.h"
 
+#include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
 
@@ -21,14 +23,14 @@ static struct tier_name name_of(const struct tier_scope *scope)
 
 static bool parse(struct slice text, struct tier_owner *out)
 {
+    const uint8_t *mark = text.size > 0 ? memmem(text.data, text.size, MARK, strlen(MARK)) : NULL;
+    size_t size = mark ? (size_t)(mark - text.data) : text.size;
     uint64_t epoch;
-    out->has_ledger = text.size >= strlen(MARK) &&
-                      memcmp(text.data + text.size - strlen(MARK), MARK, strlen(MARK)) == 0;
-    text.size -= out->has_ledger ? strlen(MARK) : 0;
-    if (text.size <= sizeof(out->id))
-        return text.size == 0 && out->has_ledger;
-    if (!text_parse_u64(slice_make(text.data + sizeof(out->id), text.size - sizeof(out->id)),
-                        &epoch) ||
+    out->has_ledger = mark != NULL;
+    (void)tier_object_numbers(text, size + strlen(MARK " "), &out->writer, 1);
+    if (size <= sizeof(out->id))
+        return size == 0 && out->has_ledger;
+    if (!text_parse_u64(slice_make(text.data + sizeof(out->id), size - sizeof(out->id)), &epoch) ||
         epoch >= INT32_MAX - 1)
         return false;
     memcpy(out->id, text.data, UUID_TEXT_SIZE);
@@ -53,9 +55,11 @@ enum err tier_owner_get(const struct tier_scope *scope, struct tier_owner *out)
 enum err tier_owner_put(const struct tier_scope *scope, const struct tier_owner *owner)
 {
     char text[TEXT_SIZE_MAX] = MARK;
-    if (owner->id[0])
-        (void)snprintf(text, sizeof(text), "%s %d%s", owner->id, owner->epoch,
-                       owner->has_ledger ? MARK : "");
+    if (owner->id[0] && owner->has_ledger)
+        (void)snprintf(text, sizeof(text), "%s %d" MARK " %" PRIu64, owner->id, owner->epoch,
+                       owner->writer);
+    else if (owner->id[0])
+        (void)snprintf(text, sizeof(text), "%s %d", owner->id, owner->epoch);
     const struct s3_body body = {
         .size = strlen(text), .data = text, .only_if_absent = !owner->id[0]};
     return tier_walk_put(scope, name_of(scope).text, body);
@@ -67,7 +71,11 @@ enum err tier_owner_check(const struct tier_scope *scope, const struct tier_owne
     enum err err = tier_owner_get(scope, &owner);
     if (err)
         return err;
-    if (owner.id[0] && (strcmp(owner.id, self->id) != 0 || owner.epoch > self->epoch)) {
+    bool is_given_up =
+        tier_ledger_standing(scope->ledger, (struct tier_stamp){owner.writer, UINT64_MAX}) ==
+        TIER_DISREGARDED;
+    if (owner.id[0] && !is_given_up &&
+        (strcmp(owner.id, self->id) != 0 || owner.epoch > self->epoch)) {
         atomic_store(&scope->ledger->is_doubted, true);
         diag_set(scope->diag, "another server has restored it from the bucket, so this one neither "
                               "copies nor deletes its records");

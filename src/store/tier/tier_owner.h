@@ -7,10 +7,11 @@
 struct tier_owner {
     char id[UUID_TEXT_SIZE + 1]; /* empty if the log was never restored */
     int32_t epoch;
+    uint64_t writer; /* of the restore; it is stored only with has_ledger */
     bool has_ledger; /* the log may have objects that release 0.4 does not see */
 };
 NODISCARD enum err tier_owner_get(const struct tier_scope *scope, struct tier_owner *out);
 NODISCARD enum err tier_owner_put(const struct tier_scope *scope, const struct tier_owner *owner);
-/* Returns ERR_FENCED if another server, or a later copy of this one, has restored the log.
- * Otherwise it records self->has_ledger. */
+/* Returns ERR_FENCED if another server, or a later copy of this one, has restored the log, unless
+ * the ledger has closed that writer. Otherwise it records self->has_ledger. */
 NODISCARD enum err tier_owner_check(const struct tier_scope *scope, const struct tier_owner *self);

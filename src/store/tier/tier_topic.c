@@ -63,18 +63,43 @@ enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
     return err;
 }
 
-static enum err stamp_found(void *arg, const struct s3_entry *entry)
+/* Returns false if the entry is neither an object with records nor a start. */
+static bool stamp_parse(const struct s3_entry *entry, struct tier_stamp *out)
 {
-    struct tier_ledger *seen = arg;
     const uint8_t *slash = memrchr(entry->key.data, '/', entry->key.size);
     const struct slice name =
         slice_make(slash + 1, (size_t)(entry->key.data + entry->key.size - slash - 1));
     struct tier_object object;
     struct tier_start start;
-    const struct tier_stamp stamp = tier_object_parse(name, &object)      ? object.stamp
-                                    : tier_walk_start_parse(name, &start) ? start.stamp
-                                                                          : (struct tier_stamp){0};
-    if (stamp.number > 0)
+    bool is_object = tier_object_parse(name, &object);
+    if (!is_object && !tier_walk_start_parse(name, &start))
+        return false;
+    *out = is_object ? object.stamp : start.stamp;
+    return true;
+}
+
+static enum err named_found(void *ledger, const struct s3_entry *entry)
+{
+    struct tier_stamp stamp;
+    return stamp_parse(entry, &stamp) && tier_ledger_standing(ledger, stamp) == TIER_NAMED
+               ? TIER_WALK_STOP
+               : ERR_OK;
+}
+
+enum err tier_topic_find_named(struct tier_ledger *ledger, struct s3_client *client,
+                               const struct uuid *stored)
+{
+    const struct tier_name prefix = prefix_of(stored);
+    enum err err = s3_list(
+        client, &(struct s3_listing){.prefix = prefix.text, .each = named_found, .arg = ledger});
+    return err == TIER_WALK_STOP ? ERR_OK : err ? err : ERR_NOT_FOUND;
+}
+
+static enum err stamp_found(void *arg, const struct s3_entry *entry)
+{
+    struct tier_ledger *seen = arg;
+    struct tier_stamp stamp;
+    if (stamp_parse(entry, &stamp) && stamp.number > 0)
         tier_ledger_add(seen, stamp, false);
     return seen->has_failed ? ERR_NO_MEMORY : ERR_OK;
 }
