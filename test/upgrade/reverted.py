@@ -19,10 +19,16 @@ from upgrade import resumed
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 import table_sinks
 
+WITHOUT_TRASH = unittest.mock.patch.object(
+    bucket.Bucket, "config", functools.partialmethod(bucket.Bucket.config, trash=None))
+
 
 class RevertedTest(unittest.TestCase):
     def test_the_release_continues_each_kind_of_state(self):
-        for kind, (form, end) in itertools.product(resumed.KINDS, resumed.FORMS):
+        """survivor.py has the tiered topics, which the release refuses."""
+        self.enterContext(WITHOUT_TRASH)
+        kinds = [kind for kind in resumed.KINDS if kind is not resumed.TieredTest]
+        for kind, (form, end) in itertools.product(kinds, resumed.FORMS):
             name, sample = f"{kind.kind}-{form}-{end}", kind()
             with self.subTest(name):
                 try:
@@ -106,8 +112,7 @@ class RollingTest(unittest.TestCase):
         sinks = table_sinks.TablesTest()
         self.addCleanup(sinks.doCleanups)
         released = unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"])
-        with released, unittest.mock.patch.object(
-                bucket.Bucket, "config", functools.partialmethod(bucket.Bucket.config, trash=None)):
+        with released, WITHOUT_TRASH:
             sinks.setUp()
         cluster = sinks.cluster
         *upgraded, old = cluster

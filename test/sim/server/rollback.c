@@ -8,8 +8,10 @@
 #include "sim/server/sql_client.h"
 
 #define WRITE_MS_MAX 2000
+#define START_MS     10000
 #define TIERING_MS   3000 /* longer than the archive's segment.ms and local.retention.ms */
 
+static bool has_client;
 static bool is_released;
 static int64_t copied;
 
@@ -27,6 +29,7 @@ static void cluster_stop(struct sim *sim)
     os_fake_kill(sim->clients.fake);
     memset(sim->clients.workers, 0, sizeof(sim->clients.workers));
     host_boot(&sim->clients);
+    has_client = false;
     for (int32_t id = 1; id <= sim->hub_count; id++) {
         sim->site.members[id].is_retired = true;
         (void)fault_begin(&sim->site, id, FAULT_STOP, 0);
@@ -42,7 +45,6 @@ static void cluster_start(struct sim *sim)
         sim->site.members[id].is_retired = false;
         sim->site.until_ns[id][FAULT_KILL] = 0;
     }
-    sim_await(sim, sim_whole_lack, NULL);
 }
 
 static const char *write_lack(struct sim *sim, void *archive)
@@ -52,9 +54,14 @@ static const char *write_lack(struct sim *sim, void *archive)
 
 static void archive_write(struct sim *sim, struct archive *archive)
 {
+    sim_await(sim, sim_whole_lack, NULL);
     archive->served_at = 0;
     archive->is_final = archive->may_trim = false;
-    archive_start(archive, sim, "archive");
+    if (has_client)
+        sim_wake_in(sim, &archive->client.timer, 0);
+    else
+        archive_start(archive, sim, "archive");
+    has_client = true;
     sim_await(sim, write_lack, archive);
     sim_run_for(sim, 500 + sim_dice(sim, WRITE_MS_MAX));
     archive_check(archive);
@@ -125,8 +132,14 @@ static void copy_run(struct sim *sim, struct archive *archive)
     for (int32_t id = 1; is_short && id <= sim->hub_count; id++)
         text_add_text(&sim->site.members[id].properties, setting);
     cluster_start(sim);
-    archive_write(sim, archive);
-    archive_read(sim, archive);
+    for (unsigned ms = 0; ms < START_MS && sim_whole_lack(sim, NULL); ms += 100)
+        sim_run_for(sim, 100);
+    /* A leader without records on its disk waits for the release. */
+    if (sim->hub_count == 1 || !sim_whole_lack(sim, NULL)) {
+        archive_write(sim, archive);
+        archive_read(sim, archive);
+        SOMETIMES("bucket: an overtaken cluster accepts records", sim->hub_count > 1);
+    }
     REQUIRE(&sim->site.world, bucket_ledger_count() == count, "%s",
             "an overtaken server writes to the bucket");
     if (is_short) {
@@ -134,10 +147,10 @@ static void copy_run(struct sim *sim, struct archive *archive)
         for (int32_t id = 1; id <= sim->hub_count; id++)
             sim->site.members[id].properties.size -= strlen(setting);
         cluster_start(sim);
-        archive_write(sim, archive);
     }
     (void)bucket_copied_take();
     sql_client_start(&keeper, sim, "keeper");
+    archive_write(sim, archive);
     sim_await(sim, copy_lack, archive);
     archive_read(sim, archive);
 }
