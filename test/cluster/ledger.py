@@ -82,6 +82,14 @@ class LedgerTest(tiering.Case):
         self.tier()
         self.put_back(self.members)
         self.elect_until(lambda: all(OVERTAKEN in each for each in self.warnings()))
+        self.kill(2)
+        self.members[2].args = ["--recover", "bucket"]
+        self.members[2].start()
+        self.elect_until(lambda: "have both continued" in self.warnings()[1])
+        self.kill(2)
+        self.members[2].args = []
+        self.members[2].start()
+        self.elect_until(lambda: OVERTAKEN in self.warnings()[1])
         self.until(lambda: self.leat(3, "bucket", "release", "--yes").code == command.OK)
         self.elect_until(self.serves)
         self.log.sent = dict(sent)

@@ -167,6 +167,13 @@ static bool decide(struct bucket *bucket)
         atomic_store(&ledger->names.is_doubted, true);
     if (ledger->is_overtaken || ledger->must_hold)
         atomic_store(&bucket->trash.is_held, true);
+    /* A number that the bucket never gets makes this a history of its own, and prevents a later
+     * adoption. A standalone restore compares the records instead. */
+    if (ledger->is_overtaken && ledger->may_diverge && ledger->stamp.number == 0) {
+        ledger->stamp.number++;
+        tier_ledger_add(&ledger->names, ledger->stamp, false);
+        ledger->must_share = true;
+    }
     if (ledger->is_overtaken && !was_overtaken)
         log_warn(core_logger(bucket->core), "bucket", "%s", BUCKET_OVERTAKEN);
     return false;
@@ -438,6 +445,7 @@ enum err bucket_ledger_open(struct bucket *bucket)
         bucket->options.maps && (ledger->is_backup || store_format_is_backup(store));
     ledger->is_behind = bucket->options.maps &&
                         (ledger->is_behind || ledger->is_backup || bucket->options.restores);
+    ledger->may_diverge = bucket->options.maps && !ledger->is_behind && ledger->names.has_numbers;
     store_remote_behind_set(store, ledger->is_behind);
     return ledger->err;
 }

@@ -49,7 +49,7 @@ struct bucket_trash {
 
 #define BUCKET_OVERTAKEN                                                                           \
     "the bucket has a later history than this data, so nothing is copied or deleted there; to "    \
-    "continue after it, start leatd once with --recover bucket; to give it up, run leat bucket "   \
+    "continue after it, start the backup with --recover bucket; to give it up, run leat bucket "   \
     "release"
 
 /* The work of the ledger that must precede a job. */
@@ -67,6 +67,7 @@ struct bucket_ledger {
     struct tier_stamp shared;       /* the latest stamp that was sent to the registry */
     uint64_t stored_count;          /* the change of `names` that the catalogue has */
     bool is_overtaken;
+    bool may_diverge; /* a node whose clients may write at the offsets of a later history */
     bool is_formatted;
     bool is_backup;     /* a node's backup has started recently */
     bool is_behind;     /* see store_remote_behind_set() */

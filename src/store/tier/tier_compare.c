@@ -6,7 +6,6 @@
 // therefore enough to compare the last batch that an object shares with the log.
 #include <inttypes.h>
 
-#include "lib/base/point.h"
 #include "store/tier/state.h"
 
 #define SEGMENT_COUNT_MAX 16 /* in one step */
@@ -99,7 +98,6 @@ static void probe_take(struct compare *compare)
         diag_set(&job->diag, "cannot read offset %" PRId64 " from the disk: %s", sample.offset,
                  err_text(job->err));
     } else if (sample.first < compare->to && !is_same(&sample, read)) {
-        SOMETIMES("tier: an object has other records than the disk", true);
         job->err = ERR_FENCED;
         compare->to = sample.first;
         diag_set(&job->diag,
