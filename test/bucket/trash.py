@@ -6,6 +6,7 @@ import time
 import unittest
 
 from bucket import faults
+from lib import batch
 from lib import case
 from lib import command
 from lib import leatd
@@ -104,6 +105,35 @@ class TrashTest(faults.Case):
             server.restart(kill=True)
             log.check()
             case.eventually(lambda: self.keys("/topics/"), tiered.WAIT_S)
+
+    def test_a_trim_inside_a_batch_without_a_copy_is_undone(self):
+        server, log, end = self.tiered_log(2)
+        self.bucket.fault = lambda *_: 503
+        last = log.append(batch.build([(None, b"two", ())] * 2, tiered.BEGAN_MS))
+        with log.client() as client:
+            self.assertEqual(client.delete_records(log.name, 0, last + 1), (last + 1, 0))
+        self.bucket.fault = lambda *_: None
+        log.fill(2)
+        log.wait_tiered()
+        self.delete(log)
+        server.args = ["--recover", "bucket", "--before", LONG_AGO]
+        server.restart()
+        log.sent = {offset: log.sent[offset] for offset in range(end)}
+        log.check()
+
+    def test_a_restored_server_completes_a_deletion_after_a_restart(self):
+        server, log, _ = self.tiered_log(2)
+        server.args = ["--recover", "bucket"]
+        server.restart()
+        self.bucket.fault = lambda *_: 503
+        with log.client() as client:
+            self.assertEqual(client.delete_topic(log.name), 0)
+        server.kill()
+        self.bucket.fault, server.args = lambda *_: None, []
+        server.start()
+        case.eventually(lambda: self.keys("/trash/") or "stay in the" in server.tail(),
+                        tiered.WAIT_S)
+        self.assertTrue(self.keys("/trash/"))
 
     def test_a_deleted_topic_stays_if_its_name_is_taken(self):
         server, log, _ = self.tiered_log(2)

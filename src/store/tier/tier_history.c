@@ -64,6 +64,9 @@ static enum err epochs_extend(const struct tier_scope *scope, struct tier_histor
         return err;
     err = tier_walk_state(scope, &earlier.object, &longer, NULL);
     epochs_truncate_end(&longer, MIN(oldest->start_offset, earlier.object.end));
+    /* The start may have been inside the first batch of the object itself. */
+    if (!err && longer.count == 0)
+        err = epochs_add(&longer, earlier.object.epoch, earlier.object.base);
     *out_has_grown = !err && longer.count > 0;
     for (uint32_t i = 0; i < history->epochs.count && !err; i++)
         err = epochs_add(&longer, oldest[i].epoch, oldest[i].start_offset);

@@ -65,20 +65,28 @@ enum err tier_owner_put(const struct tier_scope *scope, const struct tier_owner 
     return tier_walk_put(scope, name_of(scope).text, body);
 }
 
+/* A restore that the ledger names was this server's own, whichever epoch it has begun. */
+static bool fences(const struct tier_ledger *ledger, const struct tier_owner *owner,
+                   const struct tier_owner *self)
+{
+    const struct tier_stamp first = {owner->writer, 1}, last = {owner->writer, UINT64_MAX};
+    if (!owner->id[0] || tier_ledger_standing(ledger, last) == TIER_DISREGARDED)
+        return false;
+    return strcmp(owner->id, self->id) != 0 ||
+           (owner->epoch > self->epoch && tier_ledger_standing(ledger, first) != TIER_NAMED);
+}
+
 enum err tier_owner_check(const struct tier_scope *scope, const struct tier_owner *self)
 {
     struct tier_owner owner;
     enum err err = tier_owner_get(scope, &owner);
     if (err)
         return err;
-    bool is_given_up =
-        tier_ledger_standing(scope->ledger, (struct tier_stamp){owner.writer, UINT64_MAX}) ==
-        TIER_DISREGARDED;
-    if (owner.id[0] && !is_given_up &&
-        (strcmp(owner.id, self->id) != 0 || owner.epoch > self->epoch)) {
+    if (fences(scope->ledger, &owner, self)) {
         atomic_store(&scope->ledger->is_doubted, true);
         diag_set(scope->diag, "another server has restored it from the bucket, so this one neither "
-                              "copies nor deletes its records");
+                              "copies nor deletes its records; if that restore was given up, start "
+                              "once with --recover bucket");
         return ERR_FENCED;
     }
     if (!self->has_ledger || owner.has_ledger)
