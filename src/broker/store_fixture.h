@@ -383,6 +383,11 @@ enum err store_remote_prepare_lead(struct store_log *log, int32_t leader_epoch)
     return ERR_UNSUPPORTED;
 }
 
+bool store_remote_is_behind(const struct store_log *log)
+{
+    return false;
+}
+
 void store_remote_resume(struct store_log *log, store_done_fn done, void *arg)
 {
     done(arg, ERR_UNSUPPORTED);

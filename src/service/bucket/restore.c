@@ -518,6 +518,7 @@ static void producer_ids_stored(struct broker_call *call)
         return;
     }
     bucket->options.restores = false;
+    bucket_key_record(bucket); /* or the next start would list all objects for another key */
     restore->job = (struct tier_job){.done = ledger_stored, .core = bucket->core};
     bucket_ledger_submit(bucket, &restore->job, BUCKET_STAMP);
 }
