@@ -135,6 +135,23 @@ class LedgerTest(faults.Case):
         self.bucket.objects[key] = earlier
         self.assertIn("restored 2 topics", self.node("--recover", "bucket").start().tail())
 
+    def test_a_log_stays_readable_if_the_rest_of_its_restore_fails(self):
+        old = self.node()
+        log = self.begin(old)
+        new, _ = self.copy(old, log)
+        log.fill(2)
+        end = log.wait_tiered()
+        case.eventually(self.described, tiered.WAIT_S)
+        old.kill()
+        self.bucket.objects[f"p/topics/{'z' * 21}w.json"] = b"the last description is damaged"
+        new.args = ["--recover", "bucket"]
+        with self.assertRaisesRegex(leatd.ServerError, "(?s)restored orders.*is damaged"):
+            new.start()
+        new.args = []
+        log.port, log.sent = new.start().port, {offset: log.sent[offset] for offset in range(end)}
+        tiered.release(new.http_port)
+        log.check()
+
     def test_an_operator_chooses_between_two_histories(self):
         old = self.node()
         log = self.begin(old)

@@ -185,21 +185,22 @@ static bool hold(struct bucket *bucket)
     return bucket->ledger.must_hold && job_start(bucket, hold_run);
 }
 
-/* A standalone restore keeps the adopted ledger only if all its partitions can continue. A cluster
+/* A standalone restore keeps the adopted ledger only if a log depends on it. A cluster
  * writes the names of release 0.4 until no broker needs them. */
 static bool number(struct bucket *bucket)
 {
     struct bucket_ledger *ledger = &bucket->ledger;
     bool is_used =
         ledger->names.has_numbers || !ledger->registry || broker_tier_reads_ledger(bucket->core);
+    bool is_tentative = bucket->options.restores && !ledger->is_kept;
     ledger->must_hold = false;
     ledger->is_numbered = ((ledger->needs & BUCKET_STAMP) || ledger->must_publish) && is_used &&
-                          !ledger->is_overtaken && !bucket->options.restores;
+                          !ledger->is_overtaken && !is_tentative;
     if (ledger->is_numbered) {
         ledger->stamp.number++;
         tier_ledger_add(&ledger->names, ledger->stamp, false);
     }
-    ledger->is_saved = ledger->names.has_numbers && !bucket->options.restores;
+    ledger->is_saved = ledger->names.has_numbers && !is_tentative;
     if (ledger->names.has_failed)
         step_fail(bucket, ERR_NO_MEMORY, "extend the ledger");
     ledger->names.has_failed = false;

@@ -38,6 +38,7 @@ struct bucket_restore {
     struct tier_ledger seen;
     size_t next;
     struct diag problem;
+    bool has_changed; /* a log has continued after the bucket */
     size_t topic_count;
     uint64_t gap_count;
     struct broker_producer_id producer;
@@ -66,13 +67,32 @@ static bool is_stopped(const struct bucket_restore *restore)
     return tier_pool_is_stopped(restore->bucket->pool);
 }
 
+static void ledger_keep(struct bucket_restore *restore, void (*done)(struct tier_job *job))
+{
+    restore->bucket->ledger.is_kept = true;
+    restore->job = (struct tier_job){.done = done, .core = restore->bucket->core};
+    bucket_ledger_submit(restore->bucket, &restore->job, BUCKET_STAMP);
+}
+
+static void failure_report(struct tier_job *job)
+{
+    struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
+    if (!is_stopped(restore))
+        restore->done(restore->arg, restore->problem.text);
+}
+
+/* A log that continues after the bucket needs the adopted ledger, even if the rest has failed. */
 static void fail(struct bucket_restore *restore, const char *why)
 {
     struct diag message;
     diag_set(&message, "cannot restore from the bucket: %s", why);
     struct bucket *bucket = restore->bucket;
     if (!restore->cluster_id) {
-        restore->done(restore->arg, message.text);
+        restore->problem = message;
+        if (restore->has_changed && !bucket->ledger.is_kept)
+            ledger_keep(restore, failure_report);
+        else
+            failure_report(&restore->job);
         return;
     }
     if (strcmp(message.text, bucket->restore_problem.text) != 0)
@@ -132,6 +152,7 @@ static void partition_report(struct bucket_restore *restore, const struct slot *
                   "until the objects are back, or the partition is trimmed",
                   result->store.gap_count, result->store.gap_count == 1 ? "" : "s", subject.text,
                   result->store.gaps.text);
+    restore->has_changed |= result->store.is_changed;
     restore->gap_count += result->store.gap_count;
 }
 
@@ -501,6 +522,7 @@ static void ledger_stored(struct tier_job *job)
         fail(restore, job->diag.text);
         return;
     }
+    bucket->options.restores = false;
     summary_report(restore);
     tier_pause(bucket->tier, false);
     core_timer_set(bucket->core, &bucket->topics.timer, core_now_ns(bucket->core));
@@ -517,10 +539,8 @@ static void producer_ids_stored(struct broker_call *call)
         fail(restore, err_text(call->err));
         return;
     }
-    bucket->options.restores = false;
     bucket_key_record(bucket); /* or the next start would list all objects for another key */
-    restore->job = (struct tier_job){.done = ledger_stored, .core = bucket->core};
-    bucket_ledger_submit(bucket, &restore->job, BUCKET_STAMP);
+    ledger_keep(restore, ledger_stored);
 }
 
 static void topic_next(struct bucket_restore *restore)
