@@ -34,9 +34,11 @@ bool jetstream_filter_count_some(struct jetstream_filter *filter, uint64_t seq);
  * then starts at it. Almost free while a reader advances one message at a time. */
 bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq,
                           struct jetstream_filter_range *run);
-/* Advances the run past a message that the reader has consumed. */
+/* Advances the run past a message that the reader has consumed. It says nothing about a message
+ * that the reader has found without it, and then ends. */
 static inline void jetstream_filter_run_advance(struct jetstream_filter_range *run, uint64_t seq)
 {
-    run->pending -= run->next == seq;
+    run->end = run->next == seq ? run->end : 0;
+    run->pending--;
     run->next = seq + 1;
 }

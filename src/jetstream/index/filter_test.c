@@ -101,6 +101,24 @@ static void verdicts_end_with_their_subject(void **state)
     jetstream_index_free(index);
 }
 
+/* The reader returns to a removed message, and so finds the next one without a run. */
+static void a_run_ends_when_its_reader_goes_back(void **state)
+{
+    struct jetstream_index *index = make();
+    struct jetstream_filter *reader = jetstream_filter_new(index, NULL, 0);
+    struct jetstream_filter_range run = {0};
+    assert_true(jetstream_index_remove(index, 3) && jetstream_index_remove(index, 5));
+    assert_true(jetstream_filter_run(reader, MESSAGES, &run));
+    assert_false(jetstream_filter_run(reader, 3, &run));
+    jetstream_filter_run_advance(&run, 4);
+    assert_false(jetstream_filter_run(reader, 5, &run));
+    jetstream_filter_run_advance(&run, 6);
+    assert_true(jetstream_filter_run(reader, 7, &run));
+    assert_int_equal(run.pending, MESSAGES - 6);
+    jetstream_filter_free(reader);
+    jetstream_index_free(index);
+}
+
 /* A reader advances message by message while others are removed and added. */
 static void runs_know_what_changed(void **state)
 {
@@ -220,6 +238,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(finds_next_last_and_count),
+        cmocka_unit_test(a_run_ends_when_its_reader_goes_back),
         cmocka_unit_test(counts_follow_removals_at_any_place),
         cmocka_unit_test(verdicts_end_with_their_subject),
         cmocka_unit_test(many_texts_match_as_each_alone),
