@@ -57,7 +57,8 @@ struct entry {
     uint64_t sent_at;
     uint64_t acked_at; /* 0: its outcome is unknown, or it was refused */
     bool is_refused;
-    bool is_aborted; /* a read_committed consumer has dropped it */
+    bool is_undecided; /* in a transaction, and no read_committed consumer has passed it */
+    bool is_aborted;   /* a read_committed consumer has dropped it */
     bool may_be_new; /* its repetition may count as another message, which has no place in order */
     bool is_waived;  /* the operator has lost it, by restoring a backup */
 };

@@ -86,7 +86,9 @@ static void check(struct sim *sim)
         for (int64_t offset = 0; offset < end; offset++) {
             uint32_t id = log->ids[offset];
             bool is_aborted = sim->ledger.entries[id].is_aborted;
-            REQUIRE(&sim->site.world, !id || is_aborted == !scan->reader.counts[id],
+            REQUIRE(&sim->site.world,
+                    !id || sim->ledger.entries[id].is_undecided ||
+                        is_aborted == !scan->reader.counts[id],
                     "a query of %s %s offset %" PRId64, log->name,
                     is_aborted ? "has the aborted" : "lacks", offset);
         }

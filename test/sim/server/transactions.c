@@ -205,6 +205,7 @@ static void batch_build(struct producer *producer)
                                       .key = slice_text(key),
                                       .value = ledger_send(&sim->ledger, id)};
         owners[id] = t;
+        sim->ledger.entries[id].is_undecided = true;
         CHECK(build_add(&build, &record) == ERR_OK);
     }
     build.header.attributes = BATCH_TRANSACTIONAL;
@@ -402,6 +403,7 @@ static void message_observe(struct sim *sim, uint32_t id, bool is_aborted)
             id);
     SOMETIMES("transactions: a consumer drops an aborted message", is_aborted);
     sim->ledger.entries[id].is_aborted = is_aborted;
+    sim->ledger.entries[id].is_undecided = false;
     if (owners[id])
         outcome_learn(sim, owners[id], !is_aborted, "a Fetch");
 }
