@@ -14,7 +14,7 @@ from lib import leatd
 from lib import raw
 
 FORMAT = 3
-NEWER = 7  # The formats 4 to 6 are those with encryption, a bucket, or both.
+NEWER = 9  # The formats 4 to 8 are those with encryption, a bucket, or both.
 BLOCK = 4096
 TOPICS = ("first", "second", "last")
 HERE = pathlib.Path(__file__).parent

@@ -323,7 +323,8 @@ class ReloadTest(unittest.TestCase):
             for is_on in (True, False):
                 self.assert_accepted(run.reload(merged(config, at(("kafka", "topics", "t"), {
                     "remote.storage.enable": is_on, "remote.log.delete.on.disable": True}))))
-                case.eventually_equal(lambda: bool(store.objects), is_on, run.timeout_s)
+                case.eventually_equal(lambda: any("topics/" in key for key in store.remains()),
+                                      is_on, run.timeout_s)
 
     def test_ignored_and_refused_settings(self):
         known = {each.name for each in TABLES["Kafka cluster"]}

@@ -26,10 +26,10 @@ struct tier_writer {
 
 /* A zeroed ledger is empty. One thread changes it, and any may read it. It only grows. */
 struct tier_ledger {
+    uint64_t change_count;
     struct tier_writer *_Atomic slots[TIER_LEDGER_SLOT_COUNT];
     /* The bucket may have a later history. Any thread sets it, and the owner finds out. */
     _Atomic bool is_doubted;
-    uint64_t change_count;
     bool has_numbers;
     bool has_failed; /* a change was lost for lack of memory */
 };
