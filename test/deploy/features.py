@@ -101,7 +101,7 @@ class Case(unittest.TestCase):
         self.leat(node, "topic", "create", "tiered", "-c", "remote.storage.enable=true",
                   "-c", "local.retention.ms=1000")
         self.leat(node, "produce", "tiered", "tiered-marker")
-        self.until(lambda: any(key.endswith(".v1") for key in list(self.bucket.objects)))
+        self.until(lambda: any(key.endswith(".v2") for key in list(self.bucket.objects)))
         self.assertEqual(self.leat(node, "consume", "tiered", "-e", "-q"), "tiered-marker\n")
 
     def wait_healthy(self, nodes):
