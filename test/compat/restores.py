@@ -241,7 +241,10 @@ class ClusterTest(Case):
         _, restore, (elect,) = manual.blocks(RECOVERY, WHOLE)
         for node in self.nodes:
             node.run(*restore, *manual.blocks(RECOVERY, METADATA)[1])
-        self.elect(elect)
+        # A new leader may give way to a replica with more records, which then needs an election.
+        self.until(lambda: self.elect(elect) or (
+            all(HELD in each for each in self.warnings()) and
+            self.log.offset(tiered.LATEST) is not None), self.warnings)
         return copied
 
     def test_the_backups_of_running_nodes(self):

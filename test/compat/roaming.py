@@ -70,7 +70,7 @@ class Log(tiered.Log):
     def tier(self):
         """Writes three segments, and waits until the first has left every disk."""
         def starts():
-            return [min(int(file.stem) for file in folder.glob("*.log"))
+            return [min((int(file.stem) for file in folder.glob("*.log")), default=-1)
                     for node in self.nodes for folder in node.data.glob(f"logs/{name}-0")]
         self.write(1)
         end = max(self.sent) + 1
