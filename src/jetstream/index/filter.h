@@ -34,8 +34,8 @@ bool jetstream_filter_count_some(struct jetstream_filter *filter, uint64_t seq);
  * then starts at it. Almost free while a reader advances one message at a time. */
 bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq,
                           struct jetstream_filter_range *run);
-/* Advances the run past a message that the reader has consumed. It says nothing about a message
- * that the reader has found without it, and then ends. */
+/* Advances the run past a message that the reader has consumed. The run ends if that message was
+ * not its next one. */
 static inline void jetstream_filter_run_advance(struct jetstream_filter_range *run, uint64_t seq)
 {
     run->end = run->next == seq ? run->end : 0;
