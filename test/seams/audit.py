@@ -436,6 +436,9 @@ class ClusterTest(Steps, unittest.TestCase):
         for node in self.cluster:  # one of them must send its event to the other
             with api.Client(node.port, timeout_s=WAIT_S) as client:
                 client.create_topic(f"at-{node.id}", 1)
+        # Until the cluster has the topic, a query reads the node's own, which has other offsets.
+        for node in self.cluster:
+            self.offset = 0
             self.expect("topic.create", f"at-{node.id}")
         self.cluster.barrier()
         leader = self.cluster.leader(TOPIC)
