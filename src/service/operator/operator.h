@@ -56,7 +56,7 @@ NODISCARD enum err operator_plan_load(struct slice saved, struct query_meter *me
                                       struct operator_plan **out, struct syntax_error *error);
 /* Returns true if the saved plan has version 1 and no inherited layout. */
 bool operator_plan_is_legacy(struct slice saved);
-/* Returns true if version 0.4 lacks a function that the saved plan calls. */
+/* Returns true if version 0.4 lacks the version of the saved plan, or a function that it calls. */
 bool operator_plan_is_after_0_4(struct slice saved);
 /* Returns the delay of a stream's watermark, unless its view gives that watermark. */
 int64_t operator_plan_delay(const struct operator_plan *plan, size_t input);

@@ -428,7 +428,7 @@ static void plan_statement(struct operator_planner *planner)
         planner->err = syntax_token_no_memory(tokens);
         return;
     }
-    if (planner->version == OPERATOR_PLAN_STAGED)
+    if (planner->version >= OPERATOR_PLAN_STAGED)
         operator_plan_stages(planner);
     else
         plan_operator(planner);
@@ -452,6 +452,7 @@ enum err operator_plan_make(struct operator_planner *planner, struct slice text,
         return syntax_token_no_memory(&planner->select.tokens);
     arena_init(&plan->arena, PLAN_SIZE_MAX);
     plan->summary.statement = &plan->statement;
+    plan->version = planner->version;
     planner->err = syntax_parse(&plan->arena, text, &plan->statement, error);
     if (!planner->err)
         plan_statement(planner);
@@ -471,7 +472,7 @@ enum err operator_plan_load(struct slice saved, struct query_meter *meter,
     struct operator_plan *plan = NULL;
     planner.layout = operator_plan_keep_take(&planner.saved);
     planner.version = operator_values_take_integer(&planner.saved);
-    bool is_known = planner.version >= 1 && planner.version <= OPERATOR_PLAN_STAGED;
+    bool is_known = planner.version >= 1 && planner.version <= OPERATOR_PLAN_FUSED;
     enum err err =
         is_known
             ? operator_plan_make(&planner, operator_values_take_bytes(&planner.saved), &plan, error)

@@ -21,9 +21,6 @@ struct operator_edit {
 #define OPERATOR_PLAN_NO_FIELD                                                                     \
     "The newest records have no field %s. It is NULL in records that lack it."
 
-/* The versions of saved plans after the first; see plan_saved.c. */
-enum operator_plan_version { OPERATOR_PLAN_TYPED = 2, OPERATOR_PLAN_STAGED };
-
 /* The caller sets request or loaded, and deinitializes the arena after operator_plan_bind(). */
 struct operator_binding {
     const struct operator_plan_request *request;

@@ -307,6 +307,7 @@ static void source_complete(struct operator_planner *planner, size_t index)
 /* The state of a chain depends on all of its stages, so all of them are in its signature. */
 static void signature_add(struct operator_planner *planner, struct slice saved)
 {
+    text_add_text(&planner->signature, planner->version > OPERATOR_PLAN_STAGED ? "4 " : "");
     text_add_text(&planner->signature, "chain x'");
     for (size_t i = 0; i < saved.size; i++)
         text_add_format(&planner->signature, "%02x", saved.data[i]);

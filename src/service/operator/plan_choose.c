@@ -31,6 +31,19 @@ static enum err plan_bound(struct operator_binding *binding, int64_t version,
     return operator_plan_make(&planner, request->statement->text, out, error);
 }
 
+/* The version decides the layout of the state, so a replacement keeps it. */
+static enum err plan_chain(struct operator_binding *binding, struct operator_plan **out,
+                           struct syntax_error *error)
+{
+    const struct operator_plan_request *request = binding->request;
+    bool is_old = request->earlier ? request->earlier->version < OPERATOR_PLAN_FUSED
+                                   : request->has_0_4 || binding->is_uncorrected;
+    enum err err = operator_plan_bind_chain(binding, error);
+    return err ? err
+               : plan_bound(binding, is_old ? OPERATOR_PLAN_STAGED : OPERATOR_PLAN_FUSED, out,
+                            error);
+}
+
 /* Returns true if the plan reads a whole table for each record. */
 static bool scans_table(const struct operator_plan *plan)
 {
@@ -62,9 +75,7 @@ static void plan_improve(struct operator_binding *binding, struct operator_plan 
     struct operator_plan *chain = NULL;
     struct syntax_error error;
     if (request->is_legacy || (request->earlier && request->earlier->kind != OPERATOR_CHAIN) ||
-        !(scans_table(*plan) || joins_debezium(*plan)) ||
-        operator_plan_bind_chain(binding, &error) ||
-        plan_bound(binding, OPERATOR_PLAN_STAGED, &chain, &error))
+        !(scans_table(*plan) || joins_debezium(*plan)) || plan_chain(binding, &chain, &error))
         return;
     bool is_better = (!scans_table(chain) || (scans_table(*plan) && joins_debezium(*plan))) &&
                      chain->summary.is_changing == (*plan)->summary.is_changing;
@@ -88,8 +99,7 @@ static enum err plan_choose(struct operator_binding *binding, struct operator_pl
     /* An error that the meter has recorded would recur. */
     if (binding->request->meter->err)
         return binding->request->meter->err;
-    err = operator_plan_bind_chain(binding, error);
-    return err ? err : plan_bound(binding, OPERATOR_PLAN_STAGED, out, error);
+    return plan_chain(binding, out, error);
 }
 
 /* Fold and rank check only that _key names their keys. The builder of chains sees what it does with

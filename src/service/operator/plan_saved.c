@@ -9,7 +9,7 @@
 // ends with the type and the lag of each column, and the type of each key. It is loaded without the
 // binder, so a change of the binder cannot change a stored query.
 //
-// Version 3 is that of chains; see plan_stages.c.
+// Versions 3 and 4 are those of chains; see plan_stages.c. Release 0.4 has the first three.
 #include "service/operator/plan.h"
 
 #define PRECISION_MAX 38
@@ -184,6 +184,9 @@ bool operator_plan_is_legacy(struct slice saved)
 bool operator_plan_is_after_0_4(struct slice saved)
 {
     static const char *const functions[] = {"leat_member(", "leat_nested("};
+    struct slice rest = saved;
+    if (operator_values_take_integer(&rest) >= OPERATOR_PLAN_FUSED)
+        return true;
     for (size_t i = 0; i < COUNT_OF(functions) && saved.size > 0; i++)
         if (memmem(saved.data, saved.size, functions[i], strlen(functions[i])))
             return true;
@@ -199,7 +202,7 @@ void operator_plan_save(struct operator_planner *planner)
     operator_plan_keep_put(planner->layout, &out);
     operator_values_put_integer(&out, planner->version);
     blob_save(&out, plan->statement.text);
-    if (planner->version == OPERATOR_PLAN_STAGED)
+    if (planner->version >= OPERATOR_PLAN_STAGED)
         stages_save(planner, &out);
     else
         select_save(planner, &out);

@@ -24,6 +24,9 @@ enum operator_state_limit {
 
 /* --- Plans --- */
 
+/* The versions of saved plans after the first; see plan_saved.c. */
+enum operator_plan_version { OPERATOR_PLAN_TYPED = 2, OPERATOR_PLAN_STAGED, OPERATOR_PLAN_FUSED };
+
 /* The last three are the forms of hold. */
 enum operator_kind {
     OPERATOR_PASS,
@@ -100,6 +103,7 @@ struct operator_plan {
     struct operator_summary summary;
     struct operator_source sources[OPERATOR_INPUTS_MAX];
     struct slice saved;
+    int64_t version;
     struct query_fields fields; /* of the output */
     enum operator_kind kind;
     /* The rows of scan_sql are the results, except in fold and rank. There they consist of
