@@ -24,6 +24,7 @@ def generate(draw):
     sums = "count(*) AS a, {} AS b, {} AS c".format(
         draw.choice(("sum(v)", "avg(v)", "min(k)")),
         draw.choice(("max(v) - min(v)", "count(DISTINCT v)", "sum(v) FILTER (WHERE v > 5)")))
+    money = "count(*) AS a, sum(v::DECIMAL(9, 2)) AS b"
     size, before, after = 10 * draw.randint(2, 9), draw.randrange(30), draw.randrange(30)
     return {
         "pass": f"SELECT id, k, v * 2 AS w, ts FROM {{t}} WHERE ok AND {where}",
@@ -46,13 +47,25 @@ def generate(draw):
                 "LEFT JOIN LATEST(c) ON a.k = c._key",
         "absent": "SELECT a.id FROM {t} a WHERE NOT EXISTS (SELECT 1 FROM {u} b WHERE b.k = a.k "
                   f"AND b.ts > a.ts AND b.ts <= a.ts + {after})",
+        "money": f"SELECT k, {money} FROM {{t}} WHERE {where} GROUP BY k",
+        "total": f"SELECT {money} FROM {{t}} WHERE {where}",
+        "nested": "SELECT k, max(a) AS a, count(*) AS b FROM (SELECT k, v, count(*) AS a FROM {t} "
+                  "GROUP BY v, k) GROUP BY k",
+        "computed": "SELECT id, name FROM {t} a JOIN LATEST(c) ON upper(a.k) = upper(c._key)",
+        "hop_money": f"SELECT name, window_start, {money} FROM HOP({{u}}, ts, 10, {size}) a "
+                     "LEFT JOIN LATEST(c) ON a.k = c._key GROUP BY name, window_start",
+        "running": "SELECT id, name, s FROM (SELECT *, sum(v) OVER (PARTITION BY k ORDER BY ts, id "
+                   "ROWS 2 PRECEDING) AS s FROM {t}) a LEFT JOIN LATEST(c) ON a.k = c._key",
+        "outer": "SELECT a.id, b.id AS other FROM {u} b RIGHT JOIN {t} a ON a.k = b.k AND "
+                 f"b.ts BETWEEN a.ts - {before} AND a.ts + {after} WHERE a.id NOT NULL",
         "over_pass": "SELECT window_start, sum(w) AS w FROM TUMBLE({pass}, ts, 50) GROUP BY 1",
         "over_tumble": "SELECT k, window_start, sum(a) AS a FROM TUMBLE({tumble}, ended, 500) "
                        "GROUP BY k, window_start",
     }
 
 
-WINDOWED = {"tumble": "t", "hop": "u", "both": "tu", "session": "t", "span": "tu", "absent": "tu"}
+WINDOWED = {"tumble": "t", "hop": "u", "both": "tu", "session": "t", "span": "tu", "absent": "tu",
+            "hop_money": "u", "running": "t", "outer": "tu"}
 SINKS = {"stream": "SELECT id, v FROM {t} WHERE v % 2",
          "bucket": "SELECT k AS _key, k, sum(v) AS s FROM {t} WHERE k NOT NULL GROUP BY k"}
 

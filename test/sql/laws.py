@@ -124,6 +124,50 @@ class WindowsTest(LawCase):
         self.written(self.start(f"SELECT shop FROM {topic} EMIT FINAL"), len(SALES))
 
 
+class OptionsTest(LawCase):
+    def test_ttl_does_not_depend_on_types(self):
+        forms = {"SELECT k, sum(v) AS s FROM {} GROUP BY k": [1, 3, 4, 8, 20],
+                 "SELECT k, max(v) AS s, array_agg(k) AS l FROM {} GROUP BY k": [1, 2, 4, 8, 16],
+                 "SELECT k, v AS s FROM (SELECT *, row_number() OVER (PARTITION BY k ORDER BY v) "
+                 "AS n FROM (SELECT k, v FROM {0} UNION ALL SELECT k, v FROM {0})) WHERE n = 1":
+                     [1, 1, 4, 8, 4]}
+        records = ("a", 0, 1), ("a", 50, 2), ("b", 200, 4), ("a", 250, 8), ("b", 290, 16)
+        for kind, form in itertools.product(("INTEGER", "DECIMAL(9, 0)"), forms):
+            topic = self.source(f"(k TEXT, ts TIMESTAMP, v {kind}, WATERMARK FOR ts AS ts)")
+            name = self.start(form.format(topic), ", ttl = '100ms'")
+            for (key, time, value), wanted in zip(records, forms[form], strict=True):
+                self.put(topic.strip('"'), {"k": key, "ts": START_MS + time, "v": value})
+                self.until(name, watermark=START_MS + time, lag=0)
+                self.assertEqual(self.table(f"SELECT s FROM {name} WHERE k = '{key}'"), [[wanted]],
+                                 (kind, form, time))
+
+    def test_options_that_would_change_the_result_are_refused(self):
+        stream, table = self.source("(k TEXT, v INT)"), self.source("(k TEXT PRIMARY KEY, v INT)")
+        counts = f"SELECT n, count(*) FROM (SELECT count(*) AS n FROM {stream} GROUP BY k) GROUP BY n"
+        for option, select, message in (
+                ("ttl = '1s'", counts, "single aggregate"), ("parallelism = 2", counts, "no key"),
+                ("ttl = '1s'", f"SELECT sum(v) FROM {table}", "single aggregate"),
+                ("parallelism = 2", f"SELECT k FROM {table}", "one task")):
+            self.refused(f"CREATE MATERIALIZED VIEW o WITH ({option}) AS {select}", 400, message)
+
+
+class JoinsTest(LawCase):
+    def test_the_order_of_from_changes_nothing(self):
+        rows = [(n, {"id": n, "x": n % 3 or None, "y": n % 2}) for n in range(6)]
+        items = [f"{self.source('(id INT PRIMARY KEY, x INT, y INT)', *rows)} {alias}"
+                 for alias in "abc"]
+        for condition in ("a.id = c.x AND b.id = c.y", "a.x IS c.x AND b.y IS NOT DISTINCT FROM c.y",
+                          "(a.id = c.x AND a.y = 0 OR c.x = a.id AND c.y = 0) AND b.x = c.id"):
+            for order in itertools.permutations(items):
+                select = f"SELECT a.id AS a, b.id AS b, c.id AS c FROM {', '.join(order)}"
+                wanted = self.rows(f"{select} WHERE {condition}")
+                self.assertGreater(len(wanted), 1)
+                name = self.start(f"{select} WHERE {condition}")
+                self.assertCountEqual(self.written(name, len(wanted)), wanted, (order, condition))
+        self.refused(f"CREATE MATERIALIZED VIEW j AS {select} WHERE a.id = b.id OR b.x = c.x", 400,
+                     "would compare all rows")
+
+
 class KeysTest(LawCase):
     def test_a_key_keeps_the_rows_apart(self):
         rows = [(n, {"id": n, "name": f"n{n}"}) for n in range(8)]

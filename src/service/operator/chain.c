@@ -40,6 +40,15 @@ static void node_open(struct operator_task *task, struct operator_node *node,
         stage->kind == PLAN_SCAN && stage->is_changing && !stage->is_lookup;
 }
 
+static const struct operator_stage_ops *ops_of(const struct operator_task *task,
+                                               const struct plan_stage *stage)
+{
+    return task->options.stage == OPERATOR_SPLIT && stage->part == PLAN_BACK
+               ? &operator_chain_send_ops
+           : stage->kind == PLAN_JOIN && stage->join == PLAN_AS_OF ? &operator_chain_versions_ops
+                                                                   : ops_by_kind[stage->kind];
+}
+
 void operator_chain_open(struct operator_task *task)
 {
     const struct plan_chain *plan = &task->plan->chain;
@@ -59,12 +68,10 @@ void operator_chain_open(struct operator_task *task)
                                               .column_count = last->column_count,
                                               .is_changing = last->is_changing};
     for (size_t i = 0; i < plan->stage_count; i++)
-        node_open(task, &chain->nodes[i], &plan->stages[i],
-                  plan->stages[i].kind == PLAN_JOIN && plan->stages[i].join == PLAN_AS_OF
-                      ? &operator_chain_versions_ops
-                      : ops_by_kind[plan->stages[i].kind]);
+        node_open(task, &chain->nodes[i], &plan->stages[i], ops_of(task, &plan->stages[i]));
     node_open(task, &chain->nodes[plan->stage_count], &chain->output_stage,
-              &operator_chain_output_ops);
+              task->options.stage == OPERATOR_SPLIT ? &operator_chain_send_output_ops
+                                                    : &operator_chain_output_ops);
     chain->node_count = plan->stage_count + 1;
 }
 
@@ -199,10 +206,12 @@ static bool may_read(struct operator_task *task)
     return !operator_state_is_full(task) && task->produced_size < task->options.step_size / 4 * 3;
 }
 
+/* The second tasks of a parallel query add the rows of the first ones to the queues of PLAN_FRONT.
+ */
 static void scans_clear_queues(const struct operator_chain *chain)
 {
-    for (size_t i = 0; i < chain->node_count; i++)
-        if (chain->nodes[i].stage->kind == PLAN_SCAN)
+    for (size_t i = 0; i + 1 < chain->node_count; i++)
+        if (chain->nodes[i].stage->kind == PLAN_SCAN || chain->nodes[i].stage->part == PLAN_FRONT)
             operator_chain_clear_queue(&chain->nodes[i]);
 }
 
@@ -214,11 +223,15 @@ static bool read_records(struct operator_task *task, const struct operator_read 
         if (!may_read(task))
             return false;
         scans_clear_queues(task->chain);
-        epoch->is_unsettled |= task->plan->summary.inputs[read->input].is_table;
+        epoch->is_unsettled |= operator_state_is_table(task, read->input);
         /* A few records at a time, because the stages decide how full they make the step. */
         size_t size_max = MIN((size_t)OPERATOR_CHAIN_QUEUE_SIZE, task->options.step_size / 64);
         for (size_t size = 0; i < read->count && size <= size_max && may_read(task); i++) {
             operator_input_set_row(task, read, &read->records[i]);
+            if (read->input == task->plan->summary.input_count) {
+                size += operator_chain_receive(task);
+                continue;
+            }
             epoch->timestamp_ms = MAX(epoch->timestamp_ms, task->row.timestamp_ms);
             size += operator_chain_scan_record(task);
         }
@@ -236,7 +249,7 @@ static bool read_inputs(struct operator_task *task, bool is_tables)
     bool is_done = true;
     for (const struct operator_read *read = step->reads; read < step->reads + step->read_count;
          read++)
-        if (task->plan->summary.inputs[read->input].is_table == is_tables &&
+        if (operator_state_is_table(task, read->input) == is_tables &&
             (is_done || read->count == 0))
             is_done &= read_records(task, read);
     return is_done;
@@ -265,6 +278,7 @@ static bool has_tables(const struct operator_task *task)
     for (size_t input = 0; input < task->plan->summary.input_count; input++)
         for (uint32_t i = 0; i < task->partitions[input].count; i++)
             if (task->plan->summary.inputs[input].is_table &&
+                operator_progress_reads(task, input, i) &&
                 !task->partitions[input].list[i].is_at_end)
                 return false;
     return true;

@@ -18,7 +18,10 @@ struct operator_origin {
     uint32_t partition;
     int64_t offset; /* -1: there is no single record, and only timestamp_ms is set */
     int64_t timestamp_ms;
-    int64_t watermark_ms; /* of the partition before the record, or OPERATOR_NO_TIME */
+    union {
+        int64_t watermark_ms; /* of the partition before the record, or OPERATOR_NO_TIME */
+        int64_t time_ms;      /* instead with the option ttl, under which no row is late */
+    };
 };
 
 /* Returns one number for the input and the partition. */

@@ -13,6 +13,7 @@ struct group {
     struct slice old_row; /* null if it had none */
     int64_t row_count;
     int64_t timestamp_ms;
+    int64_t time_ms; /* with the option ttl, the greatest of the step, or OPERATOR_NO_TIME */
 };
 
 struct aggregate {
@@ -40,7 +41,8 @@ static bool group_decode(struct operator_node *node, struct slice name, struct s
 {
     struct aggregate *own = node->own;
     *out = (struct group){.totals = {.node = node, .group = name, .arena = &own->arena},
-                          .keys = SLICE_LITERAL("")};
+                          .keys = SLICE_LITERAL(""),
+                          .time_ms = OPERATOR_NO_TIME};
     if (stored.data) {
         out->row_count = operator_values_take_integer(&stored);
         out->keys = operator_values_take_bytes(&stored);
@@ -116,6 +118,8 @@ static void group_store(struct operator_node *node, struct group *group)
     operator_chain_store(node, 'g', group->totals.group,
                          exists(group) ? operator_file_bytes(node->task, &node->value)
                                        : SLICE_NULL);
+    if (group->time_ms != OPERATOR_NO_TIME)
+        operator_chain_touch(node, group->totals.group, group->time_ms);
     if (!writes_changes(node))
         return;
     text_clear(&node->value);
@@ -153,6 +157,7 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
     if (__builtin_add_overflow(group->row_count, row->weight, &group->row_count))
         operator_file_fail(node->task, ERR_INVALID, "A group has more than 2^63 rows.");
     group->timestamp_ms = MAX(group->timestamp_ms, row->origin.timestamp_ms);
+    group->time_ms = MAX(group->time_ms, row->origin.time_ms);
     for (size_t i = 0; i < stage->call_count; i++) {
         int column = stage->calls[i].argument;
         operator_chain_totals_add(&group->totals, i, column < 0 ? &one : &row->values[column],
@@ -190,7 +195,7 @@ static bool write_change(struct operator_node *node, struct slice name, struct s
 
 static bool flush(struct operator_node *node)
 {
-    if (node->stage->key_count == 0 && node->sequence == 0)
+    if (operator_chain_lacks_total(node))
         (void)group_get(node, SLICE_LITERAL(""));
     node->sequence = node->stage->key_count == 0;
     store_all(node);
@@ -212,7 +217,8 @@ static bool write_final(struct operator_node *node, struct slice name, struct sl
 
 static bool close_groups(struct operator_node *node)
 {
-    return operator_chain_drain_complete(node, 'g', writes_changes(node) ? NULL : write_final) &&
+    return operator_chain_expire(node, "gm") &&
+           operator_chain_drain_complete(node, 'g', writes_changes(node) ? NULL : write_final) &&
            (!operator_chain_totals_has_sets(node) ||
             operator_chain_drain_complete(node, 'm', NULL));
 }

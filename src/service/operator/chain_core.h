@@ -84,6 +84,12 @@ size_t operator_chain_scan_record(struct operator_task *task);
 /* Makes the scans of a table retract, when they flush, the rows that have no record from now on. */
 void operator_chain_scan_reread(struct operator_task *task, size_t input);
 
+/* chain_split.c */
+/* SPLIT: these replace the stages of PLAN_BACK and the output. */
+extern const struct operator_stage_ops operator_chain_send_ops, operator_chain_send_output_ops;
+/* KEYED: applies the current record of the by-key topic. Returns the size of its row. */
+size_t operator_chain_receive(struct operator_task *task);
+
 /* chain_state.c */
 /* Like operator_chain_set() for a key that is known to be absent, which can save a statement. */
 void operator_chain_add(struct operator_node *node, struct slice key, struct slice value);

@@ -177,8 +177,9 @@ bool operator_chain_drain_complete(struct operator_node *node, char space,
 
 int64_t operator_chain_next_complete(struct operator_node *node, char space)
 {
-    struct operator_cursor cursor = {.node = node, .prefix = slice_make(&space, 1)};
-    if (!operator_chain_has_time(node) || !operator_chain_next(&cursor))
+    bool expires = operator_chain_expires(node);
+    struct operator_cursor cursor = {.node = node, .prefix = slice_make(expires ? "x" : &space, 1)};
+    if (!(operator_chain_has_time(node) || expires) || !operator_chain_next(&cursor))
         return OPERATOR_NEVER;
     int64_t time_ms = operator_chain_number_at(node, cursor.key, 1);
     operator_chain_stop(&cursor);

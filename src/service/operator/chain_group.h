@@ -14,6 +14,18 @@ static inline bool operator_chain_has_time(const struct operator_node *node)
     return node->stage->time[0].column >= 0;
 }
 
+static inline bool operator_chain_expires(const struct operator_node *node)
+{
+    return node->task->plan->statement.options.ttl_ms > 0 && node->stage->part == PLAN_BACK;
+}
+
+/* Returns true in the first epoch of a stage without keys, which has a row even without input. */
+static inline bool operator_chain_lacks_total(const struct operator_node *node)
+{
+    return node->stage->key_count == 0 && node->sequence == 0 &&
+           (node->stage->part == PLAN_TABLE || node->task->options.task_index == 0);
+}
+
 /* Returns a value of the stage's time column in milliseconds, rounded down. */
 int64_t operator_chain_time_ms(const struct operator_node *node, int64_t time);
 bool operator_chain_may_retract(const struct operator_node *node); /* its input */
@@ -54,11 +66,19 @@ bool operator_chain_drain(struct operator_node *node, char space, operator_chain
 /* The same for the keys that begin with a time that is complete. */
 bool operator_chain_drain_complete(struct operator_node *node, char space,
                                    operator_chain_visit_fn visit);
-/* Returns the watermark at which the first key of such a space is complete, or OPERATOR_NEVER. */
+/* Returns the watermark at which the first key of such a space is complete or the first group
+ * expires, or OPERATOR_NEVER. */
 int64_t operator_chain_next_complete(struct operator_node *node, char space);
 /* Deletes the keys with a prefix, which is built in node->key. Returns false if the stage must
  * yield first. */
 bool operator_chain_purge(struct operator_node *node, char space, struct slice rest);
+
+/* --- The option ttl (chain_expiry.c) --- */
+
+/* Keeps a group for the ttl after the time. Uses node->key. */
+void operator_chain_touch(struct operator_node *node, struct slice group, int64_t time_ms);
+/* Deletes the keys of the expired groups in these spaces. Returns false if the stage must yield. */
+bool operator_chain_expire(struct operator_node *node, const char *spaces);
 
 /* --- Accumulators (chain_totals.c) --- */
 

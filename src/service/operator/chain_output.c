@@ -258,7 +258,7 @@ static bool release(struct operator_node *node, struct operator_cursor *cursor)
     size_t outputs_size = node->task->outputs.size;
     bool has_row = !node->task->err && change_write(node, rows[0], rows[1]);
     if (!node->task->err && node->task->outputs.size > outputs_size &&
-        may_have_twins(node->task->plan))
+        may_have_twins(node->task->plan) && !node->task->plan->statement.options.ttl_ms)
         twin_rename(node, has_row);
     return has_more && !node->task->err;
 }

@@ -196,6 +196,7 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
     (void)operator_chain_count(node, operator_file_bytes(node->task, &node->key), row->weight,
                                is_numbered ? row->bytes : SLICE_NULL);
     operator_chain_mark(node, group, row->origin.timestamp_ms);
+    operator_chain_touch(node, group, row->origin.time_ms);
     return true;
 }
 
@@ -421,14 +422,14 @@ static bool update(struct operator_node *node, struct slice group, struct slice 
 
 static bool flush(struct operator_node *node)
 {
-    if (node->stage->key_count == 0 && node->sequence == 0)
+    if (operator_chain_lacks_total(node))
         operator_chain_mark(node, SLICE_LITERAL(""), 0);
     return operator_chain_has_time(node) || operator_chain_drain(node, 'd', update);
 }
 
 static bool close_groups(struct operator_node *node)
 {
-    return operator_chain_drain_complete(node, 'd', update);
+    return operator_chain_expire(node, "ro") && operator_chain_drain_complete(node, 'd', update);
 }
 
 static int64_t pending(struct operator_node *node)

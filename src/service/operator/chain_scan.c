@@ -63,8 +63,8 @@ static void row_put(struct operator_node *node, struct slice old, struct text *o
 static struct operator_origin origin_of(const struct operator_task *task, int64_t watermark_ms)
 {
     const struct operator_row *row = &task->row;
-    return (struct operator_origin){row->input, row->partition, row->offset, row->timestamp_ms,
-                                    watermark_ms};
+    return (struct operator_origin){
+        row->input, row->partition, row->offset, row->timestamp_ms, {watermark_ms}};
 }
 
 /* --- tables ----------------------------------------------------------------------------------- */
@@ -215,11 +215,13 @@ size_t operator_chain_scan_record(struct operator_task *task)
     const struct operator_row *row = &task->row;
     struct operator_partition *partition = &task->partitions[row->input].list[row->partition];
     const struct operator_input *input = &task->plan->summary.inputs[row->input];
-    const struct operator_origin origin = origin_of(task, operator_state_watermark(partition));
+    struct operator_origin origin = origin_of(task, operator_state_watermark(partition));
     struct slice name = SLICE_NULL;
     bool has_row =
         input->is_changing ? table_admit(task, &name) : operator_input_admit(task, partition);
     size_t size = 0;
+    if (task->plan->statement.options.ttl_ms)
+        origin.time_ms = row->time_ms;
     /* A table that is read as a stream of versions has tombstones, although they have no time. */
     has_row |= !input->is_changing && !row->record->raw_value.data &&
                task->plan->sources[row->input].fields.envelope == SYNTAX_ENVELOPE_UPSERT;

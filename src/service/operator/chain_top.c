@@ -67,6 +67,7 @@ static bool take_first(struct operator_node *node, struct slice group,
     if (count <= 0)
         return true;
     (void)operator_chain_count(node, text_slice(&node->key), count, SLICE_NULL);
+    operator_chain_touch(node, group, row->origin.time_ms);
     for (; count > 0 && !node->task->err; count--) {
         walk.place++;
         emit(&walk, row->bytes, 1);
@@ -93,6 +94,7 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
         return true;
     if (!node->stage->is_changing && !operator_chain_has_time(node))
         return take_first(node, group, row);
+    operator_chain_touch(node, group, row->origin.time_ms);
     struct slice rank = rank_of(node, group, row->values, &own->rank);
     bool contends = is_contender(node, group, rank);
     if (contends || operator_chain_may_retract(node))
@@ -217,7 +219,8 @@ static bool write_final(struct operator_node *node, struct slice name, struct sl
 
 static bool close_groups(struct operator_node *node)
 {
-    return operator_chain_drain_complete(node, 'p',
+    return operator_chain_expire(node, "crp") &&
+           operator_chain_drain_complete(node, 'p',
                                          node->stage->is_changing ? NULL : write_final) &&
            operator_chain_drain_complete(node, 'r', NULL);
 }

@@ -3,7 +3,7 @@
 //
 // A record of the by-key topic is a list of values (values.c). It begins with the number of the
 // task that wrote it, followed by that task's watermark and idleness. Or it begins with -1,
-// followed by the origin of a record and one of its rows.
+// followed by the origin of a record and one of its rows; chain_split.c has the form for a chain.
 #include "lib/base/hash.h"
 #include "service/operator/state.h"
 
@@ -43,11 +43,6 @@ static void finish_read(struct operator_task *task, const struct operator_read *
 }
 
 /* --- tables ----------------------------------------------------------------------------------- */
-
-static bool is_table(const struct operator_task *task, size_t input)
-{
-    return input < task->plan->summary.input_count && task->plan->summary.inputs[input].is_table;
-}
 
 /* Like operator_scan_put_columns(), but a value that Debezium has left out keeps its stored one. */
 static void put_merged(struct operator_task *task, struct text *out)
@@ -150,7 +145,8 @@ static void copy_record(struct operator_task *task, const struct operator_record
 static void clear_tables(struct operator_task *task)
 {
     for (size_t input = 0; input < task->plan->summary.input_count; input++)
-        for (uint32_t i = 0; is_table(task, input) && i < task->partitions[input].count; i++) {
+        for (uint32_t i = 0;
+             operator_state_is_table(task, input) && i < task->partitions[input].count; i++) {
             if (task->partitions[input].list[i].must_clear)
                 (void)operator_file_query(task,
                                           &(struct operator_query){OPERATOR_SQL_DELETE_PARTITION,
@@ -165,7 +161,7 @@ static bool read_tables(struct operator_task *task)
     clear_tables(task);
     for (const struct operator_read *read = step->reads; read < step->reads + step->read_count;
          read++) {
-        if (!is_table(task, read->input))
+        if (!operator_state_is_table(task, read->input))
             continue;
         for (size_t i = 0; i < read->count && !task->err; i++) {
             set_row(task, read, &read->records[i]);
@@ -178,7 +174,8 @@ static bool read_tables(struct operator_task *task)
         finish_read(task, read);
     }
     for (size_t input = 0; input < task->plan->summary.input_count; input++)
-        for (uint32_t i = 0; is_table(task, input) && i < task->partitions[input].count; i++)
+        for (uint32_t i = 0;
+             operator_state_is_table(task, input) && i < task->partitions[input].count; i++)
             if (operator_progress_reads(task, input, i) &&
                 !task->partitions[input].list[i].is_at_end)
                 return false;
@@ -246,28 +243,36 @@ static bool admit(struct operator_task *task, struct operator_partition *partiti
     return true;
 }
 
-/* Returns false if the current record of the by-key topic has no row to evaluate. */
-static bool receive(struct operator_task *task)
+bool operator_input_take_watermark(struct operator_task *task)
 {
     struct operator_partitions *senders = &task->partitions[task->plan->summary.input_count + 1];
     struct slice bytes = task->row.record->raw_value;
     int64_t sender = operator_values_take_integer(&bytes);
-    if (sender < 0) {
-        operator_scan_take_origin(task, &bytes, &task->row);
-        task->shipped = bytes;
-        return !task->err && check_lateness(task, OPERATOR_NO_TIME);
-    }
+    if (sender < 0)
+        return false;
     int64_t watermark_ms = operator_values_take_integer(&bytes);
     bool is_idle = operator_values_take_integer(&bytes);
     if (!bytes.data || sender >= senders->count) {
-        operator_file_fail(task, ERR_INVALID, "The by-key topic has a record that no task wrote.");
-        return false;
+        operator_file_fail(task, ERR_INVALID, OPERATOR_FOREIGN_RECORD);
+        return true;
     }
     if (!is_idle)
         operator_progress_wake(task);
     senders->list[sender].watermark_ms = watermark_ms;
     senders->list[sender].is_idle = is_idle;
-    return false;
+    return true;
+}
+
+/* Returns false if the current record of the by-key topic has no row to evaluate. */
+static bool receive(struct operator_task *task)
+{
+    struct slice bytes = task->row.record->raw_value;
+    if (operator_input_take_watermark(task))
+        return false;
+    (void)operator_values_take_integer(&bytes);
+    operator_scan_take_origin(task, &bytes, &task->row);
+    task->shipped = bytes;
+    return !task->err && check_lateness(task, OPERATOR_NO_TIME);
 }
 
 static bool next_record(struct operator_task *task)
@@ -276,7 +281,7 @@ static bool next_record(struct operator_task *task)
         const struct operator_read *read = &task->step->reads[task->read_index];
         bool is_taken = task->record_index == read->count;
         /* Records wait until the work of the last watermark is done. */
-        if (is_taken || is_table(task, read->input) || task->progress.has_more) {
+        if (is_taken || operator_state_is_table(task, read->input) || task->progress.has_more) {
             if (is_taken)
                 finish_read(task, read);
             task->read_index++;
@@ -337,7 +342,7 @@ static uint64_t route(struct operator_task *task, const struct query_value *valu
     return hash_siphash(seed, operator_file_bytes(task, &task->key));
 }
 
-static void ship(struct operator_task *task, uint64_t hash)
+void operator_input_ship_value(struct operator_task *task, uint64_t hash)
 {
     struct operator_output output = {
         .record.timestamp_ms = task->step->wall_ms,
@@ -359,7 +364,7 @@ void operator_input_ship(struct operator_task *task, struct slice rows)
         operator_values_put_integer(&task->value, -1);
         operator_scan_put_origin(task, &task->value);
         operator_values_put(&task->value, values, count);
-        ship(task, route(task, values));
+        operator_input_ship_value(task, route(task, values));
     }
 }
 
@@ -370,5 +375,5 @@ void operator_input_ship_watermark(struct operator_task *task)
     operator_values_put_integer(&task->value, task->progress.watermark_ms);
     operator_values_put_integer(&task->value, task->progress.is_idle);
     for (uint32_t i = 0; i < task->plan->statement.options.parallelism; i++)
-        ship(task, i);
+        operator_input_ship_value(task, i);
 }

@@ -142,6 +142,25 @@ static void stage_code(struct coder *coder, struct plan_stage *stages, size_t in
     lists_code(coder, stage, counts[0] - 1);
 }
 
+static void parts_code(struct coder *coder, struct plan_chain *chain, struct plan_stage *stages)
+{
+    CODE(coder, chain->is_divisible, 0, 1);
+    for (struct plan_stage *stage = stages; stage < stages + chain->stage_count; stage++) {
+        CODE(coder, stage->part, 0, PLAN_TABLE);
+        CODE(coder, stage->route_count, 0, OPERATOR_COLUMNS_MAX);
+        for (size_t side = 0; side < operator_chain_input_count(stage); side++) {
+            const struct plan_stage *input = &stages[stage->inputs[side]];
+            if (input->part != PLAN_FRONT)
+                continue;
+            int *route =
+                array_code(coder, stage->routes[side], &stage->route_count, sizeof(*route));
+            for (size_t i = 0; i < stage->route_count; i++)
+                CODE(coder, route[i], 0, (int64_t)input->column_count - 1);
+            stage->routes[side] = route;
+        }
+    }
+}
+
 static void chain_code(struct coder *coder, struct plan_chain *chain)
 {
     CODE(coder, chain->stage_count, 1, STAGES_MAX);
@@ -170,6 +189,9 @@ static void chain_code(struct coder *coder, struct plan_chain *chain)
     CODE(coder, chain->has_record_key, 0, 1);
     CODE(coder, chain->timestamp_column, -1, (int64_t)chain->columns.count - 1);
     CODE(coder, chain->uses_watermark, 0, 1);
+    chain->has_parts |= coder->in.size > 0;
+    if (chain->has_parts && stages)
+        parts_code(coder, chain, stages);
 }
 
 void operator_plan_chain_save(const struct plan_chain *chain, struct text *out)
@@ -264,6 +286,8 @@ static void stages_check(struct operator_planner *planner)
         bool has_time = stage->time[0].column >= 0 || stage->time[1].column >= 0;
         for (size_t side = 0; side < operator_chain_input_count(stage); side++)
             is_timed[stage->inputs[side]] |= has_time || is_timed[i];
+        is_timed[i] |= plan->statement.options.ttl_ms > 0 && stage->part == PLAN_FRONT;
+        plan->has_lookups[stage->part] |= stage->kind == PLAN_JOIN && stage->is_lookup;
         plan->summary.uses_watermark |= has_time;
         plan->summary.waits |=
             has_time && !stage->is_changing &&
@@ -307,7 +331,9 @@ static void source_complete(struct operator_planner *planner, size_t index)
 /* The state of a chain depends on all of its stages, so all of them are in its signature. */
 static void signature_add(struct operator_planner *planner, struct slice saved)
 {
-    text_add_text(&planner->signature, planner->version > OPERATOR_PLAN_STAGED ? "4 " : "");
+    const struct syntax_options *options = &planner->plan->statement.options;
+    if (planner->version > OPERATOR_PLAN_STAGED)
+        text_add_format(&planner->signature, "4 %d %u ", options->ttl_ms > 0, options->parallelism);
     text_add_text(&planner->signature, "chain x'");
     for (size_t i = 0; i < saved.size; i++)
         text_add_format(&planner->signature, "%02x", saved.data[i]);
@@ -345,6 +371,53 @@ static void output_check(struct operator_planner *planner)
                         options->encoding);
 }
 
+/* A later stage with state would keep what the first one has forgotten. */
+static bool can_expire(const struct plan_chain *chain)
+{
+    size_t count = 0;
+    bool has_groups = false;
+    for (const struct plan_stage *stage = chain->stages; stage < chain->stages + chain->stage_count;
+         stage++) {
+        if (stage->part != PLAN_BACK || stage->kind == PLAN_MAP)
+            continue;
+        count++;
+        has_groups =
+            stage->time[0].column < 0 && (stage->kind == PLAN_AGGREGATE ||
+                                          stage->kind == PLAN_TOP || stage->kind == PLAN_PARTITION);
+    }
+    return count == 1 && has_groups;
+}
+
+static void options_check(struct operator_planner *planner)
+{
+    struct operator_plan *plan = planner->plan;
+    const struct syntax_options *options = &plan->statement.options;
+    const struct plan_chain *chain = &plan->chain;
+    bool is_parallel = options->parallelism > 1, has_changing_input = false;
+    for (size_t i = 0; i < chain->stage_count; i++)
+        has_changing_input |=
+            chain->stages[i].kind == PLAN_SCAN && chain->stages[i].part == PLAN_BACK;
+    if (!chain->has_parts && (is_parallel || options->ttl_ms))
+        OPERATOR_REFUSE(planner, 0,
+                        "Version 0.4 has neither ttl nor parallelism for this query. Upgrade all "
+                        "nodes, and then create it anew.");
+    if (options->ttl_ms && !can_expire(chain))
+        OPERATOR_REFUSE(planner, 0,
+                        "The option ttl applies only to a single aggregate or rank over streams, "
+                        "without windows. Other results would be wrong if they forgot rows.");
+    if (is_parallel && has_changing_input)
+        OPERATOR_REFUSE(
+            planner, 0,
+            "A query over changing inputs runs in one task, so that its result is "
+            "consistent. Remove the option parallelism, or divide the query into views.");
+    if (is_parallel && !chain->is_divisible)
+        OPERATOR_REFUSE(planner, 0,
+                        "This query has no key by which tasks could share it. Remove the option "
+                        "parallelism, or give all of its joins and groups a common column.");
+    plan->summary.uses_watermark = options->ttl_ms > 0;
+    plan->summary.is_split = is_parallel && chain->stages[chain->stage_count - 1].part == PLAN_BACK;
+}
+
 void operator_plan_chain(struct operator_planner *planner, struct slice saved)
 {
     struct operator_plan *plan = planner->plan;
@@ -354,14 +427,8 @@ void operator_plan_chain(struct operator_planner *planner, struct slice saved)
     chain_code(&coder, chain);
     if (!coder.in.data || coder.in.size > 0 || plan->column_count > chain->columns.count)
         damage(planner);
-    if (plan->statement.options.parallelism > 1)
-        OPERATOR_REFUSE(planner, 0,
-                        "This query runs as a chain of stages in one task. Remove the option "
-                        "parallelism, or divide the query into views.");
-    if (plan->statement.options.ttl_ms > 0)
-        OPERATOR_REFUSE(planner, 0,
-                        "This query runs as a chain of stages, whose later results would be wrong "
-                        "if they forgot rows. Remove the option ttl, or group by a window.");
+    if (!planner->err)
+        options_check(planner);
     if (planner->err)
         return;
     plan->summary.is_changing = chain->stages[chain->stage_count - 1].is_changing;

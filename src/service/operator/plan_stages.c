@@ -113,6 +113,7 @@ static struct slice stages_describe(struct operator_planner *planner)
     spellings_apply(planner);
     columns_describe(planner);
     chain.stages = stages;
+    chain.has_parts = planner->version >= OPERATOR_PLAN_FUSED;
     if (!planner->err)
         operator_plan_chain_save(&chain, &saved);
     size_t size = saved.size;

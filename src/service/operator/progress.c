@@ -29,24 +29,21 @@ void operator_progress_resize(struct operator_task *task, size_t input, uint32_t
     partitions->count = count;
 }
 
-static bool is_table(const struct operator_task *task, size_t input)
-{
-    return input < task->plan->summary.input_count && task->plan->summary.inputs[input].is_table;
-}
-
 /* A chain has the rows of its tables in the changelog, and therefore their positions too. */
 static bool is_copied(const struct operator_task *task, size_t input)
 {
-    return is_table(task, input) && task->plan->kind != OPERATOR_CHAIN;
+    return operator_state_is_table(task, input) && task->plan->kind != OPERATOR_CHAIN;
 }
 
 bool operator_progress_reads(const struct operator_task *task, size_t input, uint32_t partition)
 {
     const struct operator_plan *plan = task->plan;
     enum operator_stage stage = task->options.stage;
-    if (is_table(task, input))
+    if (operator_state_is_table(task, input))
         return stage == OPERATOR_WHOLE ||
-               (stage == OPERATOR_KEYED) == (plan->kind >= OPERATOR_WINDOWS);
+               (plan->kind == OPERATOR_CHAIN
+                    ? plan->has_lookups[stage == OPERATOR_KEYED ? PLAN_BACK : PLAN_FRONT]
+                    : (stage == OPERATOR_KEYED) == (plan->kind >= OPERATOR_WINDOWS));
     return (stage == OPERATOR_KEYED) == (input == plan->summary.input_count) &&
            partition % plan->statement.options.parallelism == task->options.task_index;
 }
@@ -148,7 +145,8 @@ static void silence_end(struct operator_task *task)
     int64_t newest_ms = OPERATOR_NO_TIME;
     size_t count = task->plan->summary.input_count;
     for (size_t input = 0; input < count; input++)
-        for (uint32_t i = 0; !is_table(task, input) && i < task->partitions[input].count; i++)
+        for (uint32_t i = 0;
+             !operator_state_is_table(task, input) && i < task->partitions[input].count; i++)
             newest_ms = MAX(newest_ms, task->partitions[input].list[i].arrival_ms);
     int64_t excess_ms =
         task->step->monotonic_ms - newest_ms - task->plan->statement.options.idle_ms / 2;
@@ -197,7 +195,7 @@ void operator_progress_begin(struct operator_task *task)
         CHECK(read->partition < task->partitions[read->input].count);
         struct operator_partition *partition = &task->partitions[read->input].list[read->partition];
         partition->is_capped = read->is_capped;
-        if (!has_arrival(task, read) || is_table(task, read->input))
+        if (!has_arrival(task, read) || operator_state_is_table(task, read->input))
             continue;
         if (is_silent)
             silence_end(task);
@@ -231,7 +229,7 @@ static void survey_watermark(struct survey *survey, const struct operator_partit
 static bool has_partitions(const struct operator_task *task, uint32_t sender)
 {
     for (size_t input = 0; input < task->plan->summary.input_count; input++)
-        if (!is_table(task, input) && sender < task->partitions[input].count)
+        if (!operator_state_is_table(task, input) && sender < task->partitions[input].count)
             return true;
     return false;
 }
@@ -275,7 +273,7 @@ static struct survey survey_take(const struct operator_task *task)
     for (size_t input = 0; input < task->plan->summary.input_count; input++)
         for (uint32_t i = 0; i < task->partitions[input].count; i++) {
             struct operator_partition *partition = &task->partitions[input].list[i];
-            if (is_table(task, input) || task->plan->sources[input].is_untimed ||
+            if (operator_state_is_table(task, input) || task->plan->sources[input].is_untimed ||
                 !operator_progress_reads(task, input, i))
                 continue;
             bool may_idle = idle_ms > 0 && partition->is_at_end;

@@ -11,8 +11,9 @@
 #include "service/query/sandbox.h"
 #include "service/syntax/select.h"
 
-#define OPERATOR_TIME_MS_MAX (INT64_C(1) << 60) /* so that sums with durations cannot overflow */
-#define OPERATOR_FOREVER     INT64_MAX          /* the time of state that belongs to no window */
+#define OPERATOR_TIME_MS_MAX    (INT64_C(1) << 60) /* so that sums with durations cannot overflow */
+#define OPERATOR_FOREVER        INT64_MAX          /* the time of state that belongs to no window */
+#define OPERATOR_FOREIGN_RECORD "The by-key topic has a record that no task wrote."
 
 enum operator_state_limit {
     OPERATOR_PROBES_MAX = 8, /* indexes on the rows of one input */
@@ -144,7 +145,8 @@ struct operator_plan {
     size_t session_count;
     /* chain; the topic->tag of a SCAN is the index of its input */
     struct plan_chain chain;
-    int **scan_columns; /* for each SCAN, the columns of its input that it names */
+    bool has_lookups[PLAN_TABLE + 1]; /* among the stages of each part */
+    int **scan_columns;               /* for each SCAN, the columns of its input that it names */
 };
 
 /* --- Connections (table.c) --- */
@@ -318,6 +320,12 @@ static inline int64_t operator_state_time_unit(const struct operator_source *sou
                : 1;
 }
 
+/* The input may also be the by-key topic, or the list of its senders. */
+static inline bool operator_state_is_table(const struct operator_task *task, size_t input)
+{
+    return input < task->plan->summary.input_count && task->plan->summary.inputs[input].is_table;
+}
+
 static inline int64_t operator_state_watermark(const struct operator_partition *partition)
 {
     return partition->is_capped ? MIN(partition->watermark_ms, partition->cap_ms)
@@ -457,6 +465,10 @@ void operator_input_finish(struct operator_task *task, const struct operator_rea
 /* SPLIT: writes rows, or the watermark, to the by-key topic. */
 void operator_input_ship(struct operator_task *task, struct slice rows);
 void operator_input_ship_watermark(struct operator_task *task);
+/* Writes task->value to the partition of the by-key topic that the hash chooses. */
+void operator_input_ship_value(struct operator_task *task, uint64_t hash);
+/* KEYED: applies the current record and returns true, unless it has a row. */
+bool operator_input_take_watermark(struct operator_task *task);
 
 /* output.c */
 struct operator_defaults {

@@ -374,13 +374,10 @@ static void describe_output(struct chain_builder *builder, struct result *result
                                .timestamp_column = stamp ? plan_chain_find(layout, stamp) : -1};
 }
 
-enum err plan_chain_build(const struct plan *plan, struct plan_chain *out)
+static void build(struct chain_builder *builder, const struct plan *plan, struct plan_chain *out)
 {
     const struct syntax_query *query = plan->tree.query;
-    struct chain_builder *builder = arena_alloc_array(plan->tree.tokens.arena, 1, sizeof(*builder));
     struct plan_chain chain = {0};
-    if (!builder)
-        return syntax_token_no_memory(&plan->tree.tokens);
     builder->plan = plan;
     builder->arena = plan->tree.tokens.arena;
     builder->spare_column.ref = "NULL";
@@ -401,5 +398,18 @@ enum err plan_chain_build(const struct plan *plan, struct plan_chain *out)
         *out = chain;
     out->note = builder->note;
     out->has_lossy_key = builder->has_lossy_key;
+}
+
+enum err plan_chain_build(const struct plan *plan, struct plan_chain *out)
+{
+    struct chain_builder *builder = arena_alloc_array(plan->tree.tokens.arena, 1, sizeof(*builder));
+    if (!builder)
+        return syntax_token_no_memory(&plan->tree.tokens);
+    build(builder, plan, out);
+    if (builder->err == ERR_INVALID && builder->lacks_keys) {
+        memset(builder, 0, sizeof(*builder));
+        builder->seeks_keys = true;
+        build(builder, plan, out);
+    }
     return builder->err;
 }

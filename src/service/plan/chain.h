@@ -97,6 +97,13 @@ enum plan_join {
     PLAN_ANTI,
 };
 
+/* Where a stage runs in a parallel query. */
+enum plan_part {
+    PLAN_FRONT, /* it keeps nothing of the streams, so any task can run it */
+    PLAN_BACK,  /* it has state, or follows a stage that has */
+    PLAN_TABLE, /* it computes the table of a lookup */
+};
+
 struct plan_stage {
     enum plan_stage_kind kind;
     size_t inputs[2]; /* earlier stages; a stage may be the input of several */
@@ -133,6 +140,11 @@ struct plan_stage {
     enum plan_join join;
     /* SESSION, in the unit of the time column */
     int64_t gap;
+    enum plan_part part;
+    /* For each input of PLAN_FRONT to a stage of PLAN_BACK: the columns that choose a row's task.
+     * Without any, it is the first task. */
+    const int *routes[2];
+    size_t route_count;
 };
 
 struct plan_chain {
@@ -147,6 +159,8 @@ struct plan_chain {
     bool has_record_key;  /* the key is an input record's _key, which may be NULL */
     int timestamp_column; /* gives the timestamp of an output record in milliseconds, or -1 */
     bool uses_watermark;
+    bool has_parts;    /* the stages have part and routes, which plans of version 3 do not save */
+    bool is_divisible; /* the stages with state have a common key */
     /* These two are not saved, and are also set after an error. */
     const char *note;   /* a warning for the creator, or NULL */
     bool has_lossy_key; /* the error is that _key gives different rows the same value */

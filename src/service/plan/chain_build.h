@@ -169,6 +169,8 @@ struct chain_builder {
     size_t work;
     const char *note; /* these two are for struct plan_chain */
     bool has_lossy_key;
+    bool lacks_keys; /* the error is that a join would compare all rows */
+    bool seeks_keys; /* this is the attempt after that error; see chain_order.c */
     struct chain_column spare_column;
     struct chain_node spare_node;
 };
@@ -325,6 +327,8 @@ void plan_chain_translate_from(struct chain_term *term, const struct syntax_from
 /* Refuses a term that cannot be evaluated. */
 void plan_chain_require(const struct chain_term *term);
 bool plan_chain_reads_topics(struct chain_builder *builder, const struct syntax_query *query);
+/* Returns true if the item is the other one, which may be NULL, or a part of it. */
+bool plan_chain_is_within(const struct syntax_from *item, const struct syntax_from *from);
 bool plan_chain_same(const struct syntax_expr *a, const struct syntax_expr *b);
 bool plan_chain_same_list(const struct syntax_expr *a, const struct syntax_expr *b);
 bool plan_chain_same_order(const struct syntax_order *a, const struct syntax_order *b);
@@ -373,6 +377,26 @@ void plan_chain_join(struct chain_builder *builder, struct chain_link *link,
 /* Builds a scan, and returns its columns. */
 struct chain_columns plan_chain_scan(struct chain_builder *builder, const struct syntax_from *from,
                                      bool is_latest, struct chain_relation *rows);
+
+/* Returns true for an item that can refer to the items before it, or that reads no topic. */
+bool plan_chain_is_dependent(struct chain_builder *builder, const struct syntax_from *item);
+
+/* --- chain_order.c --- */
+
+/* Puts the equalities that every branch of an OR has before rest. */
+struct chain_condition *plan_chain_factor(struct chain_builder *builder,
+                                          const struct syntax_expr *expr,
+                                          struct chain_condition *rest);
+/* Returns an inner join in an order that links each item with earlier ones, if there is one. The
+ * terms of ON are then put before the conditions. Otherwise it returns the join itself. */
+const struct syntax_from *plan_chain_order(struct chain_builder *builder,
+                                           const struct syntax_from *join,
+                                           struct chain_condition **conditions);
+
+/* --- chain_route.c --- */
+
+/* Sets the parts and routes of the stages from the layouts. Returns plan_chain.is_divisible. */
+bool plan_chain_route(struct chain_builder *builder);
 
 /* --- chain_versions.c --- */
 

@@ -289,9 +289,10 @@ struct inner_walk {
     bool has_own_names;
 };
 
-static bool is_within(const struct syntax_from *item, const struct syntax_from *from)
+bool plan_chain_is_within(const struct syntax_from *item, const struct syntax_from *from)
 {
-    return from && (from == item || is_within(item, from->left) || is_within(item, from->right));
+    return from && (from == item || plan_chain_is_within(item, from->left) ||
+                    plan_chain_is_within(item, from->right));
 }
 
 static bool note_name(void *arg, const struct syntax_expr *expr)
@@ -299,7 +300,7 @@ static bool note_name(void *arg, const struct syntax_expr *expr)
     struct inner_walk *walk = arg;
     bool is_name = expr->kind == SYNTAX_EXPR_NAME;
     walk->has_names |= is_name;
-    walk->has_own_names |= is_name && is_within(expr->from, walk->core->from);
+    walk->has_own_names |= is_name && plan_chain_is_within(expr->from, walk->core->from);
     return true;
 }
 

@@ -15,7 +15,7 @@ struct chain_condition *plan_chain_split(struct chain_builder *builder,
     if (!condition)
         return rest;
     *condition = (struct chain_condition){.next = rest, .expr = expr};
-    return condition;
+    return builder->seeks_keys ? plan_chain_factor(builder, expr, condition) : condition;
 }
 
 static struct chain_term translate(struct chain_builder *builder, const struct chain_scope *scope,
@@ -87,6 +87,28 @@ static bool link_equality(struct chain_builder *builder, struct chain_link *link
     return true;
 }
 
+/* NULL matches nothing in a key, so IS compares a substitute, and whether that was needed. */
+static bool link_identity(struct chain_builder *builder, struct chain_link *link,
+                          struct chain_scope *inner, const struct syntax_expr *left,
+                          const struct syntax_expr *right)
+{
+    struct chain_link equal = {.outer = link->outer};
+    struct chain_relation *sides[] = {&link->outer->rows, &inner->rows};
+    if (!link_equality(builder, &equal, inner, left, right))
+        return false;
+    for (size_t side = 0; side < COUNT_OF(sides); side++) {
+        const char *ref = plan_chain_at(builder, equal.keys[side], 0)->ref;
+        const char *sql[] = {plan_chain_format(builder, "ifnull(%s, 0)", ref),
+                             plan_chain_format(builder, "(%s IS NULL)", ref)};
+        for (size_t i = 0; i < COUNT_OF(sql); i++) {
+            struct chain_column *key = plan_chain_compute(builder, sides[side], sql[i]);
+            plan_chain_add(builder, &link->keys[side], key);
+            plan_chain_add(builder, &link->originals[side], key);
+        }
+    }
+    return equal.filters.count == 0;
+}
+
 static bool is_row_equality(const struct syntax_expr *condition)
 {
     return condition->kind == SYNTAX_EXPR_BINARY && slice_equal_text(condition->text, "=") &&
@@ -101,6 +123,11 @@ void plan_chain_link(struct chain_builder *builder, struct chain_link *link,
     if (condition->kind == SYNTAX_EXPR_BINARY && slice_equal_text(condition->text, "=") &&
         (link_equality(builder, link, inner, a, a->next) ||
          link_equality(builder, link, inner, a->next, a)))
+        return;
+    if (builder->seeks_keys && condition->kind == SYNTAX_EXPR_BINARY &&
+        slice_equal_text(condition->text, "IS") &&
+        (link_identity(builder, link, inner, a, a->next) ||
+         link_identity(builder, link, inner, a->next, a)))
         return;
     /* The pairs of (a, b) = (c, d) become keys, and the whole condition remains as a filter. */
     if (is_row_equality(condition))
@@ -254,11 +281,13 @@ void plan_chain_join(struct chain_builder *builder, struct chain_link *link,
         !is_lookup && (is_changing || (join != PLAN_INNER && join != PLAN_SEMI && !is_bounded));
     if (is_lookup)
         mark_lookup(right);
-    if (link->keys[0].count == 0 && !is_lookup && !is_bounded && !left.is_small && !inner->is_small)
+    builder->lacks_keys =
+        link->keys[0].count == 0 && !is_lookup && !is_bounded && !left.is_small && !inner->is_small;
+    if (builder->lacks_keys)
         plan_chain_refuse(
             builder, NULL,
             "This join would compare all rows with each other. It needs an equality (=) "
-            "with the tables before it, or a span such as b.ts BETWEEN a.ts AND a.ts "
+            "that links its tables, or a span such as b.ts BETWEEN a.ts AND a.ts "
             "+ INTERVAL '1' HOUR over the WATERMARK columns of both sources.");
     rows->facts = join_facts(builder, link, sides, node);
     join_keys(builder, link, sides, join, rows);
@@ -415,6 +444,12 @@ static bool is_inline(struct chain_builder *builder, const struct syntax_from *f
                                                   !plan_chain_reads_topics(builder, from->query));
 }
 
+bool plan_chain_is_dependent(struct chain_builder *builder, const struct syntax_from *item)
+{
+    return item->is_lateral || is_inline(builder, item) ||
+           (item->kind == SYNTAX_FROM_LATEST && item->arguments);
+}
+
 /* The numbering of json_each's rows makes SQLite forget which values are JSON. */
 static void restore_nested(struct chain_builder *builder, struct chain_relation *rows,
                            const struct syntax_from *item, struct chain_binding *binding)
@@ -522,7 +557,10 @@ static void build_join(struct chain_builder *builder, struct chain_scope *scope,
                        const struct syntax_from *join, struct chain_condition *above)
 {
     bool is_inner = join->join == SYNTAX_JOIN_INNER;
-    struct chain_condition *own = plan_chain_split(builder, join->on, is_inner ? above : NULL);
+    struct chain_condition *own = is_inner ? above : NULL;
+    if (builder->seeks_keys)
+        join = plan_chain_order(builder, join, &own);
+    own = plan_chain_split(builder, join->on, own);
     if (is_inner && is_inline(builder, join->left)) {
         scope->rows = plan_chain_from(builder, join->right, own);
         join_inline(builder, scope, join, join->left);

@@ -240,9 +240,11 @@ void plan_chain_finish(struct chain_builder *builder, struct plan_chain *out)
     use_all(builder->nodes[count]->layout, count + 1);
     for (size_t index = count; index > 0 && !builder->err; index--)
         mark(builder, builder->nodes[index]);
+    for (size_t index = 1; index <= count && !builder->err; index++)
+        lay_out(builder, builder->nodes[index]);
+    out->is_divisible = !builder->err && plan_chain_route(builder);
     for (size_t index = 1; index <= count && !builder->err; index++) {
         struct chain_node *node = builder->nodes[index];
-        lay_out(builder, node);
         if (node->stage.kind == PLAN_MAP && set_copies(builder, node)) {
             node->stage_index = node->inputs[0]->stage_index;
             continue;
