@@ -28,6 +28,7 @@ static void node_open(struct operator_task *task, struct operator_node *node,
     *node = (struct operator_node){.task = task, .stage = stage, .ops = ops};
     for (size_t side = 0; side < operator_chain_input_count(stage); side++)
         node->input_counts[side] = task->plan->chain.stages[stage->inputs[side]].column_count;
+    operator_chain_cache_open(node);
     node->own = calloc(1, ops->own_size + 1);
     node->results = calloc(stage->column_count + 1, sizeof(*node->results));
     char *sql = stage->sql ? operator_chain_sql(stage) : NULL;
@@ -62,7 +63,6 @@ void operator_chain_open(struct operator_task *task)
         return;
     }
     const struct plan_stage *last = &plan->stages[plan->stage_count - 1];
-    chain->random = task->options.seed;
     chain->output_stage = (struct plan_stage){.kind = PLAN_TOP,
                                               .inputs = {plan->stage_count - 1},
                                               .column_count = last->column_count,
@@ -80,6 +80,7 @@ void operator_chain_close(struct operator_task *task)
     struct operator_chain *chain = task->chain;
     if (!chain)
         return;
+    operator_chain_cache_close(task);
     for (size_t i = 0; i < chain->node_count; i++) {
         struct operator_node *node = &chain->nodes[i];
         if (node->own && node->ops->deinit)
@@ -346,6 +347,5 @@ void operator_chain_evaluate(struct operator_task *task)
             chain->nodes[i].ops->end_step(&chain->nodes[i]);
     chain->pending_ms = pending_of(task);
     operator_chain_save_epoch(task);
-    for (size_t i = 0; i < chain->node_count; i++)
-        operator_chain_write_back(&chain->nodes[i]);
+    operator_chain_log(task);
 }

@@ -40,7 +40,7 @@ struct operator_delta {
 };
 
 struct operator_chain;
-struct operator_entry;
+struct operator_cache;
 
 /* A stage in a task. */
 struct operator_node {
@@ -58,9 +58,7 @@ struct operator_node {
     struct query_value *results; /* stage->column_count values */
     /* Private to the core */
     const struct operator_stage_ops *ops;
-    struct operator_entry *cache;
-    struct operator_entry *last; /* of the last read, or NULL */
-    uint8_t spaces[256];
+    struct operator_cache *cache;
     struct text queue;
     size_t queue_stored_size;
     size_t taken_sizes[2]; /* of the queues of the inputs */
@@ -157,8 +155,8 @@ int64_t operator_chain_number_at(struct operator_node *node, struct slice key, s
 /* --- State (chain_state.c) ---
  *
  * Each stage has its own ordered map from bytes to bytes. A key begins with a letter that names its
- * purpose, its *space*. Changes are cached until the step ends, and only their net effect reaches
- * the file and the changelog. A space whose keys are set and deleted within one step, such as the
+ * purpose, its *space*. Only the net effect of a step reaches the changelog, and later
+ * the file. A space whose keys are set and deleted within one step, such as the
  * groups that flush must visit, causes no I/O. Keys and values are copied, and count towards the
  * size of the step. Together they must not exceed twice OPERATOR_ROWS_SIZE_MAX. */
 
@@ -182,6 +180,9 @@ struct operator_cursor {
     struct slice value;
     /* Private */
     sqlite3_stmt *rows;
+    const struct operator_page *leaf; /* of the cache, with the index of its next entry */
+    size_t index;
+    uint64_t version;
     bool is_started;
     bool is_on_row;
 };

@@ -25,6 +25,24 @@ struct operator_epoch {
     uint32_t rereads;     /* a bit for each table whose next records are read again */
 };
 
+/* The relation of the cache to the file (chain_cache.c). */
+struct operator_store {
+    struct arena earlier; /* the values that the step has replaced */
+    struct text progress; /* the record 'p' of the last commit, while is_ahead */
+    int64_t write_ms;     /* the monotonic time at which the file is due, or OPERATOR_NEVER */
+    size_t logged_size;   /* these three count from the last write of the file */
+    size_t passed_count;
+    int64_t growth;
+    int64_t step_growth;
+    size_t charged_size;
+    bool is_used;    /* a step has run since the last restore */
+    bool is_ahead;   /* the file lacks the last commit */
+    bool may_defer;  /* the commit of this step need not write the file */
+    bool must_empty; /* the next commit writes the file and empties the cache */
+};
+
+enum operator_outcome { OPERATOR_UNDONE, OPERATOR_DEFERRED, OPERATOR_WRITTEN };
+
 struct operator_chain {
     /* The stages, and then one for the output, whose state also has the records of the core. */
     struct operator_node *nodes;
@@ -36,7 +54,7 @@ struct operator_chain {
     bool has_changing_scans;
     uint32_t rereads; /* the tables of operator_reread(), for the next step */
     int64_t pending_ms;
-    uint64_t random;
+    struct operator_store store;
     struct operator_node *running;
     const struct query_value *columns; /* for leat_column() */
     size_t column_count;
@@ -95,5 +113,17 @@ size_t operator_chain_receive(struct operator_task *task);
 void operator_chain_add(struct operator_node *node, struct slice key, struct slice value);
 /* Adds to the number under a key, which is absent while the number is 0. */
 void operator_chain_add_weight(struct operator_node *node, struct slice key, int64_t weight);
-/* Writes the cache to the file and the changelog, unless the step has failed, and empties it. */
-void operator_chain_write_back(struct operator_node *node);
+
+/* chain_cache.c */
+void operator_chain_cache_open(struct operator_node *node);
+void operator_chain_cache_close(struct operator_task *task);
+/* Gives the step's changes to the changelog. They are valid until the step is settled. */
+void operator_chain_log(struct operator_task *task);
+/* Call it at the end of a step. Returns the time at which another one must write the file. */
+int64_t operator_chain_schedule(struct operator_task *task);
+/* Writes all changes in the file's open transaction, or returns false if they can wait. */
+bool operator_chain_write(struct operator_task *task);
+/* Call it when that transaction has ended. It cannot fail. */
+void operator_chain_settle(struct operator_task *task, enum operator_outcome outcome);
+/* Applies a changelog record 'g' to the file, while the cache is empty. */
+void operator_chain_restore(struct operator_task *task, struct slice key, struct slice value);

@@ -1,211 +1,152 @@
-// The ordered state of each stage of a chain, with a write-back cache for the step.
+// The ordered state of each stage of a chain, as the file and the cache have it together.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A key of the state is an entry (entry.c) whose time is the index of the stage. The cache is a
-// skip list in the step's arena, so the changelog records can point into it. The file is written
-// only when the step ends, so its cursors are stable, and it is written in the order of its keys.
-#include "service/operator/chain_core.h"
+// A key is read into the cache before it is changed, and the cache overrides the file. The file is
+// written only at a commit (chain_cache.c), so its cursors are stable. It is not read for a space
+// or a prefix whose keys are known to be all in the cache.
+#include "service/operator/chain_cache.h"
 
-#define LEVELS     10
-#define HEAD_SIZE  9  /* of a changelog key */
-#define VISIT_SIZE 16 /* the charge to a step for each entry that a cursor passes */
-
+#define VISIT_SIZE      16 /* the charge to a step for each entry that a cursor passes */
 #define RANGE_COUNT_MAX 32 /* a longer range is not copied to the cache */
+#define SMALL_SHARE     8  /* the spaces of a file of 1/n of the cache's size are read whole */
 
-/* Whether the cache has all keys of the file that begin with an entry's key. */
-enum range { RANGE_UNKNOWN, RANGE_CACHED, RANGE_LONG };
-
-/* Whether the file has a key, or any key of a space. */
-enum presence { UNKNOWN, ABSENT, PRESENT };
-
-/* The changelog key follows next. */
-struct operator_entry {
-    unsigned __int128 start; /* the first bytes of the key, which decide most comparisons */
-    struct slice key;
-    uint8_t *value; /* NULL: the key is absent */
-    uint32_t value_size;
-    uint32_t capacity;
-    uint8_t presence;
-    uint8_t range;
-    bool is_dirty;
-    struct operator_entry *next[];
-};
-
-/* On each level, the last entry before a key. */
-struct path {
-    struct operator_entry *before[LEVELS];
-};
-
-static int64_t index_of(const struct operator_node *node)
-{
-    return node - node->task->chain->nodes;
-}
+/* The columns of the statements that read entries. */
+enum column { COLUMN_KEY, COLUMN_DATA, COLUMN_WIDE };
 
 static bool has_prefix(struct slice key, struct slice prefix)
 {
     return key.size >= prefix.size && memcmp(key.data, prefix.data, prefix.size) == 0;
 }
 
-/* --- the cache -------------------------------------------------------------------------------- */
-
-static unsigned __int128 start_of(struct slice key)
+static sqlite3_stmt *query(struct operator_node *node, enum operator_sql sql, struct slice key)
 {
-    uint8_t bytes[16] = {0};
-    const uint8_t *data = key.size >= sizeof(bytes) ? key.data : memcpy(bytes, key.data, key.size);
-    return (unsigned __int128)be64_get(data) << 64 | be64_get(data + 8);
+    struct operator_task *task = node->task;
+    return operator_file_query(
+        task,
+        &(struct operator_query){sql, .numbers = {node - task->chain->nodes}, .blobs = {key}});
 }
 
-static void *allocate(struct operator_task *task, size_t size)
+/* --- reading into the cache ------------------------------------------------------------------- */
+
+/* Sets the gap of the cache to the one after the key. */
+static struct operator_entry *find(struct operator_cache *cache, struct slice key)
 {
-    void *memory = arena_alloc(&task->arena, size);
-    if (!memory)
-        operator_file_fail(task, ERR_NO_MEMORY, NULL);
-    task->produced_size += size;
-    return memory;
+    cache->gap_version = cache->tree.version;
+    return operator_chain_tree_find(&cache->tree, key, &cache->gap);
 }
 
-static bool has_cache(struct operator_node *node)
+/* The same for a key that is likely to be the last one that was found. */
+static struct operator_entry *find_again(struct operator_cache *cache, struct slice key)
 {
-    size_t size = sizeof(*node->cache) + LEVELS * sizeof(void *);
-    if (!node->cache && !node->task->err) {
-        node->cache = operator_file_allocate(node->task, &node->task->arena, size);
-        node->task->produced_size -= size;
-    }
-    return !node->task->err;
+    struct operator_entry *last = cache->gap.before;
+    return cache->gap_version == cache->tree.version && last &&
+                   slice_equal(operator_chain_entry_key(last), key)
+               ? last
+               : find(cache, key);
 }
 
-/* Returns the first entry that is not below the key, or NULL. */
-static struct operator_entry *search(const struct operator_node *node, struct slice key,
-                                     struct path *path)
+/* Adds the current row of the file in the gap of the cache. */
+static struct operator_entry *row_load(struct operator_node *node, struct slice key,
+                                       sqlite3_stmt *rows)
 {
-    struct operator_entry *at = node->cache, *limit = NULL;
-    unsigned __int128 start = start_of(key);
-    for (int level = LEVELS - 1; level >= 0; level--) {
-        struct operator_entry *next = at->next[level];
-        while (next != limit &&
-               (next->start != start ? next->start < start : slice_compare(next->key, key) < 0)) {
-            at = next;
-            next = at->next[level];
-        }
-        limit = next;
-        path->before[level] = at;
-    }
-    return limit;
-}
-
-static struct operator_entry *insert(struct operator_node *node, struct slice key,
-                                     const struct path *path, enum presence presence)
-{
-    uint64_t *random = &node->task->chain->random;
-    *random = *random * 6364136223846793005u + 1442695040888963407u;
-    size_t height = MIN((size_t)__builtin_clzll(*random | 1) / 2 + 1, (size_t)LEVELS);
-    struct operator_entry *entry =
-        allocate(node->task, sizeof(*entry) + height * sizeof(void *) + HEAD_SIZE + key.size);
-    if (!entry)
-        return NULL;
-    uint8_t *head = (uint8_t *)(entry->next + height);
-    head[0] = 'g';
-    be64_put(head + 1, (uint64_t)index_of(node));
-    memcpy(head + HEAD_SIZE, key.data, key.size);
-    *entry = (struct operator_entry){.start = start_of(key),
-                                     .key = slice_make(head + HEAD_SIZE, key.size),
-                                     .presence = (uint8_t)presence};
-    for (size_t level = 0; level < height; level++) {
-        entry->next[level] = path->before[level]->next[level];
-        path->before[level]->next[level] = entry;
-    }
+    struct operator_entry *entry = operator_chain_cache_add(
+        node, &node->cache->gap, key, operator_file_data(node->task, rows, COLUMN_DATA), 0);
+    if (entry)
+        entry->wide_id = sqlite3_column_int64(rows, COLUMN_WIDE);
     return entry;
 }
 
-static void assign(struct operator_task *task, struct operator_entry *entry, struct slice value)
+/* Copies the keys with a prefix to the cache, until it has read too many or too much. */
+static enum operator_range range_load(struct operator_node *node, struct slice prefix,
+                                      size_t count_max, size_t size_max)
 {
-    if (!value.data) {
-        entry->value = NULL;
-        return;
+    struct operator_task *task = node->task;
+    sqlite3_stmt *rows = query(node, OPERATOR_SQL_STATE_FROM, prefix);
+    enum operator_range range = OPERATOR_RANGE_CACHED;
+    size_t start = task->produced_size;
+    for (size_t count = 0; rows; rows = operator_file_next(task, rows), count++) {
+        struct slice key = operator_file_blob(task, rows, COLUMN_KEY);
+        if (!has_prefix(key, prefix))
+            break;
+        if (count == count_max || task->produced_size - start > size_max) {
+            range = OPERATOR_RANGE_LONG;
+            break;
+        }
+        if (!find(node->cache, key))
+            (void)row_load(node, key, rows);
     }
-    if (!entry->value || value.size > entry->capacity) {
-        entry->value = allocate(task, value.size);
-        entry->capacity = (uint32_t)value.size;
-    }
-    if (entry->value)
-        memmove(entry->value, value.data, value.size);
-    entry->value_size = (uint32_t)value.size;
+    (void)sqlite3_reset(rows);
+    return task->err ? OPERATOR_RANGE_UNKNOWN : range;
 }
 
-static struct slice value_of(const struct operator_entry *entry)
+/* Returns true if the file may have keys of this key's space that the cache lacks. */
+static bool is_space_stored(struct operator_node *node, struct slice key)
 {
-    return entry && entry->value ? slice_make(entry->value, entry->value_size) : SLICE_NULL;
+    struct operator_task *task = node->task;
+    CHECK(key.size > 0);
+    uint8_t *range = &node->cache->spaces[key.data[0]];
+    if (*range == OPERATOR_RANGE_UNKNOWN) {
+        size_t size = task->produced_size;
+        bool is_small = task->state_size <= task->options.cache_size / SMALL_SHARE &&
+                        !budget_is_full(task->options.meter->memory->budget);
+        *range = (uint8_t)range_load(node, slice_make(key.data, 1), is_small ? SIZE_MAX : 0,
+                                     task->options.cache_size / 2);
+        task->produced_size = size;
+    }
+    return *range != OPERATOR_RANGE_CACHED;
+}
+
+/* The same for a prefix. A short range is copied to the cache, because a join reads the partners of
+ * a key for every change of that key. */
+static bool is_range_stored(struct operator_node *node, struct slice prefix)
+{
+    struct operator_entry *entry = find(node->cache, prefix);
+    if (entry && entry->range != OPERATOR_RANGE_UNKNOWN)
+        return entry->range != OPERATOR_RANGE_CACHED;
+    enum operator_range range =
+        range_load(node, prefix, RANGE_COUNT_MAX, node->task->options.step_size / 64);
+    /* The prefix would have been the first key, so it is absent unless it is in the cache now. */
+    if (!(entry = find(node->cache, prefix)))
+        entry = operator_chain_cache_add(node, &node->cache->gap, prefix, SLICE_NULL, 0);
+    if (entry)
+        entry->range = (uint8_t)range;
+    return range != OPERATOR_RANGE_CACHED;
+}
+
+/* Reads a key that the cache lacks, at its gap. Returns NULL if the key is absent. */
+static struct operator_entry *load(struct operator_node *node, struct slice key)
+{
+    sqlite3_stmt *rows = query(node, OPERATOR_SQL_STATE_GET, key);
+    struct operator_entry *entry = rows ? row_load(node, key, rows) : NULL;
+    (void)sqlite3_reset(rows);
+    return entry;
 }
 
 /* --- keys ------------------------------------------------------------------------------------- */
 
-static sqlite3_stmt *query(struct operator_node *node, enum operator_sql sql, struct slice key,
-                           struct slice value)
-{
-    return operator_file_query(
-        node->task,
-        &(struct operator_query){sql, .numbers = {index_of(node)}, .blobs = {key, value}});
-}
-
-static bool is_space_stored(struct operator_node *node, struct slice key)
-{
-    CHECK(key.size > 0);
-    uint8_t *presence = &node->spaces[key.data[0]];
-    if (*presence == UNKNOWN) {
-        struct slice space = slice_make(key.data, 1);
-        sqlite3_stmt *rows = query(node, OPERATOR_SQL_ENTRY_FROM, space, SLICE_NULL);
-        *presence =
-            rows && has_prefix(operator_file_blob(node->task, rows, 0), space) ? PRESENT : ABSENT;
-        (void)sqlite3_reset(rows);
-    }
-    return *presence == PRESENT;
-}
-
 struct slice operator_chain_get(struct operator_node *node, struct slice key)
 {
-    struct path path;
-    if (!has_cache(node))
+    if (node->task->err)
         return SLICE_NULL;
-    struct operator_entry *entry = node->last = search(node, key, &path);
-    if (entry && slice_equal(entry->key, key))
-        return value_of(entry);
-    if (!is_space_stored(node, key))
-        return SLICE_NULL;
-    sqlite3_stmt *rows = query(node, OPERATOR_SQL_ENTRY_GET, key, SLICE_NULL);
-    entry = node->last = insert(node, key, &path, rows ? PRESENT : ABSENT);
-    if (entry && rows)
-        assign(node->task, entry, operator_file_data(node->task, rows, 0));
-    (void)sqlite3_reset(rows);
-    return node->task->err ? SLICE_NULL : value_of(entry);
+    bool is_stored = is_space_stored(node, key);
+    struct operator_entry *entry = find(node->cache, key);
+    if (!entry && is_stored && !(entry = load(node, key)))
+        (void)operator_chain_cache_add(node, &node->cache->gap, key, SLICE_NULL, 0);
+    return node->task->err ? SLICE_NULL : operator_chain_entry_value(entry);
 }
 
 static void set(struct operator_node *node, struct slice key, struct slice value, bool is_new)
 {
-    struct path path;
-    if (!has_cache(node))
+    if (node->task->err)
         return;
-    /* Most changes follow a read of their key. Only a removal from the list needs the path. */
-    struct operator_entry *entry = node->last;
-    if (!entry || !slice_equal(entry->key, key) || (!value.data && entry->presence == ABSENT))
-        entry = search(node, key, &path);
-    node->last = NULL;
-    if (!entry || !slice_equal(entry->key, key)) {
-        bool is_absent = is_new || !is_space_stored(node, key);
-        entry = is_absent && !value.data ? NULL
-                                         : insert(node, key, &path, is_absent ? ABSENT : UNKNOWN);
-    } else if (!value.data && entry->presence == ABSENT) {
-        /* Cursors would otherwise pass every version of a row that changes often. */
-        for (size_t level = 0; level < LEVELS && path.before[level]->next[level] == entry; level++)
-            path.before[level]->next[level] = entry->next[level];
-        return;
-    } else if (value.data && entry->value && value.data != entry->value &&
-               slice_equal(value, value_of(entry))) {
-        return;
-    }
-    if (!entry)
-        return;
-    assign(node->task, entry, value);
-    entry->is_dirty = true;
+    bool is_stored = is_space_stored(node, key);
+    struct operator_entry *entry = find_again(node->cache, key);
+    if (!entry && is_stored && !is_new)
+        entry = load(node, key);
+    if (!entry && value.data)
+        entry = operator_chain_cache_add(node, &node->cache->gap, key, SLICE_NULL, value.size);
+    if (entry)
+        operator_chain_cache_change(node, entry, value);
 }
 
 void operator_chain_set(struct operator_node *node, struct slice key, struct slice value)
@@ -228,41 +169,20 @@ void operator_chain_add_weight(struct operator_node *node, struct slice key, int
     operator_chain_set(node, key, sum ? slice_make(bytes, sizeof(bytes)) : SLICE_NULL);
 }
 
-static void write_entry(struct operator_node *node, const struct operator_entry *entry)
-{
-    struct operator_task *task = node->task;
-    const struct operator_change change = {
-        slice_make(entry->key.data - HEAD_SIZE, entry->key.size + HEAD_SIZE), value_of(entry)};
-    (void)query(node, entry->value ? OPERATOR_SQL_ENTRY_SET : OPERATOR_SQL_ENTRY_DELETE, entry->key,
-                change.value);
-    if (entry->value || sqlite3_changes(task->connection.db) > 0)
-        text_add(&task->changes, slice_make(&change, sizeof(change)));
-}
-
-void operator_chain_write_back(struct operator_node *node)
-{
-    const struct operator_entry *entry = node->cache ? node->cache->next[0] : NULL;
-    for (; entry && !node->task->err; entry = entry->next[0])
-        if (entry->is_dirty)
-            write_entry(node, entry);
-    (void)operator_file_bytes(node->task, &node->task->changes);
-    node->cache = node->last = NULL;
-    memset(node->spaces, UNKNOWN, sizeof(node->spaces));
-}
-
 /* --- cursors ---------------------------------------------------------------------------------- */
 
 /* Returns the least key above the range of a reverse cursor. */
 static struct slice end_of(const struct operator_cursor *cursor)
 {
+    struct operator_task *task = cursor->node->task;
     bool has_from = cursor->from.data && has_prefix(cursor->from, cursor->prefix);
     struct slice key = has_from ? cursor->from : cursor->prefix;
     if (cursor->from.data && slice_compare(cursor->from, cursor->prefix) < 0)
         return cursor->prefix;
-    uint8_t *end = allocate(cursor->node->task, key.size + 1);
+    uint8_t *end = operator_file_allocate(task, &task->arena, key.size + 1);
     if (!end)
         return cursor->prefix;
-    *slice_put(end, key) = 0;
+    (void)slice_put(end, key);
     if (has_from)
         return slice_make(end, key.size + 1);
     while (key.size > 1 && end[key.size - 1] == 0xff)
@@ -272,51 +192,22 @@ static struct slice end_of(const struct operator_cursor *cursor)
 }
 
 /* Returns the first entry of the cache after the bound, in the direction of the cursor. */
-static const struct operator_entry *cached_after(const struct operator_cursor *cursor,
-                                                 struct slice bound, bool may_equal)
+static const struct operator_entry *cached_after(struct operator_cursor *cursor, struct slice bound,
+                                                 bool may_equal)
 {
-    struct path path;
-    const struct operator_entry *entry = search(cursor->node, bound, &path);
-    if (cursor->is_reverse)
-        entry = path.before[0] == cursor->node->cache ? NULL : path.before[0];
-    else if (entry && !may_equal && slice_equal(entry->key, bound))
-        entry = entry->next[0];
-    return entry && has_prefix(entry->key, cursor->prefix) ? entry : NULL;
-}
-
-/* Copies a short range to the cache, because a join reads the partners of a key for every change of
- * that key. Returns false if the file may have further keys with the prefix. */
-static bool range_cache(struct operator_node *node, struct slice prefix)
-{
-    struct operator_task *task = node->task;
-    struct path path;
-    struct operator_entry *entry = search(node, prefix, &path);
-    if (entry && slice_equal(entry->key, prefix) && entry->range != RANGE_UNKNOWN)
-        return entry->range == RANGE_CACHED;
-    sqlite3_stmt *rows = query(node, OPERATOR_SQL_ENTRY_FROM, prefix, SLICE_NULL);
-    enum range range = RANGE_CACHED;
-    size_t size_max = task->produced_size + task->options.step_size / 64;
-    for (size_t count = 0; rows; rows = operator_file_next(task, rows), count++) {
-        struct slice key = operator_file_blob(task, rows, 0);
-        if (!has_prefix(key, prefix))
-            break;
-        if (count == RANGE_COUNT_MAX || task->produced_size > size_max) {
-            range = RANGE_LONG;
-            break;
-        }
-        entry = search(node, key, &path);
-        if ((!entry || !slice_equal(entry->key, key)) &&
-            (entry = insert(node, key, &path, PRESENT)))
-            assign(task, entry, operator_file_data(task, rows, 1));
+    const struct operator_tree *tree = &cursor->node->cache->tree;
+    const struct operator_entry *entry = cursor->version == tree->version
+                                             ? operator_chain_tree_at(cursor->leaf, cursor->index)
+                                             : NULL;
+    if (!entry) {
+        struct operator_gap gap;
+        operator_chain_tree_seek(tree, bound, !may_equal && !cursor->is_reverse, &gap);
+        entry = cursor->is_reverse ? gap.before : gap.after;
+        cursor->leaf = cursor->is_reverse ? NULL : gap.pages[0];
+        cursor->index = gap.indexes[0];
+        cursor->version = tree->version;
     }
-    (void)sqlite3_reset(rows);
-    /* The prefix would have been the first key, so it is absent unless it is in the cache now. */
-    entry = search(node, prefix, &path);
-    if (!entry || !slice_equal(entry->key, prefix))
-        entry = insert(node, prefix, &path, ABSENT);
-    if (entry)
-        entry->range = (uint8_t)range;
-    return range == RANGE_CACHED;
+    return entry && has_prefix(operator_chain_entry_key(entry), cursor->prefix) ? entry : NULL;
 }
 
 static const struct operator_entry *cursor_start(struct operator_cursor *cursor)
@@ -327,10 +218,10 @@ static const struct operator_entry *cursor_start(struct operator_cursor *cursor)
                                             : cursor->prefix;
     cursor->is_started = true;
     if (is_space_stored(cursor->node, cursor->prefix) &&
-        !(cursor->is_repeated && range_cache(cursor->node, cursor->prefix)))
-        cursor->rows = query(
-            cursor->node, cursor->is_reverse ? OPERATOR_SQL_ENTRY_BEFORE : OPERATOR_SQL_ENTRY_FROM,
-            bound, SLICE_NULL);
+        (!cursor->is_repeated || is_range_stored(cursor->node, cursor->prefix)))
+        cursor->rows =
+            query(cursor->node,
+                  cursor->is_reverse ? OPERATOR_SQL_STATE_BEFORE : OPERATOR_SQL_STATE_FROM, bound);
     return cached_after(cursor, bound, true);
 }
 
@@ -342,29 +233,35 @@ static bool cursor_advance(struct operator_cursor *cursor)
         cursor->is_started ? cached_after(cursor, cursor->key, false) : cursor_start(cursor);
     if (cursor->is_on_row)
         cursor->rows = operator_file_next(task, cursor->rows);
-    struct slice stored = cursor->rows ? operator_file_blob(task, cursor->rows, 0) : SLICE_NULL;
+    struct slice stored =
+        cursor->rows ? operator_file_blob(task, cursor->rows, COLUMN_KEY) : SLICE_NULL;
     if (cursor->rows && !has_prefix(stored, cursor->prefix)) {
         (void)sqlite3_reset(cursor->rows);
         cursor->rows = NULL;
     }
     if (!entry && !cursor->rows)
         return false;
+    struct slice key = entry ? operator_chain_entry_key(entry) : SLICE_NULL;
     int sign = !entry          ? 1
                : !cursor->rows ? -1
-                               : slice_compare(cursor->is_reverse ? stored : entry->key,
-                                               cursor->is_reverse ? entry->key : stored);
+                               : slice_compare(cursor->is_reverse ? stored : key,
+                                               cursor->is_reverse ? key : stored);
     cursor->is_on_row = sign >= 0;
-    cursor->key = sign > 0 ? stored : entry->key;
-    cursor->value = sign > 0 ? operator_file_data(task, cursor->rows, 1) : value_of(entry);
+    cursor->index += sign <= 0;
+    cursor->key = sign > 0 ? stored : key;
+    cursor->value = sign > 0 ? operator_file_data(task, cursor->rows, COLUMN_DATA)
+                             : operator_chain_entry_value(entry);
+    task->chain->store.passed_count += sign <= 0 && !entry->is_present && entry->is_stored;
     return true;
 }
 
 bool operator_chain_next(struct operator_cursor *cursor)
 {
+    struct operator_task *task = cursor->node->task;
     bool is_closed = cursor->is_started && !cursor->key.data;
-    while (!is_closed && has_cache(cursor->node) && cursor_advance(cursor))
-        if (cursor->value.data && !cursor->node->task->err) {
-            cursor->node->task->produced_size += VISIT_SIZE;
+    while (!is_closed && !task->err && cursor_advance(cursor))
+        if (cursor->value.data && !task->err) {
+            task->produced_size += VISIT_SIZE;
             return true;
         }
     operator_chain_stop(cursor);
@@ -373,7 +270,8 @@ bool operator_chain_next(struct operator_cursor *cursor)
 
 void operator_chain_stop(struct operator_cursor *cursor)
 {
-    (void)sqlite3_reset(cursor->rows);
+    if (cursor->rows)
+        (void)sqlite3_reset(cursor->rows);
     cursor->rows = NULL;
     cursor->key = cursor->value = SLICE_NULL;
     cursor->is_started = true;

@@ -9,14 +9,29 @@
 
 #include <cmocka.h>
 
+#include "lib/base/crc32c.h"
+#include "service/operator/chain_core.h"
 #include "service/operator/operator_fixture.h"
 #include "service/operator/plan.h"
 #include "service/query/describe.h"
 
 #define RECORDS_MAX 400
 
-/* The tables a and b and the streams s and t have the columns id, k, v and ts. */
+/* How a query is run. None of it may change the output. */
+struct execution {
+    size_t step_size;
+    size_t cache_size;
+    int64_t version; /* of the plan, which decides the layout of the state */
+    bool has_faults;
+};
+
+enum fault { LOST_FILE, KILL, STOP, ROLLBACK, FAULT_COUNT = ROLLBACK + 3 };
+
+/* The tables a and b and the streams s and t have the columns id, k, v, ts and the text w. */
 struct job {
+    struct execution execution;
+    uint64_t data_seed;
+    int64_t now_ms;
     struct fixture fixture;
     struct arena arena;
     struct operator_plan *plan;
@@ -31,10 +46,15 @@ struct job {
 
 static uint64_t seed = 1;
 
+static int draw_from(uint64_t *from, int count)
+{
+    *from = *from * 6364136223846793005u + 1442695040888963407u;
+    return (int)(*from >> 33) % count;
+}
+
 static int draw(int count)
 {
-    seed = seed * 6364136223846793005u + 1442695040888963407u;
-    return (int)(seed >> 33) % count;
+    return draw_from(&seed, count);
 }
 
 static char *PRINTF_LIKE(2, 3) format(struct job *job, const char *text, ...)
@@ -79,7 +99,7 @@ static enum err describe(void *arg, const struct syntax_from *from, struct slice
     struct operator_source *source = &job->plan->sources[tag];
     bool is_table = from->name.data[0] < 's';
     const char *text =
-        format(job, "CREATE SOURCE x (id INTEGER, k INTEGER, v INTEGER, ts INTEGER%s)",
+        format(job, "CREATE SOURCE x (id INTEGER, k INTEGER, v INTEGER, ts INTEGER, w TEXT%s)",
                is_table ? "" : ", WATERMARK FOR ts AS ts - 20");
     assert_int_equal(syntax_parse(&job->arena, slice_text(text), &statement, &error), ERR_OK);
     if (tag == summary->input_count) {
@@ -122,6 +142,7 @@ static void plan_make(struct job *job, const char *select)
     plan->column_count = COUNT_OF(columns);
     plan->statement.options.parallelism = 1;
     plan->saved = slice_text(select);
+    plan->version = job->execution.version;
     struct operator_planner planner = {
         .plan = plan, .meter = &job->fixture.meter, .select.tokens = bound.tree.tokens};
     operator_plan_chain_save(&chain, &saved);
@@ -135,25 +156,43 @@ static void plan_make(struct job *job, const char *select)
 
 /* --- a runtime in memory ---------------------------------------------------------------------- */
 
-/* Restores a new file from the compacted changelog, in the order of a hash. */
-static void restore(struct job *job)
+static void commit(struct job *job)
+{
+    const struct operator_mark mark = {.offset = RUN(job, "SELECT max(rowid) FROM log") + 1};
+    assert_int_equal(operator_commit(job->task, mark), ERR_OK);
+    /* invariant 6 */
+    assert_true(!job->task->chain ||
+                job->task->chain->store.charged_size <= job->options.cache_size);
+}
+
+/* Restores the file from its mark on. The compacted changelog is read in the order of a hash. */
+static void restore(struct job *job, enum fault fault)
 {
     struct diag diag;
     sqlite3_stmt *rows;
+    int64_t offset = fault == STOP ? operator_mark(job->task).offset : 0;
+    if (job->task && fault != STOP)
+        job->task->chain->store.is_ahead = false;
     operator_close(job->task);
-    (void)unlink(job->path);
+    assert_int_equal(budget_used(&job->fixture.budget), job->fixture.memory.sqlite);
+    if (fault == LOST_FILE)
+        (void)unlink(job->path);
     if (operator_open(&job->options, &job->task, &diag))
         fail_msg("%s", diag.text);
-    assert_int_equal(sqlite3_prepare_v2(
-                         job->db, "SELECT k, v FROM log WHERE v NOTNULL ORDER BY rowid * 37 % 101",
-                         -1, &rows, NULL),
-                     SQLITE_OK);
-    while (sqlite3_step(rows) == SQLITE_ROW)
-        assert_int_equal(operator_restore(job->task, operator_file_blob(job->task, rows, 0),
-                                          operator_file_blob(job->task, rows, 1)),
-                         ERR_OK);
+    assert_true(fault != STOP || operator_mark(job->task).offset == offset);
+    const char *sql = format(
+        job, "SELECT k, v FROM log WHERE rowid >= %lld%s ORDER BY rowid * 37 %% 101",
+        (long long)operator_mark(job->task).offset, fault == LOST_FILE ? " AND v NOTNULL" : "");
+    assert_int_equal(sqlite3_prepare_v2(job->db, sql, -1, &rows, NULL), SQLITE_OK);
+    while (sqlite3_step(rows) == SQLITE_ROW) {
+        bool is_null = sqlite3_column_type(rows, 1) == SQLITE_NULL;
+        assert_int_equal(
+            operator_restore(job->task, operator_file_blob(job->task, rows, 0),
+                             is_null ? SLICE_NULL : operator_file_blob(job->task, rows, 1)),
+            ERR_OK);
+    }
     sqlite3_finalize(rows);
-    assert_int_equal(operator_commit(job->task, (struct operator_mark){0}), ERR_OK);
+    commit(job);
     for (size_t i = 0; i < job->plan->summary.input_count; i++)
         assert_int_equal(operator_set_partitions(job->task, i, 1), ERR_OK);
 }
@@ -179,7 +218,9 @@ static void catch_up(struct job *job)
 {
     for (bool is_done = false; !is_done;) {
         struct operator_read reads[4];
-        struct operator_step step = {.reads = reads, .wall_ms = 1000000};
+        job->now_ms += draw(30) ? 0 : 60000; /* the file is then due */
+        struct operator_step step = {
+            .reads = reads, .wall_ms = 1000000, .monotonic_ms = job->now_ms};
         struct operator_result result;
         is_done = true;
         for (size_t i = 0; i < job->plan->summary.input_count; i++) {
@@ -197,17 +238,18 @@ static void catch_up(struct job *job)
         }
         if (operator_step(job->task, &step, &result))
             fail_msg("%s: %s", job->plan->saved.data, operator_message(job->task));
-        int fault = draw(40);
-        is_done &= !result.has_more && result.due_ms > 0 && fault > 3;
-        if (fault >= 1 && fault <= 3) {
+        int fault = job->execution.has_faults ? draw(50) : FAULT_COUNT;
+        is_done &= !result.has_more && result.due_ms > job->now_ms && fault >= FAULT_COUNT;
+        if (fault >= ROLLBACK && fault < FAULT_COUNT) {
             assert_int_equal(operator_rollback(job->task), ERR_OK);
             continue;
         }
-        store(job, &result);
-        if (fault == 0)
-            restore(job);
+        if (fault != STOP)
+            store(job, &result);
+        if (fault < ROLLBACK)
+            restore(job, (enum fault)fault);
         else
-            assert_int_equal(operator_commit(job->task, (struct operator_mark){0}), ERR_OK);
+            commit(job);
     }
 }
 
@@ -215,17 +257,19 @@ static void catch_up(struct job *job)
 static void add(struct job *job, size_t input, int id, int time_ms)
 {
     const char *name = (const char *)job->plan->summary.inputs[input].name.data;
-    const char *k = draw(9) ? format(job, "%d", draw(4)) : "null";
-    int v = draw(6);
+    uint64_t *from = &job->data_seed;
+    const char *k = draw_from(from, 9) ? format(job, "%d", draw_from(from, 4)) : "null";
+    int v = draw_from(from, 6), width = draw_from(from, 3) * 300;
+    const char *w = format(job, "w%0*d", width, v);
     struct operator_record *record = &job->records[input][job->counts[input]];
     record->offset = (int64_t)job->counts[input]++;
     record->key = record->raw_key = slice_text(format(job, "%d", id));
     (void)RUN(job, "DELETE FROM %s WHERE id = %d", name, id);
     if (time_ms < 0)
         return;
-    record->value = record->raw_value =
-        slice_text(format(job, "{\"id\":%d,\"k\":%s,\"v\":%d,\"ts\":%d}", id, k, v, time_ms));
-    (void)RUN(job, "INSERT INTO %s VALUES (%d, %s, %d, %d)", name, id, k, v, time_ms);
+    record->value = record->raw_value = slice_text(
+        format(job, "{\"id\":%d,\"k\":%s,\"v\":%d,\"ts\":%d,\"w\":\"%s\"}", id, k, v, time_ms, w));
+    (void)RUN(job, "INSERT INTO %s VALUES (%d, %s, %d, %d, '%s')", name, id, k, v, time_ms, w);
 }
 
 /* Rows whose x is 1000 or more only move the watermark. */
@@ -240,13 +284,33 @@ static void compare(struct job *job, const char *select)
         fail_msg("wrong rows for %s", select);
 }
 
-static void check(const char *select, const char *model, size_t step_size)
+/* Returns a checksum of the keys and values of the output. */
+static uint32_t output_sum(struct job *job)
 {
-    static const char *const tables[] = {"a (id, k, v, ts)",  "b (id, k, v, ts)",
-                                         "s (id, k, v, ts)",  "t (id, k, v, ts)",
-                                         "log (k UNIQUE, v)", "output (k UNIQUE, v)"};
+    sqlite3_stmt *rows;
+    uint32_t sum = 0;
+    assert_int_equal(sqlite3_prepare_v2(job->db,
+                                        "SELECT k, v FROM output WHERE v NOTNULL ORDER BY 1, 2", -1,
+                                        &rows, NULL),
+                     SQLITE_OK);
+    while (sqlite3_step(rows) == SQLITE_ROW)
+        for (int i = 0; i < 2; i++) {
+            struct slice bytes = operator_file_blob(job->task, rows, i);
+            sum = crc32c(sum, bytes.data, bytes.size);
+        }
+    sqlite3_finalize(rows);
+    return sum;
+}
+
+static struct job *job_new(const char *select, struct execution execution)
+{
+    static const char *const tables[] = {"a (id, k, v, ts, w)", "b (id, k, v, ts, w)",
+                                         "s (id, k, v, ts, w)", "t (id, k, v, ts, w)",
+                                         "log (k UNIQUE, v)",   "output (k UNIQUE, v)"};
     struct job *job = calloc(1, sizeof(*job));
     assert_non_null(job);
+    job->execution = execution;
+    job->data_seed = crc32c(0, select, strlen(select));
     fixture_init(&job->fixture);
     arena_init(&job->arena, 0);
     assert_int_equal(sqlite3_open(":memory:", &job->db), SQLITE_OK);
@@ -258,24 +322,33 @@ static void check(const char *select, const char *model, size_t step_size)
     job->options = (struct operator_options){.plan = job->plan,
                                              .path = job->path,
                                              .meter = &job->fixture.meter,
-                                             .cache_size = 1 << 20,
-                                             .step_size = step_size,
+                                             .cache_size = execution.cache_size,
+                                             .step_size = execution.step_size,
                                              .record_size_max = 1000};
-    restore(job);
+    restore(job, LOST_FILE);
+    return job;
+}
+
+/* Returns the checksum of the output. */
+static uint32_t check(const char *select, const char *model, struct execution execution)
+{
+    struct job *job = job_new(select, execution);
+    uint64_t *from = &job->data_seed;
     const struct operator_summary *summary = &job->plan->summary;
     bool has_stream = strstr(model ? model : select, "FROM s") != NULL;
     for (int round = 0; round < 4; round++) {
         for (size_t i = 0; i < summary->input_count; i++)
             for (int n = round * 30; n < round * 30 + 30; n++)
                 if (!summary->inputs[i].is_table)
-                    add(job, i, n == 119 ? 1000 : n, n == 119 ? 9000 : n * 3 + draw(20));
+                    add(job, i, n == 119 ? 1000 : n, n == 119 ? 9000 : n * 3 + draw_from(from, 20));
                 else if (round == 0 || !has_stream)
-                    add(job, i, draw(30), draw(5) - 1);
+                    add(job, i, draw_from(from, 30), n % 5 - 1);
         catch_up(job);
         if (round == 3 || !summary->waits)
             compare(job, model ? model : select);
     }
     assert_true(RUN(job, "SELECT count(*) FROM output") > 0);
+    uint32_t sum = output_sum(job);
     assert_int_equal(job->letter_count > 0, strstr(select, "json(") != NULL);
     for (size_t i = 0; i < summary->input_count && !has_stream; i++)
         for (int id = 0; id < 30; id++)
@@ -292,6 +365,22 @@ static void check(const char *select, const char *model, size_t step_size)
     operator_plan_free(job->plan);
     arena_deinit(&job->arena);
     free(job);
+    return sum;
+}
+
+/* Execution changes nothing: every run gives the result of a batch, in the same records. */
+static void check_executions(const char *select, const char *model)
+{
+    uint32_t sum =
+        check(select, model, (struct execution){1 << 20, 1 << 24, OPERATOR_PLAN_FUSED, false});
+    for (int64_t version = OPERATOR_PLAN_STAGED; version <= OPERATOR_PLAN_FUSED; version++) {
+        struct execution execution = {.version = version, .has_faults = true};
+        execution.step_size = (size_t)4096 << draw(3) * 2;
+        execution.cache_size = (size_t)4096 << draw(4) * 3;
+        if (check(select, model, execution) != sum)
+            fail_msg("%s: other records with steps of %zu and a cache of %zu bytes", select,
+                     execution.step_size, execution.cache_size);
+    }
 }
 
 #define SPAN "t.k = s.k AND t.ts BETWEEN s.ts - 4 AND s.ts + 9"
@@ -304,6 +393,10 @@ static void test_results_equal_those_of_a_batch(void **state)
         {"SELECT a.id, b.id, b.v FROM a LEFT JOIN b ON a.k = b.k AND a.v < b.v"},
         {"SELECT a.id, b.id, a.v FROM a RIGHT JOIN b ON a.k = b.v"},
         {"SELECT a.id, b.id, b.v FROM a FULL JOIN b ON a.k = b.k AND a.v = b.v"},
+        {"SELECT a.id, b.id, a.w FROM a JOIN b ON a.v = b.id"},
+        {"SELECT a.id, b.id, b.w FROM a LEFT JOIN b ON a.v + 1 = b.id AND b.k > 0 WHERE a.v < 5"},
+        {"SELECT a.id, c.id, c.w FROM a JOIN b ON a.v = b.id JOIN a c ON b.v = c.id"},
+        {"SELECT k, count(*), max(w) FROM a WHERE k NOTNULL GROUP BY k"},
         {"SELECT a.id, c.id, c.v FROM a JOIN a c ON a.k = c.v"},
         {"SELECT id, k, v FROM a WHERE EXISTS (SELECT 1 FROM b WHERE b.k = a.k AND b.v > a.v)"},
         {"SELECT id, k, v FROM a WHERE NOT EXISTS (SELECT 1 FROM b WHERE b.id = a.v)"},
@@ -323,10 +416,8 @@ static void test_results_equal_those_of_a_batch(void **state)
         {"SELECT s.id, a.id, a.v FROM s LEFT JOIN LATEST(a) a ON a.id = s.v",
          "SELECT s.id, a.id, a.v FROM s LEFT JOIN a ON a.id = s.v"},
     };
-    for (size_t i = 0; i < COUNT_OF(queries); i++) {
-        check(queries[i][0], queries[i][1], 4096);
-        check(queries[i][0], queries[i][1], 1 << 20);
-    }
+    for (size_t i = 0; i < COUNT_OF(queries); i++)
+        check_executions(queries[i][0], queries[i][1]);
 }
 
 #define WINDOWS(bounds, numbers)                                                                   \
@@ -366,10 +457,8 @@ static void test_stages_that_wait_resume_at_any_point(void **state)
         {BEST("HOP(s, ts, 5, 15)"), BEST(HOPS)},
         {RANKS("HOP(s, ts, 5, 15)"), RANKS(HOPS)},
     };
-    for (size_t i = 0; i < COUNT_OF(queries); i++) {
-        check(queries[i][0], queries[i][1], 512);
-        check(queries[i][0], queries[i][1], 1 << 20);
-    }
+    for (size_t i = 0; i < COUNT_OF(queries); i++)
+        check_executions(queries[i][0], queries[i][1]);
 }
 
 int main(void)

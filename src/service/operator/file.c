@@ -6,6 +6,8 @@
 // checks each page, which covers the keys.
 //   meta     the schema, the progress, and the caller's mark
 //   entries  the changelog records 'g'
+//   state    the same for a chain; a wide value is replaced by the id of its row in the next table
+//   wide     those values
 //   rows_I   the rows in the changelog records 'h' of input I, or the copy of a table
 //   pieces   the pieces of rows that are indexed in memory instead (resident.c)
 //   tombstones  the keys that were deleted from tables since these were last read to their ends
@@ -127,6 +129,9 @@ static void expand(const struct operator_task *task, const struct operator_query
             text_add(sql, slice_make(at, 1));
         else if (*++at == 'r')
             text_add_format(sql, "rows_%zu", query->input);
+        else if (*at == 's')
+            text_add_text(sql, "ifnull(data, (SELECT data FROM wide WHERE id = state.wide)), wide "
+                               "FROM state WHERE stage = ?1");
         else if (*at == 'p')
             text_add_format(sql, "probe_%d", query->probe);
         else
@@ -269,7 +274,10 @@ static void add_schema(const struct operator_plan *plan, struct text *sql)
                     "CREATE TABLE spool (id INTEGER PRIMARY KEY, data);",
                     crc32c(0, plan->saved.data, plan->saved.size));
     if (plan->kind == OPERATOR_CHAIN)
-        text_add_text(sql, "CREATE TABLE results (stage, run, key, count, "
+        text_add_text(sql, "CREATE TABLE state (stage, key, wide, data, "
+                           "PRIMARY KEY (stage, key)) WITHOUT ROWID;"
+                           "CREATE TABLE wide (id INTEGER PRIMARY KEY, data);"
+                           "CREATE TABLE results (stage, run, key, count, "
                            "PRIMARY KEY (stage, run, key)) WITHOUT ROWID;");
     if (operator_resident_applies(plan))
         text_add_text(sql, "CREATE TABLE pieces (id INTEGER PRIMARY KEY, input, data);");

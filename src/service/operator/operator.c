@@ -58,11 +58,22 @@ static void measure(struct operator_task *task)
 
 static void load(struct operator_task *task)
 {
-    operator_progress_decode(task, false, meta_get(task, META_PROGRESS, &task->stored));
+    bool is_ahead = task->chain && task->chain->store.is_ahead;
+    struct slice progress = meta_get(task, META_PROGRESS, &task->stored);
+    if (is_ahead) {
+        text_clear(&task->stored);
+        text_add(&task->stored, text_slice(&task->chain->store.progress));
+        progress = task->stored.size > 0 || task->stored.failed
+                       ? operator_file_bytes(task, &task->stored)
+                       : SLICE_NULL;
+    }
+    operator_progress_decode(task, false, progress);
     operator_progress_decode(task, true, meta_get(task, META_TABLES, &task->value));
     struct slice mark = meta_get(task, META_MARK, &task->value);
-    task->mark.offset = operator_values_take_integer(&mark);
-    task->mark.time_ms = operator_values_take_integer(&mark);
+    if (!is_ahead) {
+        task->mark.offset = operator_values_take_integer(&mark);
+        task->mark.time_ms = operator_values_take_integer(&mark);
+    }
     task->swept_ms = OPERATOR_NO_TIME;
     task->only_id = -1;
     for (size_t i = 0; i < task->plan->summary.input_count; i++)
@@ -108,6 +119,8 @@ static enum err undo(struct operator_task *task)
     task->connection.sandbox.meter = &unlimited;
     if (!sqlite3_get_autocommit(task->connection.db))
         operator_file_execute(task, "ROLLBACK");
+    if (task->chain)
+        operator_chain_settle(task, OPERATOR_UNDONE);
     load(task);
     task->connection.sandbox.meter = meter;
     enum err err = task->err;
@@ -133,9 +146,8 @@ enum err operator_rollback(struct operator_task *task)
     return undo(task);
 }
 
-enum err operator_commit(struct operator_task *task, struct operator_mark mark)
+static void meta_write(struct operator_task *task, struct operator_mark mark)
 {
-    begin(task);
     if (task->stored.size > 0)
         meta_set(task, META_PROGRESS, &task->stored);
     operator_progress_encode(task, true, &task->value);
@@ -145,18 +157,46 @@ enum err operator_commit(struct operator_task *task, struct operator_mark mark)
     operator_values_put_integer(&task->value, mark.time_ms);
     meta_set(task, META_MARK, &task->value);
     measure(task);
+}
+
+enum err operator_commit(struct operator_task *task, struct operator_mark mark)
+{
+    struct text progress = {0};
+    begin(task);
+    bool is_written = task->err || !task->chain || operator_chain_write(task);
+    if (is_written)
+        meta_write(task, mark);
+    else
+        text_add(&progress, text_slice(&task->stored));
+    (void)operator_file_bytes(task, &progress);
     operator_file_execute(task, "COMMIT");
+    if (task->err) {
+        text_deinit(&progress);
+        return conclude(task);
+    }
     task->mark = mark;
-    return conclude(task);
+    if (task->chain) {
+        text_deinit(&task->chain->store.progress);
+        task->chain->store.progress = progress;
+        operator_chain_settle(task, is_written ? OPERATOR_WRITTEN : OPERATOR_DEFERRED);
+    }
+    return ERR_OK;
 }
 
 enum err operator_restore(struct operator_task *task, struct slice key, struct slice value)
 {
     uint8_t kind = key.size > 0 ? key.data[0] : 0;
+    if (task->chain && task->chain->store.is_used) {
+        task->chain->store.must_empty = true;
+        enum err err = operator_commit(task, task->mark);
+        if (err)
+            return err;
+        task->chain->store.is_used = task->chain->is_loaded = false;
+    }
     begin(task);
-    if (task->chain)
-        task->chain->is_loaded = false;
-    if (kind == 'g') {
+    if (kind == 'g' && task->chain) {
+        operator_chain_restore(task, key, value);
+    } else if (kind == 'g') {
         operator_entry_restore(task, key, value);
     } else if (kind == 'h' && !task->chain) {
         operator_held_restore(task, key, value);
@@ -232,10 +272,23 @@ enum err operator_open(const struct operator_options *options, struct operator_t
     return err;
 }
 
+/* Spares the next start a restore, even of a cancelled query. An error only loses that. */
+static void catch_up(struct operator_task *task)
+{
+    struct query_meter *meter = task->options.meter;
+    struct query_meter unlimited = {.os = meter->os, .memory = meter->memory};
+    task->connection.sandbox.meter = task->options.meter = &unlimited;
+    if (!undo(task))
+        (void)!operator_commit(task, task->mark);
+    task->connection.sandbox.meter = task->options.meter = meter;
+}
+
 void operator_close(struct operator_task *task)
 {
     if (!task)
         return;
+    if (task->chain && task->chain->store.is_ahead)
+        catch_up(task);
     struct text *texts[] = {
         &task->stored, &task->outputs,           &task->dead_letters, &task->changes, &task->rows,
         &task->key,    &task->session_key,       &task->value,        &task->loaded,  &task->column,
@@ -270,7 +323,8 @@ struct operator_mark operator_mark(const struct operator_task *task)
 
 uint64_t operator_state_size(const struct operator_task *task)
 {
-    return task->state_size;
+    int64_t growth = task->chain ? task->chain->store.growth : 0;
+    return (uint64_t)MAX((int64_t)task->state_size + growth, (int64_t)0);
 }
 
 enum err operator_set_partitions(struct operator_task *task, size_t input, uint32_t count)
@@ -386,6 +440,8 @@ static void describe(struct operator_task *task, struct operator_result *out)
     out->due_ms = out->has_more || task->read_index < task->step->read_count
                       ? task->step->monotonic_ms
                       : operator_progress_due(task, pending_ms);
+    int64_t write_ms = task->chain ? operator_chain_schedule(task) : OPERATOR_NEVER;
+    out->due_ms = MIN(out->due_ms, write_ms);
 }
 
 enum err operator_step(struct operator_task *task, const struct operator_step *step,
@@ -402,6 +458,8 @@ enum err operator_step(struct operator_task *task, const struct operator_step *s
     text_clear(&task->dead_letters);
     text_clear(&task->changes);
     begin(task);
+    if (task->chain)
+        task->chain->store.is_used = true;
     operator_progress_begin(task);
     bool had_more = task->progress.has_more;
     bool evaluates = !step->revision || step->revision->action == OPERATOR_REPLAY;

@@ -142,7 +142,7 @@ struct operator_options {
     struct query_meter *meter;        /* for cancellation; a failed call clears its err */
     enum operator_stage stage;
     uint32_t task_index;    /* below the option parallelism */
-    size_t cache_size;      /* in bytes, of SQLite's page cache and of a join's rows in memory */
+    size_t cache_size;      /* in bytes, of SQLite's page cache, and again of state in memory */
     size_t step_size;       /* a step stops when it has produced about this many bytes */
     size_t record_size_max; /* of an output record's key, value and headers together */
     size_t generation;      /* a file of another one is replaced */
@@ -165,7 +165,8 @@ const char *operator_message(const struct operator_task *task);
 /* Replaces the file with an empty one. After an error the task can only be closed. */
 NODISCARD enum err operator_reset(struct operator_task *task);
 
-/* Returns the values of the last operator_commit(), or 0 for an empty file. */
+/* Returns the values of the last operator_commit(), or 0 for an empty file. A chain writes its file
+ * only at some commits, so after a crash it has the state and the mark of an earlier one. */
 struct operator_mark {
     int64_t offset;  /* the file contains the changelog below this offset */
     int64_t time_ms; /* for the caller, to recognize a file that is older than the tombstones */
@@ -326,7 +327,7 @@ struct operator_result {
     size_t output_count;
     const struct operator_dead_letter *dead_letters; /* whatever on_error says */
     size_t dead_letter_count;
-    const struct operator_change *changes; /* in order; none if the step changed nothing */
+    const struct operator_change *changes; /* in order, until the commit; none if nothing changed */
     size_t change_count;
     uint64_t record_count; /* records taken from streams */
     uint64_t late_count;
