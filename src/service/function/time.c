@@ -4,6 +4,7 @@
 
 #include "lib/base/date.h"
 #include "lib/base/digits.h"
+#include "lib/base/slice_prefix.h"
 #include "lib/os/zones.h"
 #include "service/function/scan.h"
 
@@ -202,8 +203,11 @@ static bool parse_local(struct slice rest, struct function_time_zone *zone, int6
         !function_scan_number(&rest, 1, 2, &fields.month) || !function_scan_word(&rest, "-") ||
         !function_scan_number(&rest, 1, 2, &fields.day))
         return false;
-    if (rest.size > 0 && (!(function_scan_word(&rest, "T") || function_scan_word(&rest, " ")) ||
-                          !take_clock(&rest, &fields)))
+    /* The JDBC driver writes a date with an offset. */
+    bool has_clock =
+        rest.size > 0 && !slice_has_prefix_text(rest, " +") && !slice_has_prefix_text(rest, " -");
+    if (has_clock && (!(function_scan_word(&rest, "T") || function_scan_word(&rest, " ")) ||
+                      !take_clock(&rest, &fields)))
         return false;
     rest = function_scan_trim(rest);
     if (rest.size > 0) {

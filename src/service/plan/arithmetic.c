@@ -168,6 +168,7 @@ static bool bind_times(struct binder *binder, struct syntax_expr *expr, bool sub
     struct syntax_expr *a = expr->operands, *b = a->next;
     if (a->type.kind == SYNTAX_TIMESTAMP && !a->type.is_numeric)
         (void)plan_type_infer(binder, b, BINDER_TYPE(SPAN));
+    plan_idiom_interval(binder, a, b);
     if (b->type.kind == SYNTAX_SPAN && a->type.kind != SYNTAX_SPAN) {
         add_interval(binder, expr, a, b);
     } else if (a->type.kind == SYNTAX_SPAN && b->type.kind != SYNTAX_SPAN && !subtracts) {

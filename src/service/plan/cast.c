@@ -335,7 +335,7 @@ static bool bind_untyped(struct binder *binder, struct syntax_expr *cast)
     struct slice rest = cast->text;
     struct syntax_token word = syntax_token_next(&rest);
     bool is_single = syntax_token_next(&rest).kind == SYNTAX_END;
-    if (syntax_token_is(&word, "UNSIGNED SIGNED")) {
+    if (syntax_token_is(&word, "UNSIGNED SIGNED OID")) {
         cast->target = BINDER_TYPE(INTEGER);
         cast->text = SLICE_LITERAL("INTEGER");
     } else if (syntax_token_is(&word, "VARYING NATIVE NAME")) {
@@ -366,6 +366,8 @@ static bool bind_untyped(struct binder *binder, struct syntax_expr *cast)
 void plan_cast_bind(struct binder *binder, struct syntax_expr *cast)
 {
     struct syntax_expr *value = cast->operands;
+    if (plan_array_cast(binder, cast))
+        return;
     if ((cast->target.kind == SYNTAX_ANY && bind_untyped(binder, cast)) ||
         plan_idiom_bytea(binder, cast))
         return;

@@ -307,7 +307,7 @@ static void bind_node(struct binder *binder, struct syntax_expr *expr)
             if (!is_sign)
                 refuse_months(binder, operand);
         }
-        if (expr->query)
+        if (expr->query && !plan_array_list(binder, expr))
             plan_query_bind(binder, expr->query);
         bind_operator(binder, expr);
         if (is_sign && first && (second || expr->kind != SYNTAX_EXPR_INTERVAL))

@@ -186,6 +186,34 @@ void plan_idiom_call(struct binder *binder, struct syntax_expr *call)
 
 /* --- literals --------------------------------------------------------------------------------- */
 
+static bool is_hexadecimal(struct slice text)
+{
+    return text.size >= 2 && text.size % 2 == 0 && memcmp(text.data, "\\x", 2) == 0 &&
+           strspn((const char *)text.data + 2, "0123456789abcdefABCDEF") == text.size - 2;
+}
+
+void plan_idiom_bytes(struct binder *binder, struct syntax_expr *expr)
+{
+    struct slice text = plan_node_string(binder, expr);
+    if (!is_hexadecimal(text) || binder->request->is_uncorrected)
+        return;
+    plan_node_replace(expr,
+                      plan_node_literal(binder, plan_node_format(binder, "x'%s'", text.data + 2)));
+    expr->type = BINDER_TYPE(BLOB);
+}
+
+void plan_idiom_interval(struct binder *binder, const struct syntax_expr *time,
+                         struct syntax_expr *expr)
+{
+    struct slice text = plan_node_string(binder, expr);
+    int64_t ms;
+    int32_t months;
+    double number;
+    if (time->type.kind == SYNTAX_TIMESTAMP && text.data && !text_parse_double(text, &number) &&
+        syntax_token_interval(text, SLICE_NULL, &ms, &months))
+        plan_cast_to(binder, expr, BINDER_TYPE(SPAN), false);
+}
+
 bool plan_idiom_bytea(struct binder *binder, struct syntax_expr *cast)
 {
     bool may_be = cast->target.kind == SYNTAX_BLOB && !binder->request->is_uncorrected;
@@ -196,8 +224,7 @@ bool plan_idiom_bytea(struct binder *binder, struct syntax_expr *cast)
     if (!is_bytea || !memchr(text.data, '\\', text.size))
         return false;
     const char *digits = (const char *)text.data + 2;
-    if (text.size % 2 != 0 || memcmp(text.data, "\\x", 2) != 0 ||
-        strspn(digits, "0123456789abcdefABCDEF") != text.size - 2)
+    if (!is_hexadecimal(text))
         plan_node_refuse(binder, cast->operands->range,
                          "Write bytes as pairs of hexadecimal digits, such as '\\x00ff'::bytea.");
     plan_node_replace(cast, plan_node_literal(binder, plan_node_format(binder, "x'%s'", digits)));

@@ -322,6 +322,13 @@ void plan_name_bind(struct binder *binder, struct syntax_expr *expr)
     size_t count = expr->name_count;
     bool has_schema = count > 2 && !is_table(binder, names[0]) && is_table(binder, names[1]) &&
                       plan_node_is(names[0], "main sys public pg_catalog information_schema");
+    /* SQLite knows only the first two of these schemas. */
+    if (has_schema && !plan_node_is(names[0], "main sys")) {
+        names = ++expr->names;
+        expr->name_count = --count;
+        expr->is_changed = true;
+        has_schema = false;
+    }
     size_t at = has_schema ? 2 : count > 1 && is_table(binder, names[0]);
     struct slice table = at ? names[at - 1] : SLICE_NULL;
     if (at + 1 < count) {

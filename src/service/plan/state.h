@@ -187,12 +187,24 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr);
 void plan_arithmetic_decimal(struct binder *binder, struct syntax_expr *expr, char sign);
 void plan_call_bind(struct binder *binder, struct syntax_expr *call);
 
+/* --- array.c: each returns false unless the array is written as in PostgreSQL, '{1,2}' --- */
+
+/* Makes x = ANY(array) an IN with a list. x is bound. */
+bool plan_array_list(struct binder *binder, struct syntax_expr *in);
+/* Makes a cast to a type such as bigint[] a JSON array. */
+bool plan_array_cast(struct binder *binder, struct syntax_expr *cast);
+
 /* --- idiom.c: the operands are bound --- */
 
 /* These precede the binding of the operator or the call. */
 void plan_idiom_arithmetic(struct binder *binder, struct syntax_expr *expr);
 void plan_idiom_comparison(struct binder *binder, const struct syntax_expr *operands);
 void plan_idiom_call(struct binder *binder, struct syntax_expr *call);
+/* Some drivers write bytes and intervals as plain strings. These convert such a literal where it is
+ * compared with bytes, or added to a time. */
+void plan_idiom_bytes(struct binder *binder, struct syntax_expr *expr);
+void plan_idiom_interval(struct binder *binder, const struct syntax_expr *time,
+                         struct syntax_expr *expr);
 /* Follows the binding of round() over a number that is not a DECIMAL. */
 void plan_idiom_round(struct binder *binder, struct syntax_expr *call);
 /* Makes timezone(zone, time) read the fields of the time in the zone. */

@@ -322,6 +322,8 @@ void plan_type_align(struct binder *binder, struct syntax_expr **list, size_t co
             continue;
         else if (is_encoded)
             plan_cast_to(binder, expr, type, is_try);
+        else if (survey.kinds & BIT(BLOB))
+            plan_idiom_bytes(binder, expr);
         else if (survey.kinds & BIT(BOOLEAN) && is_truth_word(binder, expr))
             plan_cast_to(binder, expr, BINDER_TYPE(BOOLEAN), false);
     }

@@ -214,11 +214,21 @@ static void use_name(struct tree_parser *parser, struct with_scope *scope, struc
 
 void syntax_tree_resolve(struct tree_parser *parser, struct syntax_from *from)
 {
+    /* Topics are in the schema public, which SQLite does not know. */
+    bool is_public = from->schema.data != NULL;
+    from->schema = SLICE_NULL;
+    from->is_changed |= is_public;
     for (struct with_scope *scope = parser->scope; scope && !parser->err; scope = scope->outer)
         for (struct with_name *name = scope->names; name; name = name->next)
             if (syntax_token_alike(name->with.name, from->name)) {
-                use_name(parser, scope, name, from);
-                return;
+                name->with.hides_topic |= is_public;
+                if (!is_public)
+                    use_name(parser, scope, name, from);
+                if (name->with.hides_topic && name->with.is_recursive)
+                    syntax_tree_refuse(parser, name->query_at,
+                                       "Give this recursive query another name than the topic.");
+                if (!is_public)
+                    return;
             }
 }
 
@@ -250,6 +260,11 @@ static struct syntax_expr *parse_item(struct tree_parser *parser)
 {
     uint32_t begin = parser->at;
     struct syntax_expr *item;
+    bool has_schema =
+        syntax_state_is(parser, 1, ".") && syntax_state_is(parser, 3, ".") &&
+        syntax_state_is(parser, 4, "*") &&
+        syntax_token_alike(syntax_token_inner(&parser->list[parser->at]), SLICE_LITERAL("public"));
+    parser->at += has_schema ? 2 : 0;
     if (syntax_state_take(parser, "*")) {
         item = syntax_tree_make(parser, SYNTAX_EXPR_STAR, NULL, NULL);
     } else if (syntax_state_is(parser, 1, ".") && syntax_state_is(parser, 2, "*")) {
@@ -262,7 +277,7 @@ static struct syntax_expr *parse_item(struct tree_parser *parser)
         return item;
     }
     item->range = syntax_state_since(parser, begin);
-    item->is_changed = false;
+    item->is_changed = has_schema;
     return item;
 }
 

@@ -196,6 +196,7 @@ struct syntax_with {
     struct syntax_query *query;
     struct slice hint; /* "MATERIALIZED", "NOT MATERIALIZED" or null */
     bool is_recursive;
+    bool hides_topic; /* public.name is in its scope, so its uses are printed as copies */
 };
 
 struct syntax_query {

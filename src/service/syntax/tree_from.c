@@ -207,7 +207,7 @@ static struct syntax_from *parse_named(struct tree_parser *parser)
         if (syntax_state_is(parser, 0, ". -"))
             syntax_tree_refuse(parser, parser->at,
                                "Syntax error. Put a name that contains . or - in double quotes.");
-        if (!from->schema.data)
+        if (!from->schema.data || syntax_token_alike(from->schema, SLICE_LITERAL("public")))
             syntax_tree_resolve(parser, from);
         return from;
     }

@@ -321,6 +321,11 @@ static void write_names(struct writer *writer, const struct syntax_expr *list)
     add(writer, list ? ")" : "");
 }
 
+static struct slice printed_name(const struct syntax_with *with)
+{
+    return with->hides_topic ? SLICE_LITERAL("_hiding") : with->name;
+}
+
 /* Returns false, and writes nothing, unless the item is a WITH name whose copy has changed. */
 static bool write_copy(struct writer *writer, const struct syntax_from *from)
 {
@@ -328,14 +333,15 @@ static bool write_copy(struct writer *writer, const struct syntax_from *from)
         return false;
     struct mark mark = mark_start(writer);
     bool needs_with = from->column_names || from->with->is_recursive;
+    writer->change_count += from->with->hides_topic;
     if (needs_with) {
-        add_name(writer, "(WITH ", from->name);
+        add_name(writer, "(WITH ", printed_name(from->with));
         write_names(writer, from->column_names);
         add(writer, " AS ");
     }
     write_subquery(writer, from->query);
     if (needs_with) {
-        add_name(writer, " SELECT * FROM ", from->name);
+        add_name(writer, " SELECT * FROM ", printed_name(from->with));
         add(writer, ")");
     }
     if (writer->change_count == mark.change_count)
@@ -506,8 +512,12 @@ static void write_query(struct writer *writer, const struct syntax_query *query)
     struct mark mark = mark_start(writer);
     /* A canonical print has a copy for each use of a name. */
     const struct syntax_with *with = writer->printer->is_canonical ? NULL : query->with;
-    for (; with; with = with->next) {
-        add_name(writer, with == query->with ? "WITH " : ", ", with->name);
+    for (const char *separator = "WITH "; with; with = with->next) {
+        writer->change_count += with->hides_topic;
+        if (with->hides_topic) /* each use prints a copy */
+            continue;
+        add_name(writer, separator, with->name);
+        separator = ", ";
         write_names(writer, with->column_names);
         add(writer, " AS ");
         text_add(writer->out, slice_or_empty(with->hint));
@@ -518,7 +528,7 @@ static void write_query(struct writer *writer, const struct syntax_query *query)
             writer->out->size = definition.size;
             add(writer, "(SELECT NULL)");
         }
-        add(writer, with->next ? "" : " ");
+        add(writer, with->next && !with->next->hides_topic ? "" : " ");
     }
     for (const struct syntax_core *core = query->cores; core; core = core->next) {
         add(writer, compounds[core->compound]);

@@ -48,17 +48,23 @@ static const struct syntax_token *take_numbers(const struct syntax_token *token,
     return syntax_token_is(token, ")") ? token + 1 : NULL;
 }
 
+enum syntax_type syntax_type_named(const struct syntax_token *token)
+{
+    for (size_t kind = 0; kind < COUNT_OF(names); kind++)
+        if (syntax_token_is(token, names[kind]))
+            return (enum syntax_type)kind;
+    return SYNTAX_ANY;
+}
+
 bool syntax_type_parse(const struct syntax_tokens *tokens, uint32_t *at,
                        struct syntax_data_type *out)
 {
     const struct syntax_token *token = &tokens->list[*at];
     int64_t numbers[2] = {-1, 0};
-    size_t kind = 0;
-    while (kind < COUNT_OF(names) && !syntax_token_is(token, names[kind]))
-        kind++;
-    if (kind == COUNT_OF(names))
+    enum syntax_type kind = syntax_type_named(token);
+    if (!syntax_token_is(token, names[kind]))
         return false;
-    struct syntax_data_type type = {.kind = (enum syntax_type)kind};
+    struct syntax_data_type type = {.kind = kind};
     token += 1 + syntax_token_is(token + 1, "PRECISION VARYING");
     token = kind == SYNTAX_JSON ? skip_elements(tokens, token) : take_numbers(token, numbers);
     if (!token)

@@ -9,3 +9,5 @@
  * have the precision 0. Arrays, maps and rows are SYNTAX_JSON. */
 NODISCARD bool syntax_type_parse(const struct syntax_tokens *tokens, uint32_t *at,
                                  struct syntax_data_type *out);
+/* Returns the type whose name begins with the word, or SYNTAX_ANY. */
+enum syntax_type syntax_type_named(const struct syntax_token *token);
