@@ -271,10 +271,18 @@ run_sql_test() {
     tools="$root/build/sql"
     [ -x "$tools/bin/python" ] || "$python" -m venv --system-site-packages "$tools"
     "$tools/bin/pip" install --quiet --disable-pip-version-check duckdb==2.0.1 pytz==2026.6 \
-        'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2'
+        'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' asyncpg==0.32.0 \
+        psycopg==3.3.11 psycopg2-binary==2.9.13 SQLAlchemy==2.1.10 greenlet==3.5.6 pandas==3.1.2 \
+        adbc-driver-postgresql==1.13.0 connectorx==0.4.6 pyarrow==27.0.0
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     for script in "$root/test/compat/sql_${1:-}"*.py; do
         "$tools/bin/python" -B -W ignore::ResourceWarning "$script" -v
+        case $script in */sql_drivers.py)
+            provide_cluster sql-test dev
+            export PYTHONPATH="$root/test"
+            LEAT_TEST_CLUSTER=founded "$tools/bin/python" -B -W ignore::ResourceWarning "$script" -v
+            ;;
+        esac
     done
 }
 

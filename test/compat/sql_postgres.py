@@ -2,8 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import datetime
-import glob
-import os
 import pathlib
 import re
 import signal
@@ -18,11 +16,10 @@ from lib import case
 from lib import leatd
 from lib import pki
 from lib import postgres
+from lib import postgres_peers as peers
 from lib.postgres_exchanges import EXCHANGES
 
 HERE = pathlib.Path(__file__).resolve().parent
-JARS = HERE.parent.parent / "build" / "postgres-jars"
-DRIVERS = ("42.7.4", "42.7.8")  # the later one has parameters in its catalog queries
 CREATE = ("CREATE MATERIALIZED VIEW counts AS "
           "SELECT page, sum(n) AS n FROM clicks GROUP BY page")
 SALES = [{"id": 1, "shop": "a", "total": "1.99", "paid": False, "at": "2026-01-01T00:00:10Z"},
@@ -30,26 +27,9 @@ SALES = [{"id": 1, "shop": "a", "total": "1.99", "paid": False, "at": "2026-01-0
          {"id": 3, "shop": "b", "total": "7.00", "paid": True, "at": "2026-01-01T00:01:10Z"}]
 
 
-def run(*command, **options):
-    done = subprocess.run([str(word) for word in command], capture_output=True, text=True,
-                          timeout=600, check=False, **options)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout.splitlines()
-
-
 class ReferenceTest(unittest.TestCase):
     def test_postgresql_gives_the_expected_responses(self):
-        programs = pathlib.Path(max(glob.glob("/usr/lib/postgresql/*/bin/initdb"))).parent
-        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        folder.chmod(0o777)
-        port = leatd.free_port()
-        options = {"cwd": folder, "user": "nobody" if os.getuid() == 0 else None}
-        run(programs / "initdb", "-D", "data", "-U", "postgres", "-A", "trust", "-E", "UTF8",
-            "--locale=C", "--no-sync", **options)
-        run(programs / "pg_ctl", "-D", "data", "-l", "log", "-w", "start", "-o",
-            f"-p {port} -h 127.0.0.1 -c unix_socket_directories= -c timezone=UTC", **options)
-        self.addCleanup(run, programs / "pg_ctl", "-D", "data", "-m", "immediate", "stop",
-                        **options)
+        port = self.enterContext(peers.postgresql())
         for name, steps in EXCHANGES.items():
             client = postgres.Client(port)
             self.addCleanup(client.close)
@@ -140,13 +120,9 @@ class ClientsTest(postgres.PostgresCase):
                           "upsert a 1", "upsert a 3", "cancel 57014"])
 
     def test_jdbc(self):
-        for version in DRIVERS:
-            jar = JARS / f"postgresql-{version}.jar"
-            if not jar.exists():
-                run("mvn", "-q", "-B", "dependency:copy", f"-DoutputDirectory={JARS}",
-                    f"-Dartifact=org.postgresql:postgresql:{version}")
+        for version in peers.JDBC_VERSIONS:
             self.assertEqual(
-                self.follow("java", "-Duser.timezone=Asia/Kolkata", "-cp", jar,
+                self.follow("java", "-Duser.timezone=Asia/Kolkata", "-cp", peers.jdbc(version),
                             HERE / "PostgresJdbc.java", "jdbc:" + self.url),
                 ["valid true public", *["row 2 2.05 true 2026-01-01T00:01:00.500Z"] * 7,
                  "span 1", "schema pg_catalog", "schema public", "schema sys",

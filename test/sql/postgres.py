@@ -8,8 +8,10 @@ import urllib.request
 
 import psycopg
 
+from lib import batch
 from lib import case
 from lib import postgres
+from lib import raw
 from lib.postgres import SYNC
 from lib.postgres import bind
 from lib.postgres import execute
@@ -123,6 +125,78 @@ class TypesTest(Case):
         self.assertEqual(connection.execute(f"SELECT count(*) FROM {topic} WHERE at > %s AND "
                                             "at < '2026-07-01 12:00:01'",
                                             ["2026-07-01 12:00:00"]).fetchone(), (1,))
+
+    def test_the_spellings_of_drivers(self):
+        client = self.client(user=None)
+        self.assertIn("S:client_encoding=UTF8",
+                      client.ask(startup(user="a", client_encoding="'utf-8'")))
+        clock = struct.pack(">q", 45000500000)
+        for text, value, form, expected in (
+                ("$1::date", b"2026-12-24 +01", 0, "2026-12-24"),
+                ("$1::interval", b"0 years 0 mons 1 days 2 hours 0 mins 0.5 secs", 0,
+                 "1 day 02:00:00.5"),
+                ("$1::uuid", b"0123456789ab" * 2 + b"cdef0123", 0,
+                 "01234567-89ab-0123-4567-89abcdef0123"),
+                ("$1::time", b"12:30:00.500000", 0, "12:30:00.5"),
+                ("CAST($1 AS time)", clock, 1, "12:30:00.5"),
+                ("$1::timetz", clock + struct.pack(">i", -19800), 1, "12:30:00.5+05:30"),
+                (r"$1::bytea = '\x00ff'", b"\0\xff", 1, "t"),
+                ("$1::timestamptz - '1 day 01:00'", b"2026-01-03", 0, "2026-01-01 23:00:00+00"),
+                ("$1::float > '-Infinity'::float", b"-1", 0, "t"),
+                (r"$1 = ANY(ARRAY['];', E'\\'])", b"\\", 0, "t")):
+            self.assertEqual(client.ask(parse("SELECT " + text), bind(value, formats=[form]),
+                                        execute(), SYNC)[2], "D:" + expected, text)
+        self.assertEqual(client.ask(query("SELECT 'NaN'::float"))[0], "E:22P02")
+        self.assertEqual(client.ask(query("SELECT pg_advisory_unlock_all(); UNLISTEN *"))[-2:],
+                         ["C:UNLISTEN", "Z:I"])
+
+    def test_arrays(self):
+        first = {"i": -7, "t": 'a "b",\\', "b": True, "y": "AP8=", "d": "0.10",
+                 "day": "2026-12-24", "at": "2026-07-01T10:00:00.000012Z"}
+        topic = self.topic([first, {"i": 1, "t": "NULL", "b": False, "y": "", "d": "1",
+                                    "day": "1969-12-31", "at": "2026-07-01T10:00:00Z"}])
+        connection, client = self.connect(), self.client()
+
+        def offsets(condition, *values):
+            return [row[0] for row in connection.execute(
+                f"SELECT _offset FROM {topic} WHERE {condition}", values)]
+        for condition in "i = ANY('{-7, 2}')", """i = ANY('{"-7"}')""", "b = ANY('{t}')":
+            self.assertEqual(offsets(condition), [0], condition)  # the fields have no type yet
+        connection.execute(f"CREATE SOURCE {topic} (i INTEGER, t TEXT, b BOOLEAN, y BYTES, "
+                           "d DECIMAL(5, 2), day DATE, at TIMESTAMP(6))")
+        values = connection.execute(f"SELECT {', '.join(first)} FROM {topic}").fetchone()
+        for marker in "%t", "%b":
+            for name, value in zip(first, values):
+                self.assertEqual([offsets(f"{name} = ANY({marker})", [value, None]),
+                                  offsets(f"{name} <> ALL({marker})", [value]),
+                                  offsets(f"{name} <> ALL({marker})", []),
+                                  offsets(f"{name} <> ALL({marker})", None)],
+                                 [[0], [1], [0, 1], []], (name, marker))
+        self.assertEqual(offsets("i = ANY(%s)", "[1]"), [1])
+        self.assertEqual(offsets("""t = ANY('{NULL, "NULL" }')"""), [1])
+        self.assertEqual(offsets("day = ANY(ARRAY['1969-12-31']::date[])"), [1])
+        self.assertEqual(connection.execute("SELECT %b, %t::text[], 'a' = ANY(%t)",
+                                            [[1, None], ['"'], ["a"]]).fetchone(),
+                         ([1, None], ['"'], True))
+        text = f"SELECT 1 FROM {topic} WHERE i = ANY($1) OR at <> ALL($2) OR t = ANY($3::uuid[])"
+        self.assertEqual(client.ask(parse(text), postgres.describe("S"), SYNC)[1],
+                         "t:1016,1185,2951")
+        for array in "{1", "{1,}", "{1}2", "{{1}}", "{x}", '{"1}':
+            with self.assertRaisesRegex(psycopg.errors.SyntaxError, "The array"):
+                offsets(f"i = ANY('{array}')")
+        for array in (2, 0, 20, 1, 1, 1, 1), (1, 0, 20, 2, 1, -1), (1, 0, 20, 1, 1, 9, 0, 0):
+            value = struct.pack(f">{len(array)}i", *array)
+            self.assertEqual(client.ask(parse("SELECT 1 = ANY($1)"), bind(value, formats=[1]),
+                                        SYNC)[1], "E:22P03")
+
+    def test_copy_in_binary(self):
+        cursor = self.connect().cursor()
+        row = struct.pack(">hiqi", 2, 8, 1, -1)
+        for count in 0, 2:
+            with cursor.copy(f"COPY (SELECT 1, NULL FROM (VALUES (1), (2)) LIMIT {count}) "
+                             "TO STDOUT (FORMAT binary)") as copy:
+                self.assertEqual(b"".join(copy),
+                                 b"PGCOPY\n\xff\r\n" + bytes(9) + row * count + b"\xff\xff")
 
     def test_a_numeric_parameter_is_exact(self):
         self.assertEqual(self.connect().execute("SELECT %s / 2, 3 * %s", [
@@ -265,6 +339,64 @@ class PsqlTest(Case):
         self.assertEqual(
             self.rows("SELECT type FROM sys.columns WHERE table_name = 'Orders.eu' "
                       "AND name = 'id'"), [{"type": "bigint"}])
+
+    def test_keys_views_and_roles(self):
+        self.topic([], name="keyed")
+        view = "SELECT a, count(*) AS n\nFROM public.keyed GROUP BY public.keyed.a"
+        self.psql('CREATE SOURCE keyed (a INTEGER, "B" TEXT, c TEXT, PRIMARY KEY ("B", a))',
+                  "CREATE MATERIALIZED VIEW counted AS " + view)
+        self.addCleanup(self.psql, "DROP MATERIALIZED VIEW counted")
+        self.assertEqual(self.psql(r"\d keyed")[-5:],
+                         ["a|bigint||not null|", "B|text||not null|", "c|text|||", "Indexes:",
+                          '    "keyed_pkey" PRIMARY KEY, btree ("B", a)'])
+        self.assertIn("View definition:\n" + view, "\n".join(self.psql(r"\d+ counted")))
+        self.assertEqual(postgres.psql(self.port, r"\sv counted"),
+                         (1, '"public.counted" is not a view\n'))
+        self.assertEqual(self.psql(r"\du")[2:], ["ANONYMOUS||{}"])
+        self.assertEqual(self.psql(r"\df", r"\dx")[-1], "(0 rows)")
+        # SQLAlchemy and the JDBC driver expand the columns of a key in these ways.
+        for number, place in (
+                ("unnest(pg_index.indkey)", "generate_subscripts(pg_index.indkey, 1) + 1"),
+                ("(information_schema._pg_expandarray(i.indkey)).x",
+                 "(information_schema._pg_expandarray(i.indkey)).n")):
+            self.assertEqual(self.psql(
+                f"SELECT attname, attrelid::regclass, atttypid::regtype::text FROM (SELECT {number}"
+                f" AS n, {place} AS place, indrelid FROM pg_index {'i' * ('_pg' in place)}) k JOIN "
+                "pg_attribute ON attrelid = indrelid AND attnum = n WHERE "
+                "indrelid = CAST('public.keyed' AS regclass) AND place = 1")[1:-1],
+                             ["B|keyed|text"])
+
+    def test_names_with_their_schema(self):
+        self.topic([{"id": 1, "public": {"t": {"id": 2}}}], name="named")
+        self.topic([], name="latest")
+        self.psql("CREATE SOURCE latest (id INTEGER PRIMARY KEY)")
+        with raw.Client(self.server.port, timeout_s=postgres.TIMEOUT_S) as client:
+            client.produce("latest", 0, batch.build([(b"1", b"{}", ())] * 2, 1700000000000))
+        connection = self.connect()
+        for text in ("WITH latest AS (SELECT * FROM public.latest) SELECT id FROM latest",
+                     "SELECT public.named.id FROM public.named",
+                     'SELECT "public"."named"."id" FROM named a, "public".named',
+                     "SELECT id FROM (SELECT public.named.* FROM public.named)",
+                     "SELECT public.t.id - 1 AS id FROM named",
+                     "SELECT id FROM TUMBLE(public.named, _timestamp, INTERVAL '1' DAY)",
+                     "WITH named AS (SELECT 5 AS id) SELECT id FROM public.named",
+                     "WITH a AS (SELECT 1), named(id) AS (SELECT id FROM public.named), "
+                     "b AS (SELECT * FROM named) SELECT b.id FROM a, b, named"):
+            cursor = connection.execute(text)
+            self.assertEqual((cursor.description[0].name, cursor.fetchall()), ("id", [(1,)]), text)
+            self.assertEqual(self.rows(text), [{"id": 1}], text)
+
+    def test_an_unknown_catalog_query_fails_and_is_logged(self):
+        connection = self.connect(application_name="tool")
+        for text, reason in (("SELECT * FROM pg_catalog.pg_trigger", "table pg_catalog.pg_trigger"),
+                             ("SELECT * FROM information_schema.routines", "schema.routines"),
+                             ("SELECT relfilenode FROM pg_class", "relfilenode"),
+                             ("SELECT pg_sleep(1)", "pg_sleep")):
+            with self.assertRaisesRegex(psycopg.ProgrammingError,
+                                        reason + ".*only a part of PostgreSQL's catalog"):
+                connection.execute(text)
+        case.eventually(lambda: '"tool" failed: There is no table pg_catalog.pg_trigger.'
+                        in self.server.tail(), postgres.TIMEOUT_S)
 
 
 if __name__ == "__main__":

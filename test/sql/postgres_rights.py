@@ -149,6 +149,37 @@ class RightsTest(Case):
         self.connect("admin").execute("CREATE SOURCE pay (card TEXT, n INTEGER)")
         self.await_audit(event="change", principal="User:admin", name="pay")
 
+    def test_the_catalog_has_only_what_the_user_may_describe(self):
+        admin = self.connect("admin")
+        self.leat("topic", "create", "hidden")
+        admin.execute("CREATE SOURCE hidden (hidden_id TEXT PRIMARY KEY)")
+        admin.execute("CREATE MATERIALIZED VIEW hidden_count AS SELECT count(*) AS n FROM hidden")
+        self.addCleanup(admin.execute, "DROP MATERIALIZED VIEW hidden_count")
+        leatd.settle()
+        key, index, view = admin.execute(
+            "SELECT oid, conindid, 'hidden_count'::regclass::oid FROM pg_constraint "
+            "WHERE conname = 'hidden_pkey'").fetchone()
+        texts = [f"SELECT * FROM {table}" for table in (
+            "pg_class", "pg_attribute", "pg_constraint", "information_schema.key_column_usage",
+            "information_schema.table_constraints")]
+        texts += [f"SELECT {value}" for value in (
+            f"pg_get_constraintdef({key})", f"pg_get_indexdef({index})", f"pg_get_viewdef({view})",
+            f"pg_get_indexdef({index}, 1, true)", f"{view}::regclass",
+            "'hidden' WHERE to_regclass('hidden') > 0",
+            f"'hidden' FROM pg_index WHERE indexrelid = {index}")]
+        for user in "admin", "ana", "alice":
+            connection = self.connect(user)
+            for text in texts:
+                self.assertEqual("hidden" in str(connection.execute(text).fetchall()),
+                                 user == "admin", (user, text))
+            self.assertEqual(connection.execute("SELECT rolname FROM pg_roles").fetchall(),
+                             [(user,)])
+        # The definition of a view names its inputs.
+        self.leat("acl", "allow", "ana", "describe", "hidden_count")
+        leatd.settle()
+        self.assertEqual(self.rows("ana", f"SELECT {view}::regclass, pg_get_viewdef({view})"),
+                         [("hidden_count", None)])
+
     def test_a_subscription_is_masked_and_ends_with_its_right(self):
         self.topic("cards", {"card": "4111"})
         http = "--http", f"127.0.0.1:{self.http}"

@@ -28,6 +28,9 @@ static void check_value(struct slice value, bool is_binary)
         text_clear(&text);
         if (wire_postgres_value_decode(&text, info->type, value, is_binary))
             CHECK(info->type == WIRE_POSTGRES_BYTEA || text_is_utf8(text_slice(&text)));
+        text_clear(&text);
+        if (wire_postgres_value_decode(&text, info->array_type, value, is_binary))
+            CHECK(text_is_utf8(text_slice(&text)));
     }
     text_deinit(&text);
     check_numeric(value);

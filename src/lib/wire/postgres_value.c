@@ -3,6 +3,10 @@
 //
 // A binary numeric has four 16-bit fields: the number of digits, the weight of the first digit, the
 // sign, and the number of decimal places. Its digits follow, in base 10,000.
+//
+// A binary array has three 32-bit fields: the number of dimensions, flags, and the type of the
+// elements. The length and the first index of each dimension follow, and then the elements, each
+// after its size.
 #include "lib/wire/postgres_value.h"
 
 #include <ctype.h>
@@ -19,27 +23,29 @@
 #define SECOND_US     INT64_C(1000000)
 
 static const struct wire_postgres_type_info types[] = {
-    {WIRE_POSTGRES_BOOL, 1, "bool", "boolean"},
-    {WIRE_POSTGRES_BYTEA, -1, "bytea", "bytea"},
-    {WIRE_POSTGRES_NAME, -1, "name", "name"},
-    {WIRE_POSTGRES_INT8, 8, "int8", "bigint"},
-    {WIRE_POSTGRES_INT2, 2, "int2", "smallint"},
-    {WIRE_POSTGRES_INT4, 4, "int4", "integer"},
-    {WIRE_POSTGRES_TEXT, -1, "text", "text"},
-    {WIRE_POSTGRES_OID, 4, "oid", "oid"},
-    {WIRE_POSTGRES_JSON, -1, "json", "json"},
-    {WIRE_POSTGRES_FLOAT4, 4, "float4", "real"},
-    {WIRE_POSTGRES_FLOAT8, 8, "float8", "double precision"},
-    {WIRE_POSTGRES_UNKNOWN, -1, "unknown", "unknown"},
-    {WIRE_POSTGRES_BPCHAR, -1, "bpchar", "character"},
-    {WIRE_POSTGRES_VARCHAR, -1, "varchar", "character varying"},
-    {WIRE_POSTGRES_DATE, 4, "date", "date"},
-    {WIRE_POSTGRES_TIMESTAMP, 8, "timestamp", "timestamp without time zone"},
-    {WIRE_POSTGRES_TIMESTAMPTZ, 8, "timestamptz", "timestamp with time zone"},
-    {WIRE_POSTGRES_INTERVAL, 16, "interval", "interval"},
-    {WIRE_POSTGRES_NUMERIC, -1, "numeric", "numeric"},
-    {WIRE_POSTGRES_UUID, 16, "uuid", "uuid"},
-    {WIRE_POSTGRES_JSONB, -1, "jsonb", "jsonb"},
+    {WIRE_POSTGRES_BOOL, 1, "bool", "boolean", 1000},
+    {WIRE_POSTGRES_BYTEA, -1, "bytea", "bytea", 1001},
+    {WIRE_POSTGRES_NAME, -1, "name", "name", 1003},
+    {WIRE_POSTGRES_INT8, 8, "int8", "bigint", 1016},
+    {WIRE_POSTGRES_INT2, 2, "int2", "smallint", 1005},
+    {WIRE_POSTGRES_INT4, 4, "int4", "integer", 1007},
+    {WIRE_POSTGRES_TEXT, -1, "text", "text", 1009},
+    {WIRE_POSTGRES_OID, 4, "oid", "oid", 1028},
+    {WIRE_POSTGRES_JSON, -1, "json", "json", 199},
+    {WIRE_POSTGRES_FLOAT4, 4, "float4", "real", 1021},
+    {WIRE_POSTGRES_FLOAT8, 8, "float8", "double precision", 1022},
+    {WIRE_POSTGRES_UNKNOWN, -1, "unknown", "unknown", 0},
+    {WIRE_POSTGRES_BPCHAR, -1, "bpchar", "character", 1014},
+    {WIRE_POSTGRES_VARCHAR, -1, "varchar", "character varying", 1015},
+    {WIRE_POSTGRES_DATE, 4, "date", "date", 1182},
+    {WIRE_POSTGRES_TIME, 8, "time", "time without time zone", 1183},
+    {WIRE_POSTGRES_TIMESTAMP, 8, "timestamp", "timestamp without time zone", 1115},
+    {WIRE_POSTGRES_TIMESTAMPTZ, 8, "timestamptz", "timestamp with time zone", 1185},
+    {WIRE_POSTGRES_INTERVAL, 16, "interval", "interval", 1187},
+    {WIRE_POSTGRES_TIMETZ, 12, "timetz", "time with time zone", 1270},
+    {WIRE_POSTGRES_NUMERIC, -1, "numeric", "numeric", 1231},
+    {WIRE_POSTGRES_UUID, 16, "uuid", "uuid", 2951},
+    {WIRE_POSTGRES_JSONB, -1, "jsonb", "jsonb", 3807},
 };
 
 static const struct {
@@ -58,6 +64,14 @@ const struct wire_postgres_type_info *wire_postgres_value_type(uint32_t type)
 const struct wire_postgres_type_info *wire_postgres_value_type_at(size_t index)
 {
     return index < COUNT_OF(types) ? &types[index] : NULL;
+}
+
+const struct wire_postgres_type_info *wire_postgres_value_element(uint32_t array_type)
+{
+    for (size_t i = 0; array_type != 0 && i < COUNT_OF(types); i++)
+        if (types[i].array_type == array_type)
+            return &types[i];
+    return NULL;
 }
 
 /* --- numbers ---------------------------------------------------------------------------------- */
@@ -240,6 +254,16 @@ static void add_fraction(struct text *out, int64_t fraction_us)
     text_add_format(out, ".%0*" PRId64, digits, fraction_us);
 }
 
+static void add_offset(struct text *out, int32_t offset_s)
+{
+    int size_s = abs(offset_s);
+    text_add_format(out, "%c%02d", offset_s < 0 ? '-' : '+', size_s / 3600);
+    if (size_s % 3600 != 0)
+        text_add_format(out, ":%02d", size_s / 60 % 60);
+    if (size_s % 60 != 0)
+        text_add_format(out, ":%02d", size_s % 60);
+}
+
 /* offset_s is NULL for a time without a zone. */
 static void add_time(struct text *out, int64_t time_us, const int32_t *offset_s)
 {
@@ -249,14 +273,8 @@ static void add_time(struct text *out, int64_t time_us, const int32_t *offset_s)
     add_day(out, &date);
     text_add_format(out, " %02d:%02d:%02d", date.hour, date.minute, date.second);
     add_fraction(out, fraction_us);
-    if (offset_s) {
-        int size_s = abs(*offset_s);
-        text_add_format(out, "%c%02d", *offset_s < 0 ? '-' : '+', size_s / 3600);
-        if (size_s % 3600 != 0)
-            text_add_format(out, ":%02d", size_s / 60 % 60);
-        if (size_s % 60 != 0)
-            text_add_format(out, ":%02d", size_s % 60);
-    }
+    if (offset_s)
+        add_offset(out, *offset_s);
     text_add_text(out, date.year > 0 ? "" : " BC");
 }
 
@@ -276,6 +294,22 @@ void wire_postgres_value_add_interval(struct text *out, int64_t span_us)
     text_add_format(out, "%s%s%02d:%02d:%02d", days != 0 ? " " : "", rest_us < 0 ? "-" : "",
                     (int)(rest_s / 3600), (int)(rest_s / 60 % 60), (int)(rest_s % 60));
     add_fraction(out, llabs(rest_us) % SECOND_US);
+}
+
+void wire_postgres_value_add_time(struct text *out, struct slice text)
+{
+    while (text.size > 0) {
+        struct slice part = slice_make(text.data, 1);
+        if (take_byte(&text, '.')) {
+            part.size += take_digits(&text).size;
+            while (part.data[part.size - 1] == '0')
+                part.size--;
+            part.size -= part.size == 1;
+        } else {
+            text = slice_make(text.data + 1, text.size - 1);
+        }
+        text_add(out, part);
+    }
 }
 
 /* --- parameters ------------------------------------------------------------------------------- */
@@ -344,10 +378,15 @@ static bool decode_bytea(struct text *out, struct slice text)
     return true;
 }
 
+static bool is_text(struct slice text)
+{
+    return text_is_utf8(text) && (text.size == 0 || !memchr(text.data, 0, text.size));
+}
+
 static bool decode_text(struct text *out, struct slice text)
 {
     text_add(out, text);
-    return text_is_utf8(text) && (text.size == 0 || !memchr(text.data, 0, text.size));
+    return is_text(text);
 }
 
 /* The largest and the smallest value stand for infinity, which no query can use. */
@@ -372,6 +411,21 @@ static bool decode_time(struct text *out, uint32_t type, const uint8_t *data)
             return false;
         add_time(out, time_us, type == WIRE_POSTGRES_TIMESTAMPTZ ? &utc_s : NULL);
     }
+    return true;
+}
+
+/* The offset of a time of day counts west of UTC. */
+static bool decode_clock(struct text *out, uint32_t type, const uint8_t *data)
+{
+    int64_t time_us = (int64_t)be64_get(data), time_s = time_us / SECOND_US;
+    int32_t west_s = type == WIRE_POSTGRES_TIMETZ ? (int32_t)be32_get(data + 8) : 0;
+    if (time_us < 0 || time_us > WIRE_POSTGRES_DAY_US || llabs(west_s) >= 16LL * 3600)
+        return false;
+    text_add_format(out, "%02d:%02d:%02d", (int)(time_s / 3600), (int)(time_s / 60 % 60),
+                    (int)(time_s % 60));
+    add_fraction(out, time_us % SECOND_US);
+    if (type == WIRE_POSTGRES_TIMETZ)
+        add_offset(out, -west_s);
     return true;
 }
 
@@ -419,18 +473,104 @@ static bool decode_fixed(struct text *out, uint32_t type, const uint8_t *data)
     case WIRE_POSTGRES_UUID:
         decode_uuid(out, data);
         return true;
+    case WIRE_POSTGRES_TIME:
+    case WIRE_POSTGRES_TIMETZ:
+        return decode_clock(out, type, data);
     default:
         return decode_time(out, type, data);
     }
+}
+
+/* Takes one element of a binary array, and appends it in quotes. */
+static bool decode_element(struct text *out, uint32_t type, struct slice *rest)
+{
+    if (rest->size < 4)
+        return false;
+    bool is_null = be32_get(rest->data) == UINT32_MAX;
+    struct slice value = slice_make(rest->data + 4, is_null ? 0 : be32_get(rest->data));
+    if (value.size > rest->size - 4)
+        return false;
+    *rest = slice_make(value.data + value.size, rest->size - 4 - value.size);
+    if (is_null) {
+        text_add_text(out, "NULL");
+        return true;
+    }
+    struct text text = {0};
+    bool is_valid = true;
+    if (type == WIRE_POSTGRES_BYTEA)
+        wire_postgres_value_add_bytea(&text, value);
+    else
+        is_valid = wire_postgres_value_decode(&text, type, value, true);
+    text_add_text(out, "\"");
+    for (size_t i = 0; i < text.size; i++) {
+        text_add_text(out, text.data[i] == '"' || text.data[i] == '\\' ? "\\" : "");
+        text_add(out, slice_make(&text.data[i], 1));
+    }
+    text_add_text(out, "\"");
+    out->failed |= text.failed;
+    text_deinit(&text);
+    return is_valid;
+}
+
+static bool decode_array(struct text *out, uint32_t element_type, struct slice value)
+{
+    if (value.size < 12 || be32_get(value.data) > 1 || be32_get(value.data + 8) != element_type)
+        return false;
+    size_t head_size = 12 + 8 * (size_t)be32_get(value.data);
+    if (value.size < head_size)
+        return false;
+    struct slice rest = slice_make(value.data + head_size, value.size - head_size);
+    text_add_text(out, "{");
+    for (uint32_t i = 0; head_size > 12 && i < be32_get(value.data + 12); i++) {
+        text_add_text(out, i > 0 ? "," : "");
+        if (!decode_element(out, element_type, &rest))
+            return false;
+    }
+    text_add_text(out, "}");
+    return rest.size == 0;
+}
+
+/* psycopg leaves the hyphens out. The text may be an array. */
+static void add_uuids(struct text *out, struct slice text)
+{
+    for (size_t at = 0, size; at < text.size; at += size) {
+        for (size = 0; at + size < text.size && isxdigit(text.data[at + size]);)
+            size++;
+        const uint8_t *from = text.data + at;
+        size = MAX(size, (size_t)1);
+        if (size == 32)
+            text_add_format(out, "%.8s-%.4s-%.4s-%.4s-%.12s", from, from + 8, from + 12, from + 16,
+                            from + 20);
+        else
+            text_add(out, slice_make(from, size));
+    }
+}
+
+/* Times and UUIDs are compared as text, so each needs one spelling. */
+static bool decode_written(struct text *out, uint32_t type, struct slice text)
+{
+    const struct wire_postgres_type_info *element = wire_postgres_value_element(type);
+    uint32_t base = element ? element->type : type;
+    if (type == WIRE_POSTGRES_BYTEA)
+        return decode_bytea(out, text);
+    if (base == WIRE_POSTGRES_UUID)
+        add_uuids(out, text);
+    else if (base == WIRE_POSTGRES_TIME || base == WIRE_POSTGRES_TIMETZ)
+        wire_postgres_value_add_time(out, text);
+    else
+        text_add(out, text);
+    return is_text(text);
 }
 
 bool wire_postgres_value_decode(struct text *out, uint32_t type, struct slice value, bool is_binary)
 {
     const struct wire_postgres_type_info *info = wire_postgres_value_type(type);
     if (!is_binary)
-        return type == WIRE_POSTGRES_BYTEA ? decode_bytea(out, value) : decode_text(out, value);
-    if (!info)
-        return false;
+        return decode_written(out, type, value);
+    if (!info) {
+        info = wire_postgres_value_element(type);
+        return info && decode_array(out, info->type, value);
+    }
     if (info->size > 0)
         return value.size == (size_t)info->size && decode_fixed(out, type, value.data);
     if (type == WIRE_POSTGRES_NUMERIC)

@@ -22,9 +22,11 @@ enum wire_postgres_type {
     WIRE_POSTGRES_BPCHAR = 1042,
     WIRE_POSTGRES_VARCHAR = 1043,
     WIRE_POSTGRES_DATE = 1082,
+    WIRE_POSTGRES_TIME = 1083,
     WIRE_POSTGRES_TIMESTAMP = 1114,
     WIRE_POSTGRES_TIMESTAMPTZ = 1184,
     WIRE_POSTGRES_INTERVAL = 1186,
+    WIRE_POSTGRES_TIMETZ = 1266,
     WIRE_POSTGRES_NUMERIC = 1700,
     WIRE_POSTGRES_UUID = 2950,
     WIRE_POSTGRES_JSONB = 3802,
@@ -39,10 +41,13 @@ struct wire_postgres_type_info {
     int16_t size;         /* of the binary form; -1 if it varies */
     const char *name;     /* "int8" */
     const char *sql_name; /* "bigint" */
+    uint32_t array_type;  /* of an array of such values; 0 if there is none */
 };
 /* Return NULL for an unknown type, or past the last one. */
 const struct wire_postgres_type_info *wire_postgres_value_type(uint32_t type);
 const struct wire_postgres_type_info *wire_postgres_value_type_at(size_t index);
+/* Returns the type of an array's elements, or NULL if the type is no array. */
+const struct wire_postgres_type_info *wire_postgres_value_element(uint32_t array_type);
 
 /* Appends a number such as "-1.50", "1e+20" or "Infinity" as a numeric. Returns false, and appends
  * nothing, if the text is no number or its point is more than 1,000 digits away. */
@@ -54,9 +59,11 @@ void wire_postgres_value_add_bytea(struct text *out, struct slice bytes);
 void wire_postgres_value_add_date(struct text *out, int32_t days);
 void wire_postgres_value_add_timestamp(struct text *out, int64_t time_us, int32_t offset_s);
 void wire_postgres_value_add_interval(struct text *out, int64_t span_us);
+/* Appends a text with times of day, without the trailing zeros of their fractions. */
+void wire_postgres_value_add_time(struct text *out, struct slice text);
 
 /* Appends the text form of a parameter, except that a bytea becomes its bytes, and a binary
  * interval becomes a number of milliseconds such as "1500 ms". Returns false if the value is
- * malformed, or is text that is not UTF-8. */
+ * malformed, is text that is not UTF-8, or is a binary array of several dimensions. */
 NODISCARD bool wire_postgres_value_decode(struct text *out, uint32_t type, struct slice value,
                                           bool is_binary);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "service/postgres/settings.h"
+#include "service/query/postgres.h"
 
 /* The results of functions such as current_user and current_setting(). */
 struct postgres_catalog_session {
@@ -10,10 +11,17 @@ struct postgres_catalog_session {
     struct slice database;
     uint32_t id;
     const struct postgres_settings *settings;
+    const struct query_postgres *request; /* has the parameters */
 };
 
-/* Appends the translated query. Offsets below *out_same_size are the same in both queries; it is
- * SIZE_MAX if all are. */
+struct postgres_catalog_result {
+    struct text sql;
+    struct text hints; /* for postgres_typed_apply() */
+    size_t same_size;  /* offsets below it are the same in both queries; SIZE_MAX if all are */
+    bool uses_catalog;
+};
+
+/* The caller deinitializes sql and hints, also after an error. */
 NODISCARD bool postgres_catalog_translate(const struct postgres_catalog_session *session,
-                                          struct slice sql, struct text *out, size_t *out_same_size,
+                                          struct slice sql, struct postgres_catalog_result *result,
                                           struct postgres_error *error);

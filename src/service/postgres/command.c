@@ -30,6 +30,12 @@ bool postgres_command_fail(struct postgres_error *error, const char *code, const
 struct syntax_token postgres_command_token(struct slice *rest)
 {
     struct syntax_token token = syntax_token_next(rest);
+    if (rest->size > 0 && rest->data[0] == '[' && syntax_token_is(&token, "ARRAY")) {
+        *rest = slice_make(rest->data + 1, rest->size - 1);
+        token.text.size++;
+        token.kind = SYNTAX_OTHER;
+        return token;
+    }
     if (token.text.size != 1 || tolower(token.text.data[0]) != 'e' || rest->size == 0 ||
         rest->data[0] != '\'')
         return token;
@@ -272,6 +278,11 @@ static bool parse_discard(struct parser *p)
     return expect(p, "ALL");
 }
 
+static bool parse_unlisten(struct parser *p)
+{
+    return take(p, "*") || take_name(p);
+}
+
 /* --- cursors ---------------------------------------------------------------------------------- */
 
 static bool parse_declare(struct parser *p)
@@ -339,9 +350,10 @@ static bool parse_copy_option(struct parser *p)
     }
     (void)take(p, "FORMAT");
     struct syntax_token format = {.kind = SYNTAX_WORD, .text = syntax_token_inner(&p->token)};
-    if (!syntax_token_is(&format, "TEXT CSV"))
+    if (!syntax_token_is(&format, "TEXT CSV BINARY"))
         return refuse(p, "0A000", "COPY does not support this option. " COPY_FORM);
     p->out->is_csv = syntax_token_is(&format, "CSV");
+    p->out->is_binary = syntax_token_is(&format, "BINARY");
     advance(p);
     return true;
 }
@@ -398,6 +410,8 @@ static bool parse_copy(struct parser *p)
             return false;
         (void)take(p, ",");
     }
+    if (p->out->is_binary && p->out->has_header)
+        return refuse(p, "0A000", "The binary format has no HEADER.");
     return !is_list || expect(p, ")");
 }
 
@@ -435,6 +449,7 @@ bool postgres_command_parse(struct slice text, struct arena *arena, struct postg
         {"SHOW", POSTGRES_SHOW, "SHOW", parse_setting},
         {"DEALLOCATE", POSTGRES_DEALLOCATE, "DEALLOCATE", parse_deallocate},
         {"DISCARD", POSTGRES_DISCARD, "DISCARD ALL", parse_discard},
+        {"UNLISTEN", POSTGRES_UNLISTEN, "UNLISTEN", parse_unlisten},
         {"DECLARE", POSTGRES_DECLARE, "DECLARE CURSOR", parse_declare},
         {"FETCH", POSTGRES_FETCH, "FETCH", parse_fetch},
         {"MOVE", POSTGRES_MOVE, "MOVE", parse_fetch},

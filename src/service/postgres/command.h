@@ -31,6 +31,7 @@ enum postgres_verb {
     POSTGRES_SHOW,
     POSTGRES_DEALLOCATE,
     POSTGRES_DISCARD,
+    POSTGRES_UNLISTEN,
     POSTGRES_BEGIN,
     POSTGRES_SAVEPOINT,
     POSTGRES_RELEASE,
@@ -53,12 +54,12 @@ struct postgres_command {
     int64_t timeout_ms; /* FETCH and MOVE; -1 without one */
     bool is_local;
     bool is_held;   /* DECLARE ... WITH HOLD */
-    bool is_binary; /* DECLARE ... BINARY */
+    bool is_binary; /* DECLARE and COPY */
     bool is_csv;
     bool has_header;
 };
 
-/* Like syntax_token_next(), but E'...' is one token of the kind SYNTAX_OTHER. */
+/* Like syntax_token_next(), but E'...' and ARRAY[ are tokens of the kind SYNTAX_OTHER. */
 struct syntax_token postgres_command_token(struct slice *rest);
 /* Takes the next statement that is not empty, without its semicolon. Returns null after the last.
  */

@@ -6,16 +6,24 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void translate(struct slice query, const struct postgres_settings *settings)
 {
-    const struct postgres_catalog_session session = {
-        .user = SLICE_LITERAL("o'user"), .database = SLICE_LITERAL("leat"), .settings = settings};
+    const struct query_postgres_parameter array = {1009, SLICE_LITERAL("{\"it's\",NULL}")};
+    const struct query_postgres request = {.mode = (enum query_postgres_mode)(query.size % 2),
+                                           .parameters = &array,
+                                           .parameter_count = 1};
+    const struct postgres_catalog_session session = {.user = SLICE_LITERAL("o'user"),
+                                                     .database = SLICE_LITERAL("leat"),
+                                                     .settings = settings,
+                                                     .request = &request};
+    struct postgres_catalog_result result;
     struct postgres_error error;
-    struct text out = {0};
-    size_t same_size;
-    if (!postgres_catalog_translate(&session, query, &out, &same_size, &error))
+    if (!postgres_catalog_translate(&session, query, &result, &error))
         CHECK(error.code);
+    else if (result.same_size == SIZE_MAX)
+        CHECK(result.sql.size <= query.size);
     else
-        CHECK(same_size == SIZE_MAX ? out.size <= query.size : same_size <= query.size);
-    text_deinit(&out);
+        CHECK(result.same_size <= query.size);
+    text_deinit(&result.sql);
+    text_deinit(&result.hints);
 }
 
 static void run(struct slice statement, struct arena *arena)

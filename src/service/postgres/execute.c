@@ -331,7 +331,9 @@ static bool start_job(struct postgres_portal *portal, uint32_t row_limit,
         return declare(portal, error);
     if (portal->is_started)
         return true;
-    if (verb == POSTGRES_QUERY)
+    if (verb == POSTGRES_COPY && portal->command.is_binary)
+        portal->request.formats = SLICE_LITERAL("\0\1");
+    if (verb == POSTGRES_QUERY || portal->command.is_binary)
         postgres_portal_start(portal, QUERY_POSTGRES_ROWS);
     else if (verb == POSTGRES_COPY)
         postgres_portal_start(portal,
@@ -384,6 +386,8 @@ static bool run(struct postgres_session *session, struct postgres_command *comma
                                      command->name.data);
     case POSTGRES_DISCARD:
         return discard(session, command, error);
+    case POSTGRES_UNLISTEN: /* pools send it, and no session can listen */
+        return true;
     case POSTGRES_BEGIN:
         if (session->status == 'T')
             postgres_protocol_notice(session, "WARNING", "25001",

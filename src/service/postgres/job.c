@@ -75,20 +75,41 @@ static void begin_rows(struct postgres_session *session)
     if (verb == POSTGRES_COPY) {
         uint16_t count = be16_get(job->source->description.data);
         size_t at = wire_postgres_begin(&session->out, 'H');
-        text_add(&session->out, slice_make("", 1)); /* all formats are text */
+        const uint8_t format = job->portal->command.is_binary;
+        text_add(&session->out, slice_make(&format, 1));
         wire_postgres_add_int16(&session->out, count);
         for (size_t i = 0; i < count; i++)
-            wire_postgres_add_int16(&session->out, 0);
+            wire_postgres_add_int16(&session->out, format);
         wire_postgres_end(&session->out, at);
     } else if (session->script.data && verb != POSTGRES_MOVE && job->source->description.data) {
         postgres_protocol_describe(session, job->source->description, formats_of(session));
     }
 }
 
+static bool is_binary_copy(const struct postgres_job *job)
+{
+    return job->portal->command.verb == POSTGRES_COPY && job->portal->command.is_binary;
+}
+
+/* A row of COPY's binary format is the body of a DataRow. Clients expect the header, which is a
+ * signature and two empty fields, in the first message. */
+static void send_copied(struct postgres_session *session, struct slice body, bool is_first)
+{
+    size_t at = wire_postgres_begin(&session->out, 'd');
+    if (is_first)
+        text_add(&session->out, SLICE_LITERAL("PGCOPY\n\377\r\n\0\0\0\0\0\0\0\0\0"));
+    text_add(&session->out, body);
+    wire_postgres_end(&session->out, at);
+}
+
 /* Picks each value's format from a row that has both, or sends the row as it is. */
 static void send_row(struct postgres_session *session, const struct wire_postgres_frame *row)
 {
     const struct postgres_job *job = &session->job;
+    if (is_binary_copy(job)) {
+        send_copied(session, row->body, job->count == 1);
+        return;
+    }
     if (job->source->request.mode != QUERY_POSTGRES_BOTH) {
         text_add(&session->out, slice_make(row->body.data - WIRE_POSTGRES_HEAD_SIZE, row->size));
         return;
@@ -133,6 +154,8 @@ static void complete(struct postgres_session *session)
     const struct postgres_command *command = &job->portal->command;
     bool has_count = command->verb == POSTGRES_QUERY || command->verb == POSTGRES_COPY ||
                      command->verb == POSTGRES_FETCH || command->verb == POSTGRES_MOVE;
+    if (is_binary_copy(job))
+        send_copied(session, SLICE_LITERAL("\377\377"), job->count == 0);
     if (command->verb == POSTGRES_COPY)
         wire_postgres_add(&session->out, 'c', SLICE_NULL);
     size_t at = wire_postgres_begin(&session->out, 'C');

@@ -6,9 +6,11 @@
 #include "service/admin/sql.h"
 #include "service/postgres/catalog.h"
 #include "service/postgres/state.h"
+#include "service/postgres/typed.h"
 
-#define ARENA_FIRST_SIZE 1024
-#define API              "PostgreSQL" /* in the audit log */
+#define ARENA_FIRST_SIZE   1024
+#define CATALOG_LOG_GAP_NS UINT64_C(1000000000)
+#define API                "PostgreSQL" /* in the audit log */
 
 static bool no_memory(struct postgres_error *error)
 {
@@ -176,6 +178,7 @@ static void on_output(void *arg, struct slice bytes)
     if (!portal->is_described) {
         struct slice types = take_body(&bytes, 't');
         portal->types = arena_copy(&portal->arena, slice_make(types.data + 2, types.size - 2));
+        postgres_typed_apply(portal->hints, (uint8_t *)portal->types.data, portal->types.size / 4);
         portal->description = arena_copy(&portal->arena, take_body(&bytes, 'T'));
         portal->is_described = portal->types.data && portal->description.data
                                    ? postgres_portal_charge(portal, &portal->error)
@@ -237,6 +240,23 @@ static const char *code_of(enum err err)
     }
 }
 
+/* The log shows the operator which tool needs more of the catalog. */
+static void note_catalog(struct postgres_portal *portal)
+{
+    struct postgres *postgres = portal->postgres;
+    struct diag *message = &portal->error.message, reason = *message;
+    uint64_t now_ns = core_now_ns(postgres->core);
+    if (!portal->uses_catalog || !portal->session)
+        return;
+    diag_set(message, "%.400s Leat has only a part of PostgreSQL's catalog.", reason.text);
+    if (now_ns < postgres->catalog_log_ns)
+        return;
+    postgres->catalog_log_ns = now_ns + CATALOG_LOG_GAP_NS;
+    log_info(core_logger(postgres->core), "postgres",
+             "a catalog query of the application \"%s\" failed: %s",
+             portal->session->scope.current.values[POSTGRES_APPLICATION_NAME], reason.text);
+}
+
 static void set_error(struct postgres_portal *portal, enum err err, const char *message,
                       size_t offset, enum syntax_fault fault)
 {
@@ -246,6 +266,8 @@ static void set_error(struct postgres_portal *portal, enum err err, const char *
         &portal->error,
         err == ERR_INVALID ? code_of_invalid(fault, offset, portal->is_described) : code_of(err),
         "%s", message);
+    if (err == ERR_INVALID)
+        note_catalog(portal);
     if (offset < portal->same_size && portal->command.query_offset != SIZE_MAX)
         portal->error.offset = portal->start + portal->command.query_offset + offset;
     /* The JDBC driver then prepares the statement again. */
@@ -300,13 +322,14 @@ static bool authorize(struct postgres_portal *portal, struct broker_caller *out)
     return true;
 }
 
-static bool translate(struct postgres_portal *portal, struct text *out)
+static bool translate(struct postgres_portal *portal, struct postgres_catalog_result *result)
 {
     struct postgres_session *session = portal->session;
     const struct postgres_catalog_session names = {.user = session->principal->name,
                                                    .database = text_slice(&session->database),
                                                    .id = session->id,
-                                                   .settings = &session->scope.current};
+                                                   .settings = &session->scope.current,
+                                                   .request = &portal->request};
     if (postgres_portal_count_running(session) >= POSTGRES_RUNNING_MAX)
         return postgres_command_fail(&portal->error, "54000",
                                      "The connection has %d cursors whose queries are running. "
@@ -316,20 +339,28 @@ static bool translate(struct postgres_portal *portal, struct text *out)
     CHECK(postgres_settings_zone(&portal->postgres->zones,
                                  names.settings->values[POSTGRES_TIME_ZONE], &portal->request.zone,
                                  portal->zone_name));
-    return postgres_catalog_translate(&names, portal->command.query, out, &portal->same_size,
-                                      &portal->error);
+    bool is_done =
+        postgres_catalog_translate(&names, portal->command.query, result, &portal->error);
+    portal->same_size = result->same_size;
+    portal->uses_catalog = result->uses_catalog;
+    if (!is_done) {
+        note_catalog(portal);
+        return false;
+    }
+    portal->hints = arena_copy(&portal->arena, slice_or_empty(text_slice(&result->hints)));
+    return portal->hints.data || no_memory(&portal->error);
 }
 
 void postgres_portal_start(struct postgres_portal *portal, enum query_postgres_mode mode)
 {
     struct broker_caller caller;
-    struct text sql = {0};
+    struct postgres_catalog_result result = {0};
     portal->request.mode = mode;
     portal->request.has_header = mode >= QUERY_POSTGRES_COPY && portal->command.has_header;
-    if (authorize(portal, &caller) && translate(portal, &sql))
+    if (authorize(portal, &caller) && translate(portal, &result))
         portal->query =
             query_start(portal->postgres->query,
-                        &(struct query_request){.sql = text_slice(&sql),
+                        &(struct query_request){.sql = text_slice(&result.sql),
                                                 .format = QUERY_FORMAT_POSTGRES,
                                                 .postgres = &portal->request,
                                                 .time_zone = slice_text(portal->zone_name),
@@ -337,7 +368,8 @@ void postgres_portal_start(struct postgres_portal *portal, enum query_postgres_m
                                                 .output = on_output,
                                                 .done = on_query_done,
                                                 .arg = portal});
-    text_deinit(&sql);
+    text_deinit(&result.sql);
+    text_deinit(&result.hints);
     if (!portal->query && !portal->error.code)
         (void)postgres_command_fail(&portal->error, "53000", "%s",
                                     query_refusal(portal->command.query));

@@ -43,6 +43,9 @@ static const struct {
     {"transaction_isolation", "read committed", NULL, false},
     {"default_transaction_isolation", "read committed", NULL, false},
     {"max_identifier_length", "249", NULL, false},
+    {"max_index_keys", "32", NULL, false},
+    {"default_table_access_method", "heap", NULL, false},
+    {"jit", "off", NULL, false},
 };
 
 void postgres_settings_init(struct postgres_settings *settings)
@@ -192,6 +195,10 @@ bool postgres_settings_set(struct postgres_settings *settings, size_t index, str
     if (value.size >= sizeof(given) && index != POSTGRES_APPLICATION_NAME)
         return postgres_command_fail(error, "22023", "The value of %s is longer than %zu bytes.",
                                      table[index].name, sizeof(given) - 1);
+    /* asyncpg puts the encoding in quotes. */
+    if (index == POSTGRES_CLIENT_ENCODING && value.size > 2 && value.data[0] == '\'' &&
+        value.data[value.size - 1] == '\'')
+        value = slice_make(value.data + 1, value.size - 2);
     for (size_t i = 0; i < MIN(value.size, sizeof(given) - 1); i++)
         given[i] = (char)(value.data[i] >= ' ' && value.data[i] <= '~' ? value.data[i] : '?');
     const char *accepted = check(index, given, zones, &expected);

@@ -29,6 +29,7 @@ struct postgres {
     uint32_t id_last;
     uint64_t statement_count;
     uint64_t error_count;
+    uint64_t catalog_log_ns; /* no failed catalog query is logged before this time */
 };
 
 /* A prepared statement. */
@@ -55,7 +56,10 @@ struct postgres_portal {
     struct postgres_command command;
     struct query_postgres request;
     char zone_name[POSTGRES_SETTINGS_VALUE_SIZE];
-    size_t same_size; /* see postgres_catalog_translate() */
+    /* These three are the results of postgres_catalog_translate(). */
+    size_t same_size;
+    struct slice hints;
+    bool uses_catalog;
     /* The caller of its query or definition, with a reference; unset before the start. */
     const struct security_principal *principal;
     struct sockaddr_storage peer;

@@ -11,13 +11,14 @@
 #include "service/query/postgres_types.h"
 #include "service/query/system.h"
 #include "service/query/tables.h"
+#include "service/query/topic.h"
 
 /* As in PostgreSQL, the identifiers of the system's own objects are below those of the users'. */
 #define OID_SYSTEM 12000
 #define OID_USER   16384
 
 /* The columns of sys.columns. */
-enum column { SCHEMA, TABLE, OID, POSITION, NAME, TYPE, TYPE_OID, TYPE_MODIFIER, TYPE_SIZE };
+enum column { SCHEMA, TABLE, OID, POSITION, NAME, TYPE, TYPE_OID, TYPE_MODIFIER, TYPE_SIZE, KEY };
 enum { TABLES_OID = 3 }; /* sys.tables also begins with the schema and the name */
 
 /* --- sys.tables ------------------------------------------------------------------------------- */
@@ -28,6 +29,20 @@ static void add_system(struct query_rows *rows, const struct query_table *table,
     query_rows_add_text(rows, slice_text(table->name));
     query_rows_add_text(rows, SLICE_LITERAL("system"));
     query_rows_add_integer(rows, (int64_t)(OID_SYSTEM + index));
+    query_rows_add_integer(rows, 0);
+}
+
+/* Counts the columns of a source's PRIMARY KEY. */
+static void add_key(struct query_rows *rows, struct slice text)
+{
+    struct arena arena;
+    struct syntax_statement source = {0};
+    struct syntax_error error;
+    arena_init(&arena, 0);
+    if (text.size > 0 && syntax_parse(&arena, text, &source, &error) == ERR_NO_MEMORY)
+        query_rows_fail(rows);
+    query_rows_add_integer(rows, (int64_t)source.key_count);
+    arena_deinit(&arena);
 }
 
 /* Clients look a table up by its identifier in a later query, possibly on another node. It is a
@@ -51,6 +66,7 @@ static void add_topic(struct query_rows *rows, const struct broker_topic *topic,
                                          : declaration.fields ? "view"
                                                               : "topic"));
     query_rows_add_integer(rows, (int64_t)oid);
+    add_key(rows, declaration.source);
 }
 
 void query_catalog_fill(void *arg, struct core *core, struct query_rows *rows)
@@ -87,6 +103,7 @@ struct columns_cursor {
     int filtered;       /* TABLE or OID if only tables with that value are wanted, else SCHEMA */
     sqlite3_value *key; /* that value */
     struct text all;    /* the columns of that table, as in a RowDescription */
+    struct text places; /* two bytes for each column: its place in the primary key, or 0 */
     struct slice rest;
     struct wire_postgres_column column;
     int64_t position;
@@ -169,8 +186,11 @@ static int describe(struct columns_cursor *cursor, const struct columns_table *t
         err = query_engine_prepare(&engine, slice_text(sql), &statement);
     for (int i = 0; !err && i < sqlite3_column_count(statement); i++) {
         struct wire_postgres_column column = query_postgres_types_column(&engine, statement, i);
+        const struct query_field *field =
+            engine.topics ? query_fields_find(&engine.topics->fields, column.name) : NULL;
         wire_postgres_add_column(&cursor->all, &column);
-        cursor->all.failed |= !column.name.data;
+        wire_postgres_add_int16(&cursor->places, field ? (uint16_t)field->key_place : 0);
+        cursor->all.failed |= !column.name.data || cursor->places.failed;
     }
     sqlite3_finalize(statement);
     query_engine_close(&engine);
@@ -198,6 +218,7 @@ static int cursor_seek(struct columns_cursor *cursor)
         if (!is_wanted(cursor, table->tables))
             continue;
         text_clear(&cursor->all);
+        text_clear(&cursor->places);
         int result = describe(cursor, table);
         cursor->rest = text_slice(&cursor->all);
         cursor->position = 1;
@@ -221,6 +242,7 @@ static int cursor_close(sqlite3_vtab_cursor *base)
     struct columns_cursor *cursor = cursor_of(base);
     sqlite3_value_free(cursor->key);
     text_deinit(&cursor->all);
+    text_deinit(&cursor->places);
     free(cursor);
     return SQLITE_OK;
 }
@@ -263,16 +285,18 @@ static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, in
     const struct query_rows *tables = table_of(base->pVtab)->tables;
     const struct columns_cursor *cursor = cursor_of(base);
     const struct wire_postgres_type_info *type = wire_postgres_value_type(cursor->column.type);
-    const struct slice texts[TYPE_SIZE + 1] = {
-        [SCHEMA] = query_snapshot_text(tables, cursor->row, SCHEMA),
-        [TABLE] = query_snapshot_text(tables, cursor->row, TABLE),
-        [NAME] = cursor->column.name,
-        [TYPE] = slice_text(type->sql_name)};
+    const uint8_t *place = text_slice(&cursor->places).data + 2 * (cursor->position - 1);
+    const struct slice texts[KEY + 1] = {[SCHEMA] =
+                                             query_snapshot_text(tables, cursor->row, SCHEMA),
+                                         [TABLE] = query_snapshot_text(tables, cursor->row, TABLE),
+                                         [NAME] = cursor->column.name,
+                                         [TYPE] = slice_text(type->sql_name)};
     const int64_t numbers[] = {[OID] = query_snapshot_integer(tables, cursor->row, TABLES_OID),
                                [POSITION] = cursor->position,
                                [TYPE_OID] = type->type,
                                [TYPE_MODIFIER] = cursor->column.modifier,
-                               [TYPE_SIZE] = type->size};
+                               [TYPE_SIZE] = type->size,
+                               [KEY] = be16_get(place)};
     if (texts[column].data)
         sqlite3_result_text64(context, (const char *)texts[column].data, texts[column].size,
                               SQLITE_TRANSIENT, SQLITE_UTF8);

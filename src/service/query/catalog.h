@@ -4,10 +4,10 @@
 
 #include "service/query/engine.h"
 
-#define QUERY_CATALOG_TABLES "schema TEXT, name TEXT, kind TEXT, oid INTEGER"
+#define QUERY_CATALOG_TABLES "schema TEXT, name TEXT, kind TEXT, oid INTEGER, key_columns INTEGER"
 #define QUERY_CATALOG_COLUMNS                                                                      \
     "table_schema TEXT, table_name TEXT, table_oid INTEGER, position INTEGER, name TEXT, "         \
-    "type TEXT, type_oid INTEGER, type_modifier INTEGER, type_size INTEGER"
+    "type TEXT, type_oid INTEGER, type_modifier INTEGER, type_size INTEGER, key_position INTEGER"
 
 /* The fill callback of sys.tables. */
 void query_catalog_fill(void *arg, struct core *core, struct query_rows *rows);

@@ -340,6 +340,13 @@ enum err query_postgres_add_row(struct query_call *call)
 
 /* --- descriptions ----------------------------------------------------------------------------- */
 
+/* The name of an expression changes if an array parameter is written into it. */
+static bool is_same_name(struct slice known, struct slice name)
+{
+    return slice_equal(known, name) || memchr(known.data, '$', known.size) ||
+           memmem(known.data, known.size, "NULL", strlen("NULL"));
+}
+
 /* A column without a declared type keeps the type that its earlier sample gave it. The type of a
  * number may depend on the value of a numeric parameter. */
 static bool keeps_description(struct query_call *call)
@@ -355,7 +362,7 @@ static bool keeps_description(struct query_call *call)
         bool may_differ = kind == SYNTAX_ANY ? query_postgres_types_is_sampled(known.type)
                                              : known.type == WIRE_POSTGRES_NUMERIC &&
                                                    (kind == SYNTAX_INTEGER || kind == SYNTAX_REAL);
-        if (!slice_equal(known.name, column->wire.name) ||
+        if (!is_same_name(known.name, column->wire.name) ||
             (known.type != column->wire.type && !may_differ))
             return false;
         column->wire.type = known.type;

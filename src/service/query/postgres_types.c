@@ -323,7 +323,10 @@ bool query_postgres_types_parse_interval(struct slice text, int64_t *out_ms)
     const uint8_t *blank = memrchr(text.data, ' ', text.size);
     size_t clock_at = blank ? (size_t)(blank - text.data) + 1 : 0;
     int64_t clock_ms = 0;
-    *out_ms = 0;
+    int32_t months = 0;
+    if (syntax_token_interval(text, SLICE_LITERAL("s"), out_ms, &months))
+        return months == 0;
+    *out_ms = 0; /* it may have microseconds */
     if (parse_clock(slice_make(text.data + clock_at, text.size - clock_at), &clock_ms))
         text.size = blank ? clock_at - 1 : 0;
     else if (text.size == 0)
