@@ -280,7 +280,9 @@ run_sql_test() {
         case $script in */sql_drivers.py)
             provide_cluster sql-test dev
             export PYTHONPATH="$root/test"
-            LEAT_TEST_CLUSTER=founded "$tools/bin/python" -B -W ignore::ResourceWarning "$script" -v
+            rm -rf "$tools/templates" && mkdir "$tools/templates"
+            LEAT_TEST_CLUSTER=founded LEAT_TEMPLATES="$tools/templates" \
+                "$tools/bin/python" -B -W ignore::ResourceWarning "$script" -v
             ;;
         esac
     done

@@ -268,6 +268,11 @@ class DriversTest(postgres.PostgresCase):
             with adbc_driver_postgresql.dbapi.connect(url) as connection, \
                     connection.cursor() as cursor:
                 found = {"schema": connection.adbc_get_table_schema("things").field("at").type}
+                objects = connection.adbc_get_objects(table_name_filter="things").read_all()
+                found["objects"] = [
+                    (table["table_constraints"], table["table_columns"][-1]["column_name"])
+                    for catalog in objects.to_pylist() for schema in catalog["catalog_db_schemas"]
+                    for table in schema["db_schema_tables"]]
                 for where, values in ("", None), ("WHERE id < 0", None), ("WHERE t = $1", ["7"]):
                     cursor.execute(f"SELECT {FIELDS} FROM things {where} ORDER BY id", values)
                     found[where] = cursor.fetch_arrow_table().to_pylist()

@@ -197,6 +197,17 @@ class TypesTest(Case):
                              "TO STDOUT (FORMAT binary)") as copy:
                 self.assertEqual(b"".join(copy),
                                  b"PGCOPY\n\xff\r\n" + bytes(9) + row * count + b"\xff\xff")
+        topic = self.topic([{"n": 1, "f": True, "t": "1"}])
+
+        def count(condition):
+            with cursor.copy(f"COPY (SELECT n FROM {topic} WHERE {condition}) TO STDOUT BINARY") \
+                    as copy:
+                b"".join(copy)
+            return cursor.rowcount
+        self.assertEqual([count("t = '1' COLLATE \"C\""), count("n = ANY('{1}')")], [1, 1])
+        for condition in "n = '1'", "n IN ('1', '2')", "f = 'true'":  # as DuckDB writes them
+            with self.assertRaisesRegex(psycopg.ProgrammingError, "Remove its quotes"):
+                count(condition)
 
     def test_a_numeric_parameter_is_exact(self):
         self.assertEqual(self.connect().execute("SELECT %s / 2, 3 * %s", [

@@ -18,9 +18,10 @@
 #include "lib/base/date.h"
 #include "lib/wire/postgres.h"
 
-#define PLACES_MAX    1000
-#define SIGN_NEGATIVE 0x4000
-#define SECOND_US     INT64_C(1000000)
+#define PLACES_MAX     1000
+#define ARRAY_SIZE_MAX ((size_t)2 << 20) /* as text, in which a numeric can be much longer */
+#define SIGN_NEGATIVE  0x4000
+#define SECOND_US      INT64_C(1000000)
 
 static const struct wire_postgres_type_info types[] = {
     {WIRE_POSTGRES_BOOL, 1, "bool", "boolean", 1000},
@@ -523,7 +524,7 @@ static bool decode_array(struct text *out, uint32_t element_type, struct slice v
     text_add_text(out, "{");
     for (uint32_t i = 0; head_size > 12 && i < be32_get(value.data + 12); i++) {
         text_add_text(out, i > 0 ? "," : "");
-        if (!decode_element(out, element_type, &rest))
+        if (!decode_element(out, element_type, &rest) || out->size > ARRAY_SIZE_MAX)
             return false;
     }
     text_add_text(out, "}");

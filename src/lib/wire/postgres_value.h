@@ -46,7 +46,7 @@ struct wire_postgres_type_info {
 /* Return NULL for an unknown type, or past the last one. */
 const struct wire_postgres_type_info *wire_postgres_value_type(uint32_t type);
 const struct wire_postgres_type_info *wire_postgres_value_type_at(size_t index);
-/* Returns the type of an array's elements, or NULL if the type is no array. */
+/* Returns the type of an array's elements, or NULL if the type is not an array. */
 const struct wire_postgres_type_info *wire_postgres_value_element(uint32_t array_type);
 
 /* Appends a number such as "-1.50", "1e+20" or "Infinity" as a numeric. Returns false, and appends
@@ -59,11 +59,12 @@ void wire_postgres_value_add_bytea(struct text *out, struct slice bytes);
 void wire_postgres_value_add_date(struct text *out, int32_t days);
 void wire_postgres_value_add_timestamp(struct text *out, int64_t time_us, int32_t offset_s);
 void wire_postgres_value_add_interval(struct text *out, int64_t span_us);
-/* Appends a text with times of day, without the trailing zeros of their fractions. */
+/* Appends one or more times of day without the trailing zeros of their fractions. */
 void wire_postgres_value_add_time(struct text *out, struct slice text);
 
 /* Appends the text form of a parameter, except that a bytea becomes its bytes, and a binary
  * interval becomes a number of milliseconds such as "1500 ms". Returns false if the value is
- * malformed, is text that is not UTF-8, or is a binary array of several dimensions. */
+ * malformed, is text that is not UTF-8, or is a binary array with several dimensions or more than 2
+ * MiB of text. */
 NODISCARD bool wire_postgres_value_decode(struct text *out, uint32_t type, struct slice value,
                                           bool is_binary);

@@ -331,8 +331,10 @@ static bool start_job(struct postgres_portal *portal, uint32_t row_limit,
         return declare(portal, error);
     if (portal->is_started)
         return true;
-    if (verb == POSTGRES_COPY && portal->command.is_binary)
+    if (verb == POSTGRES_COPY && portal->command.is_binary) {
         portal->request.formats = SLICE_LITERAL("\0\1");
+        portal->request.refuses_quoted = true;
+    }
     if (verb == POSTGRES_QUERY || portal->command.is_binary)
         postgres_portal_start(portal, QUERY_POSTGRES_ROWS);
     else if (verb == POSTGRES_COPY)

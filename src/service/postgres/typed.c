@@ -21,7 +21,7 @@ struct cast {
 
 /* --- casts ------------------------------------------------------------------------------------ */
 
-/* Takes all of the words, which are separated by spaces, or none. */
+/* Takes the words, which are separated by spaces, only if all of them follow. */
 static bool take(struct slice *rest, const char *words)
 {
     struct slice ahead = *rest;

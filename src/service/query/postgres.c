@@ -398,6 +398,15 @@ enum err query_postgres_begin(struct query_call *call)
     call->output.count = sqlite3_column_count(call->statement);
     if (query_postgres_parameters(call) || find_columns(call))
         return call->meter.err;
+    struct slice quoted =
+        request->refuses_quoted ? query_postgres_types_quoted(&call->engine) : SLICE_NULL;
+    if (quoted.data) {
+        diag_set(&call->meter.diag,
+                 "The string %.*s is compared with a number or a boolean. Remove its quotes. In "
+                 "DuckDB, SET pg_experimental_filter_pushdown = false.",
+                 (int)MIN(quoted.size, (size_t)80), (const char *)quoted.data);
+        return call->meter.err = ERR_INVALID;
+    }
     size_t at = wire_postgres_begin(out, 'T');
     wire_postgres_add_int16(out, (uint16_t)call->output.count);
     for (int i = 0; i < call->output.count; i++) {

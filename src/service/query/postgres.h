@@ -31,6 +31,9 @@ struct query_postgres {
     struct slice description;
     struct slice formats; /* of the columns, as in a Bind message */
     bool has_header;      /* COPY: the first line has the names of the columns */
+    /* A comparison such as n = '1' fails unless the string is converted. DuckDB writes its filters
+     * in this way, and does not check their results. */
+    bool refuses_quoted;
 };
 
 /* The rest runs on the query thread. An error is also set in the call's meter. A value that does

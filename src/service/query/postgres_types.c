@@ -22,6 +22,7 @@ struct search {
     unsigned steps, depth;
     uint32_t *parameters;
     size_t parameter_count;
+    const struct syntax_expr *quoted; /* a string that is compared with a number or a boolean */
 };
 
 uint32_t query_postgres_types_of(struct syntax_data_type type)
@@ -236,6 +237,18 @@ static void infer_operands(struct search *search, const struct syntax_expr *expr
             search->parameters[number - 1] = type;
 }
 
+static void find_quoted(struct search *search, const struct syntax_expr *comparison)
+{
+    const struct syntax_expr *strings = comparison->operands->next;
+    for (const struct syntax_expr *each = strings; each; each = each->next)
+        if (each->kind != SYNTAX_EXPR_LITERAL || each->text.data[0] != '\'')
+            return;
+    search->steps = 0;
+    uint32_t type = strings ? type_of(search, comparison->operands) : OPEN;
+    if (type == WIRE_POSTGRES_NUMERIC || type == WIRE_POSTGRES_BOOL)
+        search->quoted = strings;
+}
+
 /* The parser bounds the depth of this recursion. */
 static void visit(struct search *search, const struct syntax_expr *list)
 {
@@ -243,11 +256,13 @@ static void visit(struct search *search, const struct syntax_expr *list)
         bool has_parameter = false;
         for (const struct syntax_expr *each = expr->operands; each; each = each->next)
             has_parameter |= each->kind == SYNTAX_EXPR_PARAMETER;
-        if (has_parameter &&
-            (expr->kind == SYNTAX_EXPR_BETWEEN || expr->kind == SYNTAX_EXPR_IN ||
-             is_one_of(expr, ARITHMETIC) ||
-             is_one_of(expr, "= <> < <= > >= IS coalesce ifnull nullif greatest least")))
+        bool compares = expr->kind == SYNTAX_EXPR_BETWEEN || expr->kind == SYNTAX_EXPR_IN ||
+                        (expr->operands && is_one_of(expr, "= <> < <= > >= IS"));
+        if (has_parameter && (compares || is_one_of(expr, ARITHMETIC) ||
+                              is_one_of(expr, "coalesce ifnull nullif greatest least")))
             infer_operands(search, expr);
+        if (compares && !search->parameters)
+            find_quoted(search, expr);
         visit(search, expr->operands);
         visit(search, expr->filter);
         visit_query(search, expr->query);
@@ -284,6 +299,13 @@ void query_postgres_types_parameters(const struct query_engine *engine, uint32_t
     search.parameters = types;
     if (count > 0)
         visit_query(&search, engine->plan.tree.query);
+}
+
+struct slice query_postgres_types_quoted(const struct query_engine *engine)
+{
+    struct search search = {.engine = engine};
+    visit_query(&search, engine->plan.tree.query);
+    return search.quoted ? search.quoted->text : SLICE_NULL;
 }
 
 /* --- strings ---------------------------------------------------------------------------------- */

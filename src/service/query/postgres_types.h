@@ -18,6 +18,8 @@ struct wire_postgres_column query_postgres_types_column(const struct query_engin
 /* Sets types[n - 1] for each $n without a type that is combined with a number or a boolean. */
 void query_postgres_types_parameters(const struct query_engine *engine, uint32_t *types,
                                      size_t count);
+/* Returns a string literal that is compared, as text, with a number or a boolean, or null. */
+struct slice query_postgres_types_quoted(const struct query_engine *engine);
 
 /* Returns true if the text is a JSON object or array. */
 bool query_postgres_types_is_json(struct slice text);
