@@ -251,6 +251,8 @@ static enum cli_exit run_query(struct session *session, struct slice query)
     json_text(w, "format", cli->format == CLI_FORMAT_CSV ? "csv" : "json");
     json_bool(w, "stats", true);
     json_flag(w, "typed_output", cli_flags_has(&cli->flags, CLI_FLAG_TYPED_OUTPUT));
+    if (cli_flags_has(&cli->flags, CLI_FLAG_DIALECT))
+        json_text(w, "dialect", cli_flags_text(&cli->flags, CLI_FLAG_DIALECT, ""));
     json_end(w);
     if (body.failed)
         cli_out_of_memory();

@@ -217,6 +217,7 @@ static enum err open_query(struct server_http *http, const struct monitor_pages_
         .schemas_arg = &http->registry,
         .describe = describe_topic,
         .describe_arg = http,
+        .dialect = settings->has_postgres_dialect ? SYNTAX_POSTGRES : SYNTAX_SQLITE,
         .tables = http->tables.tables,
         .table_count = COUNT_OF(http->tables.tables),
     };

@@ -218,10 +218,10 @@ class RollingTest(founded.FoundedCase):
         self.load_goes_on()
         self.consume()
 
-    def explain_chain(self):
+    def explain_chain(self, **options):
         """Returns the plan or the refusal of a query that release 0.3 cannot run."""
         request = {"sql": "EXPLAIN CREATE MATERIALIZED VIEW keys AS SELECT _key AS k "
-                          f"FROM LATEST({founded.TOPIC})"}
+                          f"FROM LATEST({founded.TOPIC})", **options}
         connection = http.client.HTTPConnection("127.0.0.1", self.nodes[0].http_port, timeout=60)
         with contextlib.closing(connection):
             connection.request("POST", "/api/v1/sql", json.dumps(request),
@@ -239,6 +239,17 @@ class RollingTest(founded.FoundedCase):
         else:  # the release has chains, so they must not wait for its nodes
             self.wait_whole()
         self.until(lambda: "operator: chain" in self.explain_chain(), self.explain_chain)
+
+    def test_a_dialect_waits_for_the_last_node(self):
+        def explain():
+            return self.explain_chain(dialect="postgres")
+        with previous_program():
+            self.found()
+        self.nodes[0].restart()
+        self.until(lambda: "uses a newer option" in explain(), explain)
+        for node in self.nodes[1:]:
+            node.restart()
+        self.until(lambda: "operator: chain" in explain(), explain)
 
     def test_to_this_version_and_back_under_load(self):
         previous = os.path.abspath(os.environ["LEAT_PREVIOUS"])

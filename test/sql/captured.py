@@ -1,11 +1,15 @@
 """The keys of Kafka's serializers, the options of Debezium, and values that do not fit."""
 # SPDX-License-Identifier: Apache-2.0
+import base64
 import decimal
+import hashlib
 import json
 import random
 import struct
 import unittest
+import uuid
 
+import encoded
 import laws
 import typed
 
@@ -156,6 +160,95 @@ class DebeziumTest(CapturedCase):
         topic = self.source(definition.format(""), events[0])
         self.assertEqual(self.table(select.format(topic)), [["", "b"]])
         self.assertIn("'base64' or 'hex'", self.note(select.format(topic)))
+
+    def test_a_custom_placeholder(self):
+        text = "<left out>"
+        raw = text.encode()
+        forms = (text, [text], base64.b64encode(raw).decode(), raw.hex(), list(raw), {text: text},
+                 json.dumps({text: text}, separators=(",", ":")),
+                 [str(uuid.UUID(bytes=hashlib.md5(raw).digest(), version=3))])
+        events = [(n, json.dumps(event([], {"v": value}), separators=(",", ":")).encode())
+                  for n, form in enumerate(forms) for value in ("long", form)]
+        definition = f"(id INT PRIMARY KEY, v TEXT) WITH ({DEBEZIUM}, unavailable_value = '{{}}')"
+        topic = self.source(definition.format(text), *events)
+        self.assert_rows(f"SELECT id FROM {topic} WHERE v = 'long'", len(events),
+                         [[n] for n in range(len(forms))])
+        self.assertEqual(self.rows("SELECT min_version FROM sys.sources WHERE name = :name",
+                                   name=topic.strip('"')), [{"min_version": "0.5"}])
+        for wrong in definition.format("hex:00"), "(v TEXT) WITH (unavailable_value = 'x')":
+            self.refused(f"CREATE OR REPLACE SOURCE {topic} {wrong}", 400, "unavailable_value")
+
+
+class AvroTest(CapturedCase, encoded.EncodedCase):
+    def test_the_precision_mode_changes_nothing(self):
+        local_ms = 1709632800000
+        modes = (("long", f"{TIMES}.MicroTimestamp", encoded.varint(local_ms * 1000)),
+                 ("long", "org.apache.kafka.connect.data.Timestamp", encoded.varint(local_ms)),
+                 ("string", f"{TIMES}.IsoTimestamp", b"\x282024-03-05T10:00:00Z"))
+        records = []
+        for n, (kind, name, value) in enumerate(modes):
+            schema = {"type": "record", "name": "Value", "namespace": "shop.t", "fields": [
+                {"name": "t", "type": ["null", {"type": kind, "connect.name": name}]}]}
+            records.append(self.register(f"mode{n}", json.dumps(schema)) + b"\2" + value)
+        instant = encoded.record(t={"type": "long", "connect.name": modes[1][1]})
+        records.append(self.register("instant", instant) + modes[1][2])
+        topic = self.source("(t TIMESTAMP) WITH (time_zone = 'Europe/Berlin')", *records)
+        self.assert_rows(f"SELECT t FROM {topic}", 4,
+                         [["2024-03-05T09:00:00.000Z"]] * 3 + [["2024-03-05T10:00:00.000Z"]])
+
+    def test_undeclared_times_have_the_unit_of_their_schema(self):
+        head = self.register("units", encoded.record(
+            day={"type": "int", "logicalType": "date"},
+            us={"type": "long", "logicalType": "timestamp-micros"},
+            ns={"type": "long", "connect.name": f"{TIMES}.NanoTimestamp"}))
+        topic = self.source(None, head + b"".join(
+            map(encoded.varint, (19787, typed.MS * 1000, typed.MS * 10**6))))
+        terms = {"day": 19787, "CAST(day AS DATE)": "2024-03-05", "(day + 1)::date": "2024-03-06",
+                 "coalesce(day, NULL)::date": "2024-03-05", "year(day)": 2024,
+                 "day = '2024-03-05'": 1, "day < DATE '2024-03-01'": 0, "day = 19787": 1,
+                 "DATE '2024-03-07' - day": 2, "date(day)": "2024-03-05",
+                 "day + INTERVAL '1' HOUR": "2024-03-05T01:00:00.000Z",
+                 "us::timestamp(3)": typed.ISO, "ns::timestamp(3)": typed.ISO,
+                 "us::date": "2024-03-05", "ns < '2025-01-01'": 1, "hour(us)": 10}
+        items = ", ".join(f"{term} AS x{n}" for n, term in enumerate(terms))
+        for table in topic, f"(SELECT day, us, ns FROM {topic})":
+            self.assert_rows(f"SELECT {items} FROM {table}", 1, [list(terms.values())])
+        self.assert_rows(f"SELECT max(day)::date AS x FROM {topic}", 1, [["2024-03-05"]])
+
+
+class UndeclaredTest(CapturedCase):
+    def test_nested_values_keep_their_form(self):
+        items, address = [{"sku": "p"}], {"town": "Oslo"}
+        topic = self.source(None, (1, {"id": 1, "ts": 1, "items": items, "s": "[1]", "c": {
+            "address": address, "vip": True, "note": "[2]"}}))
+        terms = {"items": items, "s": "[1]", "c.address": address, "c.note": "[2]",
+                 "items[1]": items[0]}
+        for table in topic, f"LATEST({topic})":
+            listed = ", ".join(f"{term} AS x{n}" for n, term in enumerate(terms))
+            names = [f"x{n}" for n in range(len(terms))]
+            inner = f"(SELECT id, {listed} FROM {table})"
+            for form, parts, source, end in (
+                    ("array_agg({})", terms, table, "GROUP BY id"),
+                    ("array_agg({})", names, inner, "GROUP BY id"),
+                    ("json_array({})", terms, table, ""), ("json_array({})", names, inner, ""),
+                    ("json_array({})", names, inner.replace("SELECT", "SELECT DISTINCT"), "")):
+                select = "SELECT {} FROM {} {}".format(", ".join(
+                    f"{form.format(part)} AS y{n}" for n, part in enumerate(parts)), source, end)
+                wanted = [[value] for value in terms.values()]
+                with self.subTest(select):
+                    self.assertEqual([json.loads(text) for text in self.table(select)[0]], wanted)
+                    self.assertEqual(list(self.written(self.start(select), 1)[0].values()), wanted)
+        for form in "SELECT {0} FROM {1}", "SELECT {0} FROM {1} GROUP BY {0}":
+            select = form.format(", ".join(names), inner)
+            self.assertEqual(list(self.written(self.start(select), 1)[0].values()),
+                             list(terms.values()), select)
+
+    def test_two_names_of_unnest_need_an_object(self):
+        topic = self.source(None, {"items": [{"sku": "p", "qty": 2}]}, {"items": {"p": 3}})
+        select = f"SELECT sum(qty) AS n FROM {topic} CROSS JOIN UNNEST(items) AS u(sku, qty)"
+        self.refused(select, 400, "needs an object")
+        self.view("unnested", select, records_in=2, dead_letters=1, lag=0)
+        self.assertEqual(self.table("SELECT n FROM unnested"), [[3]])
 
 
 class MisfitsTest(CapturedCase):

@@ -116,6 +116,8 @@ export type Query = {
   signal?: AbortSignal
   /** Return integers beyond 2^53 as bigint, and decimals as Decimal, without rounding. */
   isExact?: boolean
+  /** The user has typed it, so it has the server's dialect. The console writes that of SQLite. */
+  isTyped?: boolean
   /** Receives the rows as they arrive; returning false ends the query. */
   onRows?: (rows: Row[], columns: Column[]) => boolean | void
 }
@@ -137,11 +139,12 @@ export async function* lines(response: Response): AsyncGenerator<string[]> {
   }
 }
 
-export async function query({ sql, params, signal, isExact, onRows }: Query): Promise<Result> {
+export async function query(request: Query): Promise<Result> {
+  const { sql, params, signal, isExact, isTyped, onRows } = request
   const response = await send('api/v1/sql', {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
-    body: JSON.stringify({ sql, params, stats: true }),
+    body: JSON.stringify({ sql, params, stats: true, dialect: isTyped ? undefined : 'sqlite' }),
     signal,
   })
   const result: Result = { columns: [], rows: [], end: null }

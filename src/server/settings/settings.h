@@ -291,6 +291,7 @@ struct server_settings {
         bool is_port; /* its host is that of NATS */
         struct server_address address;
     } postgres;
+    bool has_postgres_dialect;  /* sql_dialect */
     const char *pid_file;       /* NULL: none */
     const char *log_file;       /* what is said goes there; NULL: to stderr */
     const char *ports_file_dir; /* NULL: none */

@@ -161,6 +161,16 @@ static enum err read_postgres(struct server_settings *settings, const struct con
     return err;
 }
 
+static enum err read_dialect(struct server_settings *settings, const struct conf_value *value,
+                             struct diag *diag)
+{
+    struct slice name = value->type == CONF_STRING ? value->text : SLICE_LITERAL("");
+    settings->has_postgres_dialect = slice_equal_text(name, "postgres");
+    return settings->has_postgres_dialect || slice_equal_text(name, "sqlite")
+               ? ERR_OK
+               : conf_complain(diag, &value->place, "'sql_dialect' must be sqlite or postgres");
+}
+
 enum err server_settings_console(struct server_settings *settings, const struct conf_pair *pair,
                                  struct diag *diag)
 {
@@ -180,6 +190,8 @@ enum err server_settings_console(struct server_settings *settings, const struct 
         return read_block(pair, monitoring, &settings->arena, diag);
     if (conf_key_equal(pair->key, "postgres"))
         return read_postgres(settings, pair, diag);
+    if (conf_key_equal(pair->key, "sql_dialect"))
+        return read_dialect(settings, &pair->value, diag);
     return ERR_NOT_FOUND;
 }
 

@@ -187,6 +187,8 @@ void server_settings_print(const struct server_settings *settings, struct text *
         print_address(settings, "schema_registry", &settings->registry_address, out);
     if (settings->postgres.is_on)
         print_address(settings, "postgres", &settings->postgres.address, out);
+    if (settings->has_postgres_dialect)
+        add(settings, "sql_dialect", "postgres", out);
     print_kafka(settings, out);
     print_nats(settings, out);
     print_notes(&settings->report.ignored, "without effect in Leat", out);

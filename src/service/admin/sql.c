@@ -199,6 +199,11 @@ static const char *read_member(struct parsed *parsed, const struct query_json_me
         parsed->request.time_zone = text_slice(&parsed->time_zone);
         return parsed->time_zone.size > 0 ? NULL : "The member time_zone is not a valid name.";
     }
+    if (slice_equal_text(member->name, "dialect") && kind == QUERY_JSON_TEXT)
+        return syntax_dialect_parse(query_json_text(member->value, &parsed->scratch),
+                                    &parsed->request.dialect)
+                   ? NULL
+                   : "The member dialect is \"sqlite\" or \"postgres\".";
     if (slice_equal_text(member->name, "params") && kind == QUERY_JSON_NESTED) {
         parsed->request.parameters = member->value;
         return NULL;
@@ -222,7 +227,8 @@ static const char *read_member(struct parsed *parsed, const struct query_json_me
     if (kind == QUERY_JSON_NULL)
         return NULL;
     return "The body accepts only sql (a string), params (an object), limits (an object), format "
-           "(\"json\" or \"csv\"), time_zone (a string), and stats and typed_output (true or "
+           "(\"json\" or \"csv\"), time_zone and dialect (strings), and stats and typed_output "
+           "(true or "
            "false).";
 }
 
@@ -292,7 +298,8 @@ static void start(struct admin_sql *sql, struct parsed *parsed, struct admin_cal
 
 static void serve(struct admin_sql *sql, struct admin_call *call)
 {
-    struct parsed parsed = {.request.format = QUERY_FORMAT_JSON};
+    struct parsed parsed = {
+        .request = {.format = QUERY_FORMAT_JSON, .dialect = query_dialect(sql->query)}};
     text_init(&parsed.sql);
     text_init(&parsed.time_zone);
     text_init(&parsed.scratch);

@@ -107,6 +107,7 @@ void admin_statement_execute(const struct admin_sql *sql, const struct query_req
     *running = (struct running_statement){call, request->format, request->has_statistics};
     continuous_execute(sql->continuous,
                        &(struct continuous_request){.sql = request->sql,
+                                                    .dialect = request->dialect,
                                                     .caller = request->caller,
                                                     .is_read_only = sql->is_read_only,
                                                     .done = on_done,

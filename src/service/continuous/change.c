@@ -57,7 +57,10 @@ static void confirm(struct continuous_change *change)
 void continuous_change_end(struct continuous_change *change)
 {
     struct continuous *continuous = change->continuous;
+    size_t *offset = &change->result.offset;
     confirm(change);
+    if (*offset != SIZE_MAX && *offset > change->added_at)
+        *offset -= MIN(change->added_size, *offset - change->added_at);
     if (change->request.done)
         change->request.done(change->request.arg, &change->result);
     if (continuous->change == change) {
@@ -564,6 +567,12 @@ static enum err admit(struct continuous_change *change)
     struct continuous_result *result = &change->result;
     struct syntax_error error = {0};
     enum err err = syntax_parse(&change->arena, change->request.sql, &change->statement, &error);
+    change->added_at = statement->options_offset;
+    if (!err)
+        err = syntax_dialect_apply(&change->arena, change->request.dialect, &change->statement,
+                                   &error);
+    if (!err)
+        change->added_size = statement->text.size - change->request.sql.size;
     if (!err && statement->verb == SYNTAX_CREATE)
         err = query_computed_check(statement, core_os(change->continuous->core), &error);
     if (err) {

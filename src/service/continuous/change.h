@@ -16,6 +16,7 @@ struct continuous_change {
     struct continuous_result result;
     struct arena arena;
     struct syntax_statement statement;
+    size_t added_at, added_size; /* the part of its text that the request lacks */
     struct slice key;
     struct continuous_query *query;     /* NULL while the name is not in the catalogue */
     struct continuous_definition draft; /* the definition to store; it owns nothing */

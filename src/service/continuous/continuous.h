@@ -91,6 +91,7 @@ struct continuous_result {
 struct continuous_request {
     struct slice sql;                   /* copied; syntax_is_definition() is true for it */
     const struct broker_caller *caller; /* copied, with a reference to the principal */
+    enum syntax_dialect dialect;        /* for a definition that names none */
     bool is_read_only;                  /* only EXPLAIN is allowed */
     /* Only a sink sets this, to add columns to itself; see follow.c. It is borrowed. */
     const struct continuous_follow_addition *addition;

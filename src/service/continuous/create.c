@@ -82,6 +82,18 @@ static int64_t delay_of(const struct continuous_query *view, size_t *left)
     return delay_ms;
 }
 
+/* Returns the source as this query reads it, or NULL if out of memory. */
+static const struct syntax_statement *source_for(struct continuous_change *change,
+                                                 const struct continuous_query *source)
+{
+    struct syntax_statement *copy = arena_alloc(&change->arena, sizeof(*copy));
+    if (copy) {
+        *copy = source->definition->statement;
+        copy->options.has_strict_types = change->statement.options.dialect == SYNTAX_POSTGRES;
+    }
+    return copy;
+}
+
 static enum err describe(void *arg, struct slice name, struct operator_topic *out,
                          struct diag *diag)
 {
@@ -113,10 +125,12 @@ static enum err describe(void *arg, struct slice name, struct operator_topic *ou
         return ERR_AGAIN;
     }
     *out = (struct operator_topic){.name = query_source_name(&opened->source),
-                                   .source = source ? &source->definition->statement : NULL,
+                                   .source = source ? source_for(planning->change, source) : NULL,
                                    .view = view ? view->plan : NULL,
                                    .delay_ms = delay_of(view, &(size_t){DELAY_VISITS_MAX}),
                                    .sample = &opened->fields};
+    if (source && !out->source)
+        return ERR_NO_MEMORY;
     return planning->uses_schemas ? continuous_follow_plan_describe(planning->change, opened,
                                                                     &planning->typed, out, diag)
                                   : ERR_OK;

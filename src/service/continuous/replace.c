@@ -96,6 +96,7 @@ static bool has_same_rows(const struct syntax_statement *a, const struct syntax_
 {
     return slice_equal(a->select, b->select) &&
            a->options.typed_output == b->options.typed_output &&
+           a->options.dialect == b->options.dialect &&
            slice_equal(a->options.time_zone, b->options.time_zone) &&
            a->options.encoding == b->options.encoding && a->options.version == b->options.version &&
            slice_equal(a->options.subject, b->options.subject);

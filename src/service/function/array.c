@@ -214,6 +214,46 @@ void function_array_nested(struct function_call *call)
         sqlite3_result_subtype(call->context, FUNCTION_JSON_SUBTYPE);
 }
 
+/* Text names a member, of which the last one counts. An integer counts elements from 0, or back
+ * from the end. */
+void function_array_element(struct function_call *call)
+{
+    struct walk walk;
+    struct json_token found = {0};
+    bool is_index = function_call_type(call, 1) == SQLITE_INTEGER;
+    bool is_json = call->function->result == FUNCTION_GIVES_JSON;
+    int64_t index = is_index ? sqlite3_value_int64(call->values[1]) : 0;
+    walk_init(&walk, call);
+    if (walk.reader.error)
+        function_call_reject(call, 0, "valid JSON");
+    if (index < 0) {
+        while (walk_next(&walk))
+            index++;
+        walk_enter(&walk, function_call_text(call, 0));
+    }
+    for (int64_t i = 0; walk.kind == (is_index ? JSON_ARRAY : JSON_OBJECT) && walk_next(&walk); i++)
+        if (is_index ? i == index
+                     : slice_equal(walk_text(&walk, &walk.key), function_call_text(call, 1)))
+            found = walk.value;
+    if (found.source.data && (is_json || found.kind != JSON_NULL))
+        function_call_give_text(call, is_json ? found.source : walk_text(&walk, &found));
+    if (found.source.data && is_json && !call->has_failed)
+        sqlite3_result_subtype(call->context, FUNCTION_JSON_SUBTYPE);
+    text_deinit(&walk.scratch);
+}
+
+void function_array_object(struct function_call *call)
+{
+    struct walk walk;
+    walk_init(&walk, call);
+    if (walk.kind == JSON_ARRAY)
+        function_call_fail(call,
+                           "UNNEST with two names needs an object. For an array, write one "
+                           "name, add WITH ORDINALITY, or declare its type as ARRAY<ROW<...>>");
+    else if (!call->has_failed)
+        sqlite3_result_value(call->context, call->values[0]);
+}
+
 void function_array_cardinality(struct function_call *call)
 {
     struct walk walk;

@@ -85,6 +85,26 @@ void function_number_modulo(struct function_call *call)
     compute(call, FUNCTION_DECIMAL_MODULO);
 }
 
+static bool has_divisor(struct function_call *call)
+{
+    __int128 divisor = 0;
+    if (function_number_unscaled(call, 2, &divisor) && divisor == 0)
+        function_call_fail(call, "division by zero");
+    return !call->has_failed;
+}
+
+void function_number_quotient(struct function_call *call)
+{
+    if (has_divisor(call))
+        compute(call, FUNCTION_DECIMAL_DIVIDE);
+}
+
+void function_number_remainder(struct function_call *call)
+{
+    if (has_divisor(call))
+        compute(call, FUNCTION_DECIMAL_MODULO);
+}
+
 void function_number_round(struct function_call *call)
 {
     struct function_decimal value = {0};

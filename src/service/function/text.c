@@ -83,6 +83,38 @@ void function_text_split_part(struct function_call *call)
     function_call_give_text(call, slice_or_empty(part_at(text, separator, index)));
 }
 
+/* Here, an empty separator does not split. */
+void function_text_split_field(struct function_call *call)
+{
+    int64_t number = 0;
+    if (!function_call_integer(call, 2, &number))
+        return;
+    if (number == 0)
+        function_call_fail(call, "split_part: the position must not be 0");
+    else if (function_call_text(call, 1).size > 0)
+        function_text_split_part(call);
+    else
+        function_call_give_text(call, number == 1 || number == -1 ? function_call_text(call, 0)
+                                                                  : SLICE_LITERAL(""));
+}
+
+/* Unlike SQLite's, it returns NULL for a NULL replacement also if there is nothing to find. */
+void function_text_replace(struct function_call *call)
+{
+    struct slice rest = function_call_text(call, 0), old = function_call_text(call, 1);
+    if (old.size == 0) {
+        function_call_give_text(call, rest);
+        return;
+    }
+    sqlite3_str *out = function_call_begin(call);
+    struct slice new = function_call_text(call, 2);
+    while (rest.data && !sqlite3_str_errcode(out) && function_call_spend(call, 1 + new.size)) {
+        function_call_add(out, take_part(&rest, old));
+        function_call_add(out, rest.data ? new : SLICE_NULL);
+    }
+    function_call_end(call, out);
+}
+
 void function_text_split_index(struct function_call *call)
 {
     int64_t index = 0;
@@ -142,6 +174,23 @@ void function_text_right(struct function_call *call)
         return;
     int64_t skipped = length < 0 ? -MAX(length, -INT64_MAX) : length_of(text) - length;
     function_scan_skip(&text, prefix_of(text, skipped).size);
+    function_call_give_text(call, text);
+}
+
+/* Positions before the first character count towards the length. */
+void function_text_substring(struct function_call *call)
+{
+    struct slice text = function_call_text(call, 0);
+    int64_t start = 0, length = 0, end = INT64_MAX;
+    if (!function_call_integer(call, 1, &start) ||
+        (call->count > 2 && !function_call_integer(call, 2, &length)))
+        return;
+    if (length < 0)
+        function_call_fail(call, "substring: the length must not be negative");
+    if (call->count > 2 && __builtin_add_overflow(start, length, &end))
+        end = INT64_MAX;
+    text = prefix_of(text, MAX(end, (int64_t)1) - 1);
+    function_scan_skip(&text, prefix_of(text, MAX(start, (int64_t)1) - 1).size);
     function_call_give_text(call, text);
 }
 

@@ -164,6 +164,7 @@ static enum err select_bind(struct operator_binding *binding,
                                          .error = error,
                                          .describe = describe,
                                          .arg = binding,
+                                         .dialect = statement->options.dialect,
                                          .time_zone = statement->options.time_zone,
                                          .is_uncorrected = binding->is_uncorrected};
     struct plan *bound = &binding->bound;

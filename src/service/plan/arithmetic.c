@@ -4,6 +4,10 @@
 #include "service/plan/state.h"
 
 #define QUOTIENT_SCALE_MIN 6
+/* In the dialect postgres, a quotient is as precise as in PostgreSQL, and a product of quotients is
+ * rounded so that it leaves room before the point. */
+#define FINE_SCALE_MIN 16
+#define FINE_SCALE_MAX 20
 
 static bool is_time(const struct syntax_expr *expr)
 {
@@ -34,10 +38,15 @@ static void shift_time(struct binder *binder, struct syntax_expr *expr,
 /* --- decimals --------------------------------------------------------------------------------- */
 
 static struct syntax_data_type decimal_result(char sign, struct syntax_data_type a,
-                                              struct syntax_data_type b)
+                                              struct syntax_data_type b, bool is_fine)
 {
     int a_digits = a.precision - a.scale, b_digits = b.precision - b.scale;
     int scale = MAX(a.scale, b.scale);
+    if (is_fine && sign == '/')
+        scale = MAX(scale, FINE_SCALE_MIN);
+    if (is_fine && sign == '*' && a.precision + b.precision > FUNCTION_DECIMAL_DIGITS_MAX)
+        return plan_type_decimal(FUNCTION_DECIMAL_DIGITS_MAX,
+                                 MAX(scale, MIN(a.scale + b.scale, FINE_SCALE_MAX)));
     if (sign == '*')
         return plan_type_decimal(a_digits + b_digits, a.scale + b.scale);
     if (sign == '/')
@@ -76,6 +85,7 @@ void plan_arithmetic_decimal(struct binder *binder, struct syntax_expr *expr, ch
     }
     if (!types[0].kind || !types[1].kind) {
         bind_inexact(binder, expr, sign);
+        plan_dialect_arithmetic(binder, expr);
         return;
     }
     expr->operands = NULL;
@@ -88,7 +98,9 @@ void plan_arithmetic_decimal(struct binder *binder, struct syntax_expr *expr, ch
     }
     expr->kind = SYNTAX_EXPR_CALL;
     expr->text = slice_text(functions[strchr(signs, sign) - signs]);
-    expr->type = decimal_result(sign, types[0], types[1]);
+    if (plan_dialect_is_on(binder) && (sign == '/' || sign == '%'))
+        expr->text = slice_text(sign == '/' ? "leat_decimal_quotient" : "leat_decimal_remainder");
+    expr->type = decimal_result(sign, types[0], types[1], plan_dialect_is_on(binder));
     plan_node_append_integer(binder, expr, expr->type.precision);
     plan_node_append_integer(binder, expr, expr->type.scale);
 }
@@ -114,7 +126,9 @@ static void add_interval(struct binder *binder, struct syntax_expr *expr, struct
                          struct syntax_expr *interval)
 {
     (void)plan_type_infer(binder, time, BINDER_TIMESTAMP(3));
-    if (interval->kind == SYNTAX_EXPR_INTERVAL && interval->months != 0)
+    /* The caller refuses months that remain in the interval. */
+    if (interval->kind == SYNTAX_EXPR_INTERVAL && interval->months != 0 &&
+        !plan_idiom_is_interval(binder, time))
         add_months(binder, time, interval, slice_equal_text(expr->text, "-"));
     if (time->type.kind == SYNTAX_DATE || time->type.kind == SYNTAX_TEXT)
         plan_cast_to(binder, time, BINDER_TIMESTAMP(3), false);
@@ -166,6 +180,10 @@ static bool is_other_time(struct binder *binder, const struct syntax_expr *time,
 static bool bind_times(struct binder *binder, struct syntax_expr *expr, bool subtracts)
 {
     struct syntax_expr *a = expr->operands, *b = a->next;
+    if (b->type.kind == SYNTAX_SPAN || (subtracts && is_time(b)))
+        plan_nested_reveal(binder, a);
+    if (a->type.kind == SYNTAX_SPAN || (subtracts && is_time(a)))
+        plan_nested_reveal(binder, b);
     if (a->type.kind == SYNTAX_TIMESTAMP && !a->type.is_numeric)
         (void)plan_type_infer(binder, b, BINDER_TYPE(SPAN));
     plan_idiom_interval(binder, a, b);
@@ -245,6 +263,7 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
     plan_idiom_arithmetic(binder, expr);
     if (is_additive && bind_times(binder, expr, sign == '-'))
         return;
+    plan_dialect_operands(binder, expr);
     if (a->type.kind == SYNTAX_DATE || b->type.kind == SYNTAX_DATE)
         plan_node_refuse(binder, expr->range,
                          "The operator %c does not take a DATE. Use epoch_ms() or extract().",
@@ -273,4 +292,7 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
         shift_time(binder, expr, a, b);
     if (sign == '+' && b->type.precision != 6)
         shift_time(binder, expr, b, a);
+    if (is_additive && a->type.kind == SYNTAX_ANY && b->type.kind == SYNTAX_INTEGER)
+        expr->shape = a->shape; /* a date or a time in the unit of its schema remains one */
+    plan_dialect_arithmetic(binder, expr);
 }

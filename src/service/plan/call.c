@@ -10,6 +10,7 @@
 /* The properties of the arguments before their conversion. */
 struct arguments {
     struct syntax_data_type common;
+    struct slice shape;      /* of the common arguments */
     struct syntax_time time; /* of the first time */
     uint8_t time_digits;
     bool has_only_integers;
@@ -83,8 +84,10 @@ static void bind_bound(struct binder *binder, const struct syntax_window *window
 
 static void bind_order(struct binder *binder, struct syntax_order *list)
 {
-    for (struct syntax_order *order = list; order; order = order->next)
+    for (struct syntax_order *order = list; order; order = order->next) {
         plan_expr_bind(binder, order->expr);
+        plan_dialect_order(binder, order);
+    }
 }
 
 static void bind_parts(struct binder *binder, struct syntax_expr *call,
@@ -186,6 +189,8 @@ static bool bind_decimal(struct binder *binder, struct syntax_expr *call)
 /* SQLite's date functions take a Julian day, or seconds before the modifier 'unixepoch'. */
 static void convert_clock(struct binder *binder, struct syntax_expr *time)
 {
+    if (!time->next || !plan_node_is(plan_node_string(binder, time->next), "unixepoch auto"))
+        plan_nested_reveal(binder, time);
     if (time->type.kind != SYNTAX_TIMESTAMP) {
         plan_cast_text(binder, time);
         return;
@@ -214,6 +219,7 @@ static void convert_micros(struct binder *binder, const struct syntax_expr *call
         plan_node_refuse(binder, argument->range,
                          "An INTERVAL is a number of milliseconds and has no calendar fields. "
                          "Divide it by another one, such as INTERVAL '1' HOUR.");
+    plan_nested_reveal(binder, argument);
     if (arguments->time_digits == 0)
         arguments->time = argument->time;
     bool is_micros = argument->type.kind == SYNTAX_TIMESTAMP && argument->type.precision == 6;
@@ -224,8 +230,12 @@ static void convert_micros(struct binder *binder, const struct syntax_expr *call
 /* SQLite's functions take the JSON in a column for a string. */
 static void convert_json(struct binder *binder, struct syntax_expr *argument)
 {
-    if (argument->type.kind != SYNTAX_JSON || argument->kind != SYNTAX_EXPR_NAME ||
-        binder->request->is_uncorrected) {
+    bool is_nested = argument->type.kind == SYNTAX_JSON
+                         ? argument->kind == SYNTAX_EXPR_NAME
+                         : plan_nested_is_sampled(argument->shape) &&
+                               !(argument->kind == SYNTAX_EXPR_CALL &&
+                                 is(argument, "leat_member leat_subscript"));
+    if (!is_nested || binder->request->is_uncorrected) {
         plan_cast_json(binder, argument);
         return;
     }
@@ -260,6 +270,7 @@ static struct arguments convert_arguments(struct binder *binder, struct syntax_e
         arguments.has_only_integers &= argument->type.kind == SYNTAX_INTEGER;
     }
     arguments.common = plan_type_unify(binder, common, common_count);
+    arguments.shape = plan_nested_common(common, common_count);
     return arguments;
 }
 
@@ -444,6 +455,7 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
         plan_node_operate(binder, call, "/", "1000");
     }
     call->type = type;
+    call->shape = arguments.shape;
     if (lag_ms >= 0)
         call->time = (struct syntax_time){true, arguments.time.lag_ms + lag_ms};
     if (call->order)
@@ -477,7 +489,10 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
     bind_parts(binder, call, function);
     if (function) {
         plan_idiom_call(binder, call); /* it may call another function */
+        if (plan_dialect_call(binder, call))
+            return;
         bind_known(binder, call, function_find(call->text, plan_node_count(call->operands)));
+        plan_dialect_result(binder, call);
         if (call->over && is(call, "arg_min arg_max"))
             rename_call(call, is(call, "arg_min") ? "leat_over_arg_min" : "leat_over_arg_max");
         return;

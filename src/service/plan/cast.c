@@ -206,7 +206,9 @@ static void to_number(struct binder *binder, struct syntax_expr *expr, enum synt
         return;
     }
     plan_cast_number(binder, expr);
-    if (is_try && expr->type.kind != kind)
+    if (plan_dialect_converts(binder, expr->type, kind))
+        plan_dialect_number(binder, expr, kind, is_try);
+    else if (is_try && expr->type.kind != kind)
         call_with(binder, expr, kind == SYNTAX_REAL ? "leat_to_real" : "leat_to_integer", 1);
     else if (expr->type.kind != kind)
         sqlite_cast(binder, expr, kind == SYNTAX_REAL ? "REAL" : "INTEGER");
@@ -215,9 +217,11 @@ static void to_number(struct binder *binder, struct syntax_expr *expr, enum synt
 /* --- text and truth --------------------------------------------------------------------------- */
 
 /* A declared BOOLEAN field is 1 or 0 in text, like an undeclared field. */
-static bool is_truth(const struct syntax_expr *expr)
+static bool is_truth(const struct binder *binder, const struct syntax_expr *expr)
 {
     const struct syntax_from *from = expr->from;
+    if (plan_dialect_is_on(binder))
+        return expr->type.kind == SYNTAX_BOOLEAN;
     return expr->type.kind == SYNTAX_BOOLEAN && !expr->type.is_numeric &&
            (expr->kind != SYNTAX_EXPR_NAME || !from || from->kind == SYNTAX_FROM_QUERY);
 }
@@ -231,7 +235,7 @@ void plan_cast_text(struct binder *binder, struct syntax_expr *expr)
         plan_node_call(binder, expr, "leat_date_text");
     else if (plan_type_is_encoded(from))
         call_with(binder, expr, "leat_timestamp_text", from.precision);
-    else if (is_truth(expr))
+    else if (is_truth(binder, expr))
         plan_node_call(binder, expr, "leat_boolean_text");
     else
         return;
@@ -240,7 +244,7 @@ void plan_cast_text(struct binder *binder, struct syntax_expr *expr)
 
 void plan_cast_json(struct binder *binder, struct syntax_expr *expr)
 {
-    bool is_bare = expr->type.kind == SYNTAX_DECIMAL || is_truth(expr);
+    bool is_bare = expr->type.kind == SYNTAX_DECIMAL || is_truth(binder, expr);
     plan_cast_text(binder, expr);
     if (is_bare) {
         plan_node_call(binder, expr, "json");
@@ -261,6 +265,7 @@ static void to_boolean(struct binder *binder, struct syntax_expr *expr, bool is_
 
 void plan_cast_condition(struct binder *binder, struct syntax_expr *expr)
 {
+    plan_dialect_condition(binder, expr);
     if (!plan_type_infer(binder, expr, BINDER_TYPE(BOOLEAN)) && plan_type_is_encoded(expr->type))
         plan_cast_to(binder, expr, BINDER_CONDITION, false);
 }
@@ -298,6 +303,8 @@ static void convert(struct binder *binder, struct syntax_expr *expr, struct synt
     default:
         if (expr->type.kind == SYNTAX_BOOLEAN)
             plan_node_call(binder, expr, "leat_boolean_text");
+        else if (type.kind == SYNTAX_TEXT)
+            plan_dialect_text(binder, expr);
         plan_cast_text(binder, expr);
         if (expr->type.kind != type.kind)
             sqlite_cast(binder, expr, type.kind == SYNTAX_BLOB ? "BLOB" : "TEXT");
@@ -308,6 +315,8 @@ void plan_cast_to(struct binder *binder, struct syntax_expr *expr, struct syntax
                   bool is_try)
 {
     struct syntax_time time = expr->time;
+    if (type.kind == SYNTAX_TIMESTAMP || type.kind == SYNTAX_DATE)
+        plan_nested_reveal(binder, expr);
     if (!plan_node_is_null(expr) && !plan_type_infer(binder, expr, type))
         convert(binder, expr, type, is_try);
     expr->type = type;
@@ -317,13 +326,14 @@ void plan_cast_to(struct binder *binder, struct syntax_expr *expr, struct syntax
 }
 
 /* SQLite derives the meaning of a type from its letters. It is right for the usual names. */
-static bool is_sqlite_cast(const struct syntax_expr *cast)
+static bool is_sqlite_cast(const struct binder *binder, const struct syntax_expr *cast)
 {
     struct syntax_data_type from = cast->operands->type;
     enum syntax_type kind = cast->target.kind;
     bool needs_words = from.kind == SYNTAX_BOOLEAN && kind == SYNTAX_TEXT &&
-                       (cast->is_changed || is_truth(cast->operands));
+                       (cast->is_changed || is_truth(binder, cast->operands));
     return !cast->is_try && !plan_type_is_encoded(from) && !needs_words &&
+           !plan_dialect_converts(binder, from, kind) &&
            (kind == SYNTAX_INTEGER || kind == SYNTAX_REAL || kind == SYNTAX_TEXT ||
             kind == SYNTAX_BLOB);
 }
@@ -351,11 +361,18 @@ static bool bind_untyped(struct binder *binder, struct syntax_expr *cast)
                          (const char *)cast->text.data);
     } else if (value->type.kind == SYNTAX_DECIMAL) {
         cast->target = value->type;
+    } else if (value->type.kind == SYNTAX_INTEGER && plan_dialect_is_on(binder)) {
+        cast->target = plan_type_exact(binder, value);
     } else {
         plan_cast_number(binder, value);
         if (cast->is_try) {
             cast->target = BINDER_TYPE(REAL);
             return false;
+        }
+        if (plan_dialect_is_on(binder)) {
+            plan_node_call(binder, value, "leat_number");
+            plan_node_replace(cast, value);
+            cast->type = BINDER_TYPE(REAL);
         }
         return true;
     }
@@ -372,9 +389,13 @@ void plan_cast_bind(struct binder *binder, struct syntax_expr *cast)
         plan_idiom_bytea(binder, cast))
         return;
     struct syntax_data_type type = cast->target;
-    if (!plan_type_infer(binder, value, type) && is_sqlite_cast(cast)) {
+    struct slice type_name = cast->text;
+    if (type.kind == SYNTAX_TIMESTAMP)
+        plan_nested_reveal(binder, value);
+    if (!plan_type_infer(binder, value, type) && is_sqlite_cast(binder, cast)) {
         cast->type = type;
         cast->time = type.kind == SYNTAX_INTEGER ? value->time : cast->time;
+        plan_dialect_truncate(binder, cast, type_name);
         return;
     }
     /* Without a precision, a cast keeps microseconds where it can see them. */
@@ -383,6 +404,7 @@ void plan_cast_bind(struct binder *binder, struct syntax_expr *cast)
         type.precision = 6;
     plan_cast_to(binder, value, type, cast->is_try);
     plan_node_replace(cast, value);
+    plan_dialect_truncate(binder, cast, type_name);
 }
 
 /* No JSON encoder escapes letters, digits or these signs of ASCII, so most paths need no call. */

@@ -27,13 +27,15 @@ static enum loss loss_of(const struct syntax_expr *expr)
     if (expr->kind != SYNTAX_EXPR_CALL && expr->kind != SYNTAX_EXPR_BINARY)
         return MAY_LOSE;
     if (syntax_token_is(&name, "% & >> mod round floor ceil ceiling trunc sign length "
-                               "leat_decimal_modulo leat_decimal_round leat_decimal_sign") ||
-        (syntax_token_is(&name, "/") && expr->type.kind != SYNTAX_REAL))
+                               "leat_decimal_modulo leat_decimal_round leat_decimal_sign "
+                               "leat_modulo leat_decimal_remainder leat_rint") ||
+        (syntax_token_is(&name, "/ leat_divide") && expr->type.kind != SYNTAX_REAL))
         return LOSES;
     return syntax_token_is(&name, "|| + - * concat concat_ws printf format coalesce ifnull quote "
                                   "hex to_base64 md5 sha1 sha256 sha512 json json_array "
                                   "json_object json_quote leat_nested leat_boolean_text "
-                                  "leat_date_text leat_decimal_text leat_timestamp_text")
+                                  "leat_date_text leat_decimal_text leat_timestamp_text "
+                                  "leat_checked leat_real_text")
                ? LOSES_NOTHING
                : MAY_LOSE;
 }

@@ -61,10 +61,13 @@ static void bind_unary(struct binder *binder, struct syntax_expr *expr)
         plan_node_replace(expr, value);
         expr->type = type;
     } else {
+        plan_dialect_operands(binder, expr);
         plan_cast_number(binder, value);
         enum syntax_type kind = value->type.kind;
         if (kind == SYNTAX_INTEGER || kind == SYNTAX_REAL || kind == SYNTAX_SPAN)
             expr->type = value->type;
+        if (kind == SYNTAX_INTEGER)
+            plan_dialect_arithmetic(binder, expr);
     }
 }
 
@@ -186,6 +189,7 @@ static void bind_case(struct binder *binder, struct syntax_expr *expr)
     for (size_t i = 0; i < test_count && !expr->has_base; i++)
         plan_cast_condition(binder, tests[i]);
     expr->type = plan_type_unify(binder, results, result_count);
+    expr->shape = plan_nested_common(results, result_count);
 }
 
 /* --- other operators -------------------------------------------------------------------------- */
@@ -200,6 +204,8 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
         plan_arithmetic_bind(binder, expr);
         return;
     }
+    if (plan_dialect_binary(binder, expr))
+        return;
     expr->type = plan_node_is(sign, "& | << >>") ? BINDER_TYPE(INTEGER)
                  : plan_node_is(sign, "||")      ? BINDER_TYPE(TEXT)
                  : plan_node_is(sign, "->")      ? BINDER_TYPE(JSON)
@@ -219,6 +225,9 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
             plan_cast_number(binder, operand);
         else if (sign.data[0] == '-' || !plan_type_infer(binder, operand, BINDER_TYPE(TEXT)))
             plan_cast_text(binder, operand);
+    for (struct syntax_expr *operand = expr->operands; operand && expr->type.kind == SYNTAX_TEXT;
+         operand = operand->next)
+        plan_dialect_text(binder, operand);
     if (sign.data[0] == '-')
         plan_cast_plain_names(binder, expr->operands, right);
 }
@@ -264,8 +273,10 @@ static void bind_operator(struct binder *binder, struct syntax_expr *expr)
         bind_subscript(binder, expr);
         break;
     case SYNTAX_EXPR_SUBQUERY:
-        if (expr->query->columns.count > 0)
+        if (expr->query->columns.count > 0) {
             expr->type = expr->query->columns.list[0].type;
+            expr->shape = expr->query->columns.list[0].shape;
+        }
         break;
     case SYNTAX_EXPR_EXISTS:
         expr->type = BINDER_CONDITION;

@@ -278,6 +278,7 @@ static void rename_function(struct binder *binder, struct binder_item *item, str
         names = names ? names->next : NULL;
     }
     item->renamed = renamed;
+    item->is_object = is_object && plan_node_is(from->name, "unnest");
     from->name = plan_node_is(from->name, "unnest") ? SLICE_LITERAL("json_each") : from->name;
     from->column_names = NULL;
     from->has_ordinality = false;
@@ -505,6 +506,8 @@ void plan_from_bind(struct binder *binder, struct syntax_from *from)
                 plan_node_refuse(binder, argument->range,
                                  "A table function does not take a %s. Cast it to BIGINT.",
                                  plan_type_name(argument->type));
+            if (item->is_object)
+                plan_nested_need_object(binder, argument);
         }
 }
 

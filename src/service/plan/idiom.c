@@ -17,8 +17,7 @@ static bool is_operator(const struct syntax_expr *expr, const char *signs)
     return expr->kind == SYNTAX_EXPR_BINARY && plan_node_is(expr->text, signs);
 }
 
-/* Returns the expression that defines a subquery's column, or the expression itself. */
-static const struct syntax_expr *origin_of(const struct syntax_expr *expr)
+const struct syntax_expr *plan_idiom_origin(const struct syntax_expr *expr)
 {
     while (expr->kind == SYNTAX_EXPR_NAME && expr->from && expr->from->query &&
            expr->column < expr->from->query->cores->columns.count)
@@ -42,13 +41,13 @@ void plan_idiom_arithmetic(struct binder *binder, struct syntax_expr *expr)
         bool is_text = operand->type.kind == SYNTAX_TEXT;
         if (is_operator(operand, "||") && !has_parentheses(binder, operand))
             binder->plan->warning = "Unlike in PostgreSQL, || is evaluated before arithmetic. Put "
-                                    "the arithmetic in parentheses.";
+                                    "the arithmetic in parentheses, or use the dialect postgres.";
         /* SQLite would compute with the year. */
         if (!is_text || operands[1 - i]->type.kind == SYNTAX_SPAN)
             continue;
-        if (is_call(origin_of(operand), "date"))
+        if (is_call(plan_idiom_origin(operand), "date"))
             plan_cast_to(binder, operand, BINDER_TYPE(DATE), false);
-        else if (is_call(origin_of(operand), "datetime") &&
+        else if (is_call(plan_idiom_origin(operand), "datetime") &&
                  !plan_type_is_encoded(operands[1 - i]->type))
             plan_node_refuse(binder, operand->range,
                              "The function datetime() returns text. Cast it to TIMESTAMP, or add "
@@ -68,9 +67,10 @@ void plan_idiom_comparison(struct binder *binder, const struct syntax_expr *oper
             text.data && (text_parse_double(text, &number) || plan_node_is(text, "true false"));
     }
     if (has_spelling)
-        binder->plan->warning = "Unlike in PostgreSQL, ->> returns a JSON number or boolean as a "
-                                "number, which equals no string. Compare it with a number, TRUE or "
-                                "FALSE, unless the JSON has a string there.";
+        binder->plan->warning =
+            "Unlike in PostgreSQL, ->> returns a JSON number or boolean as a "
+            "number, which equals no string. Compare it with a number, TRUE or "
+            "FALSE, unless the JSON has a string there, or use the dialect postgres.";
 }
 
 /* --- calls ------------------------------------------------------------------------------------ */
@@ -78,7 +78,7 @@ void plan_idiom_comparison(struct binder *binder, const struct syntax_expr *oper
 /* A difference of microseconds is a REAL of milliseconds. */
 static bool is_duration(const struct syntax_expr *expr)
 {
-    expr = origin_of(expr);
+    expr = plan_idiom_origin(expr);
     if (expr->type.kind != SYNTAX_REAL || !expr->operands)
         return false;
     const struct syntax_expr *first = expr->operands;
@@ -99,7 +99,7 @@ bool plan_idiom_is_interval(const struct binder *binder, const struct syntax_exp
  * unchanged, and usually stands for a column without a zone that holds UTC. */
 static bool is_local(struct binder *binder, const struct syntax_expr *expr)
 {
-    expr = origin_of(expr);
+    expr = plan_idiom_origin(expr);
     plan_node_charge(binder, 1);
     if (is_call(expr, "timezone"))
         return !plan_node_is(plan_node_string(binder, expr->operands), "UTC");

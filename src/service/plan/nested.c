@@ -3,8 +3,10 @@
 //
 // A *shape* is the text of a declared type that has parts, such as ARRAY<ROW<sku STRING>>. It stays
 // with a column through subqueries. A part of an unknown type has none, like an undeclared field.
+// A sample or a schema can give such a field a shape without a type; see plan.h.
 #include <ctype.h>
 
+#include "lib/json/json.h"
 #include "service/plan/state.h"
 #include "service/syntax/type.h"
 
@@ -12,10 +14,37 @@
 
 enum form { NO_PARTS, ROW, ARRAY, MAP };
 
+bool plan_nested_is_sampled(struct slice shape)
+{
+    return shape.size > 0 && (shape.data[0] == '{' || shape.data[0] == '[');
+}
+
+/* Returns the sampled member of that name, or the first part, if it is an object or an array. The
+ * result also has the text after that value. */
+static struct slice sampled_part(struct slice shape, struct slice name)
+{
+    struct json_reader reader;
+    struct json_token key = {0}, value;
+    bool is_object = shape.data[0] == '{';
+    json_reader_init(&reader, shape);
+    bool has_more = json_next(&reader, &value) && (is_object || !name.data);
+    while (has_more && (!is_object || (json_next(&reader, &key) && key.kind != JSON_END)) &&
+           json_next(&reader, &value)) {
+        if (!name.data || syntax_token_alike(key.raw, name)) {
+            size_t at = reader.position - 1;
+            return value.kind == JSON_OBJECT || value.kind == JSON_ARRAY
+                       ? slice_make(shape.data + at, shape.size - at)
+                       : SLICE_NULL;
+        }
+        has_more = json_skip(&reader, &value) == ERR_OK;
+    }
+    return SLICE_NULL;
+}
+
 /* Sets out_parts to the list of the parts' declarations. */
 static enum form form_of(struct slice shape, struct slice *out_parts)
 {
-    struct slice rest = slice_or_empty(shape);
+    struct slice rest = plan_nested_is_sampled(shape) ? SLICE_LITERAL("") : slice_or_empty(shape);
     struct syntax_token first = syntax_token_next(&rest), last = first;
     for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;)
         last = token;
@@ -81,6 +110,8 @@ static struct syntax_result part_find(struct binder *binder, struct slice shape,
 {
     struct slice rest;
     plan_node_charge(binder, shape.size);
+    if (plan_nested_is_sampled(shape))
+        return (struct syntax_result){.shape = sampled_part(shape, name)};
     enum form form = form_of(shape, &rest);
     if (form == MAP)
         (void)declaration_take(&rest);
@@ -121,11 +152,26 @@ size_t plan_nested_members(struct binder *binder, struct slice shape, struct sli
     return count;
 }
 
+struct slice plan_nested_common(struct syntax_expr *const *list, size_t count)
+{
+    struct slice shape = SLICE_NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (plan_node_is_null(list[i]))
+            continue;
+        if (list[i]->type.kind != SYNTAX_ANY || !list[i]->shape.data ||
+            (shape.data && !slice_equal(shape, list[i]->shape)))
+            return SLICE_NULL;
+        shape = list[i]->shape;
+    }
+    return shape;
+}
+
 /* --- values ----------------------------------------------------------------------------------- */
 
 static void give_type(struct binder *binder, struct syntax_expr *expr, struct syntax_result part)
 {
-    if (part.type.kind == SYNTAX_DECIMAL)
+    bool is_number = part.type.kind == SYNTAX_INTEGER || part.type.kind == SYNTAX_REAL;
+    if (part.type.kind == SYNTAX_DECIMAL || (is_number && plan_dialect_is_on(binder)))
         plan_cast_to(binder, expr, part.type, false);
     expr->type = part.type;
     expr->shape = part.shape;
@@ -172,7 +218,7 @@ void plan_nested_follow(struct binder *binder, struct syntax_expr *expr, const s
 static struct syntax_result element_of(struct binder *binder, struct slice shape, struct slice name)
 {
     struct syntax_result part = part_find(binder, shape, name);
-    return binder->request->is_uncorrected || part.type.kind < SYNTAX_BOOLEAN
+    return binder->request->is_uncorrected || (part.type.kind < SYNTAX_BOOLEAN && !part.shape.data)
                ? (struct syntax_result){0}
                : part;
 }
@@ -195,4 +241,25 @@ void plan_nested_subscript(struct binder *binder, struct syntax_expr *expr)
 void plan_nested_element(struct binder *binder, struct syntax_expr *expr, struct slice shape)
 {
     give_type(binder, expr, element_of(binder, shape, SLICE_NULL));
+}
+
+void plan_nested_reveal(struct binder *binder, struct syntax_expr *expr)
+{
+    bool is_date = slice_equal_text(expr->shape, PLAN_SHAPE_DAYS);
+    bool is_nanos = slice_equal_text(expr->shape, PLAN_SHAPE_NANOS);
+    if (expr->type.kind != SYNTAX_ANY || binder->request->is_uncorrected ||
+        !(is_date || is_nanos || slice_equal_text(expr->shape, PLAN_SHAPE_MICROS)))
+        return;
+    plan_node_call(binder, expr, "leat_to_integer");
+    plan_node_append_integer(binder, expr, 0);
+    if (is_nanos)
+        plan_node_operate(binder, expr, "/", "1000");
+    expr->type = is_date ? BINDER_TYPE(DATE) : BINDER_TIMESTAMP(6);
+}
+
+void plan_nested_need_object(struct binder *binder, struct syntax_expr *expr)
+{
+    struct slice parts;
+    if (form_of(expr->shape, &parts) == NO_PARTS && !binder->request->is_uncorrected)
+        plan_node_call(binder, expr, "leat_object");
 }

@@ -101,6 +101,7 @@ enum err plan_bind_expr(const struct plan_request *request, const struct syntax_
     *out = (struct plan){.tree = {.tokens = {.text = request->text,
                                              .arena = request->arena,
                                              .error = request->error},
+                                  .dialect = request->dialect,
                                   .packs = request->is_ad_hoc},
                          .is_uncorrected = request->is_uncorrected};
     text_init(&binder.scratch);

@@ -11,6 +11,12 @@
 #define PLAN_RECORD_COLUMNS                                                                        \
     "_topic _partition _offset _timestamp _key _value _headers _subject _size"
 
+/* The shapes of undeclared numbers in the unit of a schema. The shape of an undeclared object or
+ * array is the JSON of a sampled value, which may be truncated. */
+#define PLAN_SHAPE_DAYS   "DATE"
+#define PLAN_SHAPE_MICROS "TIMESTAMP(6)"
+#define PLAN_SHAPE_NANOS  "TIMESTAMP(9)"
+
 /* A topic or a system table, as the caller describes it. Its memory must outlive the plan. */
 struct plan_topic {
     struct slice name; /* exact */
@@ -32,6 +38,7 @@ struct plan_request {
     enum err (*describe)(void *arg, const struct syntax_from *from, struct slice time_column,
                          const struct plan_topic **out, struct diag *diag);
     void *arg;
+    enum syntax_dialect dialect;
     struct slice time_zone; /* of times without an offset; null means UTC */
     /* The declared types of $1, $2 and so on. SYNTAX_ANY asks for an inferred type. */
     const struct syntax_data_type *parameters;

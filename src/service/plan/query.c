@@ -62,6 +62,7 @@ static void stars_expand(struct syntax_core *core)
 /* A name is that of its column, which may differ in case, as in SQLite. */
 static void bind_item(struct binder *binder, struct syntax_expr *item)
 {
+    plan_dialect_name(binder, item);
     struct slice name = item->alias;
     if (!name.data && item->kind == SYNTAX_EXPR_NAME)
         name = item->names[item->name_count - 1];
@@ -100,7 +101,15 @@ static void bind_items(struct binder *binder, struct syntax_core *core)
         else
             bind_item(binder, item);
     }
-    if (has_star && binder->scope->must_qualify && count > 0 && !binder->needs_pass)
+    /* SQLite's * has the columns of a record also where the caller hides them. */
+    bool must_expand = binder->scope->must_qualify;
+    for (const struct binder_item *item = binder->scope->items; item && has_star;
+         item = item->next) {
+        const struct syntax_results *columns = &item->from->columns;
+        size_t at = plan_name_find(binder, columns, SLICE_LITERAL("_topic"));
+        must_expand |= at != SIZE_MAX && columns->list[at].is_hidden;
+    }
+    if (has_star && must_expand && count > 0 && !binder->needs_pass)
         stars_expand(core);
 }
 
@@ -421,14 +430,17 @@ void plan_query_bind(struct binder *binder, struct syntax_query *query)
         *scope = (struct binder_scope){.outer = outer, .core = core};
         bind_results(binder, scope, name_in_arm(query->cores, core, time_column));
     }
+    plan_dialect_compound(binder, query);
     bind_columns(binder, query, scopes, count);
     for (size_t i = 0; i < count; i++)
         bind_clauses(binder, &scopes[i]);
     for (struct syntax_order *order = query->order; order; order = order->next)
-        if (count == 1)
+        if (count == 1) {
             bind_term(binder, order->expr, true);
-        else
+            plan_dialect_order(binder, order);
+        } else {
             bind_compound_term(binder, query, without_collation(order->expr));
+        }
     binder->scope = NULL;
     bind_limit(binder, query->limit);
     bind_limit(binder, query->offset);

@@ -37,6 +37,7 @@ struct binder_item {
     struct binder_merge *merges; /* one for each column */
     /* If set, the item has these columns in place of those of from, such as x of UNNEST(a) t(x). */
     struct syntax_results renamed;
+    bool is_object; /* UNNEST with names for a key and a value */
     bool is_packed; /* a lateral subquery, whose rows are JSON arrays in SQLite */
 };
 
@@ -213,7 +214,46 @@ bool plan_idiom_is_interval(const struct binder *binder, const struct syntax_exp
 /* Returns true if it has replaced the cast by a literal. */
 bool plan_idiom_bytea(struct binder *binder, struct syntax_expr *cast);
 
+/* Returns the expression that defines a subquery's column, or the expression itself. */
+const struct syntax_expr *plan_idiom_origin(const struct syntax_expr *expr);
+
+/* --- dialect.c: these do nothing in the dialect sqlite --- */
+
+bool plan_dialect_is_on(const struct binder *binder);
+/* These convert string literals, and refuse other text, beside numbers and booleans, in a
+ * condition, and in arithmetic. */
+void plan_dialect_align(struct binder *binder, struct syntax_expr **list, size_t count);
+void plan_dialect_condition(struct binder *binder, struct syntax_expr *expr);
+void plan_dialect_operands(struct binder *binder, struct syntax_expr *expr);
+/* Returns true if SQLite's CAST is not right for the types. The next two then convert the value. */
+bool plan_dialect_converts(const struct binder *binder, struct syntax_data_type from,
+                           enum syntax_type to);
+void plan_dialect_text(struct binder *binder, struct syntax_expr *expr);
+void plan_dialect_number(struct binder *binder, struct syntax_expr *expr, enum syntax_type kind,
+                         bool is_try);
+/* Applies the length of a type such as VARCHAR(3) to the result of a cast. */
+void plan_dialect_truncate(struct binder *binder, struct syntax_expr *expr, struct slice type_name);
+/* Makes a bound operator over numbers fail on an overflow or a division by zero. */
+void plan_dialect_arithmetic(struct binder *binder, struct syntax_expr *expr);
+/* These precede the binding of the operator or the call, and return true if they have bound it. */
+bool plan_dialect_binary(struct binder *binder, struct syntax_expr *expr);
+bool plan_dialect_call(struct binder *binder, struct syntax_expr *call);
+void plan_dialect_result(struct binder *binder, struct syntax_expr *call);
+/* Gives an item of the select list, which is not bound yet, the alias that names its column. */
+void plan_dialect_name(struct binder *binder, struct syntax_expr *item);
+/* Restores SQLite's place of NULL for a bound key that is never NULL. */
+void plan_dialect_order(const struct binder *binder, struct syntax_order *order);
+void plan_dialect_compound(struct binder *binder, const struct syntax_query *query);
+
 /* --- nested.c --- */
+
+/* If the value is an undeclared field that its schema calls a date or a time, gives it that type.
+ */
+void plan_nested_reveal(struct binder *binder, struct syntax_expr *expr);
+/* Returns the shape that all values of the list have, apart from NULL, or null. */
+struct slice plan_nested_common(struct syntax_expr *const *list, size_t count);
+/* Makes the bound argument of UNNEST(x) AS t(key, value) fail if it is an array. */
+void plan_nested_need_object(struct binder *binder, struct syntax_expr *expr);
 
 /* Applies the names of a path to a bound value that holds JSON. */
 void plan_nested_follow(struct binder *binder, struct syntax_expr *expr, const struct slice *names,
@@ -223,6 +263,8 @@ void plan_nested_subscript(struct binder *binder, struct syntax_expr *expr);
 void plan_nested_element(struct binder *binder, struct syntax_expr *expr, struct slice shape);
 /* Returns the shape of a member, or with a null name that of the elements. It may be null. */
 struct slice plan_nested_shape(struct binder *binder, struct slice shape, struct slice name);
+/* Returns true for the shape of an undeclared object or array. */
+bool plan_nested_is_sampled(struct slice shape);
 bool plan_nested_is_array(struct slice shape);
 /* Returns the number of a row's members, or 0, and stores the first names. */
 size_t plan_nested_members(struct binder *binder, struct slice shape, struct slice *out,

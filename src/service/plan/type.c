@@ -176,9 +176,28 @@ static void make_real(struct binder *binder, struct syntax_expr *expr)
     expr->type = BINDER_TYPE(REAL);
 }
 
+/* Beside a time or its text, a field counts in the unit of its schema. */
+static void reveal_times(struct binder *binder, struct syntax_expr **list, size_t count,
+                         bool reads_text)
+{
+    bool has_time = false, has_shape = false;
+    int64_t us;
+    for (size_t i = 0; i < count; i++)
+        has_shape |= list[i]->shape.data != NULL;
+    for (size_t i = 0; i < count && has_shape; i++) {
+        struct slice text = reads_text ? plan_node_string(binder, list[i]) : SLICE_NULL;
+        has_time |= list[i]->type.kind == SYNTAX_TIMESTAMP || list[i]->type.kind == SYNTAX_DATE ||
+                    (text.data && function_time_parse(text, (struct function_time_zone){0}, &us));
+    }
+    for (size_t i = 0; i < count && has_time; i++)
+        plan_nested_reveal(binder, list[i]);
+}
+
 struct syntax_data_type plan_type_unify(struct binder *binder, struct syntax_expr **list,
                                         size_t count)
 {
+    plan_dialect_align(binder, list, count);
+    reveal_times(binder, list, count, false);
     struct syntax_data_type type = common_type(survey_take(binder, list, count), false);
     for (size_t i = 0; i < count; i++) {
         enum syntax_type own = list[i]->type.kind;
@@ -333,6 +352,8 @@ void plan_type_align(struct binder *binder, struct syntax_expr **list, size_t co
 void plan_type_compare(struct binder *binder, struct syntax_expr **list, size_t count)
 {
     bool has_millis = false, has_micros = false;
+    plan_dialect_align(binder, list, count);
+    reveal_times(binder, list, count, true);
     for (size_t i = 0; i < count; i++)
         has_millis |= list[i]->type.is_numeric && list[i]->type.precision == 3;
     for (size_t i = 0; i < count && has_millis; i++)

@@ -32,7 +32,7 @@ static void run(struct slice statement, struct arena *arena)
     struct postgres_command command;
     struct postgres_error error;
     size_t index;
-    postgres_settings_init(&settings);
+    postgres_settings_init(&settings, SYNTAX_SQLITE);
     if (!postgres_command_parse(statement, arena, &command, &error)) {
         CHECK(error.code && error.offset <= statement.size);
         return;

@@ -204,6 +204,7 @@ static const char *code_of_invalid(enum syntax_fault fault, size_t offset, bool 
         [SYNTAX_FAULT_NO_PARAMETER] = "42P02", [SYNTAX_FAULT_NO_OBJECT] = "42704",
         [SYNTAX_FAULT_AMBIGUOUS] = "42702",    [SYNTAX_FAULT_EXISTS] = "42710",
         [SYNTAX_FAULT_READ_ONLY] = "25006",    [SYNTAX_FAULT_OVERFLOW] = "22003",
+        [SYNTAX_FAULT_ZERO_DIVISOR] = "22012",
     };
     CHECK(fault < COUNT_OF(codes));
     if (fault != SYNTAX_FAULT_OTHER)
@@ -279,6 +280,11 @@ static void set_error(struct postgres_portal *portal, enum err err, const char *
 static struct admin_actor actor_of(const struct postgres_portal *portal)
 {
     return (struct admin_actor){.api = API, .principal = portal->principal, .peer = &portal->peer};
+}
+
+static enum syntax_dialect dialect_of(const struct postgres_portal *portal)
+{
+    return postgres_settings_dialect(&portal->session->scope.current);
 }
 
 static void on_end(struct postgres_portal *portal)
@@ -361,6 +367,7 @@ void postgres_portal_start(struct postgres_portal *portal, enum query_postgres_m
         portal->query =
             query_start(portal->postgres->query,
                         &(struct query_request){.sql = text_slice(&result.sql),
+                                                .dialect = dialect_of(portal),
                                                 .format = QUERY_FORMAT_POSTGRES,
                                                 .postgres = &portal->request,
                                                 .time_zone = slice_text(portal->zone_name),
@@ -424,6 +431,7 @@ void postgres_portal_define(struct postgres_portal *portal)
     continuous_execute(
         portal->postgres->continuous,
         &(struct continuous_request){.sql = postgres_command_next(&rest),
+                                     .dialect = dialect_of(portal),
                                      .caller = &caller,
                                      .is_read_only = portal->postgres->options.is_read_only,
                                      .done = on_definition_done,

@@ -253,7 +253,7 @@ static void on_open(struct conn *conn, void *arg)
     session->tls = postgres->tls ? security_tls_ref(postgres->tls) : NULL;
     session->opened_ns = session->active_ns = core_now_ns(postgres->core);
     session->status = 'I';
-    postgres_settings_init(&session->initial);
+    postgres_settings_init(&session->initial, query_dialect(postgres->query));
     core_task_init(&session->task, session_run);
     map_init(&session->statements, core_random(postgres->core));
     list_init(&session->portals);

@@ -31,6 +31,7 @@ static const struct {
     [POSTGRES_FLOAT_DIGITS] = {"extra_float_digits", "1", "1 2 3", false},
     [POSTGRES_SEARCH_PATH] = {"search_path", "public", NULL, false},
     [POSTGRES_LOCK_TIMEOUT] = {"lock_timeout", "0", NULL, false}, /* no statement takes a lock */
+    [POSTGRES_DIALECT] = {"dialect", "sqlite", "sqlite postgres", false},
     {"server_version", POSTGRES_SETTINGS_VERSION, NULL, true},
     {"server_version_num", "150000", NULL, false},
     {"server_encoding", "UTF8", NULL, true},
@@ -48,10 +49,18 @@ static const struct {
     {"jit", "off", NULL, false},
 };
 
-void postgres_settings_init(struct postgres_settings *settings)
+void postgres_settings_init(struct postgres_settings *settings, enum syntax_dialect dialect)
 {
     for (size_t i = 0; i < POSTGRES_SETTINGS_COUNT; i++)
-        (void)snprintf(settings->values[i], sizeof(settings->values[i]), "%s", table[i].value);
+        (void)snprintf(settings->values[i], sizeof(settings->values[i]), "%s",
+                       i == POSTGRES_DIALECT ? syntax_dialect_name(dialect) : table[i].value);
+}
+
+enum syntax_dialect postgres_settings_dialect(const struct postgres_settings *settings)
+{
+    enum syntax_dialect dialect;
+    CHECK(syntax_dialect_parse(slice_text(settings->values[POSTGRES_DIALECT]), &dialect));
+    return dialect;
 }
 
 bool postgres_settings_find(struct slice name, size_t *out, struct postgres_error *error)

@@ -21,6 +21,7 @@ enum postgres_setting {
     POSTGRES_FLOAT_DIGITS,
     POSTGRES_SEARCH_PATH,
     POSTGRES_LOCK_TIMEOUT,
+    POSTGRES_DIALECT,
     POSTGRES_SETTINGS_COUNT
 };
 
@@ -34,7 +35,8 @@ struct postgres_zones {
     struct map cache;
 };
 
-void postgres_settings_init(struct postgres_settings *settings);
+void postgres_settings_init(struct postgres_settings *settings, enum syntax_dialect dialect);
+enum syntax_dialect postgres_settings_dialect(const struct postgres_settings *settings);
 /* Finds a setting in any case. Its index may be POSTGRES_SETTINGS_COUNT or above. */
 NODISCARD bool postgres_settings_find(struct slice name, size_t *out, struct postgres_error *error);
 /* Returns NULL past the last setting. */

@@ -66,6 +66,11 @@ static enum err describe_topic(struct query_engine *engine, struct query_topic *
     for (size_t i = 0; i < topic->fields.count; i++)
         out->columns.list[QUERY_COLUMN_FIELDS + i].time.is_set =
             !(topic->fields.list[i].seen & 1U << QUERY_JSON_TEXT);
+    /* The rows of a subscription are identified by _key. */
+    for (size_t i = 0; i < QUERY_COLUMN_FIELDS; i++)
+        out->columns.list[i].is_hidden |=
+            engine->dialect == SYNTAX_POSTGRES && topic->is_view && topic->fields.count > 0 &&
+            !(engine->is_tail && topic->is_changing && i == QUERY_COLUMN_KEY);
     out->name = query_source_name(&topic->source);
     out->is_changing = (out->is_changing || topic->is_changing) && !engine->is_tail;
     return ERR_OK;
@@ -208,6 +213,7 @@ enum err query_binding_bind(struct query_engine *engine)
                                          .error = &engine->plan_error,
                                          .describe = describe,
                                          .arg = engine,
+                                         .dialect = engine->dialect,
                                          .time_zone = engine->time_zone,
                                          .parameters = engine->parameters,
                                          .parameter_count = engine->parameter_count,
@@ -222,7 +228,8 @@ enum err query_binding_bind(struct query_engine *engine)
         diag_set(&engine->note, "%s", engine->plan.warning);
     if (!err || engine->meter->err)
         return engine->meter->err;
-    if (err != ERR_INVALID || engine->plan.is_parsed)
+    /* SQLite would give the text its own meaning. */
+    if (err != ERR_INVALID || engine->plan.is_parsed || engine->dialect != SYNTAX_SQLITE)
         return fail(engine, err, &engine->plan_error);
     engine->plan = (struct plan){0};
     return ERR_OK;

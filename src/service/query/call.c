@@ -145,6 +145,7 @@ static enum err begin(struct query_call *call)
     call->engine.is_tail = call->is_tail;
     call->engine.typed_output = call->request.typed_output;
     call->engine.has_untyped_parameters = call->request.parameters.size > 0;
+    call->engine.dialect = call->request.dialect;
     call->engine.time_zone = call->request.time_zone;
     /* CSV cannot carry an error. Delay the first output so that an early failure gets an error
      * status. */

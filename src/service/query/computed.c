@@ -96,6 +96,7 @@ enum err query_computed_bind(struct query_fields *fields, const struct syntax_st
             struct plan_request request = {.text = column->computed,
                                            .arena = &scratch,
                                            .error = error,
+                                           .dialect = source->options.dialect,
                                            .time_zone = source->options.time_zone};
             topic.columns.count = QUERY_COLUMN_FIELDS + (size_t)(field - fields->list);
             err = column_bind(request, &topic.columns, field);
@@ -113,9 +114,23 @@ enum err query_computed_bind(struct query_fields *fields, const struct syntax_st
     return err;
 }
 
+/* A placeholder has one spelling in JSON only if it needs no escapes. */
+static bool is_plain(struct slice text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] < ' ' || text.data[i] > '~' || strchr("\"\\", text.data[i]))
+            return false;
+    return text.size < 4 || memcmp(text.data, "hex:", 4) != 0;
+}
+
 static enum err source_check(const struct syntax_statement *source, struct syntax_error *error)
 {
     struct query_fields fields = {0};
+    struct slice placeholder = source->options.placeholder;
+    if (placeholder.data && (!source->options.envelope || !is_plain(placeholder)))
+        return refuse(error, SIZE_MAX,
+                      "The option unavailable_value needs a PRIMARY KEY or an envelope. It is "
+                      "printable ASCII without \", \\ and the prefix hex:.");
     for (size_t i = 0; i < source->key_count; i++)
         if (query_topic_is_column(source->key[i]))
             return refuse(error, SIZE_MAX, "A PRIMARY KEY consists of fields, or of _key alone.");

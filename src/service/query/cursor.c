@@ -301,7 +301,8 @@ static bool field_matches(struct query_cursor *cursor)
     if (!value.data || query_json_kind(value) != QUERY_JSON_TEXT)
         return value.data != NULL || cursor->row.result;
     struct slice text = slice_make(value.data + 1, value.size - 2);
-    return slice_equal(text, text_slice(&cursor->equal)) || query_envelope_is_unchanged(value) ||
+    return slice_equal(text, text_slice(&cursor->equal)) ||
+           query_envelope_is_unchanged(value, text_slice(&cursor->row.placeholders)) ||
            (text.size > 0 && memchr(text.data, '\\', text.size));
 }
 

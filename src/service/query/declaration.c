@@ -10,6 +10,7 @@ struct fetch {
     const struct broker_topic *topic;
     struct text source;
     struct query_fields fields;
+    bool is_view;
     bool is_changing;
     enum err err;
 };
@@ -19,6 +20,7 @@ static void declaration_copy(struct core *core, struct query_core_call *core_cal
     struct fetch *fetch = CONTAINER_OF(core_call, struct fetch, core_call);
     struct query_declaration declaration = {0};
     fetch->options->describe(fetch->options->describe_arg, fetch->topic, &declaration);
+    fetch->is_view = declaration.fields != NULL;
     fetch->is_changing = declaration.is_changing;
     text_add(&fetch->source, declaration.source);
     if (declaration.fields)
@@ -26,15 +28,16 @@ static void declaration_copy(struct core *core, struct query_core_call *core_cal
     query_core_call_reply(core_call);
 }
 
-static enum err declare(struct query_fields *fields, struct slice text)
+static enum err declare(struct query_topic *topic, struct slice text)
 {
     struct arena arena;
     struct syntax_statement source;
     struct syntax_error error;
     arena_init(&arena, 0);
     enum err err = syntax_parse(&arena, text, &source, &error);
+    source.options.has_strict_types = topic->engine->dialect == SYNTAX_POSTGRES;
     if (!err)
-        err = query_fields_declare(fields, &source);
+        err = query_fields_declare(&topic->fields, &source);
     arena_deinit(&arena);
     return err;
 }
@@ -56,7 +59,8 @@ enum err query_declaration_apply(struct query_topic *topic, struct query_fields 
     if (!err)
         err = query_fields_merge(written, &fetch->fields);
     if (!err)
-        err = declare(&topic->fields, text_slice(&fetch->source));
+        err = declare(topic, text_slice(&fetch->source));
+    topic->is_view = fetch->is_view;
     topic->is_changing = fetch->is_changing || topic->fields.envelope != SYNTAX_ENVELOPE_NONE;
     text_deinit(&fetch->source);
     query_fields_deinit(&fetch->fields);

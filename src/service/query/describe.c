@@ -31,6 +31,21 @@ static bool is_timestamp(const struct query_field *field)
            !syntax_token_next(&rest).kind;
 }
 
+/* Returns the shape that the sample gives a field without a type, or NULL. */
+static const char *sampled_shape(const struct query_field *field)
+{
+    uint32_t seen = field->seen & ~(1U << QUERY_JSON_NULL);
+    if (field->type.kind != SYNTAX_ANY)
+        return NULL;
+    if (seen != 1U << QUERY_JSON_NUMBER)
+        return seen == 1U << QUERY_JSON_NESTED ? field->example : NULL;
+    if (field->schema_type.kind != SYNTAX_TIMESTAMP)
+        return field->schema_type.kind == SYNTAX_DATE ? PLAN_SHAPE_DAYS : NULL;
+    return field->schema_scale == 9   ? PLAN_SHAPE_NANOS
+           : field->schema_scale == 6 ? PLAN_SHAPE_MICROS
+                                      : NULL;
+}
+
 enum err query_describe(struct query_fields *fields, struct slice time_column, struct arena *arena,
                         struct plan_topic *out)
 {
@@ -60,8 +75,9 @@ enum err query_describe(struct query_fields *fields, struct slice time_column, s
         const struct query_field *field = &fields->list[i - QUERY_COLUMN_FIELDS];
         list[i].name = arena_copy(arena, slice_text(field->name));
         list[i].type = field->type;
-        list[i].shape = arena_copy(arena, slice_text(field->shape));
-        if (!list[i].name.data || (field->shape && !list[i].shape.data))
+        const char *shape = field->shape ? field->shape : sampled_shape(field);
+        list[i].shape = arena_copy(arena, slice_text(shape));
+        if (!list[i].name.data || (shape && !list[i].shape.data))
             return ERR_NO_MEMORY;
         if (field->key_place > 0)
             key[field->key_place - 1] = i;

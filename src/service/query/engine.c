@@ -10,6 +10,7 @@
 #include "service/query/column_names.h"
 #include "service/query/count.h"
 #include "service/query/error.h"
+#include "service/query/explain.h"
 #include "service/query/plan.h"
 #include "service/query/system.h"
 #include "service/query/table_names.h"
@@ -410,7 +411,7 @@ static enum err create_hidden_topics(struct query_engine *engine)
     return err;
 }
 
-enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out)
+static enum err prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out)
 {
     engine->written = sql;
     enum err err = text_bind(engine);
@@ -432,6 +433,20 @@ enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sql
     }
     query_binding_choose_error(engine);
     return engine->meter->err;
+}
+
+enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out)
+{
+    struct slice rest = sql;
+    struct syntax_token first = syntax_token_next(&rest);
+    if (engine->dialect == SYNTAX_SQLITE || engine->is_tail || !syntax_token_is(&first, "EXPLAIN"))
+        return prepare(engine, sql, out);
+    sqlite3_stmt *statement = NULL;
+    enum err err = prepare(engine, rest, &statement);
+    sqlite3_finalize(statement);
+    if (err && engine->error_at != SIZE_MAX)
+        engine->error_at += sql.size - rest.size;
+    return err ? err : query_explain_prepare(engine, out);
 }
 
 struct diag query_engine_take_note(struct query_engine *engine)

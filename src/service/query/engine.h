@@ -26,6 +26,7 @@ struct query_engine {
     bool is_tail;                 /* EMIT CHANGES or SUBSCRIBE */
     bool typed_output;
     /* As in struct plan_request. They may be set before query_engine_prepare(). */
+    enum syntax_dialect dialect;
     struct slice time_zone;
     const struct syntax_data_type *parameters;
     size_t parameter_count;

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/query/envelope.h"
 
+#include <openssl/err.h>
+#include <openssl/evp.h>
 #include <strings.h>
 
 #include "lib/base/base64.h"
@@ -78,7 +80,40 @@ struct slice query_envelope_unwrap(struct slice value)
     return is_wrapper ? payload.value : SLICE_NULL;
 }
 
-bool query_envelope_is_unchanged(struct slice json)
+/* Debezium derives the element of a uuid[] from the placeholder, as a UUID of version 3. */
+static void uuid_add(struct slice placeholder, struct text *out)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    if (!EVP_Q_digest(NULL, "md5", NULL, placeholder.data, placeholder.size, digest, NULL)) {
+        ERR_clear_error(); /* a system in FIPS mode has no MD5, and cannot know this form */
+        return;
+    }
+    digest[6] = (digest[6] & 0x0f) | 0x30;
+    digest[8] = (digest[8] & 0x3f) | 0x80;
+    text_add_text(out, "[\"");
+    for (size_t i = 0; i < 16; i++)
+        text_add_format(out, "%s%02x", i >= 4 && i <= 10 && i % 2 == 0 ? "-" : "", digest[i]);
+    text_add_text(out, "\"]\n");
+}
+
+bool query_envelope_spell(struct slice placeholder, struct text *out)
+{
+    /* T is the text, B its base64, H its hexadecimal digits, and N the list of its bytes. */
+    static const char forms[] = "\"T\"\n[\"T\"]\n\"B\"\n[\"B\"]\n\"H\"\n[N]\n{\"T\":\"T\"}\n"
+                                "\"{\\\"T\\\":\\\"T\\\"}\"\n";
+    for (const char *at = forms; *at; at++) {
+        if (*at == 'B')
+            base64_add(out, placeholder, BASE64_PADDED);
+        else if (*at != 'H' && *at != 'N')
+            text_add(out, *at == 'T' ? placeholder : slice_make(at, 1));
+        for (size_t i = 0; i < placeholder.size && (*at == 'H' || *at == 'N'); i++)
+            text_add_format(out, *at == 'H' ? "%02x" : i > 0 ? ",%d" : "%d", placeholder.data[i]);
+    }
+    uuid_add(placeholder, out);
+    return !out->failed;
+}
+
+bool query_envelope_is_unchanged(struct slice json, struct slice more)
 {
     static const char *const placeholders[] = {
         "\"__debezium_unavailable_value\"", "[\"__debezium_unavailable_value\"]",
@@ -94,6 +129,12 @@ bool query_envelope_is_unchanged(struct slice json)
     for (size_t i = 0; i < COUNT_OF(placeholders) && json.size >= strlen(placeholders[0]); i++)
         if (slice_equal_text(json, placeholders[i]))
             return true;
+    for (const uint8_t *end; more.size > 0 && (end = memchr(more.data, '\n', more.size));) {
+        size_t size = (size_t)(end - more.data);
+        if (slice_equal(json, slice_make(more.data, size)))
+            return true;
+        more = slice_make(end + 1, more.size - size - 1);
+    }
     return false;
 }
 
@@ -202,7 +243,7 @@ struct slice query_envelope_number(struct query_envelope_type type, struct slice
 {
     uint8_t bytes[SCHEMAS_DECODE_DECIMAL_SIZE_MAX / 3 * 4];
     size_t size;
-    if (!type.is_decimal || !json.data || query_envelope_is_unchanged(json))
+    if (!type.is_decimal || !json.data || query_envelope_is_unchanged(json, SLICE_NULL))
         return json;
     struct slice text = json;
     if (query_json_kind(json) == QUERY_JSON_NESTED)

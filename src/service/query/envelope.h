@@ -24,8 +24,12 @@ struct slice query_envelope_scalar(struct slice json);
 /* Returns the JSON inside the wrapper {"schema": ..., "payload": ...} of Kafka Connect, or the JSON
  * itself if it has none. */
 struct slice query_envelope_payload(struct slice json);
-/* Returns true if the JSON is Debezium's placeholder for a large value that has not changed. */
-bool query_envelope_is_unchanged(struct slice json);
+/* Returns true if the JSON is Debezium's placeholder for a large value that has not changed. more
+ * is null, or the output of query_envelope_spell(). */
+bool query_envelope_is_unchanged(struct slice json, struct slice more);
+/* Appends the JSON of a custom placeholder for each type of column, each with a line feed. The
+ * placeholder needs no escapes. Returns false if memory runs out. */
+NODISCARD bool query_envelope_spell(struct slice placeholder, struct text *out);
 
 /* The logical type of a column, from the schema in Kafka Connect's wrapper. */
 struct query_envelope_type {

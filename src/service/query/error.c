@@ -153,6 +153,8 @@ static enum syntax_fault explain(struct query_engine *engine, const char *messag
                            "a level, so group a long sum with parentheses.");
     else
         explain_other(message, out);
+    if (after_prefix(message, "division by zero"))
+        return SYNTAX_FAULT_ZERO_DIVISOR;
     return after_prefix(message, "integer overflow") || after_prefix(message, "decimal overflow")
                ? SYNTAX_FAULT_OVERFLOW
                : SYNTAX_FAULT_OTHER;

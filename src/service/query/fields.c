@@ -19,6 +19,7 @@ void query_fields_remove(struct query_fields *fields, size_t index)
     free(field->name);
     free(field->computed);
     free(field->shape);
+    free(field->example);
     memmove(field, field + 1, (--fields->count - index) * sizeof(*field));
 }
 
@@ -28,6 +29,7 @@ void query_fields_deinit(struct query_fields *fields)
         query_fields_remove(fields, fields->count - 1);
     free(fields->list);
     free(fields->time_zone);
+    free(fields->placeholder);
     free(fields->time_column);
     *fields = (struct query_fields){0};
 }
@@ -112,6 +114,7 @@ static enum err declare(struct query_fields *fields, const struct syntax_stateme
     }
     fields->envelope = source->options.envelope;
     if (!name_set(&fields->time_zone, source->options.time_zone) ||
+        !name_set(&fields->placeholder, source->options.placeholder) ||
         !name_set(&fields->time_column, source->time_column))
         return ERR_NO_MEMORY;
     for (size_t i = 0; i < source->column_count; i++) {
@@ -121,6 +124,9 @@ static enum err declare(struct query_fields *fields, const struct syntax_stateme
         field->type = source->columns[i].type;
         field->format = source->columns[i].format;
         field->seen = 1u << QUERY_JSON_NULL;
+        field->is_strict = source->options.has_strict_types &&
+                           (field->type.kind == SYNTAX_INTEGER || field->type.kind == SYNTAX_REAL ||
+                            field->type.kind == SYNTAX_BOOLEAN);
     }
     for (fields->key_count = 0; fields->key_count < source->key_count;) {
         struct slice name = source->key[fields->key_count];
@@ -160,11 +166,12 @@ enum err query_fields_merge(struct query_fields *fields, const struct query_fiel
             continue;
         if (!field) {
             field = query_fields_add(fields, slice_text(from->name));
-            if (!field)
+            if (!field || !name_set(&field->example, slice_text(from->example)))
                 return ERR_NO_MEMORY;
             field->seen = from->seen;
             field->has_fractions = from->has_fractions;
             field->schema_type = from->schema_type;
+            field->schema_scale = from->schema_scale;
         }
         field->is_view_key |= from->is_view_key;
         if (from->is_inferred) {
@@ -206,9 +213,13 @@ static bool learn_member(struct query_fields *fields, struct slice name, struct 
              (type.kind != known->kind || type.is_numeric != known->is_numeric ||
               type.precision != known->precision || type.scale != known->scale))
         *known = (struct syntax_data_type){0};
+    if (mark && type.kind == SYNTAX_TIMESTAMP)
+        field->schema_scale = mark->scale;
     field->seen |= 1u << kind;
     field->has_fractions |= kind == QUERY_JSON_NUMBER && !query_json_integer(value, &integer);
-    return true;
+    value.size = MIN(value.size, (size_t)QUERY_FIELDS_EXAMPLE_SIZE_MAX);
+    return kind != QUERY_JSON_NESTED || value.size <= slice_text(field->example).size ||
+           name_set(&field->example, value);
 }
 
 enum err query_fields_discover(struct query_fields *fields, struct slice value, struct slice marks)

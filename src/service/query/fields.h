@@ -8,6 +8,7 @@
 enum query_fields_limit {
     QUERY_FIELDS_MAX = 512,           /* fields discovered in a sample */
     QUERY_FIELDS_NAME_SIZE_MAX = 128, /* longest field name accepted from a sample */
+    QUERY_FIELDS_EXAMPLE_SIZE_MAX = 2048,
     QUERY_FIELDS_NAMED_MAX =
         1900, /* including fields that the query names; SQLite allows 2,000 columns */
 };
@@ -23,13 +24,17 @@ struct query_field {
     /* Of a computed column: an expression for SQLite, in which ?N is column N - 1 of the topic. */
     char *computed;
     char *shape;        /* see struct syntax_column; only the binder needs it, so it is not saved */
+    char *example;      /* the start of the longest sampled object or array, or NULL; not saved */
     uint32_t key_place; /* in the primary key, from 1; 0 for other fields */
     bool is_view_key;   /* part of the key of the view that writes it; only a hint for lookups */
     bool is_unread;     /* it may be wanted, but a bad value is only NULL */
+    /* A value that query_row_fits() refuses is bad, as for the types that need a conversion. */
+    bool is_strict;
     /* The type comes from a view or a schema; see query_fields_conversion(). */
     bool is_inferred;
     /* The type that the schemas of all sampled records give the field, or ANY. */
     struct syntax_data_type schema_type;
+    uint8_t schema_scale; /* of such a TIMESTAMP: a number counts 10^-scale seconds */
     bool has_fractions;
     bool has_spellings; /* the sample has variants of the name that differ in case */
     bool is_ambiguous;  /* a single record has variants that differ in case */
@@ -47,6 +52,7 @@ struct query_fields {
     enum syntax_envelope envelope;
     uint32_t key_count; /* the fields with a key_place */
     char *time_zone;    /* NULL: UTC */
+    char *placeholder;  /* Debezium's text for an unchanged value; NULL: only its default */
     char *time_column;  /* NULL without a WATERMARK */
 };
 

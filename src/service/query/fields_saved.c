@@ -5,6 +5,7 @@
 // plus 1, followed by its bytes. The bytes are: the version, is_declared, the envelope, the time
 // zone, the time column and the number of fields; then for each field its name, seen, its flags,
 // the kind, precision and scale of its type, its format, its place in the key, and its expression.
+// The placeholder follows only if there is one. Version 0.4 knows neither that nor IS_STRICT.
 #include <stdlib.h>
 
 #include "lib/base/varint.h"
@@ -13,7 +14,7 @@
 #define VERSION       1
 #define PRECISION_MAX 38
 
-enum flag { HAS_FRACTIONS = 1, IS_INFERRED = 2, IS_NUMERIC = 4, FLAGS = 7 };
+enum flag { HAS_FRACTIONS = 1, IS_INFERRED = 2, IS_NUMERIC = 4, IS_STRICT = 8, FLAGS = 15 };
 
 static void number_put(struct text *out, uint64_t number)
 {
@@ -41,6 +42,7 @@ void query_fields_save(const struct query_fields *fields, struct text *out)
         number_put(out, field->seen);
         number_put(out, (field->has_fractions ? HAS_FRACTIONS : 0) |
                             (field->is_inferred ? IS_INFERRED : 0) |
+                            (field->is_strict ? IS_STRICT : 0) |
                             (field->type.is_numeric ? IS_NUMERIC : 0));
         number_put(out, field->type.kind);
         number_put(out, field->type.precision);
@@ -49,6 +51,8 @@ void query_fields_save(const struct query_fields *fields, struct text *out)
         number_put(out, field->key_place);
         text_put(out, field->computed);
     }
+    if (fields->placeholder)
+        text_put(out, fields->placeholder);
 }
 
 /* After the first error it gives only zeros and null strings. */
@@ -113,6 +117,7 @@ static void field_take(struct loader *loader, struct query_fields *fields)
     field->seen = number_take(loader, UINT32_MAX);
     uint32_t flags = number_take(loader, FLAGS);
     field->has_fractions = flags & HAS_FRACTIONS;
+    field->is_strict = flags & IS_STRICT;
     field->is_inferred = flags & IS_INFERRED;
     field->type.is_numeric = flags & IS_NUMERIC;
     field->type.kind = (enum syntax_type)number_take(loader, SYNTAX_SPAN);
@@ -143,7 +148,9 @@ enum err query_fields_load(struct query_fields *fields, struct slice bytes)
     for (size_t i = 0; i < fields->count; i++)
         if (fields->list[i].key_place > fields->key_count)
             damaged(&loader);
-    if (loader.rest.size > 0)
+    bool has_placeholder = loader.rest.size > 0 && !loader.err;
+    fields->placeholder = has_placeholder ? text_take(&loader) : NULL;
+    if (loader.rest.size > 0 || (has_placeholder && !(fields->placeholder && *fields->placeholder)))
         damaged(&loader);
     return loader.err;
 }

@@ -229,6 +229,11 @@ struct query_call *query_start(struct query *query, const struct query_request *
     return call;
 }
 
+enum syntax_dialect query_dialect(const struct query *query)
+{
+    return query->options.dialect;
+}
+
 const char *query_refusal(struct slice sql)
 {
     return syntax_subscribe_is(sql) ? "Too many subscriptions are open, or the server is stopping."

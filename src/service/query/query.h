@@ -93,10 +93,12 @@ struct query_options {
     /* Fills in the zeroed declaration of a topic; runs on core 0. May be NULL. */
     void (*describe)(void *arg, const struct broker_topic *topic, struct query_declaration *out);
     void *describe_arg;
+    enum syntax_dialect dialect;      /* for the clients that name none */
     const struct query_table *tables; /* additional system tables; must outlive the service */
     size_t table_count;
 };
 NODISCARD enum err query_open(const struct query_options *options, struct query **out);
+enum syntax_dialect query_dialect(const struct query *query);
 /* Cancels the running queries and rejects new ones. broker_drain() waits for them to end, but a
  * query that does not end within two seconds is abandoned: done is called, and it reads no more
  * data. */
@@ -134,6 +136,7 @@ struct query_request {
     struct slice sql;        /* copied */
     struct slice parameters; /* JSON object with the values of :name parameters, or null; copied */
     struct slice time_zone;  /* of times without an offset, or null for UTC; copied */
+    enum syntax_dialect dialect;
     enum query_format format;
     const struct query_postgres *postgres; /* for that format; borrowed until done is called */
     struct query_limits limits;

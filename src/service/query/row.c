@@ -51,7 +51,8 @@ static bool zone_find(struct query_row_context *context)
 
 bool query_row_is_plain(const struct query_field *field)
 {
-    return !field->computed && !field->key_place && query_fields_conversion(field) <= SYNTAX_JSON;
+    return !field->computed && !field->key_place && !field->is_strict &&
+           query_fields_conversion(field) <= SYNTAX_JSON;
 }
 
 bool query_row_has_fields(const struct query_row *row)
@@ -104,6 +105,9 @@ enum err query_row_init(struct query_row *row, struct query_row_context *context
         if (fields->list[i].computed &&
             !arguments_find(&row->slots[i], fields->list[i].computed, i))
             return ERR_NO_MEMORY;
+    if (fields->placeholder &&
+        !query_envelope_spell(slice_text(fields->placeholder), &row->placeholders))
+        return ERR_NO_MEMORY;
     return zone_find(context) ? ERR_OK : ERR_INVALID;
 }
 
@@ -121,6 +125,7 @@ void query_row_deinit(struct query_row *row)
     free(row->slots);
     text_deinit(&row->scratch);
     text_deinit(&row->document);
+    text_deinit(&row->placeholders);
     for (size_t i = 0; i < COUNT_OF(row->heads); i++)
         text_deinit(&row->heads[i]);
     *row = (struct query_row){0};
@@ -372,6 +377,11 @@ static struct query_value convert(struct query_row *row, size_t index, struct sl
     else if (!query_typed_read(&input, &slot->bytes, &value) && slot->is_read &&
              !query_row_is_unchanged(row, index))
         complain(row, field, input.json);
+    if (field->is_strict && !query_row_fits(field, &value)) {
+        value = QUERY_VALUE_NULL;
+        if (slot->is_read && !query_row_is_unchanged(row, index))
+            complain(row, field, input.json);
+    }
     /* The value must outlive row->scratch. */
     if (is_of_key && (value.type == SQLITE_TEXT || value.type == SQLITE_BLOB) &&
         value.bytes.size > 0 && slot->bytes.size == 0) {
@@ -581,7 +591,8 @@ bool query_row_is_unchanged(struct query_row *row, size_t field)
     if (row->context->fields->envelope == SYNTAX_ENVELOPE_NONE)
         return false;
     if (!slot->arguments)
-        return query_envelope_is_unchanged(query_row_json(row, field));
+        return query_envelope_is_unchanged(query_row_json(row, field),
+                                           text_slice(&row->placeholders));
     if (slot->generation != row->generation)
         compute_up_to(row, field);
     return slot->is_unchanged;

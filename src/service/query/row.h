@@ -45,8 +45,9 @@ struct query_row {
     uint64_t generation; /* counts the records */
     struct slice value, object, marks;
     struct text scratch;
-    struct text document; /* see query_envelope_open() */
-    struct text heads[2]; /* of the last value and key: the bytes up to the end of the schema */
+    struct text document;     /* see query_envelope_open() */
+    struct text placeholders; /* see query_envelope_spell() */
+    struct text heads[2];     /* of the last value and key: the bytes up to the end of the schema */
 };
 
 /* Call query_row_deinit() also after an error. Errors: ERR_NO_MEMORY, and ERR_INVALID if the time

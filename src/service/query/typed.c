@@ -84,6 +84,8 @@ static bool micros_of(const struct query_typed_input *input, struct slice text, 
 {
     bool is_string = query_json_kind(input->json) == QUERY_JSON_TEXT;
     enum schemas_mark_kind kind = input->mark ? input->mark->kind : SCHEMAS_MARK_NONE;
+    if (input->mark && input->mark->lacks_zone && (is_string || kind == SCHEMAS_MARK_TIME))
+        kind = SCHEMAS_MARK_LOCAL_TIME;
     /* Debezium appends Z to a time that has no zone. */
     if (is_string && kind == SCHEMAS_MARK_LOCAL_TIME && text.size > 0 &&
         text.data[text.size - 1] == 'Z')

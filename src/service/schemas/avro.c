@@ -235,6 +235,20 @@ static bool default_fits(struct parser *parser, const struct schemas_avro_type *
 
 /* --- types ------------------------------------------------------------------------------------ */
 
+/* Debezium gives these types only to a column without a zone, and its records these names. */
+static void zone_note(const struct schemas_avro_type *record, struct schemas_avro_type *type)
+{
+    struct slice name = record->name.full;
+    for (size_t i = 0; type->kind == SCHEMAS_AVRO_UNION && i < type->count; i++)
+        zone_note(record, type->branches[i]);
+    struct slice connect = slice_or_empty(json_get_string(type->json, "connect.name"));
+    bool is_row = (name.size > 6 && memcmp(name.data + name.size - 6, ".Value", 6) == 0) ||
+                  (name.size > 4 && memcmp(name.data + name.size - 4, ".Key", 4) == 0);
+    type->mark.lacks_zone |=
+        slice_equal_text(connect, "io.debezium.time.IsoTimestamp") ||
+        (is_row && slice_equal_text(connect, "org.apache.kafka.connect.data.Timestamp"));
+}
+
 static enum err field_parse(struct parser *parser, struct schemas_avro_type *record,
                             struct json_node *json)
 {
@@ -250,6 +264,8 @@ static enum err field_parse(struct parser *parser, struct schemas_avro_type *rec
     if (!type)
         return refuse(parser, "field % has no type", field->name);
     enum err err = type_parse(parser, type, &field->type);
+    if (!err)
+        zone_note(record, field->type);
     if (err)
         return err;
     record->count++;

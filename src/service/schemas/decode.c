@@ -34,7 +34,7 @@ void schemas_decode_uuid_write(struct text *out, const uint8_t uuid[SCHEMAS_DECO
 
 void schemas_decode_mark(struct text *marks, struct text *out, struct schemas_mark mark)
 {
-    if (!marks || !mark.kind)
+    if (!marks || (!mark.kind && !mark.lacks_zone))
         return;
     mark.offset = (uint32_t)out->size;
     text_add(marks, slice_make(&mark, sizeof(mark)));

@@ -74,6 +74,7 @@ struct schemas_mark {
     uint8_t
         precision; /* the digits of a decimal, or those of a time after the second; 0: unknown */
     uint8_t scale;
+    bool lacks_zone;  /* Debezium has written a reading of local clocks as a time in UTC */
     uint32_t rest_ns; /* the part of a time that the JSON omits */
 };
 

@@ -10,6 +10,7 @@ enum level {
     LEVEL_OR,
     LEVEL_AND,
     LEVEL_NOT,
+    LEVEL_IS, /* only PostgreSQL has it */
     LEVEL_EQUAL,
     LEVEL_LESS,
     LEVEL_BITS,
@@ -33,6 +34,7 @@ struct tree_parser {
     struct with_scope *scope;
     uint32_t windows_at; /* the first definition of the current WINDOW clause, or 0 */
     bool packs;
+    bool is_postgres;
     bool is_unused; /* in the definition of a WITH name, not in a copy for a use */
     /* Replaces a node that could not be allocated. Nothing follows its pointers. */
     union {

@@ -389,7 +389,8 @@ static const char *option_set(struct syntax_options *options, const struct synta
     if (!is_value(name, "idle") && !is_value(name, "ttl"))
         return "The options are start, idle, on_idle, on_error, parallelism, ttl, commit, "
                "typed_output, "
-               "time_zone, format, subject, version, envelope, rebuild, connector, snapshots, "
+               "dialect, time_zone, format, subject, version, envelope, rebuild, connector, "
+               "snapshots, "
                "unencrypted, adopt, partition_by and retention.";
     return read_duration(value, is_value(name, "ttl") ? &options->ttl_ms : &options->idle_ms) ||
                    is_value(value, "off")
@@ -506,8 +507,18 @@ static const char *any_option_set(struct parser *parser, const struct syntax_tok
         return envelope_set(statement, value);
     if (is_value(name, "key_format"))
         return key_format_set(statement, value);
+    if (is_value(name, "dialect")) {
+        statement->is_after_0_4 = options->has_dialect = true;
+        return syntax_dialect_parse(syntax_token_inner(value), &options->dialect)
+                   ? NULL
+                   : "The option dialect is 'sqlite' or 'postgres'.";
+    }
+    statement->is_after_0_4 |= is_value(name, "unavailable_value");
     if (statement->object == SYNTAX_SOURCE)
-        return "The options of a source are time_zone, envelope and key_format.";
+        return is_value(name, "unavailable_value")
+                   ? string_set(parser, &options->placeholder)
+                   : "The options of a source are time_zone, envelope, key_format, "
+                     "unavailable_value and dialect.";
     if (syntax_token_is(&word, "connector snapshots unencrypted adopt"))
         return table_option_set(statement, name, value);
     if (is_value(name, "partition_by"))
@@ -565,8 +576,15 @@ static void check_connector(struct parser *parser, uint32_t first, uint32_t comm
 
 static void take_options(struct parser *parser)
 {
-    uint32_t first = parser->at + 1, commit_at = 0;
+    struct syntax_statement *statement = parser->statement;
+    uint32_t first = parser->at + 2, commit_at = 0;
+    struct slice last = peek(parser)[-1].text;
+    statement->options_offset = (size_t)(last.data + last.size - parser->tokens.text.data);
+    if (!take(parser, "WITH"))
+        return;
     require(parser, "(");
+    statement->has_options = true;
+    statement->options_offset = offset_here(parser);
     do {
         uint32_t at = parser->at;
         (void)take_name(parser);
@@ -604,8 +622,7 @@ static void take_source(struct parser *parser)
     struct syntax_statement *statement = parser->statement;
     if (!syntax_token_is(peek(parser), "WITH"))
         take_columns(parser);
-    if (take(parser, "WITH"))
-        take_options(parser);
+    take_options(parser);
     if (parser->key_at && !statement->options.envelope)
         statement->options.envelope = SYNTAX_ENVELOPE_UPSERT;
 }
@@ -618,8 +635,7 @@ static void take_query(struct parser *parser)
         statement->target_offset = offset_here(parser);
         statement->target = take_name(parser);
     }
-    if (take(parser, "WITH"))
-        take_options(parser);
+    take_options(parser);
     require(parser, "AS");
     if (!syntax_token_is(peek(parser), "SELECT WITH"))
         expected(parser, "SELECT");

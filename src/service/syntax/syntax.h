@@ -26,6 +26,7 @@ enum syntax_fault {
     SYNTAX_FAULT_EXISTS,
     SYNTAX_FAULT_READ_ONLY,
     SYNTAX_FAULT_OVERFLOW,
+    SYNTAX_FAULT_ZERO_DIVISOR,
 };
 
 struct syntax_error {
@@ -43,6 +44,8 @@ enum syntax_emit {
     SYNTAX_EMIT_IMMEDIATE
 };
 enum syntax_on_error { SYNTAX_DEAD_LETTER, SYNTAX_SKIP, SYNTAX_PAUSE_ON_ERROR };
+/* It decides the forms that are valid in both systems but differ in meaning. */
+enum syntax_dialect { SYNTAX_SQLITE, SYNTAX_POSTGRES };
 enum syntax_start { SYNTAX_EARLIEST, SYNTAX_LATEST, SYNTAX_AT_TIME };
 enum syntax_type {
     SYNTAX_ANY, /* a value has the type that its record gives it */
@@ -102,6 +105,11 @@ struct syntax_options {
     struct slice time_zone;        /* null: UTC */
     enum syntax_envelope envelope; /* a source with a primary key always has one */
     enum syntax_format key_format;
+    struct slice placeholder; /* the option unavailable_value, or null */
+    enum syntax_dialect dialect;
+    bool has_dialect;
+    /* No option sets it. The reader of a source wants query_field.is_strict. */
+    bool has_strict_types;
     enum syntax_encoding encoding; /* the option format */
     struct slice subject;          /* of the schema to write with; null: derive a schema */
     int32_t version;               /* of the subject; 0: the latest */
@@ -137,6 +145,8 @@ struct syntax_statement {
     struct slice text; /* the whole statement */
     struct slice name;
     size_t name_offset;
+    size_t options_offset; /* of the first option, or where WITH would be */
+    bool has_options;
     /* CREATE MATERIALIZED VIEW and CREATE SINK */
     struct slice target; /* a view's target is its name */
     size_t target_offset;
@@ -151,7 +161,7 @@ struct syntax_statement {
     struct slice *key; /* the names in PRIMARY KEY; none for PRIMARY KEY (_key) */
     size_t key_count;
     bool is_extended;  /* see syntax_is_extended() */
-    bool is_after_0_4; /* version 0.4 cannot parse this source */
+    bool is_after_0_4; /* version 0.4 cannot parse it */
 };
 
 /* Returns true if the text begins with CREATE, ALTER, DROP or EXPLAIN CREATE. It allocates nothing
@@ -165,3 +175,12 @@ bool syntax_is_extended(const struct syntax_statement *statement);
  * Errors: ERR_INVALID and ERR_NO_MEMORY, both described in error. */
 NODISCARD enum err syntax_parse(struct arena *arena, struct slice text,
                                 struct syntax_statement *out, struct syntax_error *error);
+
+/* Reads the name of a dialect in any case. */
+NODISCARD bool syntax_dialect_parse(struct slice name, enum syntax_dialect *out);
+const char *syntax_dialect_name(enum syntax_dialect dialect);
+/* Gives a parsed CREATE the option dialect, in its text too, unless it names one or would mean the
+ * same without. The text grows at the former options_offset. Errors: as in syntax_parse(). */
+NODISCARD enum err syntax_dialect_apply(struct arena *arena, enum syntax_dialect dialect,
+                                        struct syntax_statement *statement,
+                                        struct syntax_error *error);

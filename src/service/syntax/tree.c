@@ -245,7 +245,8 @@ struct syntax_order *syntax_tree_order(struct tree_parser *parser)
         order->expr = syntax_tree_expr(parser, LEVEL_OR);
         order->is_descending =
             !syntax_state_take(parser, "ASC") && syntax_state_take(parser, "DESC");
-        order->has_nulls_first = !order->is_descending;
+        order->has_nulls_first = order->is_descending == parser->is_postgres;
+        order->is_changed = parser->is_postgres && !syntax_state_is(parser, 0, "NULLS");
         if (syntax_state_take(parser, "NULLS")) {
             order->has_nulls_first = syntax_state_is(parser, 0, "FIRST");
             if (!syntax_state_take(parser, "FIRST LAST"))
@@ -486,7 +487,9 @@ struct syntax_query *syntax_tree_subquery(struct tree_parser *parser)
 static struct tree_parser parser_start(struct syntax_tree *tree)
 {
     tree->tokens.has_subscripts = true;
-    struct tree_parser parser = {.tokens = &tree->tokens, .packs = tree->packs};
+    struct tree_parser parser = {.tokens = &tree->tokens,
+                                 .packs = tree->packs,
+                                 .is_postgres = tree->dialect == SYNTAX_POSTGRES};
     parser.err = tree->tokens.list ? ERR_OK : syntax_token_list(&tree->tokens);
     parser.list = tree->tokens.list;
     return parser;

@@ -100,7 +100,8 @@ struct syntax_order {
     struct syntax_order *next;
     struct syntax_expr *expr;
     bool is_descending;
-    bool has_nulls_first; /* also by default: SQLite sorts NULL lowest */
+    bool has_nulls_first; /* also by default: SQLite sorts NULL lowest, and PostgreSQL highest */
+    bool is_changed;      /* has_nulls_first is PostgreSQL's default, which the text lacks */
 };
 
 enum syntax_frame_unit { SYNTAX_FRAME_RANGE, SYNTAX_FRAME_ROWS, SYNTAX_FRAME_GROUPS };
@@ -214,7 +215,8 @@ struct syntax_tree {
     struct syntax_tokens tokens;
     enum syntax_emit emit;
     struct syntax_query *query;
-    bool packs; /* set by the caller to allow syntax_expr.packed */
+    enum syntax_dialect dialect; /* set by the caller */
+    bool packs;                  /* set by the caller to allow syntax_expr.packed */
 };
 
 /* The caller sets text, arena and error of tree->tokens, and zeroes the rest. A second call with

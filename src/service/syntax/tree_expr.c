@@ -12,20 +12,33 @@ static const struct binary {
     const char *spellings;
     const char *text;
     enum level level;
+    enum level postgres_level;
 } binaries[] = {
-    {"OR", "OR", LEVEL_OR},          {"AND", "AND", LEVEL_AND},
-    {"= ==", "=", LEVEL_EQUAL},      {"<> !=", "<>", LEVEL_EQUAL},
-    {"IS", "IS", LEVEL_EQUAL},       {"LIKE", "LIKE", LEVEL_EQUAL},
-    {"GLOB", "GLOB", LEVEL_EQUAL},   {"REGEXP", "REGEXP", LEVEL_EQUAL},
-    {"MATCH", "MATCH", LEVEL_EQUAL}, {"<", "<", LEVEL_LESS},
-    {"<=", "<=", LEVEL_LESS},        {">", ">", LEVEL_LESS},
-    {">=", ">=", LEVEL_LESS},        {"&", "&", LEVEL_BITS},
-    {"|", "|", LEVEL_BITS},          {"<<", "<<", LEVEL_BITS},
-    {">>", ">>", LEVEL_BITS},        {"+", "+", LEVEL_SUM},
-    {"-", "-", LEVEL_SUM},           {"*", "*", LEVEL_PRODUCT},
-    {"/", "/", LEVEL_PRODUCT},       {"%", "%", LEVEL_PRODUCT},
-    {"||", "||", LEVEL_CONCAT},      {"->", "->", LEVEL_CONCAT},
-    {"->>", "->>", LEVEL_CONCAT},
+    {"OR", "OR", LEVEL_OR, LEVEL_OR},
+    {"AND", "AND", LEVEL_AND, LEVEL_AND},
+    {"= ==", "=", LEVEL_EQUAL, LEVEL_EQUAL},
+    {"<> !=", "<>", LEVEL_EQUAL, LEVEL_EQUAL},
+    {"IS", "IS", LEVEL_EQUAL, LEVEL_IS},
+    {"LIKE", "LIKE", LEVEL_EQUAL, LEVEL_LESS},
+    {"GLOB", "GLOB", LEVEL_EQUAL, LEVEL_LESS},
+    {"REGEXP", "REGEXP", LEVEL_EQUAL, LEVEL_LESS},
+    {"MATCH", "MATCH", LEVEL_EQUAL, LEVEL_LESS},
+    {"<", "<", LEVEL_LESS, LEVEL_EQUAL},
+    {"<=", "<=", LEVEL_LESS, LEVEL_EQUAL},
+    {">", ">", LEVEL_LESS, LEVEL_EQUAL},
+    {">=", ">=", LEVEL_LESS, LEVEL_EQUAL},
+    {"&", "&", LEVEL_BITS, LEVEL_BITS},
+    {"|", "|", LEVEL_BITS, LEVEL_BITS},
+    {"<<", "<<", LEVEL_BITS, LEVEL_BITS},
+    {">>", ">>", LEVEL_BITS, LEVEL_BITS},
+    {"+", "+", LEVEL_SUM, LEVEL_SUM},
+    {"-", "-", LEVEL_SUM, LEVEL_SUM},
+    {"*", "*", LEVEL_PRODUCT, LEVEL_PRODUCT},
+    {"/", "/", LEVEL_PRODUCT, LEVEL_PRODUCT},
+    {"%", "%", LEVEL_PRODUCT, LEVEL_PRODUCT},
+    {"||", "||", LEVEL_CONCAT, LEVEL_BITS},
+    {"->", "->", LEVEL_CONCAT, LEVEL_BITS},
+    {"->>", "->>", LEVEL_CONCAT, LEVEL_BITS},
 };
 
 static const struct binary *binary_find(const struct syntax_token *token)
@@ -41,6 +54,17 @@ enum level syntax_tree_level(struct slice text)
     struct syntax_token first = syntax_token_next(&text);
     const struct binary *binary = binary_find(&first);
     return binary ? binary->level : LEVEL_NONE;
+}
+
+static enum level level_in(const struct tree_parser *parser, const struct binary *binary)
+{
+    return parser->is_postgres ? binary->postgres_level : binary->level;
+}
+
+/* Returns the level of LIKE, BETWEEN and IN. */
+static enum level test_level(const struct tree_parser *parser)
+{
+    return parser->is_postgres ? LEVEL_LESS : LEVEL_EQUAL;
 }
 
 static struct syntax_expr *node(struct tree_parser *parser, enum syntax_expr_kind kind,
@@ -295,6 +319,9 @@ static struct syntax_expr *parse_operand(struct tree_parser *parser, enum level 
         const char *sign = token->text.data[0] == '-'   ? "-"
                            : token->text.data[0] == '+' ? "+"
                                                         : "~";
+        if (parser->is_postgres && sign[0] == '~')
+            return syntax_tree_make(parser, SYNTAX_EXPR_UNARY, sign,
+                                    syntax_tree_expr(parser, LEVEL_SUM));
         return node(parser, SYNTAX_EXPR_UNARY, sign, syntax_tree_expr(parser, LEVEL_UNARY));
     }
     if (syntax_state_is(parser, 0, "("))
@@ -406,10 +433,13 @@ static struct syntax_expr *parse_binary(struct tree_parser *parser, struct synta
         }
         expr->text = slice_text(differs ? "IS NOT" : "IS");
     }
-    struct syntax_expr *right = left->next =
-        syntax_tree_expr(parser, binary ? binary->level + 1 : LEVEL_LESS);
+    enum level level = (binary ? level_in(parser, binary) : test_level(parser)) + 1;
+    /* PostgreSQL's IS NULL is a postfix operator. */
+    if (is_is && parser->is_postgres && !syntax_state_is(parser, -1, "FROM"))
+        level = LEVEL_ATOM;
+    struct syntax_expr *right = left->next = syntax_tree_expr(parser, level);
     if (is_like && syntax_state_take(parser, "ESCAPE"))
-        right->next = syntax_tree_expr(parser, LEVEL_LESS);
+        right->next = syntax_tree_expr(parser, level);
     expr->is_negated = is_not && binary;
     return negate(parser, expr, is_not && !binary);
 }
@@ -448,14 +478,14 @@ static struct syntax_expr *parse_operator(struct tree_parser *parser, struct syn
     struct syntax_expr *expr;
     if (syntax_state_take(parser, "~")) {
         const char *name = syntax_state_take(parser, "*") ? "regexp_ilike" : "regexp_like";
-        left->next = syntax_tree_expr(parser, LEVEL_LESS);
+        left->next = syntax_tree_expr(parser, parser->is_postgres ? LEVEL_SUM : LEVEL_LESS);
         return negate(parser, syntax_tree_make(parser, SYNTAX_EXPR_CALL, name, left), is_not);
     }
     if (syntax_state_take(parser, "SIMILAR")) {
         syntax_tree_require(parser, "TO");
-        struct syntax_expr *pattern = left->next = syntax_tree_expr(parser, LEVEL_LESS);
+        struct syntax_expr *pattern = left->next = syntax_tree_expr(parser, test_level(parser) + 1);
         if (syntax_state_take(parser, "ESCAPE"))
-            pattern->next = syntax_tree_expr(parser, LEVEL_LESS);
+            pattern->next = syntax_tree_expr(parser, test_level(parser) + 1);
         return negate(parser, syntax_tree_make(parser, SYNTAX_EXPR_CALL, "similar_to", left),
                       is_not);
     }
@@ -469,7 +499,7 @@ static struct syntax_expr *parse_operator(struct tree_parser *parser, struct syn
     } else if (syntax_state_take(parser, "BETWEEN")) {
         struct syntax_expr *low = left->next = syntax_tree_expr(parser, LEVEL_NOT);
         syntax_tree_require(parser, "AND");
-        low->next = syntax_tree_expr(parser, LEVEL_LESS);
+        low->next = syntax_tree_expr(parser, test_level(parser) + 1);
         expr = node(parser, SYNTAX_EXPR_BETWEEN, NULL, left);
     } else {
         return parse_binary(parser, left, is_not);
@@ -486,7 +516,7 @@ static enum level level_ahead(const struct tree_parser *parser)
         return LEVEL_NONE;
     const struct binary *binary = binary_find(token);
     if (binary)
-        return binary->level;
+        return level_in(parser, binary);
     if (syntax_state_is(parser, 0, ":: . ["))
         return LEVEL_UNARY;
     if (syntax_state_is(parser, 0, "COLLATE") ||
@@ -503,7 +533,9 @@ static enum level level_ahead(const struct tree_parser *parser)
         (syntax_state_is(parser, 0, "!") && syntax_state_is(parser, 1, "~")) ||
         (syntax_state_is(parser, 0, "NOT") &&
          syntax_state_is(parser, 1, "IN BETWEEN NULL LIKE GLOB REGEXP MATCH ILIKE SIMILAR"));
-    return is_test ? LEVEL_EQUAL : LEVEL_NONE;
+    if (is_test && parser->is_postgres && syntax_state_is(parser, 0, "ISNULL NOTNULL ~ !"))
+        return syntax_state_is(parser, 0, "~ !") ? LEVEL_BITS : LEVEL_IS;
+    return is_test ? test_level(parser) : LEVEL_NONE;
 }
 
 struct syntax_expr *syntax_tree_expr(struct tree_parser *parser, enum level level)
@@ -521,6 +553,8 @@ struct syntax_expr *syntax_tree_expr(struct tree_parser *parser, enum level leve
         expr->range = syntax_state_since(parser, begin);
         /* As written, "a ISNULL + 1" would lose its start to an operator that is put before it. */
         expr->is_changed |= next > last;
+        /* The printer adds the parentheses that SQLite's precedence needs. */
+        expr->is_changed |= parser->is_postgres;
         syntax_tree_reach(parser, left_depth);
     }
     parser->depth--;

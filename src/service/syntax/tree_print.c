@@ -93,6 +93,7 @@ static void write_order(struct writer *writer, const struct syntax_order *list)
     for (const struct syntax_order *order = list; order; order = order->next) {
         write_clause(writer, order == list ? " ORDER BY " : ", ", order->expr);
         add(writer, order->is_descending ? " DESC" : "");
+        writer->change_count += order->is_changed;
         if (order->has_nulls_first == order->is_descending)
             add(writer, order->has_nulls_first ? " NULLS FIRST" : " NULLS LAST");
     }

@@ -307,7 +307,7 @@ export function Sql() {
     try {
       if (isChange(text)) {
         setResult(null)
-        setChanged((await query({ sql: text, signal: stop.signal })).rows[0])
+        setChanged((await query({ sql: text, signal: stop.signal, isTyped: true })).rows[0])
         topics.now()
         return
       }
@@ -315,6 +315,7 @@ export function Sql() {
         sql: text,
         signal: stop.signal,
         isExact: true,
+        isTyped: true,
         onRows: (some, columns) => {
           for (const row of some) if (all.length < SHOWN_MAX) all.push(row)
           timer ||= window.setTimeout(() => {
@@ -355,7 +356,9 @@ export function Sql() {
   const names = result?.columns.map(({ name }) => name) ?? []
   const exportAll = async (kind: 'csv' | 'jsonl') => {
     const isShown = result!.end || /\bemit\s+changes[\s;]*$/i.test(text)
-    const whole = isShown ? result!.rows : (await query({ sql: text, isExact: true })).rows
+    const whole = isShown
+      ? result!.rows
+      : (await query({ sql: text, isExact: true, isTyped: true })).rows
     if (kind === 'csv') save('result.csv', 'text/csv', csv(names, whole))
     else save('result.jsonl', 'application/x-ndjson', jsonLines(whole))
   }

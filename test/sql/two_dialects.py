@@ -1,0 +1,232 @@
+"""How requests, connections and definitions choose the dialect postgres, and what it changes."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import unittest
+
+import laws
+
+from lib import leatd
+from lib import postgres
+
+PROBE = "SELECT 'a' LIKE 'A' AS x"  # 1 in the dialect sqlite
+POSTGRES = ", dialect = 'postgres'"
+
+
+class DialectCase(laws.LawCase):
+    default = "sqlite"
+
+    @classmethod
+    def serve(cls, **options):
+        cls.port = leatd.free_port()
+        cls.settings = f'postgres: "127.0.0.1:{cls.port}"\n'
+        cls.settings += "sql_dialect: postgres\n" if cls.default == "postgres" else ""
+        super().serve(**options)
+
+    def psql(self, *commands, options=""):
+        return postgres.psql(self.port, *commands, options=f"user=guest {options}")[1]
+
+    def ask(self, query):
+        return self.table(query, dialect="postgres")
+
+    def names(self, query, dialect="postgres"):
+        return [column["name"] for column in self.sql(query, dialect=dialect, stats=True).columns]
+
+    def check_the_choice(self):
+        wanted = {"sqlite": 1, "postgres": 0}
+        self.assertEqual(self.table(PROBE), [[wanted[self.default]]])
+        self.assertIn(self.default, self.psql("SHOW dialect"))
+        probe = f"SELECT CASE WHEN x THEN 1 ELSE 0 END AS x FROM ({PROBE}) t"
+        for dialect, value in wanted.items():
+            self.assertEqual(self.table(PROBE, dialect=dialect), [[value]])
+            self.assertEqual(self.leat("sql", PROBE, "--dialect", dialect, "--format", "jsonl"),
+                             f'{{"x":{value}}}\n')
+            self.assertEqual(self.psql(f"SET dialect = '{dialect}'", probe, "RESET dialect", probe),
+                             f"SET\nx\n{value}\n(1 row)\n"
+                             f"RESET\nx\n{wanted[self.default]}\n(1 row)\n")
+            self.assertEqual(self.psql(probe, options=f"options='-c dialect={dialect}'"),
+                             f"x\n{value}\n(1 row)\n")
+
+
+class ChoiceTest(DialectCase):
+    def test_requests_and_connections(self):
+        self.check_the_choice()
+        self.assertIn("member dialect", self.sql(PROBE, dialect="mysql").error["message"])
+        self.assertIn("sqlite postgres", self.psql("SET dialect = mysql"))
+
+    def test_a_definition_stores_it(self):
+        topic = self.source("(s TEXT)", {"s": "a"})
+        select = f"SELECT count(*) FILTER (WHERE s LIKE 'A') AS n FROM {topic}"
+        self.sql(f'CREATE MATERIALIZED VIEW "asked"AS {select}', dialect="postgres")
+        self.psql("SET dialect = postgres",
+                  f"CREATE MATERIALIZED VIEW connected WITH (commit = '5ms') AS {select}")
+        self.sql(f"CREATE MATERIALIZED VIEW own WITH (dialect = 'sqlite') AS {select}",
+                 dialect="postgres")
+        for name, dialect, count in ("asked", "postgres", 0), ("connected", "postgres", 0), (
+                "own", "sqlite", 1):
+            status = self.until(name, records_in=1, lag=0, min_version="0.5")
+            self.assertIn(f"WITH (dialect = '{dialect}'", status["statement"])
+            self.assertEqual(self.table(f"SELECT n FROM {name}"), [[count]])
+        self.refused(f"CREATE MATERIALIZED VIEW v WITH (dialect = 'x') AS {select}", 400,
+                     "postgres")
+        for options in "", "WITH (ttl = '1h')":
+            statement = f"CREATE MATERIALIZED VIEW v {options} AS SELECT absent FROM {topic}"
+            self.assertEqual(self.sql(statement, dialect="postgres").error["offset"],
+                             statement.index("absent"))
+
+    def test_a_source_needs_it_only_for_computed_columns(self):
+        for columns, version in ("s TEXT", "0.3"), ("s TEXT, x AS s LIKE 'A'", "0.5"):
+            topic = self.source(None, {"s": "a"})
+            self.table(f"CREATE SOURCE {topic} ({columns})", dialect="postgres")
+            self.assertEqual(self.rows("SELECT min_version FROM sys.sources WHERE name = :name",
+                                       name=topic.strip('"')), [{"min_version": version}])
+        self.assertEqual(self.table(f"SELECT x FROM {topic}"), [[0]])
+
+
+class DefaultTest(DialectCase):
+    default = "postgres"
+
+    def test_requests_and_connections(self):
+        self.check_the_choice()
+
+    def test_the_catalog_and_subscriptions(self):
+        topic = self.source("(k TEXT, n INT)", {"k": "a", "n": 1})
+        view = self.start(f"SELECT k, count(*) FROM {topic} GROUP BY k")
+        self.written(view, 1)
+        for command in r"\dt", r"\dv", r"\dn", r"\l", rf"\d {view}", rf"\d {topic}":
+            self.assertEqual(self.psql(command), self.psql("SET dialect = sqlite", command)[4:])
+        answer = self.psql("BEGIN", f"DECLARE c CURSOR FOR SUBSCRIBE {view} WHERE k LIKE 'a'",
+                           "FETCH 1 c")
+        self.assertRegex(answer, r"_op\|_position\|_key\|k\|count\nupsert\|.*\|a\|1\n")
+
+    def test_definitions_outlive_the_default(self):
+        topic = self.source("(s TEXT)", {"s": "a"})
+        for dialect, more in ("postgres", {}), ("sqlite", {"dialect": "sqlite"}):
+            self.table(f"CREATE MATERIALIZED VIEW {dialect} AS SELECT s LIKE 'A' AS x FROM {topic}",
+                       **more)
+            self.until(dialect, records_out=1)
+        self.server.stop()
+        self.server.start()
+        self.put(topic.strip('"'), {"s": "a"})
+        for dialect, value in ("postgres", 0), ("sqlite", 1):
+            self.assertEqual(self.written(dialect, 2), [{"x": value}] * 2)
+
+
+class MeaningTest(DialectCase):
+    """The values and names are those of PostgreSQL 15."""
+
+    def test_the_idioms_that_the_dialect_sqlite_warns_about(self):
+        topic = self.source("(id INTEGER, doc JSON)", {"id": 1, "doc": {"user": 7, "vip": True}})
+        select = ("SELECT doc ->> 'user' = '7' AS a, doc ->> 'vip' = 'true' AS b, "
+                  f"'row ' || id + 1 AS c FROM {topic}")
+        answer = self.sql(select, dialect="postgres", stats=True)
+        self.assertEqual((answer.rows, answer.end.get("note")),
+                         ([{"a": 1, "b": 1, "c": "row 2"}], None))
+        self.assertIn("dialect postgres", self.note(select))
+        for term in "doc ->> 'user' > 5", "sum(doc ->> 'user')", "(doc ->> 'user') + 1":
+            answer = self.sql(f"SELECT {term} FROM {topic}", dialect="postgres")
+            self.assertIn("Add a cast", answer.error["message"])
+
+    def test_null_sorts_last(self):
+        rows = [(n, {"id": n, "v": v}) for n, v in enumerate((2, None, 1))]
+        for topic in self.source("(id INT, v INT)", *rows), self.source(
+                "(id INT PRIMARY KEY, v INT)", *rows):
+            for order, wanted in (("v", [2, 0, 1]), ("2 DESC", [1, 0, 2]),
+                                  ("v NULLS FIRST", [1, 2, 0])):
+                for start in "", f"SELECT id, v FROM {topic} UNION ":
+                    found = self.ask(f"{start}SELECT id, v FROM {topic} ORDER BY {order}")
+                    self.assertEqual([row[0] for row in found], wanted)
+            self.assertEqual(self.ask(f"SELECT string_agg(id::text, '' ORDER BY v) FROM {topic}"),
+                             [["201"]])
+            for select in (f"SELECT id FROM {topic} ORDER BY v DESC LIMIT 1",
+                           f"SELECT id FROM (SELECT id, row_number() OVER (ORDER BY v DESC) AS n "
+                           f"FROM {topic}) t WHERE n = 1"):
+                name = self.start(select, POSTGRES)
+                self.until(name, records_in=3, lag=0, backfilling=0)
+                for query in select, f"SELECT id FROM {name}":
+                    self.assertEqual(self.ask(query), [[1]], select)
+
+    def test_scans_and_lookups_stay_short(self):
+        topic = self.source("(id INT PRIMARY KEY)", *((n, {"id": n}) for n in range(2000)))
+        plain = self.source("(id INT)", *({"id": n} for n in range(2000)))
+        for query in (f"SELECT id FROM {plain} ORDER BY _offset DESC LIMIT 1",
+                      f"SELECT id FROM {plain} WHERE _offset = 1998 + 1",
+                      f"SELECT id FROM {topic} WHERE id = '1999'"):
+            self.ask(query)  # builds the index
+            answer = self.sql(query, dialect="postgres", stats=True)
+            self.assertEqual(answer.rows, [{"id": 1999}])
+            self.assertLess(answer.end["records"], 10, query)
+
+    def test_an_error_makes_a_dead_letter(self):
+        rows = [(n, {"id": n, "n": v, "s": s}) for n, (v, s) in enumerate(
+            ((2, "4"), (0, "4"), (2, "abc"), ("N/A", "4")))]
+        for key in "", "PRIMARY KEY":
+            topic = self.source(f"(id INT {key}, n INT, s TEXT)", *rows)
+            for n, (select, wanted) in enumerate((
+                    (f"SELECT s::int / n AS x FROM {topic}", 3),
+                    (f"SELECT sum(s::int / n) AS x FROM {topic}", 3),
+                    (f"SELECT 4 / n AS x FROM {topic} WHERE n <> 0 AND 4 / n = 2 AND "
+                     "(n = 0 OR 4 / n = 2) AND (s <> 'abc' AND s::int = 4)", 1))):
+                name = f"failing{n}{len(key)}"
+                self.view(name, select, POSTGRES, records_in=4, lag=0, backfilling=0)
+                self.assertEqual((self.ask(f"SELECT x FROM {name}"), len(self.reasons(name))),
+                                 ([[2]], wanted), select)
+            select = f"SELECT id FROM {topic} WHERE n > 100"
+            answer = self.sql(select, dialect="postgres", stats=True)
+            self.assertEqual(answer.rows, [])
+            self.assertIn("n does not fit the type INTEGER", answer.end["note"])
+            self.assertEqual(self.table(select), [[3]])
+        self.assertIn("22012: Division by zero", self.psql(
+            r"\set VERBOSITY verbose", "SET dialect = postgres", "SELECT 1 / 0"))
+        topic = self.source("(o ROW<n INT>)", {"o": {"n": "N/A"}})
+        self.assertIn("not an INTEGER",
+                      self.sql(f"SELECT o.n FROM {topic}", dialect="postgres").text)
+
+    def test_columns_and_names(self):
+        topic = self.source("(k TEXT, n INT)", {"k": "a", "n": 1})
+        for select, names in ((f"SELECT k, count(*), max(n) FROM {topic} GROUP BY k",
+                               ["k", "count", "max"]), (f"SELECT n + 1 AS m FROM {topic}", ["m"])):
+            view = self.start(select, POSTGRES)
+            self.written(view, 1)
+            for query in (select, f"SELECT * FROM {view}", f"SELECT v.* FROM {view} v, {topic} t",
+                          f"SELECT * FROM (SELECT * FROM {view} WHERE _offset = 0) t"):
+                self.assertEqual(self.names(query), names, query)
+                self.assertEqual(self.ask(query), self.ask(select), query)
+            self.assertEqual(self.names(f"SELECT * FROM {view}", "sqlite")[9:], names)
+        self.assertEqual(self.names(f"SELECT * FROM {topic}")[9:], ["k", "n"])
+        self.assertEqual(
+            self.names("SELECT n + 1, n::text, 1::bigint, CASE WHEN n > 0 THEN 1 END, "
+                       f"coalesce(k, ''), (SELECT min(1)), EXISTS (SELECT 1) FROM {topic}"),
+            ["?column?", "n", "int8", "case", "coalesce", "min", "exists"])
+        self.assertEqual(self.names(f"SELECT count(*) FROM {topic}", "sqlite"), ["count(*)"])
+
+    def test_explain(self):
+        topic = self.source("(k TEXT)", {"k": "a"})
+        select = f"EXPLAIN SELECT t.k FROM {topic} t ORDER BY k"
+        self.assertEqual(self.sql(select, dialect="postgres").rows,
+                         [{"QUERY PLAN": "SCAN t"}, {"QUERY PLAN": "USE TEMP B-TREE FOR ORDER BY"}])
+        self.assertIn("QUERY PLAN\nSCAN t\n", self.psql("SET dialect = postgres", select))
+        self.assertIn("opcode", self.rows(select)[0])
+        wrong = select.replace("t.k", "1 +")
+        self.assertEqual(self.sql(wrong, dialect="postgres").error["offset"], wrong.index("FROM"))
+
+    def test_intersect_is_not_read_from_left_to_right(self):
+        answer = self.sql("SELECT 1 UNION SELECT 2 INTERSECT SELECT 2", dialect="postgres")
+        self.assertIn("parentheses", answer.error["message"])
+        self.assertEqual(self.ask("SELECT 1 UNION (SELECT 2 INTERSECT SELECT 2) ORDER BY 1"),
+                         [[1], [2]])
+
+    def test_windows_and_spans_keep_their_times(self):
+        topic = self.source("(ts BIGINT, k INT, WATERMARK FOR ts AS ts)",
+                            *({"ts": ts, "k": 1} for ts in (1, 2, 1500, 9000)))
+        for select in (f"SELECT a.ts, b.ts AS t FROM {topic} a JOIN {topic} b ON a.k = b.k "
+                       "AND b.ts BETWEEN a.ts + 1 AND a.ts + 10",
+                       f"SELECT count(*) AS n FROM TUMBLE({topic}, ts, 1000) GROUP BY window_start",
+                       f"SELECT sum(k) OVER (ORDER BY ts) AS n FROM {topic}",
+                       f"SELECT ts FROM {topic} ORDER BY ts EMIT ON WINDOW CLOSE"):
+            plans = [json.dumps(self.table(f"EXPLAIN CREATE MATERIALIZED VIEW e AS {select}",
+                                           dialect=dialect)) for dialect in ("sqlite", "postgres")]
+            self.assertEqual(*plans)
+
+
+if __name__ == "__main__":
+    unittest.main()
