@@ -55,12 +55,11 @@ void text_clear(struct text *text)
 
 void text_add(struct text *text, struct slice bytes)
 {
-    if (!reserve(text, bytes.size))
+    if ((text->failed || bytes.size >= text->capacity - text->size) && !reserve(text, bytes.size))
         return;
-    if (bytes.size > 0)
-        memcpy(text->data + text->size, bytes.data, bytes.size);
+    uint8_t *at = (uint8_t *)text->data + text->size;
     text->size += bytes.size;
-    text->data[text->size] = 0;
+    *slice_put(at, bytes) = 0;
 }
 
 void text_add_text(struct text *text, const char *more)
