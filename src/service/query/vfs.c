@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "lib/base/crc32c.h"
 
@@ -12,6 +13,7 @@
 #define WAL_HEADER_SIZE   32
 #define FRAME_HEADER_SIZE 24
 #define FRAME_SIZE        (FRAME_HEADER_SIZE + PAGE)
+#define HELD_SIZE_MAX     (16 * FRAME_SIZE)
 #define CHECKSUM_KNOWN    (UINT64_C(1) << 32)
 
 struct vfs_file {
@@ -24,6 +26,10 @@ struct vfs_file {
     bool is_wal;
     uint64_t *frames; /* with CHECKSUM_KNOWN, or 0 */
     size_t frame_count;
+    /* SQLite writes each frame with two calls. Frames that commit nothing are collected here. */
+    uint8_t *held;
+    size_t held_size;
+    sqlite3_int64 held_offset;
 };
 
 static struct vfs_file *file_of(sqlite3_file *outer)
@@ -44,6 +50,7 @@ static int file_close(sqlite3_file *outer)
 {
     struct vfs_file *file = file_of(outer);
     sqlite3_free(file->frames);
+    free(file->held); /* its transaction was rolled back */
     return result_of(file->os->ops->close(file->os, file->fd), SQLITE_IOERR_CLOSE);
 }
 
@@ -66,6 +73,50 @@ static int bytes_read(const struct vfs_file *file, void *data, int size, sqlite3
         }
         done += (size_t)got;
     }
+    return SQLITE_OK;
+}
+
+static int bytes_write(const struct vfs_file *file, const void *data, size_t size,
+                       sqlite3_int64 offset)
+{
+    for (size_t done = 0; done < size;) {
+        struct iovec part = {(char *)(uintptr_t)data + done, size - done};
+        ssize_t put = file->os->ops->pwritev(file->os, file->fd, &part, 1, (uint64_t)offset + done);
+        if (put <= 0)
+            return result_of(put < 0 ? put : -EIO, SQLITE_IOERR_WRITE);
+        done += (size_t)put;
+    }
+    return SQLITE_OK;
+}
+
+/* After an error the frames stay held, so that no commit can follow a gap. */
+static int held_write(struct vfs_file *file)
+{
+    int result = bytes_write(file, file->held, file->held_size, file->held_offset);
+    file->held_size = result == SQLITE_OK ? 0 : file->held_size;
+    return result;
+}
+
+/* The header of a frame that commits has the size of the database after the number of its page. */
+static int wal_write(struct vfs_file *file, const uint8_t *data, int size, sqlite3_int64 offset)
+{
+    bool is_next = file->held_size > 0 && offset == file->held_offset + (int64_t)file->held_size;
+    bool is_header = size == FRAME_HEADER_SIZE && (offset - WAL_HEADER_SIZE) % FRAME_SIZE == 0;
+    bool is_held = is_header ? be32_get(data + 4) == 0
+                             : is_next && size == PAGE && file->held_size % FRAME_SIZE != 0;
+    int result = is_held && is_next && file->held_size + (size_t)size <= HELD_SIZE_MAX
+                     ? SQLITE_OK
+                     : held_write(file);
+    if (result != SQLITE_OK)
+        return result;
+    if (!is_held || (!file->held && !(file->held = malloc(HELD_SIZE_MAX)))) {
+        free(file->held);
+        file->held = NULL;
+        return bytes_write(file, data, (size_t)size, offset);
+    }
+    file->held_offset = file->held_size > 0 ? file->held_offset : offset;
+    memcpy(file->held + file->held_size, data, (size_t)size);
+    file->held_size += (size_t)size;
     return SQLITE_OK;
 }
 
@@ -117,7 +168,11 @@ static int file_read(sqlite3_file *outer, void *data, int size, sqlite3_int64 of
     /* The database's header is read before recovery, when its page may be torn. */
     if (file->has_checksums && offset + size >= PAGE)
         return page_read(file, data, size, offset);
-    int result = bytes_read(file, data, size, offset);
+    bool is_held =
+        offset + size > file->held_offset && offset < file->held_offset + (int64_t)file->held_size;
+    int result = is_held ? held_write(file) : SQLITE_OK;
+    if (result == SQLITE_OK)
+        result = bytes_read(file, data, size, offset);
     if (result != SQLITE_OK || !is_frame(file, size, offset))
         return result;
     uint64_t *known = frame_find(file, offset + size), found = frame_checksum(data, size);
@@ -140,14 +195,8 @@ static int file_write(sqlite3_file *outer, const void *data, int size, sqlite3_i
             return SQLITE_IOERR_NOMEM;
         *known = frame_checksum(data, size);
     }
-    for (size_t done = 0; done < (size_t)size;) {
-        struct iovec part = {(char *)(uintptr_t)data + done, (size_t)size - done};
-        ssize_t put = file->os->ops->pwritev(file->os, file->fd, &part, 1, (uint64_t)offset + done);
-        if (put <= 0)
-            return result_of(put < 0 ? put : -EIO, SQLITE_IOERR_WRITE);
-        done += (size_t)put;
-    }
-    return SQLITE_OK;
+    return file->is_wal ? wal_write(file, data, size, offset)
+                        : bytes_write(file, data, (size_t)size, offset);
 }
 
 static int file_truncate(sqlite3_file *outer, sqlite3_int64 size)

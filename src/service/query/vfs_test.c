@@ -96,11 +96,47 @@ static void page_in_the_log(void **state)
     disk_close(&disk);
 }
 
+static uint64_t size_on_disk(struct disk *disk)
+{
+    struct os_stat stat;
+    int fd = disk->os->ops->open(disk->os, "/d/f", OS_OPEN_READ);
+    assert_int_equal(disk->os->ops->fstat(disk->os, fd, &stat), 0);
+    assert_int_equal(disk->os->ops->close(disk->os, fd), 0);
+    return stat.size_bytes;
+}
+
+static void frames_are_written_by_their_commit(void **state)
+{
+    const int count = 40, frame = 24 + PAGE;
+    struct disk disk;
+    uint8_t head[24] = {0}, got[24 + PAGE];
+    disk_open(&disk, SQLITE_OPEN_WAL);
+    const sqlite3_io_methods *ops = disk.file->pMethods;
+    for (int i = 0; i < count; i++) {
+        head[3] = disk.page[0] = (uint8_t)i;
+        head[7] = i == count - 1;
+        assert_int_equal(ops->xWrite(disk.file, head, 24, 32 + i * frame), SQLITE_OK);
+        assert_int_equal(ops->xWrite(disk.file, disk.page, PAGE, 32 + i * frame + 24), SQLITE_OK);
+        if (i != 2)
+            continue;
+        assert_int_equal(size_on_disk(&disk), 0);
+        assert_int_equal(ops->xRead(disk.file, got, PAGE, 32 + frame + 24), SQLITE_OK);
+        assert_int_equal(got[0], 1);
+    }
+    assert_int_equal(size_on_disk(&disk), 32 + count * frame);
+    for (int i = 0; i < count; i++) {
+        assert_int_equal(ops->xRead(disk.file, got, frame, 32 + i * frame), SQLITE_OK);
+        assert_true(got[3] == i && got[24] == i);
+    }
+    disk_close(&disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(part_of_a_page),
         cmocka_unit_test(page_in_the_log),
+        cmocka_unit_test(frames_are_written_by_their_commit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
