@@ -361,7 +361,7 @@ class State:
 
     metrics = (("memory_mib", "MiB of memory", 0), ("state_mib", "MiB of state", 0),
                ("rss_mib", "MiB of peak RSS", 0), ("records_cpu_s", "records/CPU s", 0))
-    MEMORY_MIB, ORDERS, PADDING = 32, 68_000, 3000
+    MEMORY_MIB, ORDERS, PADDING = 32, 145_000, 3000
 
     def measure(self, bench: Any) -> dict[str, warm.Measurement]:
         leat = engines.Leat(bench, self.MEMORY_MIB)

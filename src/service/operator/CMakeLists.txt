@@ -1,1 +1,1 @@
-leat_room(operator LIBS sqlite3 m)
+leat_room(operator LIBS sqlite3 crypto m)

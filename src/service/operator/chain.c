@@ -36,6 +36,8 @@ static void node_open(struct operator_task *task, struct operator_node *node,
         operator_file_fail(task, ERR_NO_MEMORY, NULL);
     operator_file_prepare_user(task, sql, &node->statement);
     sqlite3_free(sql);
+    if (ops->open && !task->err)
+        ops->open(node);
     task->chain->has_lookups |= stage->kind == PLAN_JOIN && stage->is_lookup;
     task->chain->has_changing_scans |=
         stage->kind == PLAN_SCAN && stage->is_changing && !stage->is_lookup;
@@ -115,6 +117,10 @@ static void take_rows(struct operator_node *node, size_t side)
             task, slice_make(queue->data + *taken_size, queue->size - *taken_size), &row);
         struct slice bytes = row.bytes;
         operator_file_take(task, &bytes, task->chain->values, node->input_counts[side]);
+        if (task->chain->nodes[node->stage->inputs[side]].has_names) {
+            row.name = node->name = bytes;
+            row.bytes.size -= bytes.size;
+        }
         if (task->err || !node->ops->take(node, &row))
             return;
         text_clear(&node->resume);

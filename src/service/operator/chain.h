@@ -34,6 +34,7 @@ static inline int64_t operator_chain_source(const struct operator_origin *origin
 struct operator_delta {
     const struct query_value *values;
     struct slice bytes; /* the same values, as operator_values_put() writes them */
+    struct slice name;  /* of its row in a table, if the input has has_names */
     int64_t weight;     /* the number of copies, negative to retract them; never 0 */
     size_t side;        /* the index in stage->inputs */
     struct operator_origin origin;
@@ -59,6 +60,8 @@ struct operator_node {
     /* Private to the core */
     const struct operator_stage_ops *ops;
     struct operator_cache *cache;
+    bool has_names;    /* each row in its queue ends with a name; see chain_reference.c */
+    struct slice name; /* of the rows that it is emitting */
     struct text queue;
     size_t queue_stored_size;
     size_t taken_sizes[2]; /* of the queues of the inputs */
@@ -70,6 +73,7 @@ struct operator_node {
  * later step or after a restore. All but take may be NULL. */
 struct operator_stage_ops {
     size_t own_size;
+    void (*open)(struct operator_node *node); /* the earlier stages are open */
     bool (*take)(struct operator_node *node, const struct operator_delta *row);
     /* Called once in each epoch, also in one without rows, after the last row of the inputs. */
     bool (*flush)(struct operator_node *node);

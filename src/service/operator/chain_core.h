@@ -83,6 +83,19 @@ void operator_chain_evaluate(struct operator_task *task);
 /* Returns the statement of a stage that has SQL, for sqlite3_free(), or NULL if out of memory. */
 char *operator_chain_sql(const struct plan_stage *stage);
 
+/* chain_condition.c */
+#define OPERATOR_CONDITION_TERMS_MAX 32
+struct operator_condition {
+    int64_t numbers[OPERATOR_CONDITION_TERMS_MAX]; /* in postfix order */
+    uint8_t codes[OPERATOR_CONDITION_TERMS_MAX];
+    size_t count; /* 0: SQLite must evaluate it */
+};
+void operator_chain_condition_parse(const char *sql, size_t column_count,
+                                    struct operator_condition *out);
+/* Returns false if SQLite must evaluate the condition for these columns. */
+bool operator_chain_condition_test(const struct operator_condition *condition,
+                                   const struct query_value *columns, bool *out_holds);
+
 /* chain_epoch.c */
 void operator_chain_load_epoch(struct operator_task *task);
 void operator_chain_save_epoch(struct operator_task *task);
@@ -96,7 +109,27 @@ size_t operator_chain_peek(struct operator_task *task, struct slice queue,
 /* Makes the dead letters of the failed rows that still exist. Returns false if it must yield. */
 bool operator_chain_report_failures(struct operator_node *output);
 
+/* chain_reference.c */
+/* Appends a row to a key, or its digest if it is wide. Returns what the value must then end with.
+ */
+struct slice operator_chain_put_row(const struct operator_node *node, struct text *key,
+                                    struct slice row);
+/* The way from one side of a join to the rows in the state of a scan. */
+struct operator_reference {
+    struct operator_node *scan; /* NULL: the join must store the rows */
+    int *columns;               /* of the scan */
+    size_t column_count;
+    struct text row;
+};
+void operator_chain_reference_open(struct operator_node *join, size_t side,
+                                   struct operator_reference *out);
+void operator_chain_reference_close(struct operator_reference *reference);
+/* Returns the row as the join has taken it. It is valid until the next call. */
+struct slice operator_chain_reference_row(struct operator_reference *reference, struct slice name);
+
 /* chain_scan.c */
+/* Returns the stored row of a table. A missing one fails the task. */
+struct slice operator_chain_scan_row(struct operator_node *scan, struct slice name);
 /* Gives the current record to the scans of its input. Returns the size of their rows. */
 size_t operator_chain_scan_record(struct operator_task *task);
 /* Makes the scans of a table retract, when they flush, the rows that have no record from now on. */
@@ -111,8 +144,10 @@ size_t operator_chain_receive(struct operator_task *task);
 /* chain_state.c */
 /* Like operator_chain_set() for a key that is known to be absent, which can save a statement. */
 void operator_chain_add(struct operator_node *node, struct slice key, struct slice value);
-/* Adds to the number under a key, which is absent while the number is 0. */
-void operator_chain_add_weight(struct operator_node *node, struct slice key, int64_t weight);
+/* Adds to the number with which the value of a key begins, and sets the rest of that value. The key
+ * is absent while the number is 0. */
+void operator_chain_add_weight(struct operator_node *node, struct slice key, int64_t weight,
+                               struct slice rest);
 
 /* chain_cache.c */
 void operator_chain_cache_open(struct operator_node *node);

@@ -3,10 +3,12 @@
 //
 // A row is joined with the stored rows of the other side, and is then stored itself. The state:
 //   'l' or 'r', the keys, and the row    for a side whose rows are identified by their values
+//   'l' or 'r', the keys, and a name     for a side whose rows a scan has (chain_reference.c)
 //   'l' or 'r', the keys, time, number   for an append-only side; the time is there if it has one
 //   'L' or 'R', time, number             keys of rows that expire when the time is complete
 // The value of a row is its count and the number of its matches, and for an append-only side also
-// its timestamp and the row. Numbers in keys are those of chain_key.c, and the rest are values.
+// its timestamp and the row. A wide row is also in the value, and only its digest in the key.
+// Numbers in keys are those of chain_key.c, and the rest are values.
 #include <stdlib.h>
 
 #include "service/operator/chain_core.h"
@@ -25,13 +27,16 @@ struct join {
     struct text nulls[2];       /* a row of NULL for each side */
     struct query_value *values; /* of a pair */
     struct expiry expiries[2];
+    struct operator_reference references[2];
+    struct operator_condition condition;
+    bool is_numbered[2];
 };
 
 struct stored {
     int64_t count;
     int64_t match_count;
     int64_t timestamp_ms;
-    struct slice row;
+    struct slice row; /* empty if the key has it or its name */
 };
 
 /* A row while it is joined. */
@@ -82,8 +87,7 @@ static bool is_set(const struct plan_stage *stage, size_t side)
 
 static bool is_numbered(const struct operator_node *node, size_t side)
 {
-    return !node->task->plan->chain.stages[node->stage->inputs[side]].is_changing &&
-           !is_set(node->stage, side);
+    return ((const struct join *)node->own)->is_numbered[side];
 }
 
 /* --- rows ------------------------------------------------------------------------------------- */
@@ -147,10 +151,9 @@ static struct slice stored_put(struct operator_node *node, size_t side, const st
     text_clear(&node->value);
     operator_values_put_integer(&node->value, stored->count);
     operator_values_put_integer(&node->value, stored->match_count);
-    if (is_numbered(node, side)) {
+    if (is_numbered(node, side))
         operator_values_put_integer(&node->value, stored->timestamp_ms);
-        text_add(&node->value, stored->row);
-    }
+    text_add(&node->value, stored->row);
     return operator_file_bytes(node->task, &node->value);
 }
 
@@ -259,6 +262,9 @@ static bool matches(const struct probe *probe, const struct stored *partner)
            node->input_counts[side] * sizeof(*join->values));
     operator_file_take(node->task, &bytes, join->values + (side ? 0 : left_count),
                        node->input_counts[!side]);
+    bool holds;
+    if (operator_chain_condition_test(&join->condition, join->values, &holds))
+        return holds;
     int result = operator_chain_step(node, join->values, left_count + node->input_counts[1]);
     (void)sqlite3_reset(node->statement);
     if (result != SQLITE_ERROR)
@@ -278,8 +284,12 @@ static void visit(struct probe *probe, const struct operator_cursor *cursor)
     const struct plan_stage *stage = node->stage;
     size_t other = !probe->row->side;
     struct stored partner = stored_take(node, other, cursor->value);
-    if (!is_numbered(node, other))
+    struct operator_reference *reference = &((struct join *)node->own)->references[other];
+    const struct slice kept = partner.row;
+    if (!is_numbered(node, other) && kept.size == 0)
         partner.row = operator_chain_skip(node, cursor->key, cursor->prefix.size);
+    if (reference->scan)
+        partner.row = operator_chain_reference_row(reference, partner.row);
     partner.count = is_set(stage, other) ? 1 : partner.count;
     if (node->task->err || !matches(probe, &partner))
         return;
@@ -298,6 +308,7 @@ static void visit(struct probe *probe, const struct operator_cursor *cursor)
     if (was_alone != is_alone(stage, partner.match_count) && !is_deferred(stage, other))
         emit_alone(node, other, partner.row, was_alone ? -partner.count : partner.count,
                    &probe->origin);
+    partner.row = kept;
     operator_chain_set(node, cursor->key, stored_put(node, other, &partner));
 }
 
@@ -347,14 +358,20 @@ static bool probe_run(struct probe *probe, struct slice prefix)
     return is_done;
 }
 
-/* Returns the key of a row that is not numbered, given the prefix of either side. */
-static struct slice key_of(struct operator_node *node, const struct operator_delta *row,
-                           struct slice prefix)
+/* Begins the key of a row in node->key, given the prefix of either side. The key is complete unless
+ * the row is numbered. Returns the part of the row that the value must have. */
+static struct slice key_begin(struct operator_node *node, const struct operator_delta *row,
+                              struct slice prefix)
 {
+    const struct join *join = node->own;
     (void)operator_chain_name(node, &node->key, row->side ? 'r' : 'l',
                               operator_chain_skip(node, prefix, 1));
-    text_add(&node->key, is_numbered(node, row->side) ? SLICE_NULL : row->bytes);
-    return operator_file_bytes(node->task, &node->key);
+    if (is_numbered(node, row->side))
+        return row->bytes;
+    if (!join->references[row->side].scan)
+        return operator_chain_put_row(node, &node->key, row->bytes);
+    text_add(&node->key, row->name);
+    return SLICE_NULL;
 }
 
 static int64_t count_of(struct operator_node *node, size_t side, struct slice key)
@@ -369,14 +386,17 @@ static void store(const struct probe *probe, struct slice prefix)
     const struct operator_delta *row = probe->row;
     struct stored stored = {row->weight,
                             is_tracked(node->stage, row->side) ? probe->match_count : 0,
-                            row->origin.timestamp_ms, row->bytes};
-    struct slice key = key_of(node, row, prefix);
+                            row->origin.timestamp_ms, key_begin(node, row, prefix)};
+    struct slice key = operator_file_bytes(node->task, &node->key);
     if (is_numbered(node, row->side)) {
         if (has_time(node->stage, row->side))
             operator_chain_put_number(&node->key, probe->time_ms);
         const struct query_value number = query_value_integer(node->sequence++);
         operator_chain_put_ordered(&node->key, &number, NULL);
         key = operator_file_bytes(node->task, &node->key);
+        operator_chain_add(node, key, stored_put(node, row->side, &stored));
+    } else if (row->weight > 0 && ((struct join *)node->own)->references[row->side].scan) {
+        /* A name has one row, and the scan has retracted the earlier one. */
         operator_chain_add(node, key, stored_put(node, row->side, &stored));
     } else {
         stored.count += count_of(node, row->side, key);
@@ -421,7 +441,8 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
     operator_chain_put_key(&join->prefix, row->values, stage->key_count);
     struct slice prefix = operator_file_bytes(node->task, &join->prefix);
     if (has_key && is_set(stage, row->side)) {
-        int64_t count = count_of(node, row->side, key_of(node, row, prefix));
+        (void)key_begin(node, row, prefix);
+        int64_t count = count_of(node, row->side, operator_file_bytes(node->task, &node->key));
         probe.weight = (count + row->weight > 0) - (count > 0);
     }
     if (has_key && probe.weight != 0 && !(stage->is_lookup && row->side == 1) &&
@@ -435,18 +456,34 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
     return true;
 }
 
+static void join_open(struct operator_node *node)
+{
+    struct join *join = node->own;
+    operator_chain_condition_parse(node->stage->sql, node->input_counts[0] + node->input_counts[1],
+                                   &join->condition);
+    for (size_t side = 0; side < 2; side++) {
+        join->is_numbered[side] =
+            !node->task->plan->chain.stages[node->stage->inputs[side]].is_changing &&
+            !is_set(node->stage, side);
+        if (!is_set(node->stage, side) && !has_time(node->stage, side))
+            operator_chain_reference_open(node, side, &join->references[side]);
+    }
+}
+
 static void deinit(struct operator_node *node)
 {
     struct join *join = node->own;
     for (size_t side = 0; side < 2; side++) {
         text_deinit(&join->nulls[side]);
         text_deinit(&join->expiries[side].keys);
+        operator_chain_reference_close(&join->references[side]);
     }
     text_deinit(&join->prefix);
     free(join->values);
 }
 
 const struct operator_stage_ops operator_chain_join_ops = {.own_size = sizeof(struct join),
+                                                           .open = join_open,
                                                            .take = take,
                                                            .close = close_rows,
                                                            .pending = pending,

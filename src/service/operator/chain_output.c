@@ -4,17 +4,33 @@
 // The changes of an epoch are in the state: 'o', the record key (chain_key.c), a byte and the row
 // (values.c) have the net weight of that row. At the end of the epoch a key has its old row with a
 // negative weight, its new one with a positive weight, or both. The result itself is not stored.
+// A wide row follows its weight instead (chain_reference.c). Most epochs end in the step in which
+// they begin, so changes are first listed in memory, and stored only if the step ends before that.
 //
 // A number and the text that spells it have the same record key. If a single key has no type and
 // spells a number, 'k' and the record key therefore have a byte for the number and one for the
 // text: 0 if it has no row, and otherwise its enum form.
+#include <stdlib.h>
+
 #include "service/operator/chain_core.h"
 #include "service/operator/chain_group.h"
 
 enum form { PLAIN = 1, IN_ARRAY };
 
+/* A change that is not in the state. */
+struct listed {
+    uint64_t start;     /* of the record key, which decides most comparisons */
+    const uint8_t *key; /* as in the state, but always with the row */
+    uint32_t name_size;
+    uint32_t size;
+    int64_t weight;
+};
+
 struct output {
-    struct text rows[2]; /* the old and the new row of a key */
+    struct text list;
+    struct arena arena;   /* for its keys */
+    size_t reserved_size; /* of the step, for its records */
+    struct text rows[2];  /* the old and the new row of a key */
 };
 
 static const struct query_value *row_take(struct operator_node *node, struct slice row)
@@ -135,6 +151,55 @@ static bool may_have_twins(const struct operator_plan *plan)
            plan->key_types[0].kind == SYNTAX_ANY;
 }
 
+/* Lists the key in node->key, of which the first name_size bytes precede the row. */
+static void list_add(struct operator_node *node, size_t name_size, int64_t weight)
+{
+    struct operator_task *task = node->task;
+    struct output *output = node->own;
+    struct slice key =
+        operator_file_copy(task, &output->arena, operator_file_bytes(task, &node->key));
+    uint8_t start[8] = {0};
+    if (task->err)
+        return;
+    (void)slice_put(start, slice_make(key.data + 2, MIN(key.size - 2, sizeof(start))));
+    const struct listed listed = {be64_get(start), key.data, (uint32_t)name_size,
+                                  (uint32_t)key.size, weight};
+    size_t reserved_size = weight > 0 ? key.size + sizeof(struct operator_output) : 0;
+    text_add(&output->list, slice_make(&listed, sizeof(listed)));
+    (void)operator_file_bytes(task, &output->list);
+    output->reserved_size += reserved_size;
+    task->produced_size += reserved_size + sizeof(listed);
+}
+
+static struct slice listed_name(const struct listed *listed)
+{
+    return slice_make(listed->key, listed->name_size);
+}
+
+static struct slice listed_row(const struct listed *listed)
+{
+    return slice_make(listed->key + listed->name_size, listed->size - listed->name_size);
+}
+
+/* Moves the list from an index on to the state, and empties it. */
+static void list_store(struct operator_node *node, size_t index)
+{
+    struct output *output = node->own;
+    const struct listed *list = (const struct listed *)output->list.data;
+    size_t produced_size = node->task->produced_size;
+    for (; index < output->list.size / sizeof(*list) && !node->task->err; index++) {
+        text_clear(&node->key);
+        text_add(&node->key, listed_name(&list[index]));
+        struct slice rest = operator_chain_put_row(node, &node->key, listed_row(&list[index]));
+        operator_chain_add_weight(node, operator_file_bytes(node->task, &node->key),
+                                  list[index].weight, rest);
+    }
+    node->task->produced_size = produced_size; /* they were counted when they were listed */
+    text_deinit(&output->list);
+    arena_reset(&output->arena);
+    output->reserved_size = 0;
+}
+
 static bool take(struct operator_node *node, const struct operator_delta *row)
 {
     struct operator_task *task = node->task;
@@ -159,8 +224,9 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
     text_add_text(&node->key, !may_have_twins(plan) ? "-" : keys->type == SQLITE_TEXT ? "t" : "n");
     for (size_t i = 0; i < node->stage->column_count; i++)
         node->results[i] = is_written(plan, i) ? row->values[i] : QUERY_VALUE_NULL;
+    size_t name_size = node->key.size;
     operator_values_put(&node->key, node->results, node->stage->column_count);
-    operator_chain_add_weight(node, operator_file_bytes(task, &node->key), row->weight);
+    list_add(node, name_size, row->weight);
     return true;
 }
 
@@ -226,8 +292,51 @@ static bool change_write(struct operator_node *node, struct slice old, struct sl
     return false;
 }
 
+static void key_write(struct operator_node *node, struct slice old, struct slice new)
+{
+    struct operator_task *task = node->task;
+    size_t outputs_size = task->outputs.size;
+    bool has_row = !task->err && change_write(node, old, new);
+    if (!task->err && task->outputs.size > outputs_size && may_have_twins(task->plan) &&
+        !task->plan->statement.options.ttl_ms)
+        twin_rename(node, has_row);
+}
+
+static int listed_compare(const void *left, const void *right)
+{
+    const struct listed *a = left, *b = right;
+    if (a->start != b->start)
+        return a->start < b->start ? -1 : 1;
+    return slice_compare(slice_make(a->key, a->size), slice_make(b->key, b->size));
+}
+
+/* Writes the listed changes in the order of their keys. Returns false if the stage must yield. */
+static bool list_release(struct operator_node *node)
+{
+    struct output *output = node->own;
+    struct listed *list = (struct listed *)output->list.data;
+    size_t count = output->list.size / sizeof(*list), index = 0;
+    if (count > 0)
+        qsort(list, count, sizeof(*list), listed_compare);
+    node->task->produced_size -= MIN(node->task->produced_size, output->reserved_size);
+    while (index < count && !operator_chain_must_yield(node)) {
+        struct slice name = listed_name(&list[index]), rows[2] = {{0}};
+        while (index < count && slice_equal(listed_name(&list[index]), name)) {
+            const struct listed *first = &list[index];
+            uint64_t weight = (uint64_t)first->weight;
+            while (++index < count && listed_compare(first, &list[index]) == 0)
+                weight += (uint64_t)list[index].weight;
+            if (weight != 0)
+                rows[(int64_t)weight > 0] = listed_row(first);
+        }
+        key_write(node, rows[0], rows[1]);
+    }
+    list_store(node, index);
+    return index == count;
+}
+
 /* Returns the size of the space, the record key and the byte after it. */
-static size_t name_size(struct operator_node *node, struct slice key)
+static size_t name_size_of(struct operator_node *node, struct slice key)
 {
     for (size_t i = 2; i + 2 < key.size; i++)
         if (key.data[i] == 0 && key.data[++i] == 0)
@@ -241,7 +350,7 @@ static bool release(struct operator_node *node, struct operator_cursor *cursor)
 {
     struct output *output = node->own;
     struct slice rows[2] = {{0}};
-    size_t size = name_size(node, cursor->key);
+    size_t size = name_size_of(node, cursor->key);
     bool has_more = true;
     text_clear(&node->key);
     text_add(&node->key, slice_make(cursor->key.data, size));
@@ -250,16 +359,14 @@ static bool release(struct operator_node *node, struct operator_cursor *cursor)
            slice_equal(slice_make(cursor->key.data, MIN(size, cursor->key.size)), name)) {
         size_t is_new = operator_chain_number_at(node, cursor->value, 0) > 0;
         text_clear(&output->rows[is_new]);
-        text_add(&output->rows[is_new], operator_chain_skip(node, cursor->key, size));
+        struct slice rest = operator_chain_skip(node, cursor->value, OPERATOR_CHAIN_NUMBER_SIZE);
+        text_add(&output->rows[is_new],
+                 rest.size > 0 ? rest : operator_chain_skip(node, cursor->key, size));
         rows[is_new] = operator_file_bytes(node->task, &output->rows[is_new]);
         operator_chain_set(node, cursor->key, SLICE_NULL);
         has_more = operator_chain_next(cursor);
     }
-    size_t outputs_size = node->task->outputs.size;
-    bool has_row = !node->task->err && change_write(node, rows[0], rows[1]);
-    if (!node->task->err && node->task->outputs.size > outputs_size &&
-        may_have_twins(node->task->plan) && !node->task->plan->statement.options.ttl_ms)
-        twin_rename(node, has_row);
+    key_write(node, rows[0], rows[1]);
     return has_more && !node->task->err;
 }
 
@@ -268,6 +375,11 @@ static bool flush(struct operator_node *node)
     struct operator_cursor cursor = {.node = node, .prefix = SLICE_LITERAL("o")};
     if (!operator_chain_report_failures(node))
         return false;
+    if (!operator_chain_next(&cursor))
+        return list_release(node);
+    operator_chain_stop(&cursor);
+    list_store(node, 0);
+    cursor = (struct operator_cursor){.node = node, .prefix = cursor.prefix};
     bool has_more = operator_chain_next(&cursor);
     while (has_more && !operator_chain_must_yield(node))
         has_more = release(node, &cursor);
@@ -275,12 +387,22 @@ static bool flush(struct operator_node *node)
     return !has_more;
 }
 
+static void end_step(struct operator_node *node)
+{
+    list_store(node, 0);
+}
+
 static void deinit(struct operator_node *node)
 {
     struct output *output = node->own;
+    text_deinit(&output->list);
+    arena_deinit(&output->arena);
     text_deinit(&output->rows[0]);
     text_deinit(&output->rows[1]);
 }
 
-const struct operator_stage_ops operator_chain_output_ops = {
-    .own_size = sizeof(struct output), .take = take, .flush = flush, .deinit = deinit};
+const struct operator_stage_ops operator_chain_output_ops = {.own_size = sizeof(struct output),
+                                                             .take = take,
+                                                             .flush = flush,
+                                                             .end_step = end_step,
+                                                             .deinit = deinit};

@@ -3,7 +3,8 @@
 //
 // A row in a queue has little-endian numbers and then its values (values.c): 4 bytes for the size
 // of the values, 8 for the weight, and for the origin 1 for the input, 4 for the partition, and 8
-// each for the offset, the timestamp and the watermark.
+// each for the offset, the timestamp and the watermark. With has_names, the name follows the values
+// and counts as part of them.
 //
 // A stage that fails on a row of a changing input, which a later row of the same epoch may retract,
 // counts it in the state of the output: 'f', the reason, the message and the row, as values.
@@ -75,7 +76,7 @@ static void count_failure(struct operator_task *task, const struct operator_delt
     operator_values_put(key, texts, COUNT_OF(texts));
     text_add(key, row->bytes);
     operator_chain_add_weight(operator_chain_output(task), operator_file_bytes(task, key),
-                              row->weight);
+                              row->weight, SLICE_NULL);
 }
 
 void operator_chain_reject(struct operator_node *node, const struct operator_delta *row,
@@ -194,6 +195,10 @@ static void row_end(struct operator_node *node, size_t start, int64_t weight,
     if (size > OPERATOR_CHAIN_ROW_SIZE_MAX || weight == 0) {
         node->queue.size = start;
         return;
+    }
+    if (node->has_names) {
+        text_add(&node->queue, node->name);
+        size = operator_file_bytes(node->task, &node->queue).size - start - HEAD_SIZE;
     }
     uint8_t *head = (uint8_t *)node->queue.data + start;
     le32_put(head, (uint32_t)size);

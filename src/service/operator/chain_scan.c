@@ -79,6 +79,11 @@ static struct version version_take(struct operator_node *node, struct slice byte
     return version;
 }
 
+struct slice operator_chain_scan_row(struct operator_node *scan, struct slice name)
+{
+    return version_take(scan, operator_chain_load(scan, 'r', name)).row;
+}
+
 /* Returns the version of the current record, and replaces node->value with it. */
 static struct version version_put(struct operator_node *node)
 {
@@ -149,6 +154,7 @@ static void normalize(struct operator_node *node, struct slice name, bool has_ro
         has_row = false;
     }
     const struct operator_origin origin = origin_of(task, OPERATOR_NO_TIME);
+    node->name = name;
     if (!stored.data || !has_row || !slice_equal(old.row, new)) {
         if (stored.data)
             operator_chain_emit_bytes(node, old.row, SLICE_NULL, -1, &origin);
@@ -266,6 +272,7 @@ static bool sweep(struct operator_node *node)
     while (operator_chain_next(&cursor)) {
         struct version old = version_take(node, cursor.value);
         if (is_gone(node, &old)) {
+            node->name = operator_chain_skip(node, cursor.key, 1);
             operator_chain_emit_bytes(node, old.row, SLICE_NULL, -1, NULL);
             operator_chain_set(node, cursor.key, SLICE_NULL);
         }

@@ -159,14 +159,17 @@ void operator_chain_add(struct operator_node *node, struct slice key, struct sli
     set(node, key, value, true);
 }
 
-void operator_chain_add_weight(struct operator_node *node, struct slice key, int64_t weight)
+void operator_chain_add_weight(struct operator_node *node, struct slice key, int64_t weight,
+                               struct slice rest)
 {
-    uint8_t bytes[8];
+    struct text *value = &node->task->chain->value;
     struct slice old = operator_chain_get(node, key);
     uint64_t sum =
         (uint64_t)weight + (uint64_t)(old.data ? operator_chain_number_at(node, old, 0) : 0);
-    be64_put(bytes, sum ^ UINT64_C(1) << 63);
-    operator_chain_set(node, key, sum ? slice_make(bytes, sizeof(bytes)) : SLICE_NULL);
+    text_clear(value);
+    operator_chain_put_number(value, (int64_t)sum);
+    text_add(value, sum ? rest : SLICE_NULL);
+    operator_chain_set(node, key, sum ? operator_file_bytes(node->task, value) : SLICE_NULL);
 }
 
 /* --- cursors ---------------------------------------------------------------------------------- */

@@ -360,6 +360,10 @@ static uint32_t check(const char *select, const char *model, struct execution ex
     if (summary->waits && summary->input_count == 1) /* the last rows, and frames of ROWS */
         assert_in_range(RUN(job, "SELECT count(v) FROM log"), 3, strstr(select, "ROWS") ? 50 : 20);
     operator_close(job->task);
+    (void)RUN(job, "ATTACH '%s' AS file", job->path);
+    assert_int_equal(RUN(job, "SELECT count(*) FROM wide"),
+                     RUN(job, "SELECT count(wide) FROM state"));
+    (void)RUN(job, "DETACH file");
     assert_int_equal(unlink(job->path), 0);
     assert_int_equal(sqlite3_close(job->db), SQLITE_OK);
     operator_plan_free(job->plan);
@@ -393,6 +397,10 @@ static void test_results_equal_those_of_a_batch(void **state)
         {"SELECT a.id, b.id, b.v FROM a LEFT JOIN b ON a.k = b.k AND a.v < b.v"},
         {"SELECT a.id, b.id, a.v FROM a RIGHT JOIN b ON a.k = b.v"},
         {"SELECT a.id, b.id, b.v FROM a FULL JOIN b ON a.k = b.k AND a.v = b.v"},
+        {"SELECT a.id, b.id, b.v FROM a JOIN b ON a.v = b.v AND a.k - 1 <= b.k AND a.id + 2 >= "
+         "b.id"},
+        {"SELECT a.id, b.id, b.v FROM a JOIN b ON a.k = b.k AND a.v + 9223372036854775804 > b.v "
+         "AND a.v + b.v = 5"},
         {"SELECT a.id, b.id, a.w FROM a JOIN b ON a.v = b.id"},
         {"SELECT a.id, b.id, b.w FROM a LEFT JOIN b ON a.v + 1 = b.id AND b.k > 0 WHERE a.v < 5"},
         {"SELECT a.id, c.id, c.w FROM a JOIN b ON a.v = b.id JOIN a c ON b.v = c.id"},

@@ -27,7 +27,7 @@ static size_t page_size(size_t level)
 }
 
 /* Returns up to eight bytes as a big-endian number that is padded with zeros. */
-static uint64_t number_of(const uint8_t *bytes, size_t size)
+static inline uint64_t number_of(const uint8_t *bytes, size_t size)
 {
     if (size >= 8)
         return be64_get(bytes);
@@ -46,9 +46,14 @@ static struct slot slot_of(struct slice key, struct operator_entry *entry)
                          key.size > 8 ? number_of(key.data + 8, key.size - 8) : 0, entry};
 }
 
-static unsigned __int128 start_of(const struct slot *slot)
+static bool is_before(const struct slot *slot, const struct slot *wanted, struct slice key,
+                      bool is_after)
 {
-    return (unsigned __int128)slot->high << 64 | slot->low;
+    if (slot->high != wanted->high)
+        return slot->high < wanted->high;
+    if (slot->low != wanted->low)
+        return slot->low < wanted->low;
+    return slice_compare(operator_chain_entry_key(slot->entry), key) < (int)is_after;
 }
 
 /* Returns the number of slots before the gap. */
@@ -56,18 +61,20 @@ static size_t rank(const struct operator_page *page, const struct slot *wanted, 
                    bool is_after)
 {
     const struct slot *slots = page->slots;
-    unsigned __int128 start = start_of(wanted);
     size_t low = 0, high = page->count;
     /* Counting has no branch to mispredict, and its loads do not wait for each other. */
     for (size_t i = 3; i < high; i += 4)
-        low += start_of(&slots[i]) < start ? 4 : 0;
+        low += slots[i].high < wanted->high;
+    low *= 4;
     for (size_t i = low, end = MIN(low + 3, high); i < end; i++)
-        low += start_of(&slots[i]) < start;
-    for (high = low; high < page->count && start_of(&slots[high]) == start;)
-        high++;
+        low += slots[i].high < wanted->high;
+    if (low == high || slots[low].high != wanted->high)
+        return low;
+    if (low + 1 < high && slots[low + 1].high != wanted->high)
+        high = low + 1;
     while (low < high) {
         size_t middle = (low + high) / 2;
-        if (slice_compare(operator_chain_entry_key(slots[middle].entry), key) < (int)is_after)
+        if (is_before(&slots[middle], wanted, key, is_after))
             low = middle + 1;
         else
             high = middle;
@@ -95,7 +102,8 @@ static bool descend(const struct operator_tree *tree, struct slice key, bool is_
             page = page->children[index - 1];
         } else if (index > 0) {
             out->before = page->slots[index - 1].entry;
-            return start_of(&page->slots[index - 1]) == start_of(&wanted);
+            return page->slots[index - 1].high == wanted.high &&
+                   page->slots[index - 1].low == wanted.low;
         }
     }
     return false;

@@ -347,6 +347,10 @@ void operator_file_open(struct operator_task *task)
     (void)operator_file_check(task, pragmas ? result : SQLITE_NOMEM);
     operator_file_execute(task, pragmas);
     sqlite3_free(pragmas);
+    /* Each write of a chain changes many pages, and a checkpoint copies only their last versions.
+     */
+    if (task->plan->kind == OPERATOR_CHAIN)
+        operator_file_execute(task, "PRAGMA wal_autocheckpoint = 4000");
     if (!task->err)
         (void)operator_file_check(task, operator_table_add_all(connection));
     schema_check(task);

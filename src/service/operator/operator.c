@@ -252,7 +252,7 @@ enum err operator_open(const struct operator_options *options, struct operator_t
     }
     task->options = *options;
     task->options.path = path;
-    task->options.step_size = MAX(options->step_size, (size_t)STEP_SIZE_MIN);
+    operator_set_step_size(task, options->step_size);
     task->plan = options->plan;
     arena_init(&task->arena, 0);
     arena_init(&task->group_arena, 0);
@@ -442,6 +442,11 @@ static void describe(struct operator_task *task, struct operator_result *out)
                       : operator_progress_due(task, pending_ms);
     int64_t write_ms = task->chain ? operator_chain_schedule(task) : OPERATOR_NEVER;
     out->due_ms = MIN(out->due_ms, write_ms);
+}
+
+void operator_set_step_size(struct operator_task *task, size_t size)
+{
+    task->options.step_size = MAX(size, (size_t)STEP_SIZE_MIN);
 }
 
 enum err operator_step(struct operator_task *task, const struct operator_step *step,

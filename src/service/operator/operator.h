@@ -346,6 +346,7 @@ struct operator_result {
     int64_t due_ms;
 };
 
+void operator_set_step_size(struct operator_task *task, size_t size); /* between steps */
 /* Evaluates one step, which the caller then commits or rolls back. */
 NODISCARD enum err operator_step(struct operator_task *task, const struct operator_step *step,
                                  struct operator_result *out);

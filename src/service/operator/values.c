@@ -20,23 +20,36 @@ static bool has_bytes(const struct query_value *value)
     return value->type == SQLITE_TEXT || value->type == SQLITE_BLOB;
 }
 
+/* Returns the end of the bytes that precede those of a text or blob. */
+static inline uint8_t *head_put(uint8_t *at, const struct query_value *value)
+{
+    *at = value->type;
+    for (size_t i = 1; value->mark && i < COUNT_OF(marks); i++)
+        *at |= value->mark == marks[i] ? (uint8_t)(i << 3) : 0;
+    if (value->type == SQLITE_NULL)
+        return at + 1;
+    if (value->type != SQLITE_FLOAT)
+        return at + 1 +
+               varint_i64_put(at + 1,
+                              has_bytes(value) ? (int64_t)value->bytes.size : value->integer);
+    le64_put(at + 1, (uint64_t)value->integer);
+    return at + 9;
+}
+
 void operator_values_put(struct text *out, const struct query_value *values, size_t count)
 {
     for (const struct query_value *value = values; value < values + count; value++) {
-        uint8_t head[1 + VARINT_U64_SIZE_MAX] = {value->type};
-        size_t size = 1;
-        for (size_t i = 1; value->mark && i < COUNT_OF(marks); i++)
-            head[0] |= value->mark == marks[i] ? (uint8_t)(i << 3) : 0;
-        if (value->type == SQLITE_FLOAT) {
-            le64_put(head + 1, (uint64_t)value->integer);
-            size += 8;
-        } else if (value->type != SQLITE_NULL) {
-            size += varint_i64_put(head + 1,
-                                   has_bytes(value) ? (int64_t)value->bytes.size : value->integer);
+        struct slice bytes = has_bytes(value) ? value->bytes : SLICE_NULL;
+        uint8_t head[1 + VARINT_U64_SIZE_MAX];
+        /* Most texts are reused and have room, and two calls would cost more than the value. */
+        if (!out->failed && out->capacity - out->size > sizeof(head) + bytes.size) {
+            uint8_t *end = slice_put(head_put((uint8_t *)out->data + out->size, value), bytes);
+            *end = 0;
+            out->size = (size_t)(end - (uint8_t *)out->data);
+        } else {
+            text_add(out, slice_make(head, (size_t)(head_put(head, value) - head)));
+            text_add(out, bytes);
         }
-        text_add(out, slice_make(head, size));
-        if (has_bytes(value))
-            text_add(out, value->bytes);
     }
 }
 
@@ -46,7 +59,7 @@ void operator_values_put_integer(struct text *out, int64_t integer)
     operator_values_put(out, &value, 1);
 }
 
-static bool take(struct slice *bytes, struct query_value *out)
+static INLINE bool take(struct slice *bytes, struct query_value *out)
 {
     if (bytes->size == 0 || bytes->data[0] >> 3 >= (int)COUNT_OF(marks))
         return false;
