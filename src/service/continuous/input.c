@@ -215,9 +215,14 @@ static enum err batch_take(const struct collection *collection, struct continuou
     return err;
 }
 
+static size_t size_max_of(const struct continuous_task *task)
+{
+    return MAX(task->step_size, task->has_loan ? task->loan_size / 2 : 0);
+}
+
 static size_t room_of(const struct continuous_task *task, const struct continuous_reads *reads)
 {
-    return task->step_size - MIN(reads->size + reads->decoded_size, task->step_size);
+    return size_max_of(task) - MIN(reads->size + reads->decoded_size, size_max_of(task));
 }
 
 /* Handles a batch or a range that cannot be read. The records before it are processed first. */
@@ -408,7 +413,7 @@ void continuous_input_begin(struct continuous_task *task, struct continuous_read
     *reads = (struct continuous_reads){0};
     arena_init(&reads->arena, 0);
     /* malloc() keeps one large chunk for the next step, but gives many small ones to the kernel. */
-    reads->arena.size_first = task->step_size;
+    reads->arena.size_first = size_max_of(task);
     codec_output_init(&reads->unpacked, task->job.meter.memory->budget->size_max / UNPACKED_SHARE);
     text_init(&reads->scratch);
 }

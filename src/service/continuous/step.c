@@ -23,6 +23,27 @@ enum err continuous_step_fail(struct continuous_task *task, enum err err)
     return result;
 }
 
+/* A small step spends most of its time on its transaction, and on reading a batch that it takes
+ * only in part. */
+void continuous_step_borrow(struct continuous_task *task)
+{
+    struct continuous *continuous = task->query->continuous;
+    struct budget *budget = continuous->threads.host.memory->budget;
+    if (continuous->is_lent || task->loan_size <= task->step_size || budget_is_full(budget) ||
+        !budget_try(budget, task->loan_size, BUDGET_PASSES))
+        return;
+    continuous->is_lent = task->has_loan = true;
+}
+
+void continuous_step_repay(struct continuous_task *task)
+{
+    struct continuous *continuous = task->query->continuous;
+    if (!task->has_loan)
+        return;
+    budget_release(continuous->threads.host.memory->budget, task->loan_size);
+    continuous->is_lent = task->has_loan = false;
+}
+
 void continuous_step_note(struct continuous_task *task)
 {
     for (size_t i = 0; i < task->partition_count; i++) {
@@ -103,6 +124,8 @@ enum err continuous_step_evaluate(struct continuous_task *task, struct continuou
                                        .monotonic_ms = (int64_t)(task->look_ns / NS_PER_MS),
                                        .idle_from_ms = (int64_t)(task->idle_from_ns / NS_PER_MS)};
     bool pauses = task->query->definition->statement.options.on_error == SYNTAX_PAUSE_ON_ERROR;
+    operator_set_step_size(task->evaluator,
+                           MAX(task->step_size, task->has_loan ? task->loan_size : 0));
     for (;;) {
         enum err err = operator_step(task->evaluator, &step, &task->result);
         const struct operator_dead_letter *bad =

@@ -54,6 +54,7 @@
 #define STEP_SHARE        64 /* the steps on all threads read 1/n of the memory budget */
 #define STEP_SIZE_MIN     ((size_t)64 << 10)
 #define STEP_SIZE_MAX     ((size_t)8 << 20)
+#define LOAN_SHARE        16 /* a step with the loan produces 1/n of the budget, and reads half */
 #define DELAY_NS_MAX      (2 * NS_PER_S) /* a look that is later or slower suggests a frozen node */
 #define DISTURBED_IDLES                                                                            \
     3 /* after that, no partition is idle for this many times the option idle                      \
@@ -156,8 +157,13 @@ static void sizes_choose(struct continuous_task *task)
     size_t memory_size = threads->host.memory->budget->size_max;
     size_t step_size = MIN(memory_size / STEP_SHARE / threads->count_max, STEP_SIZE_MAX);
     task->step_size = MAX(step_size >> MIN(task->failure_count, STEP_HALVINGS_MAX), STEP_SIZE_MIN);
-    if (FAULT_POINT("continuous: steps are as small as after many failures"))
+    /* A task that ran ahead of the others of its query would only make their state grow. */
+    bool may_borrow = task->failure_count == 0 && task->query->task_count == 1;
+    task->loan_size = may_borrow ? MIN(memory_size / LOAN_SHARE, STEP_SIZE_MAX) : 0;
+    if (FAULT_POINT("continuous: steps are as small as after many failures")) {
         task->step_size = STEP_SIZE_MIN;
+        task->loan_size = 0;
+    }
     task->cache_size =
         MAX(memory_size / QUERY_MEMORY_SHARE / CACHE_SHARE / task->query->continuous->task_count,
             CACHE_SIZE_MIN);
@@ -227,6 +233,7 @@ static bool close_next(struct continuous_task *task)
     continuous_lake_discard(task);
     continuous_output_clear(task);
     held_update(task);
+    continuous_step_repay(task);
     if (task->port.is_in_transaction)
         call(task, continuous_port_claim);
     else if (task->evaluator)
@@ -423,6 +430,7 @@ static bool stage_begin(struct continuous_task *task)
         return false;
     case CONTINUOUS_STAGE_STEP:
         stall_watch(task);
+        continuous_step_borrow(task);
         submit(task, continuous_step_run);
         return false;
     case CONTINUOUS_STAGE_COMMIT:
@@ -471,6 +479,7 @@ static enum continuous_stage step_end(struct continuous_task *task)
         return CONTINUOUS_STAGE_DELIVER;
     continuous_output_clear(task);
     held_update(task);
+    continuous_step_repay(task);
     if (continuous_lake_is_unsettled(task))
         return CONTINUOUS_STAGE_DELIVER;
     if (task->is_stepping)

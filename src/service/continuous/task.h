@@ -194,6 +194,8 @@ struct continuous_task {
     struct continuous_follow_addition *addition; /* of a failed step, or NULL */
     size_t cache_size;
     size_t step_size;
+    size_t loan_size; /* replaces step_size while has_loan is set */
+    bool has_loan;
     struct operator_task *evaluator;
     struct operator_mark mark;
     bool is_file_old;       /* tombstones that the file lacks may have been removed */
@@ -310,6 +312,9 @@ bool continuous_step_is_whole(const struct continuous_task *task,
 NODISCARD enum err continuous_step_finish(struct continuous_task *task);
 /* Reports an error of the operator as the task's failure. */
 enum err continuous_step_fail(struct continuous_task *task, enum err err);
+/* On core 0: lets the next steps be larger if no other task has the loan, and ends that. */
+void continuous_step_borrow(struct continuous_task *task);
+void continuous_step_repay(struct continuous_task *task);
 /* Copies the positions and the size of the state from the operator, after its commit. */
 void continuous_step_note(struct continuous_task *task);
 

@@ -116,7 +116,7 @@ static void entry_release(struct operator_entry *entry)
     free(entry);
 }
 
-/* Such an entry only says that a key is absent, and cursors would have to pass it. */
+/* Such an entry only records that a key is absent, and cursors would have to pass it. */
 static bool is_useless(const struct operator_entry *entry)
 {
     return !entry->is_present && !entry->is_stored && entry->range == OPERATOR_RANGE_UNKNOWN;

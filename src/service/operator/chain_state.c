@@ -35,7 +35,7 @@ static struct operator_entry *find(struct operator_cache *cache, struct slice ke
     return operator_chain_tree_find(&cache->tree, key, &cache->gap);
 }
 
-/* The same for a key that is likely to be the last one that was found. */
+/* Like find(), but skips the search if the previous one has found this key. */
 static struct operator_entry *find_again(struct operator_cache *cache, struct slice key)
 {
     struct operator_entry *last = cache->gap.before;

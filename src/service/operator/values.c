@@ -20,7 +20,7 @@ static bool has_bytes(const struct query_value *value)
     return value->type == SQLITE_TEXT || value->type == SQLITE_BLOB;
 }
 
-/* Returns the end of the bytes that precede those of a text or blob. */
+/* Writes a value, but only the size of a text or blob. Returns the end. */
 static inline uint8_t *head_put(uint8_t *at, const struct query_value *value)
 {
     *at = value->type;
@@ -41,7 +41,7 @@ void operator_values_put(struct text *out, const struct query_value *values, siz
     for (const struct query_value *value = values; value < values + count; value++) {
         struct slice bytes = has_bytes(value) ? value->bytes : SLICE_NULL;
         uint8_t head[1 + VARINT_U64_SIZE_MAX];
-        /* Most texts are reused and have room, and two calls would cost more than the value. */
+        /* The buffer usually has room, and two calls would cost more than the value. */
         if (!out->failed && out->capacity - out->size > sizeof(head) + bytes.size) {
             uint8_t *end = slice_put(head_put((uint8_t *)out->data + out->size, value), bytes);
             *end = 0;
