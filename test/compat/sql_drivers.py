@@ -101,14 +101,13 @@ def plain(rows):
 
 class DriversTest(postgres.PostgresCase):
     maxDiff = None
-    options = ""
 
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
         control = cls.enterClassContext(peers.postgresql())
-        cls.control, cls.leat = (f"postgresql://127.0.0.1:{port}/postgres?user=postgres{options}"
-                                 for port, options in ((control, ""), (cls.port, cls.options)))
+        cls.control, cls.leat = (f"postgresql://127.0.0.1:{port}/postgres?user=postgres"
+                                 for port in (control, cls.port))
         rows = [{"id": n + 1, **{name: VALUES[name][n] for name in VALUES}} for n in range(3)]
         rows.append({"id": 4, **dict.fromkeys(VALUES)})
         test = cls()
@@ -292,6 +291,10 @@ class DriversTest(postgres.PostgresCase):
                     "indexes": [line.split("|")[1::3] for line in lines(r"\di")],
                     **{command: lines(command) for command in (r"\df", r"\dT", r"\ds")}}
         self.compare(ask)
+
+
+class DialectTest(DriversTest):
+    dialect = "postgres"
 
 
 if __name__ == "__main__":

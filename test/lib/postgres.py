@@ -152,10 +152,13 @@ def psql(port, *commands, options="user=guest"):
 class PostgresCase(sql.SqlCase):
     """A server without logins."""
 
+    dialect = None
+
     @classmethod
     def serve(cls, **options):
         cls.port = leatd.free_port()
         cls.settings = f'postgres: "127.0.0.1:{cls.port}"\n'
+        cls.settings += f"sql_dialect: {cls.dialect}\n" if cls.dialect else ""
         super().serve(**options)
 
     def client(self, user="postgres"):

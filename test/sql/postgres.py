@@ -153,14 +153,15 @@ class TypesTest(Case):
     def test_arrays(self):
         first = {"i": -7, "t": 'a "b",\\', "b": True, "y": "AP8=", "d": "0.10",
                  "day": "2026-12-24", "at": "2026-07-01T10:00:00.000012Z"}
-        topic = self.topic([first, {"i": 1, "t": "NULL", "b": False, "y": "", "d": "1",
+        topic = self.topic([first | {"s": "1"}, {"i": 1, "t": "NULL", "b": False, "y": "", "d": "1",
                                     "day": "1969-12-31", "at": "2026-07-01T10:00:00Z"}])
         connection, client = self.connect(), self.client()
 
         def offsets(condition, *values):
             return [row[0] for row in connection.execute(
                 f"SELECT _offset FROM {topic} WHERE {condition}", values)]
-        for condition in "i = ANY('{-7, 2}')", """i = ANY('{"-7"}')""", "b = ANY('{t}')":
+        for condition in ("i = ANY('{-7, 2}')", """i = ANY('{"-7"}')""", "b = ANY('{t}')",
+                          "s = ANY('{a,1}')"):
             self.assertEqual(offsets(condition), [0], condition)  # the fields have no type yet
         connection.execute(f"CREATE SOURCE {topic} (i INTEGER, t TEXT, b BOOLEAN, y BYTES, "
                            "d DECIMAL(5, 2), day DATE, at TIMESTAMP(6))")
@@ -408,6 +409,14 @@ class PsqlTest(Case):
                 connection.execute(text)
         case.eventually(lambda: '"tool" failed: There is no table pg_catalog.pg_trigger.'
                         in self.server.tail(), postgres.TIMEOUT_S)
+
+
+class DialectTest(PsqlTest):
+    """The catalog and the arrays are translated into SQL that both dialects accept."""
+
+    dialect = "postgres"
+    test_arrays = TypesTest.test_arrays
+    test_the_spellings_of_drivers = TypesTest.test_the_spellings_of_drivers
 
 
 if __name__ == "__main__":

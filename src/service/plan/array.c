@@ -205,8 +205,10 @@ bool plan_array_list(struct binder *binder, struct syntax_expr *in)
             continue;
         struct slice form = bare_form(
             element, plan_node_is(element, "t true f false") ? SYNTAX_BOOLEAN : SYNTAX_ANY);
-        if (form.data)
-            last = last->next = bare_node(binder, form);
+        if (!form.data)
+            continue;
+        last = last->next = bare_node(binder, form);
+        last->type = BINDER_TYPE(ANY); /* the strings must not be converted to its type */
     }
     in->query = NULL;
     return true;

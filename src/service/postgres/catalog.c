@@ -449,6 +449,9 @@ static bool replace_alias(struct place *at, const struct syntax_token *token)
     text_add_text(at->all->out, is_shown ? "(SELECT _shown FROM " : "(SELECT _oid FROM ");
     add_template(at->all, entry, &operand);
     text_add_text(at->all->out, ")");
+    struct syntax_token after = peek(at);
+    if (is_whole_item(at) && !is(&after, "AS"))
+        text_add_format(at->all->out, " AS %s", entry->name);
     return true;
 }
 

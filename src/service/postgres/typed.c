@@ -21,7 +21,7 @@ struct cast {
 
 /* --- casts ------------------------------------------------------------------------------------ */
 
-/* Takes the words, which are separated by spaces, only if all of them follow. */
+/* Takes a phrase such as "pg_catalog ." if the text begins with it. */
 static bool take(struct slice *rest, const char *words)
 {
     struct slice ahead = *rest;
