@@ -21,6 +21,7 @@ OVER_WINDOWS = (
     "SELECT shop, sum(total) AS s FROM {t} GROUP BY window_start, shop ORDER BY s DESC LIMIT 1",
     "SELECT shop, total FROM {t} ORDER BY total DESC LIMIT 1 OFFSET 1",
     "SELECT DISTINCT shop FROM {t}",
+    "SELECT shop, total FROM {t} ORDER BY total DESC, shop",
     f"SELECT shop, rank() OVER (ORDER BY s DESC) AS place FROM ({SUMS})",
     "SELECT shop, sum(total) OVER (PARTITION BY shop ORDER BY ts) AS running FROM {t}",
     f"SELECT shop FROM (SELECT *, row_number() OVER (ORDER BY s) AS n FROM ({SUMS})) WHERE n = 1",
@@ -80,7 +81,10 @@ class WindowsTest(LawCase):
             names = [self.start(select.format(t=window, u=window)) for window in windows]
             for name, window in zip(names, windows, strict=True):
                 with self.subTest(select=select, window=window):
-                    self.assertCountEqual(self.written(name, len(wanted)), wanted)
+                    check = self.assertEqual if select.endswith("shop") else self.assertCountEqual
+                    check(self.written(name, len(wanted)), wanted)
+                    self.assertIn({"plan": "output: final records"}, self.rows(
+                        "EXPLAIN CREATE MATERIALIZED VIEW e AS " + select.format(t=window, u=window)))
 
     def test_sessions_are_windows_of_their_keys(self):
         select = ("SELECT shop, count(*) AS n FROM SESSION({} PARTITION BY shop, ts, 1000) "
@@ -166,6 +170,14 @@ class JoinsTest(LawCase):
                 self.assertCountEqual(self.written(name, len(wanted)), wanted, (order, condition))
         self.refused(f"CREATE MATERIALIZED VIEW j AS {select} WHERE a.id = b.id OR b.x = c.x", 400,
                      "would compare all rows")
+
+
+class SyntaxTest(LawCase):
+    def test_a_view_reports_the_syntax_error_of_its_select(self):
+        for select, words in (("SELECT v frm t", 'near "t"'),
+                              ("SELECT 1 FROM t a JOIN t WITHIN 1", "BETWEEN"),
+                              ("SELECT mode() WITHIN GROUP (ORDER BY v) FROM t", "WITHIN GROUP")):
+            self.refused(f"CREATE MATERIALIZED VIEW v AS {select}", 400, words)
 
 
 class KeysTest(LawCase):

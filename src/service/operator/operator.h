@@ -40,8 +40,9 @@ struct operator_plan_request {
                          struct diag *diag);
     void *arg;
     struct query_meter *meter;
-    bool is_legacy; /* a node of the cluster can load only plans of version 1 */
-    bool has_0_4;   /* a node of the cluster runs version 0.4 or an earlier one */
+    bool is_legacy;    /* a node of the cluster can load only plans of version 1 */
+    bool has_0_4;      /* a node of the cluster runs version 0.4 or an earlier one */
+    bool needs_stages; /* no other operator is chosen, which must not change the result */
     const struct operator_plan *earlier; /* whose state the query must keep, or NULL */
 };
 /* Chooses the operator. SQLite must be initialized. Errors, all described in error: ERR_INVALID for

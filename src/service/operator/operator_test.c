@@ -27,6 +27,7 @@ static struct os os = {.ops = &os_ops};
 static struct query_meter meter = {.os = &os, .memory = &memory};
 static char directory[] = "/tmp/leat-operator-XXXXXX";
 static uint64_t seed = 1;
+static bool needs_stages;
 
 static int64_t draw(int64_t count)
 {
@@ -62,7 +63,8 @@ static struct operator_plan *plan_of(const char *options, const char *select,
             SLICE_LITERAL("CREATE SOURCE t (k, v, ts INTEGER, WATERMARK FOR ts AS ts - 20)"),
             &source, error),
         ERR_OK);
-    const struct operator_plan_request request = {&statement, describe, &source, .meter = &meter};
+    const struct operator_plan_request request = {&statement, describe, &source, .meter = &meter,
+                                                  .needs_stages = needs_stages};
     if (syntax_parse(&arena,
                      slice_text(format("CREATE MATERIALIZED VIEW v %s AS %s", options, select)),
                      &statement, error) ||
@@ -323,10 +325,15 @@ static void check(const char *kind, const char *select, bool is_parallel)
                 &error);
     if (!plan)
         fail_msg("%s: %s", select, error.diag.text);
-    assert_string_equal(plan->summary.kind, kind);
+    bool is_staged = needs_stages;
+    needs_stages = false;
+    struct operator_plan *fast = plan_of("", select, &error);
+    needs_stages = is_staged;
+    assert_int_equal(plan->summary.is_changing, fast->summary.is_changing);
+    assert_string_equal(plan->summary.kind, needs_stages ? "chain" : kind);
     assert_int_equal(sqlite3_open(":memory:", &db), 0);
     for (size_t i = 0; i < plan->summary.input_count; i++)
-        generate(db, (const char *)plan->summary.inputs[i].name.data, &inputs[i], plan,
+        generate(db, (const char *)plan->summary.inputs[i].name.data, &inputs[i], fast,
                  &late_count);
     for (int number = 0; number < (plan->summary.is_split ? 6 : is_parallel ? 3 : 1); number++) {
         struct job job;
@@ -342,7 +349,9 @@ static void check(const char *kind, const char *select, bool is_parallel)
         letters_size += job.reasons.size;
         job_deinit(&job);
     }
-    assert_int_equal(letters_size, late_count * strlen("late "));
+    /* A stage never sees a late record that a condition before it has dropped. */
+    assert_in_range(letters_size / strlen("late "),
+                    needs_stages && strstr(select, "WHERE") ? 0 : late_count, late_count);
     compare(db, plan, &output);
     sqlite3_close(db);
     for (size_t i = 0; i < COUNT_OF(inputs); i++)
@@ -350,6 +359,7 @@ static void check(const char *kind, const char *select, bool is_parallel)
     topic_clear(&by_key);
     topic_clear(&output);
     operator_plan_free(plan);
+    operator_plan_free(fast);
 }
 
 #define PICK(...) ((const char *[]){__VA_ARGS__})[draw(COUNT_OF(((const char *[]){__VA_ARGS__})))]
@@ -476,8 +486,9 @@ static void examples_give_their_records(void **state)
             R(a, 0, 1) R(a, 0, 4) R(a, 0, 9) R(a, 0, 20) "10000", "1=14 20=25 ");
     example("", "SELECT v, json(k) AS j FROM t", R(1, true, 1) R(x, 1, 2) R(2, [1], 3),
             "={\"v\":true,\"j\":1} ={\"v\":[1],\"j\":2} sql_error ");
-    example("", "SELECT *, k AS _key FROM t WHERE v = 2", R(a, 1, 1) "{\"v\":2,\"k\":7,\"z\":0}",
-            "7={\"v\":2,\"k\":7,\"z\":0} ");
+    if (!needs_stages) /* only pass copies records */
+        example("", "SELECT *, k AS _key FROM t WHERE v = 2",
+                R(a, 1, 1) "{\"v\":2,\"k\":7,\"z\":0}", "7={\"v\":2,\"k\":7,\"z\":0} ");
     example("",
             "SELECT group_concat(json(k)) AS _value FROM TUMBLE(t, ts, 10) GROUP BY window_start",
             R(1, 0, 1) R(x, 0, 2) R(2, 0, 3) "10000", "0=1,2 sql_error ");
@@ -602,6 +613,18 @@ static void a_keyed_task_waits_for_idle_senders_after_its_start(void **state)
 #define RANKED(columns, over)                                                                      \
     "(SELECT " columns "*, row_number() OVER (" over ") AS n FROM t) WHERE n <= 2"
 
+static int stages_begin(void **state)
+{
+    needs_stages = true;
+    return 0;
+}
+
+static int stages_end(void **state)
+{
+    needs_stages = false;
+    return 0;
+}
+
 static void refusals_give_their_reason(void **state)
 {
     static const char *const all[][2] = {
@@ -671,6 +694,9 @@ int main(void)
         cmocka_unit_test(examples_give_their_records),
         cmocka_unit_test(a_keyed_task_waits_for_idle_senders_after_its_start),
         cmocka_unit_test(generated_queries_equal_the_batch_query),
+        cmocka_unit_test_setup_teardown(examples_give_their_records, stages_begin, stages_end),
+        cmocka_unit_test_setup_teardown(generated_queries_equal_the_batch_query, stages_begin,
+                                        stages_end),
         cmocka_unit_test(a_full_step_is_followed_by_another),
         cmocka_unit_test(a_join_merges_the_rows_in_memory_and_in_the_file),
         cmocka_unit_test(state_stays_level_over_100_spans)};

@@ -363,12 +363,7 @@ static void plan_select(struct operator_planner *planner)
     if (!planner->top || planner->select.tokens.text.size > OPERATOR_SELECT_SIZE_MAX)
         OPERATOR_REFUSE(planner, 0, "A continuous query is a SELECT of at most 64 KiB.");
     for (uint32_t at = 0; at < planner->select.tokens.count; at++)
-        if (operator_plan_is(planner, at, "MATCH_RECOGNIZE"))
-            OPERATOR_REFUSE(
-                planner, at,
-                "MATCH_RECOGNIZE is not supported. Write a pattern as a join or as NOT EXISTS, "
-                "with b.ts BETWEEN a.ts AND a.ts + INTERVAL '5' MINUTE.");
-        else if (operator_plan_is(planner, at, "IN") && !operator_plan_is(planner, at + 1, "("))
+        if (operator_plan_is(planner, at, "IN") && !operator_plan_is(planner, at + 1, "("))
             OPERATOR_REFUSE(planner, at, "In a continuous query, write IN (SELECT ... FROM name).");
     inputs_add(planner);
     if (!planner->err)

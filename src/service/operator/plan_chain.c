@@ -436,6 +436,7 @@ void operator_plan_chain(struct operator_planner *planner, struct slice saved)
     while (last->kind == PLAN_MAP)
         last = &chain->stages[last->inputs[0]];
     plan->summary.is_ordered = last->kind == PLAN_OVER && last->key_count + last->call_count == 0;
+    plan->summary.is_ordered |= last->kind == PLAN_TOP && last->limit == PLAN_CHAIN_ALL;
     plan->is_copy = false;
     operator_plan_connect(planner);
     stages_check(planner);

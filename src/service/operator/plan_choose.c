@@ -10,18 +10,6 @@ static enum err refuse(struct syntax_error *error, const char *message)
     return ERR_INVALID;
 }
 
-/* The planner knows the forms that replace those of other dialects, so its message is preferred to
- * that of the parser. */
-static void explain_refusal(const struct operator_plan_request *request, struct syntax_error *error)
-{
-    struct operator_planner planner = {.request = request, .meter = request->meter, .version = 1};
-    struct operator_plan *plan = NULL;
-    struct syntax_error own;
-    if (operator_plan_make(&planner, request->statement->text, &plan, &own) == ERR_INVALID)
-        *error = own;
-    operator_plan_free(plan);
-}
-
 static enum err plan_bound(struct operator_binding *binding, int64_t version,
                            struct operator_plan **out, struct syntax_error *error)
 {
@@ -74,6 +62,9 @@ static void plan_improve(struct operator_binding *binding, struct operator_plan 
     const struct operator_plan_request *request = binding->request;
     struct operator_plan *chain = NULL;
     struct syntax_error error;
+    /* A chain would write only the known fields of a record that must be copied. */
+    if ((*plan)->is_copy && !binding->is_uncorrected)
+        return;
     if (request->is_legacy || (request->earlier && request->earlier->kind != OPERATOR_CHAIN) ||
         !(scans_table(*plan) || joins_debezium(*plan)) || plan_chain(binding, &chain, &error))
         return;
@@ -88,7 +79,8 @@ static enum err plan_choose(struct operator_binding *binding, struct operator_pl
                             struct syntax_error *error)
 {
     enum err err = plan_bound(binding, binding->is_extended ? OPERATOR_PLAN_TYPED : 1, out, error);
-    bool is_misfit = operator_plan_is_misfit(&binding->bound.tree) ||
+    bool is_misfit = binding->request->needs_stages ||
+                     operator_plan_is_misfit(&binding->bound.tree) ||
                      binding->request->statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
     if (!err && !is_misfit)
         plan_improve(binding, out);
@@ -138,8 +130,6 @@ static enum err plan_new(struct operator_binding *binding, struct operator_plan 
     const struct operator_plan_request *request = binding->request;
     struct operator_plan *plan = NULL;
     enum err err = operator_plan_bind(binding, request->statement, error);
-    if (err == ERR_INVALID && !binding->bound.is_parsed)
-        explain_refusal(request, error);
     if (!err)
         err = plan_choose(binding, &plan, error);
     if (!err && !plan->summary.note)

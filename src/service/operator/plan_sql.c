@@ -250,18 +250,10 @@ static const char *hint_for(const char *message)
     static const struct {
         const char *part, *hint;
     } hints[] = {
-        {"near \"TUMBLING\"", tumble},
         {"function: TUMBLE", tumble},
-        {"near \"HOPPING\"", hop},
         {"function: HOP", hop},
-        {"near \"SESSION\"", session},
         {"function: SESSION", session},
-        {"near \"WITHIN\"",
-         "Write the span in ON: b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' HOUR."},
-        {"near \"SYSTEM_TIME\"", "To join the newest record of each key, use LATEST(topic)."},
         {"function: latest_by_offset", "LATEST(topic) has the newest record of each key."},
-        {"near \"ILIKE\"", "LIKE ignores the case of ASCII letters."},
-        {"token: \":\"", "To convert a value, write CAST(value AS type)."},
     };
     for (size_t i = 0; i < COUNT_OF(hints); i++)
         if (strcasestr(message, hints[i].part))

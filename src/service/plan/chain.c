@@ -313,12 +313,21 @@ struct chain_columns plan_chain_query(struct chain_builder *builder,
 static void sort_output(struct chain_builder *builder, struct result *result)
 {
     const struct syntax_order *order = builder->plan->tree.query->order;
-    const struct chain_top top = {.order = order, .order_columns = result->order_columns};
-    if (!plan_chain_is_in_time_order(builder, &result->rows, &top))
+    struct chain_top top = {
+        .order = order, .order_columns = result->order_columns, .limit = PLAN_CHAIN_ALL};
+    if (plan_chain_is_in_time_order(builder, &result->rows, &top)) {
+        (void)plan_chain_sort(builder, &result->rows, &top);
+        return;
+    }
+    const char *note = builder->note;
+    top.keeps_label = plan_chain_frame_keys(builder, &result->rows, &top.keys);
+    builder->note = note;
+    if (!plan_chain_has_window(builder, &result->rows, top.keys))
         plan_chain_refuse(builder, order->expr,
-                          "A continuous query can be ordered only by its event time, ascending. "
-                          "Add LIMIT to keep the first rows, or sort when you read the view.");
-    (void)plan_chain_sort(builder, &result->rows, &top);
+                          "A continuous query can be ordered only by its event time, ascending, or "
+                          "within each window. Add LIMIT to keep the first rows, or sort when you "
+                          "read the view.");
+    (void)plan_chain_top(builder, &result->rows, &top);
 }
 
 static struct chain_columns choose_key(struct chain_builder *builder, struct result *result)

@@ -12,6 +12,7 @@
 #define PLAN_CHAIN_COLUMN "leat_column"
 /* The table of a PLAN_PARTITION stage, whose columns are c0, c1 and so on. */
 #define PLAN_CHAIN_ROWS "leat_rows"
+#define PLAN_CHAIN_ALL  INT64_MAX /* the limit of a PLAN_TOP that sorts the rows of each window */
 #define PLAN_CHAIN_EACH_WINDOW                                                                     \
     "DISTINCT, LIMIT and OVER apply to each window separately. To apply them across windows, "     \
     "use EMIT CHANGES, or write the windows to a view and query that."

@@ -83,6 +83,25 @@ static bool choose_function(struct found *found)
     return false;
 }
 
+/* Computes the arguments for each row, so that an error costs that row and not its whole group. */
+static void prepare_arguments(struct chain_builder *builder, struct chain_scope *scope,
+                              const struct syntax_expr *call)
+{
+    struct chain_term filter = {.builder = builder, .scope = scope};
+    if (call->filter)
+        plan_chain_translate(&filter, call->filter);
+    if (builder->plan->is_uncorrected || filter.unstable || filter.missing)
+        return;
+    scope->guard = filter.sql;
+    for (const struct syntax_expr *operand = call->operands; operand; operand = operand->next) {
+        struct chain_term term = {.builder = builder, .scope = scope};
+        plan_chain_translate(&term, operand);
+        if (term.uses_own && !term.collated && !term.unstable)
+            plan_chain_know(builder, scope, operand, plan_chain_value(builder, scope, operand));
+    }
+    scope->guard = NULL;
+}
+
 /* Computes what a call reads, before its node is added. */
 static void prepare_call(struct chain_builder *builder, struct chain_scope *scope,
                          struct found *found, bool is_incremental)
@@ -92,8 +111,11 @@ static void prepare_call(struct chain_builder *builder, struct chain_scope *scop
     plan_chain_lift(builder, scope, expr);
     if (!is_incremental) {
         const struct function *function = function_find_name(expr->text);
+        const struct chain_known *known = scope->known;
+        prepare_arguments(builder, scope, expr);
         plan_chain_translate(&term, expr);
         plan_chain_require(&term);
+        scope->known = known;
         found->sql = term.sql;
         if (term.unstable)
             plan_chain_refuse(builder, term.unstable,

@@ -95,17 +95,40 @@ static bool is_table(const struct chain_relation *rows)
     return !rows->frames && (rows->is_table || plan_chain_is_changing(rows));
 }
 
+/* Returns how far a column of one side can be below the watermark when the join writes its row. */
+static int64_t lag_after(struct chain_builder *builder, const struct chain_node *join,
+                         struct chain_relation *const *sides, size_t side,
+                         const struct chain_column *column)
+{
+    const struct chain_fact *facts = NULL;
+    if (join->stage.is_changing || !join->times[side])
+        return CHAIN_UNBOUNDED;
+    plan_chain_copy_facts(builder, &facts, sides[side]->facts, false);
+    plan_chain_fact(builder, &facts, NULL, join->times[side], join->stage.time[side].lag_ms);
+    return plan_chain_lag(builder, facts, column);
+}
+
 static const struct chain_frame *frame_coalesce(struct chain_builder *builder,
                                                 struct chain_relation *rows,
+                                                struct chain_relation *const *sides,
                                                 const struct chain_frame *left,
                                                 const struct chain_frame *right)
 {
     struct chain_columns columns = {0};
+    const struct chain_node *join = rows->node;
+    while (join->stage.kind == PLAN_MAP)
+        join = join->inputs[0];
     for (size_t i = 0; i < BOUND_COUNT; i++) {
         struct chain_column *a = left->columns.list[i], *b = right->columns.list[i];
         struct chain_column *either = plan_chain_compute(
             builder, rows, plan_chain_format(builder, "coalesce(%s, %s)", a->ref, b->ref));
+        int64_t lags_ms[] = {lag_after(builder, join, sides, 0, a),
+                             lag_after(builder, join, sides, 1, b)};
         either->type = a->type;
+        either->is_window = true;
+        either->to_last_ms = a->to_last_ms;
+        if (MAX(lags_ms[0], lags_ms[1]) != CHAIN_UNBOUNDED)
+            plan_chain_fact(builder, &rows->facts, NULL, either, MAX(lags_ms[0], lags_ms[1]));
         plan_chain_add(builder, &columns, either);
     }
     return frame_new(builder, left->window, columns, NULL);
@@ -127,6 +150,6 @@ void plan_chain_frame_join(struct chain_builder *builder, const struct chain_lin
     rows->frames = keeps_right ? sides[1]->frames : NULL;
     for (const struct chain_frame *a = keeps_left ? sides[0]->frames : NULL; a; a = a->next)
         rows->frames = frame_new(builder, a->window, a->columns, rows->frames);
-    if (join == PLAN_FULL && plan_chain_frame_is_alike(left, right))
-        rows->frames = frame_coalesce(builder, rows, left, right);
+    if (join == PLAN_FULL && plan_chain_frame_is_alike(left, right) && !builder->err)
+        rows->frames = frame_coalesce(builder, rows, sides, left, right);
 }

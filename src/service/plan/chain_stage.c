@@ -310,7 +310,7 @@ void plan_chain_explain(const struct plan_chain *chain, size_t index, struct tex
     if (stage->kind == PLAN_JOIN)
         text_add_format(out, "%s %s", joins[stage->join], stage->is_lookup ? "lookup " : "");
     text_add_text(out, kinds[stage->kind]);
-    if (stage->kind == PLAN_TOP)
+    if (stage->kind == PLAN_TOP && stage->limit < PLAN_CHAIN_ALL)
         text_add_format(out, " %" PRId64, stage->limit);
     text_add_text(out, " of ");
     if (stage->kind == PLAN_SCAN)

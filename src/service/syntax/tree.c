@@ -33,6 +33,12 @@ void syntax_tree_expected(struct tree_parser *parser, const char *what)
     size_t size = MIN(text.size, (size_t)SHOWN_MAX);
     while (size > 0 && size < text.size && (text.data[size] & 0xc0) == 0x80)
         size--;
+    /* Without an alias before it, ksqlDB's WITHIN has been taken for one. */
+    if (syntax_state_is(parser, 0, "WITHIN") ||
+        (parser->at > 0 && syntax_token_is(&parser->list[parser->at - 1], "WITHIN")))
+        syntax_tree_refuse(parser, parser->at,
+                           "WITHIN is not supported. Write the span of a join in ON: b.ts BETWEEN "
+                           "a.ts AND a.ts + INTERVAL '1' HOUR.");
     if (parser->err)
         return;
     if (text.size == 0)
@@ -110,9 +116,12 @@ struct slice syntax_tree_alias(struct tree_parser *parser)
     if (syntax_state_take(parser, "AS"))
         return syntax_tree_name(parser);
     if (syntax_state_is(parser, 0, "MATCH_RECOGNIZE") && syntax_state_is(parser, 1, "("))
-        syntax_tree_refuse(parser, parser->at,
-                           "MATCH_RECOGNIZE is not supported. Use lag() OVER (...), or join the "
-                           "topic with itself.");
+        syntax_tree_refuse(
+            parser, parser->at,
+            "MATCH_RECOGNIZE is not supported. Use lag() OVER (...), NOT EXISTS, or a "
+            "join of the topic with itself.");
+    if (syntax_state_is(parser, 0, "WITHIN") && syntax_state_is(parser, 1, "GROUP"))
+        syntax_tree_refuse(parser, parser->at, "WITHIN GROUP is not supported.");
     if (syntax_state_is(parser, 0, "WINDOW") &&
         syntax_state_is(parser, 1, "TUMBLING HOPPING SESSION") && syntax_state_is(parser, 2, "("))
         syntax_tree_refuse(parser, parser->at,
