@@ -74,13 +74,15 @@ ONLY_SQLITE = {
     "bool": ["{text} GLOB {text}", "{int} IS {int}", "{text} > {int}", "NOT {int}",
              "i + j * 2 || j - 1 < i = j", "j || j * j ISNULL", "NOT i & 3 == j | 1 AND b"]}
 ONLY_POSTGRES = {
-    "int": ["strpos({text}, {text})", "greatest({int}, {int})", "mod({int}, {int})", "{int} + '2'",
+    "int": ["position({text} IN {text})", "length(CAST('x' || {text} AS CHAR))",
+            "strpos({text}, {text})", "greatest({int}, {int})", "mod({int}, {int})", "{int} + '2'",
             "ascii({text})", "{exact}::bigint", "{date} - {date}", "coalesce({int}, '5')",
             "r::numeric::bigint"],
     "real": ["coalesce({int}, {real})", "CASE WHEN {bool} THEN {int} ELSE {real} END",
              "exp({small})", "floor({int})", "sign({int})", "sign({real})", "trunc({real})",
              "{exact} * r", "log({real})", "{text}::numeric + r", "abs(r::numeric)"],
-    "text": ["{text} || r", "{text} || 1.50", "{text} || {bool}", "{bool}::text", "(r / 3)::text",
+    "text": ["(doc -> 'n')::text", "(doc -> 'l')::text", "trim(LEADING {text} FROM {text})",
+             "{text} || r", "{text} || 1.50", "{text} || {bool}", "{bool}::text", "(r / 3)::text",
              "concat({text}, {int}, {bool}, r)", "left({text}, {small})", "right({text}, {small})",
              "split_part({text}, {text}, {small})", "lpad({text}, {small}, {text})", "doc ->> -1",
              "regexp_replace({text}, 'l|,', 'x')", "reverse({text})", "repeat({text}, {small})",

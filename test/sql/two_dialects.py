@@ -181,6 +181,21 @@ class MeaningTest(DialectCase):
         self.assertIn("not an INTEGER",
                       self.sql(f"SELECT o.n FROM {topic}", dialect="postgres").text)
 
+    def test_a_condition_guards_the_next_one(self):
+        topic = self.source("(n INT)", {"n": 0}, {"n": 2}, {"n": 8}, {})
+        select = f"SELECT n <> 0 AND 4 / n > 1 AS a, n = 0 OR 4 / n > 1 AS b FROM {topic}"
+        wanted = [[0, 1], [1, 1], [0, 0], [None, None]]
+        self.assertEqual(self.ask(select), wanted)
+        rows = self.written(self.start(select, POSTGRES), 4)
+        self.assertEqual([list(row.values()) for row in rows], wanted)
+
+    def test_a_scalar_subquery_has_at_most_one_row(self):
+        topic = self.source("(n INT)", {"n": 1}, {"n": 2}, {"n": 3})
+        select = f"SELECT (SELECT b.n FROM {topic} b WHERE b.n > a.n) AS x FROM {topic} a"
+        self.assertEqual(self.ask(f"{select} WHERE n > 1"), [[3], [None]])
+        self.assertIn("more than one row", self.sql(select, dialect="postgres").text)
+        self.assertEqual(self.table(select), [[2], [3], [None]])
+
     def test_columns_and_names(self):
         topic = self.source("(k TEXT, n INT)", {"k": "a", "n": 1})
         for select, names in ((f"SELECT k, count(*), max(n) FROM {topic} GROUP BY k",

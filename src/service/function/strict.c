@@ -92,6 +92,14 @@ void function_strict_math(struct function_call *call)
         function_call_fail(call, "%s: an argument or the result is out of range", name);
 }
 
+void function_strict_single(struct function_call *call)
+{
+    if (sqlite3_value_int64(call->values[0]) > 1)
+        function_call_fail(call, "a subquery that is used as a value has more than one row");
+    else
+        sqlite3_result_int(call->context, 1);
+}
+
 /* --- casts ------------------------------------------------------------------------------------ */
 
 void function_strict_whole(struct function_call *call)

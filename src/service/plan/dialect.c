@@ -95,8 +95,7 @@ static bool is_floating(struct binder *binder, const struct syntax_expr *expr)
 
 void plan_dialect_text(struct binder *binder, struct syntax_expr *expr)
 {
-    if (!plan_dialect_is_on(binder) || plan_node_is_null(expr) ||
-        (expr->type.kind != SYNTAX_REAL && expr->type.kind != SYNTAX_ANY))
+    if (plan_node_is_null(expr) || !plan_dialect_converts(binder, expr->type, SYNTAX_TEXT))
         return;
     struct slice number = plan_node_number(binder, expr);
     if (number.data && !strpbrk((const char *)number.data, "eE") &&
@@ -110,14 +109,14 @@ void plan_dialect_text(struct binder *binder, struct syntax_expr *expr)
 bool plan_dialect_converts(const struct binder *binder, struct syntax_data_type from,
                            enum syntax_type to)
 {
-    bool is_loose = from.kind == SYNTAX_ANY || from.kind == SYNTAX_REAL;
+    /* JSON keeps its mark in SQLite's CAST, and a view would write it without quotes. */
+    bool is_loose = from.kind == SYNTAX_ANY || from.kind == SYNTAX_REAL || from.kind == SYNTAX_JSON;
     if (!plan_dialect_is_on(binder) || from.kind == to)
         return false;
     if (to == SYNTAX_TEXT)
         return is_loose;
     return (to == SYNTAX_INTEGER || to == SYNTAX_REAL) &&
-           (is_loose || from.kind == SYNTAX_TEXT || from.kind == SYNTAX_JSON ||
-            from.kind == SYNTAX_BLOB);
+           (is_loose || from.kind == SYNTAX_TEXT || from.kind == SYNTAX_BLOB);
 }
 
 void plan_dialect_number(struct binder *binder, struct syntax_expr *expr, enum syntax_type kind,
@@ -135,6 +134,8 @@ void plan_dialect_truncate(struct binder *binder, struct syntax_expr *expr, stru
     struct syntax_token token;
     if (!plan_dialect_is_on(binder) || expr->type.kind != SYNTAX_TEXT)
         return;
+    if (plan_node_is(type_name, "CHAR CHARACTER"))
+        type_name = SLICE_LITERAL("1");
     while ((token = syntax_token_next(&type_name)).kind && token.kind != SYNTAX_NUMBER) {
     }
     if (!token.kind)
@@ -189,6 +190,61 @@ void plan_dialect_arithmetic(struct binder *binder, struct syntax_expr *expr)
     plan_node_call(binder, expr, "leat_checked");
     plan_node_append_integer(binder, expr, type.kind == SYNTAX_INTEGER);
     expr->type = type;
+}
+
+/* Sets out_has_query if the expression has a subquery. */
+static bool may_fail(struct binder *binder, const struct syntax_expr *expr, bool *out_has_query)
+{
+    const struct function *function =
+        expr->kind == SYNTAX_EXPR_CALL ? function_find_name(expr->text) : NULL;
+    bool may = function && function->flags & FUNCTION_INTERNAL &&
+               !plan_node_is(expr->text, "leat_checked leat_like leat_real_text");
+    plan_node_charge(binder, 1);
+    *out_has_query |= expr->query != NULL;
+    for (const struct syntax_expr *operand = expr->operands; operand; operand = operand->next)
+        may |= may_fail(binder, operand, out_has_query);
+    return may;
+}
+
+/* SQLite skips the right operand only in a condition, and the planner needs the terms of one. */
+void plan_dialect_logic(struct binder *binder, struct syntax_expr *expr)
+{
+    struct syntax_expr *a = expr->operands, *b = a->next;
+    bool is_or = plan_node_is(expr->text, "OR"), has_query = false;
+    if (!plan_dialect_is_on(binder) || !plan_node_is(expr->text, "AND OR") ||
+        (binder->scope && binder->scope->is_condition) || a->type.kind != SYNTAX_BOOLEAN ||
+        b->type.kind != SYNTAX_BOOLEAN || !may_fail(binder, b, &has_query) || has_query)
+        return;
+    struct syntax_expr *unknown = plan_node_copy(binder, b);
+    plan_node_operate(binder, unknown, is_or ? "OR" : "AND", "NULL");
+    unknown->type = BINDER_CONDITION;
+    /* CASE a WHEN 0 THEN 0 WHEN 1 THEN b ELSE b AND NULL END, and the reverse for OR */
+    a->next = NULL;
+    expr->kind = SYNTAX_EXPR_CASE;
+    expr->text = SLICE_NULL;
+    expr->has_base = true;
+    plan_node_append_integer(binder, expr, is_or);
+    plan_node_append_integer(binder, expr, is_or);
+    plan_node_append_integer(binder, expr, !is_or);
+    plan_node_append(expr, b);
+    plan_node_append(expr, unknown);
+}
+
+/* SQLite takes the first row. The planner of continuous queries has its own rules. */
+void plan_dialect_subquery(struct binder *binder, struct syntax_expr *expr)
+{
+    const struct syntax_core *first = expr->query->cores;
+    if (!plan_dialect_is_on(binder) || !binder->request->is_ad_hoc ||
+        (!first->next && !first->values && !first->group &&
+         (first->is_aggregate || !first->from)) ||
+        (expr->query->limit && plan_node_is(expr->query->limit->text, "1")))
+        return;
+    expr->query = plan_query_enclose(binder, expr->query);
+    struct syntax_core *core = expr->query->cores;
+    core->group = plan_node_quoted(binder, SLICE_LITERAL(""));
+    core->having = plan_node_literal(binder, SLICE_LITERAL("1"));
+    plan_node_call(binder, core->having, "count");
+    plan_node_call(binder, core->having, "leat_single");
 }
 
 bool plan_dialect_binary(struct binder *binder, struct syntax_expr *expr)

@@ -228,6 +228,7 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
     for (struct syntax_expr *operand = expr->operands; operand && expr->type.kind == SYNTAX_TEXT;
          operand = operand->next)
         plan_dialect_text(binder, operand);
+    plan_dialect_logic(binder, expr);
     if (sign.data[0] == '-')
         plan_cast_plain_names(binder, expr->operands, right);
 }
@@ -276,6 +277,7 @@ static void bind_operator(struct binder *binder, struct syntax_expr *expr)
         if (expr->query->columns.count > 0) {
             expr->type = expr->query->columns.list[0].type;
             expr->shape = expr->query->columns.list[0].shape;
+            plan_dialect_subquery(binder, expr);
         }
         break;
     case SYNTAX_EXPR_EXISTS:

@@ -4,12 +4,14 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void bind_text(struct arena *arena, struct slice text, bool is_ad_hoc)
+static void bind_text(struct arena *arena, struct slice text, bool is_ad_hoc,
+                      enum syntax_dialect dialect)
 {
     struct syntax_error error = {.offset = SIZE_MAX};
     struct plan_request request = plan_fixture_request(text, arena, &error);
     struct plan plan;
     request.is_ad_hoc = is_ad_hoc;
+    request.dialect = dialect;
     request.time_zone = text.size % 2 ? SLICE_LITERAL("+01:00") : SLICE_NULL;
     if (plan_bind(&request, &plan)) {
         CHECK(error.diag.text[0] && (error.offset == SIZE_MAX || error.offset <= text.size));
@@ -31,9 +33,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena arena;
     arena_init(&arena, (size_t)64 << 20);
-    bind_text(&arena, slice_make(data, size), false);
-    arena_reset(&arena);
-    bind_text(&arena, slice_make(data, size), true);
+    for (enum syntax_dialect dialect = SYNTAX_SQLITE; dialect <= SYNTAX_POSTGRES; dialect++) {
+        bind_text(&arena, slice_make(data, size), false, dialect);
+        arena_reset(&arena);
+        bind_text(&arena, slice_make(data, size), true, dialect);
+        arena_reset(&arena);
+    }
     arena_deinit(&arena);
     return 0;
 }

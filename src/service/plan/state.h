@@ -235,6 +235,10 @@ void plan_dialect_number(struct binder *binder, struct syntax_expr *expr, enum s
 void plan_dialect_truncate(struct binder *binder, struct syntax_expr *expr, struct slice type_name);
 /* Makes a bound operator over numbers fail on an overflow or a division by zero. */
 void plan_dialect_arithmetic(struct binder *binder, struct syntax_expr *expr);
+/* Makes a bound AND or OR skip a right operand that may fail, if the left one decides. */
+void plan_dialect_logic(struct binder *binder, struct syntax_expr *expr);
+/* Makes a bound scalar subquery fail if it has several rows. */
+void plan_dialect_subquery(struct binder *binder, struct syntax_expr *expr);
 /* These precede the binding of the operator or the call, and return true if they have bound it. */
 bool plan_dialect_binary(struct binder *binder, struct syntax_expr *expr);
 bool plan_dialect_call(struct binder *binder, struct syntax_expr *call);

@@ -222,7 +222,7 @@ static bool parse_special(struct tree_parser *parser, struct syntax_expr *call)
         (void)syntax_state_take(parser, "FROM ,");
         second = syntax_tree_list(parser);
     } else if (syntax_state_is(parser, -2, "POSITION") && argument_has(parser, "IN")) {
-        second = syntax_tree_expr(parser, LEVEL_LESS);
+        second = syntax_tree_expr(parser, parser->is_postgres ? LEVEL_BITS : LEVEL_LESS);
         syntax_tree_require(parser, "IN");
         first = syntax_tree_expr(parser, LEVEL_OR);
         call->text = SLICE_LITERAL("strpos");
