@@ -589,6 +589,7 @@ paths:
                 sql: *string
                 params: {type: object, description: 'A value for each parameter `:name`.'}
                 time_zone: {type: string, default: UTC}
+                dialect: {enum: [sqlite, postgres], description: The default is `sql_dialect`.}
                 format: {enum: [json, csv], default: json}
                 stats: {type: boolean, description: 'Adds the lines `@columns` and `@end`.'}
                 typed_output:
