@@ -24,7 +24,6 @@ import sqlalchemy
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from lib import batch
-from lib import case
 from lib import postgres
 from lib import postgres_peers as peers
 from lib import raw

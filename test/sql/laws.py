@@ -83,8 +83,8 @@ class WindowsTest(LawCase):
                 with self.subTest(select=select, window=window):
                     check = self.assertEqual if select.endswith("shop") else self.assertCountEqual
                     check(self.written(name, len(wanted)), wanted)
-                    self.assertIn({"plan": "output: final records"}, self.rows(
-                        "EXPLAIN CREATE MATERIALIZED VIEW e AS " + select.format(t=window, u=window)))
+                    create = "CREATE MATERIALIZED VIEW e AS " + select.format(t=window, u=window)
+                    self.assertIn({"plan": "output: final records"}, self.rows(f"EXPLAIN {create}"))
 
     def test_sessions_are_windows_of_their_keys(self):
         select = ("SELECT shop, count(*) AS n FROM SESSION({} PARTITION BY shop, ts, 1000) "
@@ -147,7 +147,7 @@ class OptionsTest(LawCase):
 
     def test_options_that_would_change_the_result_are_refused(self):
         stream, table = self.source("(k TEXT, v INT)"), self.source("(k TEXT PRIMARY KEY, v INT)")
-        counts = f"SELECT n, count(*) FROM (SELECT count(*) AS n FROM {stream} GROUP BY k) GROUP BY n"
+        counts = f"SELECT count(*) FROM (SELECT count(*) AS n FROM {stream} GROUP BY k) GROUP BY n"
         for option, select, message in (
                 ("ttl = '1s'", counts, "single aggregate"), ("parallelism = 2", counts, "no key"),
                 ("ttl = '1s'", f"SELECT sum(v) FROM {table}", "single aggregate"),
@@ -160,7 +160,8 @@ class JoinsTest(LawCase):
         rows = [(n, {"id": n, "x": n % 3 or None, "y": n % 2}) for n in range(6)]
         items = [f"{self.source('(id INT PRIMARY KEY, x INT, y INT)', *rows)} {alias}"
                  for alias in "abc"]
-        for condition in ("a.id = c.x AND b.id = c.y", "a.x IS c.x AND b.y IS NOT DISTINCT FROM c.y",
+        for condition in ("a.id = c.x AND b.id = c.y",
+                          "a.x IS c.x AND b.y IS NOT DISTINCT FROM c.y",
                           "(a.id = c.x AND a.y = 0 OR c.x = a.id AND c.y = 0) AND b.x = c.id"):
             for order in itertools.permutations(items):
                 select = f"SELECT a.id AS a, b.id AS b, c.id AS c FROM {', '.join(order)}"

@@ -400,7 +400,7 @@ static void options_check(struct operator_planner *planner)
     if (!chain->has_parts && (is_parallel || options->ttl_ms))
         OPERATOR_REFUSE(planner, 0,
                         "Version 0.4 has neither ttl nor parallelism for this query. Upgrade all "
-                        "nodes, and then create it anew.");
+                        "nodes, and then create it again.");
     if (options->ttl_ms && !can_expire(chain))
         OPERATOR_REFUSE(planner, 0,
                         "The option ttl applies only to a single aggregate or rank over streams, "
