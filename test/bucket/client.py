@@ -9,6 +9,7 @@ import unittest
 import unittest.mock
 
 from lib import bucket
+from lib import case
 from lib import command
 from lib import leatd
 from lib import pki
@@ -78,7 +79,11 @@ class Client(unittest.TestCase):
 
     def test_doctor_tests_each_request(self):
         self.start(self.bucket.config(more="timeout_ms: 1000"))
-        self.assertEqual((self.bucket.requests, self.has_curl()), ([], True))
+        # The start reads the ledgers in the background, and then the trash.
+        case.eventually(lambda: ("LIST", "p/trash/") in self.bucket.requests, 30)
+        self.assertEqual(({method for method, _ in self.bucket.requests}, self.has_curl()),
+                         ({"LIST", "GET"}, True))
+        self.bucket.requests.clear()
         self.assertEqual([result for result, _ in self.doctor()], ["ok"])
         self.assertEqual({method for method, _ in self.bucket.requests},
                          {"PUT", "GET", "LIST", "DELETE"})
