@@ -170,12 +170,10 @@ static bool is_like(struct function_call *call, struct slice text, struct slice 
         if (!is_escaped && slice_equal_text(wanted, "%")) {
             retry_at = at;
             retry_place = place;
-        } else if (at == text.size) {
-            return false;
-        } else if ((!is_escaped && slice_equal_text(wanted, "_")) ||
-                   slice_equal(wanted, character_at(text, at))) {
+        } else if (at < text.size && ((!is_escaped && slice_equal_text(wanted, "_")) ||
+                                      slice_equal(wanted, character_at(text, at)))) {
             at = function_call_next(text, at);
-        } else if (retry_place == SIZE_MAX) {
+        } else if (at == text.size || retry_place == SIZE_MAX) {
             return false;
         } else {
             at = retry_at = function_call_next(text, retry_at);
