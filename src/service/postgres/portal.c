@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/cluster.h"
 #include "broker/staleness.h"
 #include "service/admin/sql.h"
 #include "service/postgres/catalog.h"
@@ -305,6 +306,9 @@ static void on_query_done(void *arg, const struct query_end *end)
         return;
     }
     portal->query = NULL;
+    /* The query may have missed topics, which vanish before the connections are closed. */
+    if (broker_cluster_has_left(portal->postgres->core) && portal->session)
+        postgres_fatal(portal->session, "57P01", "The server is stopping.");
     if (end->err == ERR_ACCESS)
         admin_audit_query(portal->postgres->core, &actor, end->message);
     if (end->err)

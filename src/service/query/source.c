@@ -11,6 +11,8 @@
 #include "broker/topic_config.h"
 #include "lib/base/nearest.h"
 
+#define STOPPING "The server is stopping."
+
 enum purpose { OPENING, ADVANCING, COMPARING };
 
 struct source_open {
@@ -176,7 +178,10 @@ static const struct broker_topic *look_up(struct core *core, struct source_open 
         forbid(core, open, topic ? topic->name : name);
     } else if (!topic && !broker_cluster_is_known(core)) {
         fail(open, ERR_LOADING);
-        diag_set(&open->why, "This node has not loaded the topics of its cluster yet.");
+        diag_set(&open->why, "%s",
+                 broker_cluster_has_left(core)
+                     ? STOPPING
+                     : "This node has not loaded the topics of its cluster yet.");
     } else if (!topic) {
         open->status = QUERY_SOURCE_UNKNOWN;
     }
@@ -192,6 +197,11 @@ static void refresh(struct core *core, struct source_open *open)
     const struct broker_topic *now = broker_topic_find_id(core, BROKER_SCOPE_BOTH, &old->id);
     if (!query_source_is_allowed(core, source)) {
         forbid(core, open, old->name);
+        return;
+    }
+    if (!now && broker_cluster_has_left(core)) {
+        fail(open, open->err = ERR_CANCELLED);
+        diag_set(&open->why, STOPPING);
         return;
     }
     if (!now || now->partition_count < old->partition_count) {
@@ -265,7 +275,7 @@ static enum query_source_status request(struct query_source *source, struct slic
                                  .err = ERR_IO};
     query_core_call_send(source->replies, &open->core_call);
     if (!query_core_call_wait(&open->core_call)) {
-        diag_set(diag, "The server is stopping.");
+        diag_set(diag, STOPPING);
         return QUERY_SOURCE_FAILED;
     }
     enum query_source_status status = open->status;
