@@ -4,6 +4,7 @@ import json
 import unittest
 
 import laws
+import psycopg
 
 from lib import leatd
 from lib import postgres
@@ -126,6 +127,50 @@ class MeaningTest(DialectCase):
             answer = self.sql(f"SELECT {term} FROM {topic}", dialect="postgres")
             self.assertIn("Add a cast", answer.error["message"])
 
+    def test_a_string_beside_an_undeclared_field(self):
+        topic = self.source(None, {"id": 0, "n": 1, "b": True, "o": {"n": 1}, "m": 10},
+                            {"id": 1, "n": 10, "b": False, "o": {"n": 10}, "m": "10"}, {"id": 2})
+        connection = psycopg.connect(host="127.0.0.1", port=self.port, user="u", autocommit=True)
+        self.addCleanup(connection.close)
+        connection.adapters.register_dumper(str, psycopg.types.string.StrDumper)  # declares text
+        forms = (("n = ?", "1", [0]), ("? = o.n", "1.0", [0]), ("n <> ?", "1", [1]),
+                 ("o.n > ?", "9", [1]), ("n + 1 <= ?", "9", [0]), ("b = ?", "true", [0]),
+                 ("m = ?", "10", [0, 1]), ("m < ?", "9", [1]), ("n IN (7, ?)", "10", [1]),
+                 ("n NOT IN (?)", "10", [0]), ("n BETWEEN 0 AND ?", "9", [0]),
+                 ("? IN (o.x, o.n)", "10", [1]), ("n IS DISTINCT FROM ?", "1", [1, 2]),
+                 ("CASE n WHEN ? THEN TRUE END", "1", [0]), ("(n, id) > (?, 0)", "9", [1]))
+        terms = [form.replace("?", f"'{value}'") for form, value, _ in forms]
+        items = ", ".join(f"{term} AS x{n}" for n, term in enumerate(terms))
+        rows = self.written(self.start(f"SELECT id, {items} FROM {topic}", POSTGRES), 3)
+        for n, (form, value, wanted) in enumerate(forms):
+            select = f"SELECT id FROM {topic} WHERE "
+            with self.subTest(form):
+                self.assertEqual([row["id"] for row in rows if row[f"x{n}"]], wanted)
+                self.assertEqual([i for i, in self.ask(select + terms[n])], wanted)
+                found = connection.execute(select + form.replace("?", "%s"), [value])
+                self.assertEqual([i for i, in found], wanted)
+        many = ", ".join(f"'{n}'" for n in ("x", *range(2, 5000)))
+        self.assertEqual(self.ask(f"SELECT id FROM {topic} WHERE n IN ({many})"), [[1]])
+        for end in "WHERE n = '1'", "WHERE b = 'true'", "GROUP BY id HAVING count(*) > '0'":
+            self.assertEqual(self.table(f"SELECT id FROM {topic} {end}"), [])
+            self.assertIn("Remove the quotes", self.note(f"SELECT id FROM {topic} {end}"))
+            self.assertIn("Remove the quotes", self.message(f"SELECT id FROM {topic} {end}"))
+        self.assertEqual(self.note(f"SELECT id FROM {topic} WHERE m = '10'"), "")
+
+    def test_an_empty_view_describes_its_numbers(self):
+        topic = self.source(None)
+        items = "sum(n) AS a, coalesce(sum(n), 0) AS b, max(n / m) AS c, max(n) AS d"
+        names = [self.start(f"SELECT {items} FROM {table} GROUP BY k", POSTGRES)
+                 for table in (topic, f"(SELECT DISTINCT k, n, m FROM {topic})")]
+        for _ in range(2):
+            client = postgres.Client(self.port)
+            for name in names:
+                self.assertEqual(client.ask(postgres.query(f"SELECT a, b, c, d FROM {name}"))[0],
+                                 "T:a/1700,b/1700,c/1700,d/25", name)
+            client.close()
+            self.server.stop()
+            self.server.start()
+
     def test_null_sorts_last(self):
         rows = [(n, {"id": n, "v": v}) for n, v in enumerate((2, None, 1))]
         for topic in self.source("(id INT, v INT)", *rows), self.source(
@@ -148,7 +193,11 @@ class MeaningTest(DialectCase):
     def test_scans_and_lookups_stay_short(self):
         topic = self.source("(id INT PRIMARY KEY)", *((n, {"id": n}) for n in range(2000)))
         plain = self.source("(id INT)", *({"id": n} for n in range(2000)))
-        for query in (f"SELECT id FROM {plain} ORDER BY _offset DESC LIMIT 1",
+        view = self.start(f"SELECT id FROM {self.source(None, *({'id': n} for n in range(2000)))} "
+                          "GROUP BY id")
+        self.until(view, records_in=2000, lag=0, backfilling=0)
+        for query in (f"SELECT id FROM {view} WHERE '1999' = id",
+                      f"SELECT id FROM {plain} ORDER BY _offset DESC LIMIT 1",
                       f"SELECT id FROM {plain} WHERE _offset = 1998 + 1",
                       f"SELECT id FROM {topic} WHERE id = '1999'"):
             self.ask(query)  # builds the index

@@ -52,6 +52,26 @@ void function_cast_to_boolean(struct function_call *call)
     reject(call, "a BOOLEAN");
 }
 
+void function_cast_adapt(struct function_call *call)
+{
+    bool converts = false;
+    for (int i = 1; i < call->count && function_call_type(call, 0) == SQLITE_TEXT; i++)
+        converts |= function_call_type(call, i) == SQLITE_INTEGER ||
+                    function_call_type(call, i) == SQLITE_FLOAT;
+    struct slice text = converts ? function_call_text(call, 0) : SLICE_LITERAL("");
+    bool is_true = function_scan_is(text, "true") || function_scan_is(text, "t");
+    int64_t integer;
+    double real;
+    if (is_true || function_scan_is(text, "false") || function_scan_is(text, "f"))
+        sqlite3_result_int(call->context, is_true);
+    else if (text_parse_i64(text, &integer))
+        sqlite3_result_int64(call->context, integer);
+    else if (text_parse_double(text, &real))
+        sqlite3_result_double(call->context, real);
+    else
+        sqlite3_result_value(call->context, call->values[0]);
+}
+
 static bool time_of(struct function_call *call, struct function_time_zone zone, int64_t *out_us)
 {
     int type = function_call_type(call, 0);

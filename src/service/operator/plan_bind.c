@@ -296,7 +296,13 @@ void operator_plan_type_fields(struct operator_plan *plan)
     for (size_t i = 0; i < plan->column_count; i++) {
         const struct operator_column *column = &plan->columns[i];
         struct query_field *field = query_fields_find(&plan->fields, slice_text(column->name));
-        if (!field || column->role != OPERATOR_MEMBER || column->type.kind == SYNTAX_ANY)
+        if (!field || column->role != OPERATOR_MEMBER)
+            continue;
+        if (column->type.kind == SYNTAX_ANY && column->type.is_numeric && !field->seen) {
+            field->seen = 1U << QUERY_JSON_NUMBER;
+            field->has_fractions = true;
+        }
+        if (column->type.kind == SYNTAX_ANY)
             continue;
         field->type = column->type;
         field->type.is_numeric &= !plan->statement.options.typed_output;

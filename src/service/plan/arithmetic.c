@@ -292,7 +292,8 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
         shift_time(binder, expr, a, b);
     if (sign == '+' && b->type.precision != 6)
         shift_time(binder, expr, b, a);
-    if (is_additive && a->type.kind == SYNTAX_ANY && b->type.kind == SYNTAX_INTEGER)
-        expr->shape = a->shape; /* a date or a time in the unit of its schema remains one */
+    /* A date or a time in the unit of its schema remains one. */
+    bool is_shifted = is_additive && plan_nested_is_time(a) && b->type.kind == SYNTAX_INTEGER;
+    expr->shape = is_shifted ? a->shape : SLICE_LITERAL(PLAN_SHAPE_NUMBER);
     plan_dialect_arithmetic(binder, expr);
 }

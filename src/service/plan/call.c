@@ -455,7 +455,9 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
         plan_node_operate(binder, call, "/", "1000");
     }
     call->type = type;
-    call->shape = arguments.shape;
+    call->shape = function->result == FUNCTION_GIVES_NUMBER || is(call, "date_part")
+                      ? SLICE_LITERAL(PLAN_SHAPE_NUMBER)
+                      : arguments.shape;
     if (lag_ms >= 0)
         call->time = (struct syntax_time){true, arguments.time.lag_ms + lag_ms};
     if (call->order)

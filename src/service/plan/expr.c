@@ -66,6 +66,7 @@ static void bind_unary(struct binder *binder, struct syntax_expr *expr)
         enum syntax_type kind = value->type.kind;
         if (kind == SYNTAX_INTEGER || kind == SYNTAX_REAL || kind == SYNTAX_SPAN)
             expr->type = value->type;
+        expr->shape = SLICE_LITERAL(PLAN_SHAPE_NUMBER);
         if (kind == SYNTAX_INTEGER)
             plan_dialect_arithmetic(binder, expr);
     }
@@ -91,11 +92,13 @@ static void query_convert(struct syntax_query **query, struct syntax_query *conv
     }
 }
 
-/* Aligns values, or rows column by column. query is the subquery of IN, or NULL. */
-static void compare(struct binder *binder, struct syntax_expr *operands,
-                    struct syntax_query **query)
+/* Aligns the operands of a comparison, and rows column by column. */
+static void compare(struct binder *binder, struct syntax_expr *expr)
 {
+    struct syntax_expr *operands = expr->operands;
+    struct syntax_query **query = expr->query ? &expr->query : NULL;
     size_t width = width_of(operands), count = plan_node_count(operands), at = 0;
+    bool is_list = expr->kind == SYNTAX_EXPR_IN && width == 1;
     plan_idiom_comparison(binder, operands);
     struct syntax_expr **cells = list_new(binder, count + 1);
     struct syntax_query **converted =
@@ -117,6 +120,7 @@ static void compare(struct binder *binder, struct syntax_expr *operands,
     }
     for (size_t column = 0; column < width; column++) {
         plan_type_compare(binder, cells, count + (query != NULL));
+        plan_idiom_adapt(binder, cells, count, is_list);
         for (size_t i = 0; i < count + (query != NULL); i++)
             cells[i] = cells[i]->next;
     }
@@ -126,6 +130,8 @@ static void compare(struct binder *binder, struct syntax_expr *operands,
             query_convert(&operand->query, converted[at]);
     if (query)
         query_convert(query, converted[count]);
+    if (is_list)
+        plan_idiom_extend_list(binder, expr);
 }
 
 /* Returns true if a value of the list can cause a conversion of literals. */
@@ -184,8 +190,10 @@ static void bind_case(struct binder *binder, struct syntax_expr *expr)
     }
     if (operand)
         results[result_count++] = operand;
-    if (expr->has_base)
+    if (expr->has_base) {
         plan_type_compare(binder, tests, test_count);
+        plan_idiom_adapt(binder, tests, test_count, false);
+    }
     for (size_t i = 0; i < test_count && !expr->has_base; i++)
         plan_cast_condition(binder, tests[i]);
     expr->type = plan_type_unify(binder, results, result_count);
@@ -215,7 +223,8 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
     if (!is_logic && (sign.data[0] == 'I' || plan_node_is(sign, "= == <> != < <= > >="))) {
         if (!plan_node_is(sign, "< <= > >="))
             match_key(binder, expr->operands);
-        compare(binder, expr->operands, NULL);
+        plan_idiom_make_list(binder, expr);
+        compare(binder, expr);
         return;
     }
     for (struct syntax_expr *operand = expr->operands; operand; operand = operand->next)
@@ -258,7 +267,7 @@ static void bind_operator(struct binder *binder, struct syntax_expr *expr)
             plan_node_unpack(binder, expr->operands);
         if (expr->kind == SYNTAX_EXPR_IN)
             match_key(binder, expr->operands);
-        compare(binder, expr->operands, expr->query ? &expr->query : NULL);
+        compare(binder, expr);
         expr->type = BINDER_CONDITION;
         break;
     case SYNTAX_EXPR_CASE:

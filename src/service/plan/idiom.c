@@ -7,6 +7,8 @@
 
 #include "service/plan/state.h"
 
+#define OTHERS_MAX 100 /* SQLite limits the arguments of a function */
+
 static bool is_call(const struct syntax_expr *expr, const char *names)
 {
     return expr->kind == SYNTAX_EXPR_CALL && plan_node_is(expr->text, names);
@@ -15,6 +17,14 @@ static bool is_call(const struct syntax_expr *expr, const char *names)
 static bool is_operator(const struct syntax_expr *expr, const char *signs)
 {
     return expr->kind == SYNTAX_EXPR_BINARY && plan_node_is(expr->text, signs);
+}
+
+/* Returns true for a string literal with a number or a boolean. */
+static bool is_spelled(struct binder *binder, const struct syntax_expr *expr)
+{
+    struct slice text = plan_node_string(binder, expr);
+    double number;
+    return text.data && (text_parse_double(text, &number) || plan_node_is(text, "true false t f"));
 }
 
 const struct syntax_expr *plan_idiom_origin(const struct syntax_expr *expr)
@@ -60,17 +70,122 @@ void plan_idiom_comparison(struct binder *binder, const struct syntax_expr *oper
     bool has_member = false, has_spelling = false;
     for (const struct syntax_expr *expr = operands; expr; expr = expr->next)
         has_member |= is_operator(expr, "->>");
-    for (const struct syntax_expr *expr = operands; expr && has_member; expr = expr->next) {
-        struct slice text = plan_node_string(binder, expr);
-        double number;
-        has_spelling |=
-            text.data && (text_parse_double(text, &number) || plan_node_is(text, "true false"));
-    }
+    for (const struct syntax_expr *expr = operands; expr && has_member; expr = expr->next)
+        has_spelling |= is_spelled(binder, expr);
     if (has_spelling)
         binder->plan->warning =
             "Unlike in PostgreSQL, ->> returns a JSON number or boolean as a "
             "number, which equals no string. Compare it with a number, TRUE or "
             "FALSE, unless the JSON has a string there, or use the dialect postgres.";
+}
+
+/* --- strings beside values without a type ----------------------------------------------------- */
+
+/* Drivers send numbers as text, and the dialect postgres gives a string literal no type. */
+static bool is_adaptable(struct binder *binder, const struct syntax_expr *expr)
+{
+    if (expr->kind != SYNTAX_EXPR_PARAMETER)
+        return plan_dialect_is_on(binder) && is_spelled(binder, expr);
+    return !binder->request->has_untyped_parameters &&
+           (expr->type.kind == SYNTAX_ANY || expr->type.kind == SYNTAX_TEXT);
+}
+
+/* Returns true for a value that can be a number in one record, and a string in the next. */
+static bool is_open(const struct syntax_expr *expr)
+{
+    return expr->type.kind == SYNTAX_ANY && expr->kind != SYNTAX_EXPR_PARAMETER &&
+           expr->kind != SYNTAX_EXPR_LITERAL && expr->kind != SYNTAX_EXPR_ROW &&
+           !is_call(expr, "leat_adapt") &&
+           !(expr->kind == SYNTAX_EXPR_NAME &&
+             plan_node_is(expr->names[expr->name_count - 1], "_key _value"));
+}
+
+/* The planner of chains cannot evaluate one subquery in two places. */
+static bool has_query(const struct syntax_expr *expr)
+{
+    bool has = expr->query != NULL;
+    for (const struct syntax_expr *each = expr->operands; each && !has; each = each->next)
+        has = has_query(each);
+    return has;
+}
+
+static void adapt(struct binder *binder, struct syntax_expr *string,
+                  struct syntax_expr *const *others, size_t count)
+{
+    size_t first = 0;
+    while (first < count && !is_open(others[first]))
+        first++;
+    if (first == count || !is_adaptable(binder, string))
+        return;
+    plan_node_call(binder, string, "leat_adapt");
+    for (size_t i = first; i < MIN(count, first + OTHERS_MAX); i++)
+        if (slice_equal_text(others[i]->shape, PLAN_SHAPE_NUMBER))
+            plan_node_append_integer(binder, string, 0);
+        else if (binder->request->is_ad_hoc || !has_query(others[i]))
+            plan_node_append(string, plan_node_copy(binder, others[i]));
+        else
+            plan_node_refuse(
+                binder, string->range,
+                "The type of this string is not known. Remove its quotes, or cast the subquery.");
+}
+
+/* A declared field and a CAST have an affinity, with which SQLite converts the string. */
+static bool has_only_numbers(const struct syntax_expr *expr)
+{
+    if (expr->type.kind == SYNTAX_ANY)
+        return plan_node_is(expr->shape, PLAN_SHAPE_NUMBER " " PLAN_SHAPE_UNQUOTED);
+    expr = plan_idiom_origin(expr);
+    return (expr->type.kind == SYNTAX_INTEGER || expr->type.kind == SYNTAX_REAL) &&
+           (expr->kind == SYNTAX_EXPR_CALL || expr->kind == SYNTAX_EXPR_BINARY);
+}
+
+void plan_idiom_adapt(struct binder *binder, struct syntax_expr **list, size_t count, bool is_list)
+{
+    for (size_t i = 1; i < count && !plan_dialect_is_on(binder); i++)
+        if ((has_only_numbers(list[0]) && is_spelled(binder, list[i])) ||
+            (has_only_numbers(list[i]) && is_spelled(binder, list[0])))
+            binder->plan->warning =
+                "Unlike in PostgreSQL, a string is not converted beside this number or boolean, "
+                "and never equals it. Remove the quotes, or use the dialect postgres.";
+    for (size_t i = 1; i < count && !is_list; i++)
+        adapt(binder, list[i], list, 1);
+    adapt(binder, list[0], list + 1, count - 1);
+}
+
+void plan_idiom_make_list(struct binder *binder, struct syntax_expr *expr)
+{
+    struct syntax_expr *a = expr->operands, *b = a->next;
+    if (!plan_node_is(expr->text, "= =="))
+        return;
+    if (is_open(b) && is_adaptable(binder, a)) {
+        expr->operands = b;
+        b->next = a;
+        a->next = NULL;
+    } else if (!is_open(a) || !is_adaptable(binder, b)) {
+        return;
+    }
+    expr->kind = SYNTAX_EXPR_IN;
+    expr->text = SLICE_NULL;
+    expr->is_changed = true;
+}
+
+void plan_idiom_extend_list(struct binder *binder, struct syntax_expr *in)
+{
+    bool may_adapt = false;
+    for (struct syntax_expr *item = in->operands->next; item && is_open(in->operands);
+         item = item->next) {
+        may_adapt |= plan_dialect_is_on(binder) && item->type.kind == SYNTAX_TEXT;
+        if (!is_adaptable(binder, item))
+            continue;
+        struct syntax_expr *number = plan_node_copy(binder, item);
+        plan_node_call(binder, number, "leat_adapt");
+        plan_node_append_integer(binder, number, 0);
+        number->next = item->next;
+        item = item->next = number;
+        may_adapt = in->is_changed = true;
+    }
+    if (may_adapt)
+        plan_node_unpack(binder, in->operands);
 }
 
 /* --- calls ------------------------------------------------------------------------------------ */

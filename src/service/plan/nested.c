@@ -158,10 +158,14 @@ struct slice plan_nested_common(struct syntax_expr *const *list, size_t count)
     for (size_t i = 0; i < count; i++) {
         if (plan_node_is_null(list[i]))
             continue;
-        if (list[i]->type.kind != SYNTAX_ANY || !list[i]->shape.data ||
-            (shape.data && !slice_equal(shape, list[i]->shape)))
+        enum syntax_type kind = list[i]->type.kind;
+        struct slice own = kind == SYNTAX_INTEGER || kind == SYNTAX_REAL
+                               ? SLICE_LITERAL(PLAN_SHAPE_NUMBER)
+                           : kind == SYNTAX_ANY ? list[i]->shape
+                                                : SLICE_NULL;
+        if (!own.data || (shape.data && !slice_equal(shape, own)))
             return SLICE_NULL;
-        shape = list[i]->shape;
+        shape = own;
     }
     return shape;
 }
@@ -243,12 +247,17 @@ void plan_nested_element(struct binder *binder, struct syntax_expr *expr, struct
     give_type(binder, expr, element_of(binder, shape, SLICE_NULL));
 }
 
+bool plan_nested_is_time(const struct syntax_expr *expr)
+{
+    return expr->type.kind == SYNTAX_ANY &&
+           plan_node_is(expr->shape, PLAN_SHAPE_DAYS " " PLAN_SHAPE_MICROS " " PLAN_SHAPE_NANOS);
+}
+
 void plan_nested_reveal(struct binder *binder, struct syntax_expr *expr)
 {
     bool is_date = slice_equal_text(expr->shape, PLAN_SHAPE_DAYS);
     bool is_nanos = slice_equal_text(expr->shape, PLAN_SHAPE_NANOS);
-    if (expr->type.kind != SYNTAX_ANY || binder->request->is_uncorrected ||
-        !(is_date || is_nanos || slice_equal_text(expr->shape, PLAN_SHAPE_MICROS)))
+    if (!plan_nested_is_time(expr) || binder->request->is_uncorrected)
         return;
     plan_node_call(binder, expr, "leat_to_integer");
     plan_node_append_integer(binder, expr, 0);

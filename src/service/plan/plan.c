@@ -45,6 +45,15 @@ static void bind_expression(struct binder *binder, const struct syntax_results *
     binder->scope = NULL;
 }
 
+/* A view that is still empty has no sample that could show its numbers to clients. */
+static void numbers_mark(const struct syntax_results *results)
+{
+    for (size_t i = 0; i < results->count; i++)
+        if (results->list[i].type.kind == SYNTAX_ANY)
+            results->list[i].type.is_numeric =
+                slice_equal_text(results->list[i].shape, PLAN_SHAPE_NUMBER);
+}
+
 /* columns is NULL for a SELECT. */
 static void run_pass(struct binder *binder, const struct syntax_results *columns,
                      struct syntax_expr **out_expr)
@@ -68,6 +77,8 @@ static void run_pass(struct binder *binder, const struct syntax_results *columns
         plan_query_bind(binder, plan->tree.query);
     if (binder->needs_pass)
         return;
+    if (!columns && !binder->request->is_ad_hoc && !plan->is_uncorrected)
+        numbers_mark(&plan->tree.query->columns);
     plan_window_write(binder);
     if (columns)
         syntax_tree_print_expr(&printer, *out_expr);

@@ -16,6 +16,11 @@
 #define PLAN_SHAPE_DAYS   "DATE"
 #define PLAN_SHAPE_MICROS "TIMESTAMP(6)"
 #define PLAN_SHAPE_NANOS  "TIMESTAMP(9)"
+/* The shape of a computed number that may be an integer or a real. As a result column of a
+ * continuous query, it has the type ANY with is_numeric. */
+#define PLAN_SHAPE_NUMBER "NUMBER"
+/* The shape of an undeclared field whose sample has only numbers, or only booleans. */
+#define PLAN_SHAPE_UNQUOTED "UNQUOTED"
 
 /* A topic or a system table, as the caller describes it. Its memory must outlive the plan. */
 struct plan_topic {

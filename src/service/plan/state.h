@@ -206,6 +206,13 @@ void plan_idiom_call(struct binder *binder, struct syntax_expr *call);
 void plan_idiom_bytes(struct binder *binder, struct syntax_expr *expr);
 void plan_idiom_interval(struct binder *binder, const struct syntax_expr *time,
                          struct syntax_expr *expr);
+/* Lets a string that has no type of its own be a number beside a value without a type, if that
+ * value is one. list has the value that is compared with the others, and then these. For IN, the
+ * second function adds the numbers to the list, so that an index still applies. The third makes an
+ * equality such an IN. */
+void plan_idiom_adapt(struct binder *binder, struct syntax_expr **list, size_t count, bool is_list);
+void plan_idiom_extend_list(struct binder *binder, struct syntax_expr *in);
+void plan_idiom_make_list(struct binder *binder, struct syntax_expr *expr);
 /* Follows the binding of round() over a number that is not a DECIMAL. */
 void plan_idiom_round(struct binder *binder, struct syntax_expr *call);
 /* Makes timezone(zone, time) read the fields of the time in the zone. */
@@ -251,8 +258,9 @@ void plan_dialect_compound(struct binder *binder, const struct syntax_query *que
 
 /* --- nested.c --- */
 
-/* If the value is an undeclared field that its schema calls a date or a time, gives it that type.
- */
+/* Returns true for an undeclared field that its schema calls a date or a time. */
+bool plan_nested_is_time(const struct syntax_expr *expr);
+/* Gives such a value that type. */
 void plan_nested_reveal(struct binder *binder, struct syntax_expr *expr);
 /* Returns the shape that all values of the list have, apart from NULL, or null. */
 struct slice plan_nested_common(struct syntax_expr *const *list, size_t count);

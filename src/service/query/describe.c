@@ -37,13 +37,15 @@ static const char *sampled_shape(const struct query_field *field)
     uint32_t seen = field->seen & ~(1U << QUERY_JSON_NULL);
     if (field->type.kind != SYNTAX_ANY)
         return NULL;
+    if (seen == 1U << QUERY_JSON_BOOL)
+        return PLAN_SHAPE_UNQUOTED;
     if (seen != 1U << QUERY_JSON_NUMBER)
         return seen == 1U << QUERY_JSON_NESTED ? field->example : NULL;
     if (field->schema_type.kind != SYNTAX_TIMESTAMP)
-        return field->schema_type.kind == SYNTAX_DATE ? PLAN_SHAPE_DAYS : NULL;
+        return field->schema_type.kind == SYNTAX_DATE ? PLAN_SHAPE_DAYS : PLAN_SHAPE_UNQUOTED;
     return field->schema_scale == 9   ? PLAN_SHAPE_NANOS
            : field->schema_scale == 6 ? PLAN_SHAPE_MICROS
-                                      : NULL;
+                                      : PLAN_SHAPE_UNQUOTED;
 }
 
 enum err query_describe(struct query_fields *fields, struct slice time_column, struct arena *arena,

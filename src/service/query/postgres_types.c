@@ -15,7 +15,9 @@
 #define STEPS_MAX 10000
 #define DEPTH_MAX 200
 
-#define ARITHMETIC "+ - * / % abs round floor ceil ceiling trunc sign mod pow power sqrt exp ln log"
+#define ARITHMETIC                                                                                 \
+    "+ - * / % abs round floor ceil ceiling trunc sign mod pow power sqrt exp ln log "             \
+    "leat_divide leat_modulo leat_power leat_sqrt leat_exp leat_ln leat_log"
 
 struct search {
     const struct query_engine *engine;
@@ -178,11 +180,18 @@ static uint32_t type_of_any(struct search *search, const struct syntax_expr *exp
     }
 }
 
+/* Returns the string that the binder lets be a number, or the expression itself. */
+static const struct syntax_expr *unadapted(const struct syntax_expr *expr)
+{
+    return expr->kind == SYNTAX_EXPR_CALL && is_one_of(expr, "leat_adapt") ? expr->operands : expr;
+}
+
 /* Returns OPEN, or a type for which query_postgres_types_is_sampled() is true. */
 static uint32_t type_of(struct search *search, const struct syntax_expr *expr)
 {
     uint32_t type = query_postgres_types_of(expr->type);
-    if (type == WIRE_POSTGRES_INT8 || type == WIRE_POSTGRES_FLOAT8)
+    if (type == WIRE_POSTGRES_INT8 || type == WIRE_POSTGRES_FLOAT8 ||
+        (expr->type.kind == SYNTAX_ANY && slice_equal_text(expr->shape, PLAN_SHAPE_NUMBER)))
         return WIRE_POSTGRES_NUMERIC;
     if (expr->type.kind != SYNTAX_ANY || ++search->steps > STEPS_MAX || search->depth == DEPTH_MAX)
         return query_postgres_types_is_sampled(type) ? type : WIRE_POSTGRES_TEXT;
@@ -225,16 +234,18 @@ static void infer_operands(struct search *search, const struct syntax_expr *expr
     uint64_t number;
     search->steps = 0;
     for (const struct syntax_expr *each = expr->operands; each; each = each->next)
-        type = agree(type, type_of(search, each));
+        type = agree(type, type_of(search, unadapted(each)));
     if (is_one_of(expr, ARITHMETIC))
         type = WIRE_POSTGRES_NUMERIC;
     if (type != WIRE_POSTGRES_NUMERIC && type != WIRE_POSTGRES_BOOL)
         return;
-    for (const struct syntax_expr *each = expr->operands; each; each = each->next)
+    for (const struct syntax_expr *operand = expr->operands; operand; operand = operand->next) {
+        const struct syntax_expr *each = unadapted(operand);
         if (each->kind == SYNTAX_EXPR_PARAMETER && each->type.kind == SYNTAX_ANY &&
             text_parse_u64(slice_make(each->text.data + 1, each->text.size - 1), &number) &&
             number - 1 < search->parameter_count)
             search->parameters[number - 1] = type;
+    }
 }
 
 static void find_quoted(struct search *search, const struct syntax_expr *comparison)
@@ -255,7 +266,7 @@ static void visit(struct search *search, const struct syntax_expr *list)
     for (const struct syntax_expr *expr = list; expr; expr = expr->next) {
         bool has_parameter = false;
         for (const struct syntax_expr *each = expr->operands; each; each = each->next)
-            has_parameter |= each->kind == SYNTAX_EXPR_PARAMETER;
+            has_parameter |= unadapted(each)->kind == SYNTAX_EXPR_PARAMETER;
         bool compares = expr->kind == SYNTAX_EXPR_BETWEEN || expr->kind == SYNTAX_EXPR_IN ||
                         (expr->operands && is_one_of(expr, "= <> < <= > >= IS"));
         if (has_parameter && (compares || is_one_of(expr, ARITHMETIC) ||

@@ -38,7 +38,7 @@ static inline struct syntax_data_type query_typed_shown(struct syntax_data_type 
                                                         bool typed_output)
 {
     const struct syntax_data_type integer = {.kind = SYNTAX_INTEGER};
-    return type.is_numeric && !typed_output ? integer : type;
+    return type.kind != SYNTAX_ANY && type.is_numeric && !typed_output ? integer : type;
 }
 
 struct query_typed_text {
