@@ -407,8 +407,12 @@ class PsqlTest(Case):
             with self.assertRaisesRegex(psycopg.ProgrammingError,
                                         reason + ".*only a part of PostgreSQL's catalog"):
                 connection.execute(text)
-        case.eventually(lambda: '"tool" failed: There is no table pg_catalog.pg_trigger.'
-                        in self.server.tail(), postgres.TIMEOUT_S)
+
+        def is_logged():  # the log has at most one such line a second
+            with self.assertRaises(psycopg.ProgrammingError):
+                connection.execute("SELECT * FROM pg_catalog.pg_trigger")
+            return '"tool" failed: There is no table pg_catalog.pg_trigger.' in self.server.tail()
+        case.eventually(is_logged, postgres.TIMEOUT_S)
 
 
 class DialectTest(PsqlTest):

@@ -162,14 +162,15 @@ class MeaningTest(DialectCase):
         items = "sum(n) AS a, coalesce(sum(n), 0) AS b, max(n / m) AS c, max(n) AS d"
         names = [self.start(f"SELECT {items} FROM {table} GROUP BY k", POSTGRES)
                  for table in (topic, f"(SELECT DISTINCT k, n, m FROM {topic})")]
-        for _ in range(2):
+        for restarts in False, True:
+            if restarts:
+                self.server.stop()
+                self.server.start()
             client = postgres.Client(self.port)
             for name in names:
                 self.assertEqual(client.ask(postgres.query(f"SELECT a, b, c, d FROM {name}"))[0],
                                  "T:a/1700,b/1700,c/1700,d/25", name)
             client.close()
-            self.server.stop()
-            self.server.start()
 
     def test_null_sorts_last(self):
         rows = [(n, {"id": n, "v": v}) for n, v in enumerate((2, None, 1))]
@@ -195,7 +196,7 @@ class MeaningTest(DialectCase):
         plain = self.source("(id INT)", *({"id": n} for n in range(2000)))
         view = self.start(f"SELECT id FROM {self.source(None, *({'id': n} for n in range(2000)))} "
                           "GROUP BY id")
-        self.until(view, records_in=2000, lag=0, backfilling=0)
+        self.until(view, records_out=2000, lag=0, backfilling=0)
         for query in (f"SELECT id FROM {view} WHERE '1999' = id",
                       f"SELECT id FROM {plain} ORDER BY _offset DESC LIMIT 1",
                       f"SELECT id FROM {plain} WHERE _offset = 1998 + 1",
