@@ -204,7 +204,8 @@ class AvroTest(CapturedCase, encoded.EncodedCase):
         topic = self.source(None, head + b"".join(
             map(encoded.varint, (19787, typed.MS * 1000, typed.MS * 10**6))))
         terms = {"day": 19787, "CAST(day AS DATE)": "2024-03-05", "(day + 1)::date": "2024-03-06",
-                 "coalesce(day, NULL)::date": "2024-03-05", "year(day)": 2024,
+                 "coalesce(day, NULL)::date": "2024-03-05", "date(1 + day)": "2024-03-06",
+                 "year(day)": 2024,
                  "day = '2024-03-05'": 1, "day < DATE '2024-03-01'": 0, "day = 19787": 1,
                  "DATE '2024-03-07' - day": 2, "date(day)": "2024-03-05",
                  "day + INTERVAL '1' HOUR": "2024-03-05T01:00:00.000Z",
@@ -242,6 +243,26 @@ class UndeclaredTest(CapturedCase):
             select = form.format(", ".join(names), inner)
             self.assertEqual(list(self.written(self.start(select), 1)[0].values()),
                              list(terms.values()), select)
+
+    def test_casts_need_no_sample(self):
+        terms = {"day::date": "2024-03-05", "day > DATE '2024-03-04'": 1, "ms::date": "2024-03-05",
+                 "CAST(o AS TEXT)": '{"s":"x"}', "TRY_CAST(o.s AS TEXT)": "x",
+                 "(o -> 's')::text": '"x"', "json_array(day)::text": "[19787]"}
+        topic = self.source(None)
+        items = ", ".join(f"{term} AS x{n}" for n, term in enumerate(terms))
+        names = [self.start(f"SELECT {items} FROM {topic}", f", dialect = '{dialect}'")
+                 for dialect in ("sqlite", "postgres")]
+        self.put(topic.strip('"'), b'{"day":19787,"ms":%d,"o":{"s":"x"}}' % typed.MS)
+        self.assertEqual(self.table(f"SELECT {items} FROM {topic}"), [list(terms.values())])
+        for name in names:
+            self.assertEqual(list(self.written(name, 1)[0].values()), list(terms.values()))
+
+    def test_a_key_of_several_columns_needs_separators(self):
+        select = "SELECT {} AS _key, count(*) AS n FROM " + self.source(None) + " GROUP BY a, b"
+        for key, warns in (("a || b", True), ("'k' || a || b", True), ("a + b", True),
+                           ("concat(a, b)", True), ("a || ':' || b", False),
+                           ("concat(a, ':', b)", False)):
+            self.assertEqual("are lost" in self.message(select.format(key)), warns, key)
 
     def test_two_names_of_unnest_need_an_object(self):
         topic = self.source(None, {"items": [{"sku": "p", "qty": 2}]}, {"items": {"p": 3}})

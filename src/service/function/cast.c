@@ -115,6 +115,19 @@ void function_cast_to_date(struct function_call *call)
         reject(call, "a DATE of the form YYYY-MM-DD");
 }
 
+/* As milliseconds, these integers would be within an hour of the start of 1970. */
+void function_cast_field_date(struct function_call *call)
+{
+    int64_t days = function_call_type(call, 0) == SQLITE_INTEGER
+                       ? sqlite3_value_int64(call->values[0])
+                       : INT64_MAX;
+    if (days >= FUNCTION_TIME_MIN_US / FUNCTION_TIME_DAY_US &&
+        days <= FUNCTION_TIME_MAX_US / FUNCTION_TIME_DAY_US)
+        sqlite3_result_int64(call->context, days);
+    else
+        function_cast_to_date(call);
+}
+
 /* Other values stay as they are, so that they compare with _timestamp by SQLite's rules. */
 void function_cast_millis(struct function_call *call)
 {

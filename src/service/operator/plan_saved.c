@@ -183,7 +183,8 @@ bool operator_plan_is_legacy(struct slice saved)
 
 bool operator_plan_is_after_0_4(struct slice saved)
 {
-    static const char *const functions[] = {"leat_member(", "leat_nested(", "leat_object("};
+    static const char *const functions[] = {"leat_member(", "leat_nested(", "leat_object(",
+                                            "leat_field_date("};
     struct slice rest = saved;
     if (operator_values_take_integer(&rest) >= OPERATOR_PLAN_FUSED)
         return true;

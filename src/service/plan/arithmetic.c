@@ -293,7 +293,10 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
     if (sign == '+' && b->type.precision != 6)
         shift_time(binder, expr, b, a);
     /* A date or a time in the unit of its schema remains one. */
-    bool is_shifted = is_additive && plan_nested_is_time(a) && b->type.kind == SYNTAX_INTEGER;
-    expr->shape = is_shifted ? a->shape : SLICE_LITERAL(PLAN_SHAPE_NUMBER);
+    expr->shape = SLICE_LITERAL(PLAN_SHAPE_NUMBER);
+    if (is_additive && plan_nested_is_time(a) && b->type.kind == SYNTAX_INTEGER)
+        expr->shape = a->shape;
+    else if (sign == '+' && plan_nested_is_time(b) && a->type.kind == SYNTAX_INTEGER)
+        expr->shape = b->shape;
     plan_dialect_arithmetic(binder, expr);
 }

@@ -118,8 +118,10 @@ static void to_date(struct binder *binder, struct syntax_expr *expr, bool is_try
     } else if (expr->type.kind == SYNTAX_BOOLEAN || expr->type.kind == SYNTAX_SPAN) {
         refuse(binder, expr, BINDER_TYPE(DATE));
     } else {
+        /* Avro and Debezium count days, and a sample does not always show that. */
+        bool is_field = expr->type.kind == SYNTAX_ANY && !binder->request->is_uncorrected;
         plan_cast_number(binder, expr);
-        parse_time(binder, expr, "leat_to_date", is_try);
+        parse_time(binder, expr, is_field ? "leat_field_date" : "leat_to_date", is_try);
     }
 }
 
@@ -270,6 +272,15 @@ void plan_cast_condition(struct binder *binder, struct syntax_expr *expr)
         plan_cast_to(binder, expr, BINDER_CONDITION, false);
 }
 
+/* SQLite's CAST keeps the mark of JSON, with which the text would be written without quotes. */
+static void unmark(struct binder *binder, struct syntax_expr *expr)
+{
+    bool is_nested = expr->type.kind == SYNTAX_ANY && plan_idiom_is_open(expr) &&
+                     !slice_equal_text(expr->shape, PLAN_SHAPE_NUMBER);
+    if ((is_nested || expr->type.kind == SYNTAX_JSON) && !binder->request->is_uncorrected)
+        plan_node_operate(binder, expr, "||", "''");
+}
+
 /* --- casts ------------------------------------------------------------------------------------ */
 
 static void convert(struct binder *binder, struct syntax_expr *expr, struct syntax_data_type type,
@@ -306,6 +317,8 @@ static void convert(struct binder *binder, struct syntax_expr *expr, struct synt
         else if (type.kind == SYNTAX_TEXT)
             plan_dialect_text(binder, expr);
         plan_cast_text(binder, expr);
+        if (type.kind == SYNTAX_TEXT)
+            unmark(binder, expr);
         if (expr->type.kind != type.kind)
             sqlite_cast(binder, expr, type.kind == SYNTAX_BLOB ? "BLOB" : "TEXT");
     }
@@ -393,6 +406,8 @@ void plan_cast_bind(struct binder *binder, struct syntax_expr *cast)
     if (type.kind == SYNTAX_TIMESTAMP)
         plan_nested_reveal(binder, value);
     if (!plan_type_infer(binder, value, type) && is_sqlite_cast(binder, cast)) {
+        if (type.kind == SYNTAX_TEXT)
+            unmark(binder, value);
         cast->type = type;
         cast->time = type.kind == SYNTAX_INTEGER ? value->time : cast->time;
         plan_dialect_truncate(binder, cast, type_name);

@@ -4,6 +4,7 @@
 // It must be computed from a key of the rows. Whether a function gives different values for
 // different keys depends on the data, so only a few are refused, and most others get a warning.
 #include "service/plan/chain_build.h"
+#include "service/plan/state.h"
 
 enum loss { LOSES_NOTHING, MAY_LOSE, LOSES };
 
@@ -15,6 +16,23 @@ struct search {
     bool has_loss;  /* something exceeded the tolerated loss */
     struct chain_columns columns;
 };
+
+/* Returns true if the start or the end of the value's text depends on the row. */
+static bool has_variable_edge(const struct syntax_expr *expr, bool is_end)
+{
+    while (expr->kind == SYNTAX_EXPR_BINARY && slice_equal_text(expr->text, "||"))
+        expr = is_end ? expr->operands->next : expr->operands;
+    return plan_node_has_columns(expr);
+}
+
+/* Both a + b and a || b can be equal for different pairs. */
+static bool mixes_operands(const struct syntax_expr *expr)
+{
+    bool mixes = false;
+    for (const struct syntax_expr *each = expr->operands; each->next; each = each->next)
+        mixes |= has_variable_edge(each, true) && has_variable_edge(each->next, false);
+    return mixes;
+}
 
 static enum loss loss_of(const struct syntax_expr *expr)
 {
@@ -31,6 +49,8 @@ static enum loss loss_of(const struct syntax_expr *expr)
                                "leat_modulo leat_decimal_remainder leat_rint") ||
         (syntax_token_is(&name, "/ leat_divide") && expr->type.kind != SYNTAX_REAL))
         return LOSES;
+    if (syntax_token_is(&name, "|| + - * concat") && mixes_operands(expr))
+        return MAY_LOSE;
     return syntax_token_is(&name, "|| + - * concat concat_ws printf format coalesce ifnull quote "
                                   "hex to_base64 md5 sha1 sha256 sha512 json json_array "
                                   "json_object json_quote leat_nested leat_boolean_text "

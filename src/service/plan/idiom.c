@@ -90,8 +90,7 @@ static bool is_adaptable(struct binder *binder, const struct syntax_expr *expr)
            (expr->type.kind == SYNTAX_ANY || expr->type.kind == SYNTAX_TEXT);
 }
 
-/* Returns true for a value that can be a number in one record, and a string in the next. */
-static bool is_open(const struct syntax_expr *expr)
+bool plan_idiom_is_open(const struct syntax_expr *expr)
 {
     return expr->type.kind == SYNTAX_ANY && expr->kind != SYNTAX_EXPR_PARAMETER &&
            expr->kind != SYNTAX_EXPR_LITERAL && expr->kind != SYNTAX_EXPR_ROW &&
@@ -113,7 +112,7 @@ static void adapt(struct binder *binder, struct syntax_expr *string,
                   struct syntax_expr *const *others, size_t count)
 {
     size_t first = 0;
-    while (first < count && !is_open(others[first]))
+    while (first < count && !plan_idiom_is_open(others[first]))
         first++;
     if (first == count || !is_adaptable(binder, string))
         return;
@@ -157,11 +156,11 @@ void plan_idiom_make_list(struct binder *binder, struct syntax_expr *expr)
     struct syntax_expr *a = expr->operands, *b = a->next;
     if (!plan_node_is(expr->text, "= =="))
         return;
-    if (is_open(b) && is_adaptable(binder, a)) {
+    if (plan_idiom_is_open(b) && is_adaptable(binder, a)) {
         expr->operands = b;
         b->next = a;
         a->next = NULL;
-    } else if (!is_open(a) || !is_adaptable(binder, b)) {
+    } else if (!plan_idiom_is_open(a) || !is_adaptable(binder, b)) {
         return;
     }
     expr->kind = SYNTAX_EXPR_IN;
@@ -172,7 +171,7 @@ void plan_idiom_make_list(struct binder *binder, struct syntax_expr *expr)
 void plan_idiom_extend_list(struct binder *binder, struct syntax_expr *in)
 {
     bool may_adapt = false;
-    for (struct syntax_expr *item = in->operands->next; item && is_open(in->operands);
+    for (struct syntax_expr *item = in->operands->next; item && plan_idiom_is_open(in->operands);
          item = item->next) {
         may_adapt |= plan_dialect_is_on(binder) && item->type.kind == SYNTAX_TEXT;
         if (!is_adaptable(binder, item))

@@ -206,6 +206,8 @@ void plan_idiom_call(struct binder *binder, struct syntax_expr *call);
 void plan_idiom_bytes(struct binder *binder, struct syntax_expr *expr);
 void plan_idiom_interval(struct binder *binder, const struct syntax_expr *time,
                          struct syntax_expr *expr);
+/* Returns true for a value that can be a number in one record, and a string in the next. */
+bool plan_idiom_is_open(const struct syntax_expr *expr);
 /* Lets a string that has no type of its own be a number beside a value without a type, if that
  * value is one. list has the value that is compared with the others, and then these. For IN, the
  * second function adds the numbers to the list, so that an index still applies. The third makes an
