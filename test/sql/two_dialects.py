@@ -172,6 +172,22 @@ class MeaningTest(DialectCase):
                                  "T:a/1700,b/1700,c/1700,d/25", name)
             client.close()
 
+    def test_arithmetic_over_literals_is_exact(self):
+        topic = self.source("(id INT PRIMARY KEY, d DECIMAL(4, 2))", (1, {"d": "0.07"}),
+                            (2, {"d": "-0.07"}))
+        for dialect in "sqlite", "postgres":
+            for term in ("0.06 + 0.01", "0.7 * 0.1", "0.21 / 3", "-(0.01 - 0.08)", "1.07 % 1",
+                         "(1 + 6) * 0.01", "7 / 2 * 0.02 + 0.01", "0.014 / 0.2"):
+                self.assertEqual(self.table(
+                    f"SELECT d = {term}, d BETWEEN 0 - ({term}) AND 0, d IN (1, {term}) "
+                    f"FROM {topic} ORDER BY id", dialect=dialect), [[1, 0, 1], [0, 1, 0]], term)
+            self.assertEqual(self.table("SELECT 0.1 + 0.2 = 0.3, 1.0 / 3 * 3, 2 - 2.5, 4 / 2.0 / 4",
+                                        dialect=dialect),
+                             [[dialect == "postgres", 1, -0.5, 0.5]])
+        view = self.start(f"SELECT id FROM {topic} WHERE d BETWEEN 0.06 - 0.01 AND 0.06 + 0.01")
+        self.assertEqual(self.written(view, 1), [{"id": 1}])
+        self.assertIn("Division by zero", self.sql("SELECT 0.5 / 0", dialect="postgres").text)
+
     def test_null_sorts_last(self):
         rows = [(n, {"id": n, "v": v}) for n, v in enumerate((2, None, 1))]
         for topic in self.source("(id INT, v INT)", *rows), self.source(

@@ -105,6 +105,91 @@ void plan_arithmetic_decimal(struct binder *binder, struct syntax_expr *expr, ch
     plan_node_append_integer(binder, expr, expr->type.scale);
 }
 
+/* --- constants -------------------------------------------------------------------------------- */
+
+/* In the order of enum function_decimal_operator, with the calls that the binder makes of them. */
+static const char *const spellings[] = {"+", "-", "*", "/ leat_divide", "% mod leat_modulo"};
+
+static struct syntax_data_type widest(int scale)
+{
+    return plan_type_decimal(FUNCTION_DECIMAL_DIGITS_MAX, scale);
+}
+
+/* Returns false if the quotient has no end. */
+static bool divide_exactly(struct function_decimal a, struct function_decimal b,
+                           struct function_decimal *out)
+{
+    for (int scale = 1; scale + b.scale <= FUNCTION_DECIMAL_DIGITS_MAX; scale++) {
+        struct function_decimal product = {.scale = scale + b.scale};
+        out->scale = scale;
+        if (!function_decimal_compute(FUNCTION_DECIMAL_DIVIDE, a, b, widest(scale),
+                                      &out->unscaled) ||
+            !function_decimal_compute(FUNCTION_DECIMAL_MULTIPLY, *out, b, widest(product.scale),
+                                      &product.unscaled))
+            return false;
+        if (function_decimal_compare(product, a) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns false unless the bound expression is arithmetic over literals with an exact result. */
+static bool evaluate(struct binder *binder, const struct syntax_expr *expr,
+                     struct function_decimal *out)
+{
+    struct function_decimal a = {0}, b = {0};
+    struct slice number = plan_node_number(binder, expr);
+    bool is_call = expr->kind == SYNTAX_EXPR_CALL, is_unary = expr->kind == SYNTAX_EXPR_UNARY;
+    plan_node_charge(binder, 1);
+    if (number.data) {
+        struct syntax_data_type type = plan_type_exact(binder, expr);
+        out->scale = type.scale;
+        return type.kind && function_decimal_parse(number, type, &out->unscaled);
+    }
+    if (is_call && plan_node_is(expr->text, "leat_checked"))
+        return evaluate(binder, expr->operands, out);
+    if (!is_call && !is_unary && expr->kind != SYNTAX_EXPR_BINARY)
+        return false;
+    size_t operation = 0;
+    while (operation < COUNT_OF(spellings) && !plan_node_is(expr->text, spellings[operation]))
+        operation++;
+    if (operation == COUNT_OF(spellings) || plan_node_count(expr->operands) != 2U - is_unary ||
+        !evaluate(binder, is_unary ? expr->operands : expr->operands->next, &b) ||
+        (!is_unary && !evaluate(binder, expr->operands, &a)) ||
+        (operation >= FUNCTION_DECIMAL_DIVIDE && b.unscaled == 0))
+        return false;
+    if (operation == FUNCTION_DECIMAL_DIVIDE && expr->type.kind == SYNTAX_INTEGER) {
+        *out = (struct function_decimal){.unscaled = a.unscaled / b.unscaled};
+        return true;
+    }
+    if (operation == FUNCTION_DECIMAL_DIVIDE)
+        return divide_exactly(a, b, out);
+    out->scale = operation == FUNCTION_DECIMAL_MULTIPLY ? a.scale + b.scale : MAX(a.scale, b.scale);
+    return out->scale <= FUNCTION_DECIMAL_DIGITS_MAX &&
+           function_decimal_compute((enum function_decimal_operator)operation, a, b,
+                                    widest(out->scale), &out->unscaled) &&
+           (expr->type.kind != SYNTAX_INTEGER || out->unscaled == (int64_t)out->unscaled);
+}
+
+bool plan_arithmetic_fold(struct binder *binder, struct syntax_expr *expr)
+{
+    struct function_decimal value;
+    char digits[FUNCTION_DECIMAL_TEXT_SIZE];
+    if (expr->type.kind != SYNTAX_REAL || binder->request->is_uncorrected ||
+        plan_node_number(binder, expr).data || !evaluate(binder, expr, &value))
+        return false;
+    (void)function_decimal_print(value, digits);
+    bool is_negative = digits[0] == '-';
+    struct slice text =
+        plan_node_format(binder, "%s%s", digits + is_negative, value.scale == 0 ? ".0" : "");
+    plan_node_replace(expr, plan_node_literal(binder, text));
+    expr->type = BINDER_TYPE(REAL);
+    if (is_negative)
+        plan_node_enclose(binder, expr, SYNTAX_EXPR_UNARY, "-");
+    expr->type = BINDER_TYPE(REAL);
+    return true;
+}
+
 /* --- times ------------------------------------------------------------------------------------ */
 
 /* Adds the months of an interval to the time, and leaves the rest in the interval. */
@@ -286,6 +371,8 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
     if (a->type.kind == SYNTAX_INTEGER || a->type.kind == SYNTAX_REAL)
         (void)plan_type_infer(binder, b, a->type);
     expr->type = number_result(expr, sign);
+    if (plan_dialect_is_on(binder) && plan_arithmetic_fold(binder, expr))
+        return;
     if (sign == '%' && expr->type.kind == SYNTAX_REAL && !binder->request->is_uncorrected)
         bind_inexact(binder, expr, sign);
     if (is_additive && a->type.precision != 6)

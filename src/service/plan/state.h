@@ -186,6 +186,9 @@ void plan_expr_bind_condition(struct binder *binder, struct syntax_expr *expr);
 /* The operands of these two are bound. */
 void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr);
 void plan_arithmetic_decimal(struct binder *binder, struct syntax_expr *expr, char sign);
+/* Replaces bound arithmetic over literals, such as 0.06 + 0.01, by the literal of its exact value.
+ * Returns false if the expression is no REAL of that kind. */
+bool plan_arithmetic_fold(struct binder *binder, struct syntax_expr *expr);
 void plan_call_bind(struct binder *binder, struct syntax_expr *call);
 
 /* --- array.c: each returns false unless the array is written as in PostgreSQL, '{1,2}' --- */

@@ -351,7 +351,11 @@ void plan_type_align(struct binder *binder, struct syntax_expr **list, size_t co
 /* _timestamp limits a scan only if it is not converted, so microseconds become fractions. */
 void plan_type_compare(struct binder *binder, struct syntax_expr **list, size_t count)
 {
-    bool has_millis = false, has_micros = false;
+    bool has_millis = false, has_micros = false, has_decimal = false;
+    for (size_t i = 0; i < count; i++)
+        has_decimal |= list[i]->type.kind == SYNTAX_DECIMAL;
+    for (size_t i = 0; i < count && has_decimal; i++)
+        (void)plan_arithmetic_fold(binder, list[i]);
     plan_dialect_align(binder, list, count);
     reveal_times(binder, list, count, true);
     for (size_t i = 0; i < count; i++)
