@@ -1,7 +1,8 @@
 """Stored queries continue with their state, although their forms are now corrected or refused."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# "meanings.py --write LEATD_04" has written the sample. The input of its queries is deleted.
+# "meanings.py --write LEATD_04 SAMPLE" has written the samples. The input of their queries is
+# deleted.
 import contextlib
 import json
 import sys
@@ -14,7 +15,6 @@ from lib import leatd
 from upgrade import make
 from upgrade import views
 
-SAMPLE = "1ba827e1-meanings-killed"
 WAIT_S = 60 * case.SLOWER
 SOURCES = ("orders (id INTEGER, ts TIMESTAMP(6), o ROW<k STRING>, WATERMARK FOR ts AS ts)",
            "prices (id INTEGER PRIMARY KEY, ts TIMESTAMP(6), label AS to_char(id, '99'))")
@@ -29,51 +29,86 @@ VIEWS = {
     "paths": ("SELECT count(*) AS n FROM orders GROUP BY o.k", [[3], [3]]),
     "halves": ("SELECT sum(coalesce(id, 0.5) / 2) AS n FROM prices", [[6]]),
 }
+TUMBLE = "TUMBLE(%s, ts, INTERVAL '2' SECOND%s)"
+INTEGERS, MICROS = TUMBLE % ("counts", ""), TUMBLE % ("orders", "")
+MOVED = TUMBLE % ("counts", ", INTERVAL '2' SECOND")
+BEST = "SELECT sum(id) AS n FROM %s GROUP BY window_start, id %% 2 ORDER BY n DESC LIMIT 1"
+DISTINCT = "SELECT DISTINCT count(*) AS n FROM %s GROUP BY window_start"
+RANK = "SELECT rank() OVER (ORDER BY sum(id)) AS n FROM %s GROUP BY window_start, id %% 2"
+# Version 0.4 applied LIMIT, DISTINCT and OVER to each window or to all, depending on the input.
+SCOPES = {
+    "best_of_each": (BEST % INTEGERS, [[1], [3]]),
+    "best_of_all": (BEST % MICROS, [[3]]),
+    "best_of_moved": (BEST % MOVED, [[3]]),
+    "distinct_in_each": (DISTINCT % INTEGERS, [[2], [2]]),
+    "distinct_in_all": (DISTINCT % MICROS, [[2]]),
+    "rank_in_each": (RANK % INTEGERS, [[1], [1], [2], [2]]),
+    "rank_in_all": (RANK % MICROS, [[1], [2], [3], [4]]),
+    "merged": ("SELECT id % 2 AS _key, id AS n FROM prices", [[4], [5]]),
+    "unwaited": ("SELECT id AS n FROM (SELECT id, row_number() OVER (PARTITION BY id % 2 ORDER BY "
+                 "_offset) AS r FROM orders) WHERE r = 1 EMIT ON WINDOW CLOSE", [[0], [1]]),
+}
+SAMPLES = {"1ba827e1-meanings-killed": (SOURCES, VIEWS),
+           "1ba827e1-scopes-killed": (
+               (*SOURCES, "counts (id INTEGER, ts INTEGER, WATERMARK FOR ts AS ts)"), SCOPES)}
 
 
-def create(server, verb):
+def topics_of(sample):
+    return [source.split()[0] for source in SAMPLES[sample][0]]
+
+
+def create(server, sample, verb):
     return {name: server.sql(f"{verb} MATERIALIZED VIEW {name} WITH (idle = 'off') AS {select}")
-            for name, (select, _) in VIEWS.items()}
+            for name, (select, _) in SAMPLES[sample][1].items()}
 
 
-def feed(server, numbers):
+def feed(server, sample, numbers):
     records = [(str(n).encode(), json.dumps({"id": n, "ts": views.START_MS + n * 1000,
                                              "o": {"k": "ab"[n % 2]}}).encode(), ())
                for n in numbers]
     with server.kafka("kate") as client:
-        for topic in "orders", "prices":
+        for topic in topics_of(sample):
             assert client.produce(topic, 0, batch.build(records, views.START_MS))[0] == 0
     case.eventually_equal(
         lambda: server.sql("SELECT DISTINCT records_in, lag, state FROM sys.queries"),
         [[numbers[-1] + 1, 0, "running"]], WAIT_S, 0.05)
 
 
-def write(binary):
+def write(binary, sample):
     with contextlib.closing(views.Server()) as server:
         with unittest.mock.patch.object(leatd, "BINARY", binary):
-            server.start().leat("topic", "create", "orders", "prices", "-p", "1")
-        for source in SOURCES:
+            server.start().leat("topic", "create", *topics_of(sample), "-p", "1")
+        for source in SAMPLES[sample][0]:
             server.sql(f"CREATE SOURCE {source}")
-        create(server, "CREATE")
-        feed(server, range(3))
-        for topic in "orders", "prices":
+        create(server, sample, "CREATE")
+        feed(server, sample, range(3))
+        for topic in topics_of(sample):
             server.leat("topic", "trim", topic, "--before", "3", "--yes")
         server.kill()
-        make.pack(server, make.HERE / f"{SAMPLE}.tar.xz")
+        make.pack(server, make.HERE / f"{sample}.tar.xz")
 
 
 class MeaningsTest(unittest.TestCase):
-    def test_a_stored_query_continues_and_can_be_stated_again(self):
+    def resume(self, sample):
+        """Returns the server, and the names of the views that report their old meaning."""
         server = self.enterContext(contextlib.closing(views.Server()))
-        make.unpack(server, SAMPLE)
-        feed(server.start(), range(3, 5))
-        for name, answer in create(server, "CREATE OR REPLACE").items():
-            self.assertIn("keeps the meaning of version 0.4", str(answer), name)
-        feed(server.restart(kill=True), range(5, 6))
-        for name, (select, rows) in VIEWS.items():
-            column = "n" if " AS n" in select else "id"
-            case.eventually_equal(lambda n=name, c=column: server.sql(f"SELECT {c} FROM {n}"), rows,
-                                  WAIT_S, 0.05)
+        make.unpack(server, sample)
+        feed(server.start(), sample, range(3, 5))
+        kept = [name for name, answer in create(server, sample, "CREATE OR REPLACE").items()
+                if "keeps the meaning of version 0.4" in str(answer)]
+        feed(server.restart(kill=True), sample, range(5, 6))
+        for name, (select, rows) in SAMPLES[sample][1].items():
+            query = f"SELECT {'n' if ' AS n' in select else 'id'} FROM {name} ORDER BY 1"
+            case.eventually_equal(lambda q=query: (q, server.sql(q)), (query, rows), WAIT_S, 0.05)
+        return server, kept
+
+    def test_windows_keep_their_scope(self):
+        _, kept = self.resume("1ba827e1-scopes-killed")
+        self.assertEqual(kept, [name for name in SCOPES if not name.endswith("_each")])
+
+    def test_a_stored_query_continues_and_can_be_stated_again(self):
+        server, kept = self.resume("1ba827e1-meanings-killed")
+        self.assertEqual(kept, list(VIEWS))
         self.assertEqual(server.sql("SELECT count(*) FROM orders"), [[3]])
         self.assertEqual(server.sql("SELECT id FROM prices ORDER BY id"), [[3], [4], [5]])
 
@@ -84,6 +119,6 @@ class MeaningsTest(unittest.TestCase):
 
 if __name__ == "__main__":
     if sys.argv[1:2] == ["--write"]:
-        write(sys.argv[2])
+        write(*sys.argv[2:])
     else:
         unittest.main()
