@@ -1,5 +1,6 @@
 // leatd: reads the command line, runs the server, speaks to the terminal.
 // SPDX-License-Identifier: Apache-2.0
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -26,7 +27,9 @@
 
 #define PATH_SIZE_MAX 4096
 /* Descriptors that are asked for; fewer do. */
-#define OPEN_FILES_WANTED 1048576
+#define OPEN_FILES_WANTED   1048576
+#define HEAP_BLOCK_SIZE_MAX (1200 << 10)
+#define HEAP_KEPT_SIZE_MAX  (8 << 20)
 
 struct program {
     struct server_encryption encryption;
@@ -300,6 +303,18 @@ static unsigned open_files_raise(void)
     return (unsigned)MIN(limit.rlim_cur, (rlim_t)OPEN_FILES_WANTED);
 }
 
+/* malloc() gives each thread its own heap, which keeps about as much as the thread has ever used at
+ * once. A small server cannot afford the sum of these. Its one heap keeps the memory for the next
+ * step of a query, but not a rare large block such as the keys of a compaction. */
+static void heaps_limit(const struct server_settings *settings)
+{
+    if (settings->memory_bytes >= SERVER_SMALL_MEMORY_SIZE)
+        return;
+    (void)mallopt(M_ARENA_MAX, 1);
+    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_SIZE_MAX);
+    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_SIZE_MAX);
+}
+
 static bool absolute(const char *path, char out[PATH_SIZE_MAX])
 {
     char folder[PATH_SIZE_MAX];
@@ -409,6 +424,7 @@ static int serve_from(struct program *program, struct os *os,
         return 1;
     }
     program->log_file = settings->log_file;
+    heaps_limit(settings);
     struct server_options options = {
         .os = os,
         .logger = &program->logger,

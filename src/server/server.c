@@ -43,6 +43,7 @@
 #define SERVER_FILES_SHARE         4  /* of the descriptors: for segments */
 #define SERVER_FILES_CORE          64 /* of each core, for its journal */
 #define SERVER_CACHE_SHARE         8  /* who is behind it reads files, and the page cache */
+#define SERVER_SMALL_SHARE         32 /* the same in a small server */
 #define SERVER_BUFFERS_SHARE       16
 #define SERVER_SPARE_SHARE         8 /* never for topics, groups and the like */
 #define SERVER_CALM_NS             60000000000ull
@@ -129,6 +130,8 @@ static enum err open_store(struct server *server, struct diag *diag)
     const struct broker_settings *kafka = &options->settings->broker;
     size_t piece_bytes =
         options->journal_piece_bytes ? options->journal_piece_bytes : SERVER_JOURNAL_PIECE_BYTES;
+    size_t memory_size = options->settings->memory_bytes;
+    bool is_small = memory_size < SERVER_SMALL_MEMORY_SIZE;
     struct store_options store = {
         .reactor = server->reactor,
         .os = options->os,
@@ -137,7 +140,7 @@ static enum err open_store(struct server *server, struct diag *diag)
         .journal_size_max_bytes =
             SERVER_JOURNAL_SIZE_MAX / SERVER_JOURNAL_PIECE_BYTES * piece_bytes,
         .journal_piece_bytes = piece_bytes,
-        .cache_size_max_bytes = options->settings->memory_bytes / SERVER_CACHE_SHARE,
+        .cache_size_max_bytes = memory_size / (is_small ? SERVER_SMALL_SHARE : SERVER_CACHE_SHARE),
         .free_space_min_bytes = SERVER_FREE_SPACE_MIN,
         .scrub_bytes_per_second =
             (options->settings->scrub_bytes_per_second + options->core_count - 1) /

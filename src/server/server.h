@@ -6,6 +6,9 @@
 #include "lib/os/os.h"
 #include "server/settings/settings.h"
 
+/* Below this setting memory, the server's code is a large part of its resident size. */
+#define SERVER_SMALL_MEMORY_SIZE ((size_t)48 << 20)
+
 struct server;
 
 struct server_options {

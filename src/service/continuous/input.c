@@ -217,7 +217,7 @@ static enum err batch_take(const struct collection *collection, struct continuou
 
 static size_t size_max_of(const struct continuous_task *task)
 {
-    return MAX(task->step_size, task->has_loan ? task->loan_size / 2 : 0);
+    return MAX(task->step_size, task->loan_size / 2);
 }
 
 static size_t room_of(const struct continuous_task *task, const struct continuous_reads *reads)

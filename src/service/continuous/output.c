@@ -11,7 +11,10 @@
 #include "service/continuous/lake.h"
 #include "service/continuous/task.h"
 
-#define BATCH_SIZE      ((size_t)512 << 10) /* a batch of this size takes no further record */
+/* A batch of this size, or of 1/n of the memory budget, takes no further record. Its compaction
+ * needs four times as much. */
+#define BATCH_SIZE      ((size_t)512 << 10)
+#define BATCH_SHARE     256
 #define OUTBOX_KEY_SIZE 5
 
 /* --- batches ---------------------------------------------------------------------------------- */
@@ -78,7 +81,8 @@ static enum err record_add(struct continuous_task *task,
                            const struct build_record *record)
 {
     struct continuous_slot *slot = &destination->slots[partition];
-    bool is_added = slot->batch && build_size(&slot->batch->build) < BATCH_SIZE &&
+    size_t full_size = MIN(BATCH_SIZE, task->job.meter.memory->budget->size_max / BATCH_SHARE);
+    bool is_added = slot->batch && build_size(&slot->batch->build) < full_size &&
                     build_add(&slot->batch->build, record) == ERR_OK;
     enum err err = is_added ? ERR_OK : batch_begin(task, destination, partition, record);
     if (!err)

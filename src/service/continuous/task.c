@@ -159,10 +159,10 @@ static void sizes_choose(struct continuous_task *task)
     task->step_size = MAX(step_size >> MIN(task->failure_count, STEP_HALVINGS_MAX), STEP_SIZE_MIN);
     /* A task that ran ahead of the others of its query would only make their state grow. */
     bool may_borrow = task->failure_count == 0 && task->query->task_count == 1;
-    task->loan_size = may_borrow ? MIN(memory_size / LOAN_SHARE, STEP_SIZE_MAX) : 0;
+    task->loan_size_max = may_borrow ? MIN(memory_size / LOAN_SHARE, STEP_SIZE_MAX) : 0;
     if (FAULT_POINT("continuous: steps are as small as after many failures")) {
         task->step_size = STEP_SIZE_MIN;
-        task->loan_size = 0;
+        task->loan_size_max = 0;
     }
     task->cache_size =
         MAX(memory_size / QUERY_MEMORY_SHARE / CACHE_SHARE / task->query->continuous->task_count,

@@ -194,8 +194,8 @@ struct continuous_task {
     struct continuous_follow_addition *addition; /* of a failed step, or NULL */
     size_t cache_size;
     size_t step_size;
-    size_t loan_size; /* replaces step_size while has_loan is set */
-    bool has_loan;
+    size_t loan_size_max;
+    size_t loan_size; /* of the current step, which it has in place of step_size; or 0 */
     struct operator_task *evaluator;
     struct operator_mark mark;
     bool is_file_old;       /* tombstones that the file lacks may have been removed */

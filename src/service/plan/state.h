@@ -187,7 +187,7 @@ void plan_expr_bind_condition(struct binder *binder, struct syntax_expr *expr);
 void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr);
 void plan_arithmetic_decimal(struct binder *binder, struct syntax_expr *expr, char sign);
 /* Replaces bound arithmetic over literals, such as 0.06 + 0.01, by the literal of its exact value.
- * Returns false if the expression is no REAL of that kind. */
+ * Returns false for an INTEGER and for any other expression. */
 bool plan_arithmetic_fold(struct binder *binder, struct syntax_expr *expr);
 void plan_call_bind(struct binder *binder, struct syntax_expr *call);
 

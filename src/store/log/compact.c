@@ -22,6 +22,7 @@
 #include "store/log/segment_job.h"
 
 #define COMPACT_BUFFERS_SIZE ((size_t)4 << 20) /* of a run, besides the keys */
+#define COMPACT_WINDOW_SIZE  (256u << 10)      /* grows for a larger batch */
 #define COMPACT_REST_MIN_NS  NS_PER_MS
 
 static void next_slice(struct compact_run *run);
@@ -83,7 +84,7 @@ static struct compact_run *run_new(struct store_log *log)
     compact_judge_init(&run->judge);
     compact_output_init(&run->output, home->store->os, run->dir);
     epochs_init(&run->scope.epochs);
-    run->window.capacity = 1u << 20;
+    run->window.capacity = COMPACT_WINDOW_SIZE;
     run->window.data = malloc(run->window.capacity);
     log->compaction.run = home->compact = run;
     if (run->dir && run->window.data)

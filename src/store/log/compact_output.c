@@ -11,7 +11,7 @@
 #include "store/disk/write_all.h"
 #include "store/log/compact_run.h"
 
-#define OUTPUT_BUFFER_SIZE (1u << 20)
+#define OUTPUT_BUFFER_SIZE (256u << 10)
 /* A sync of much at once holds up the journal's: it is asked for piece by piece. */
 #define OUTPUT_SYNC_SIZE (8u << 20)
 
