@@ -304,11 +304,14 @@ class EndlessTest(Case):
             self.assertEqual(list(cursor), [(n,) for n in range(5, 250)])
 
     def test_a_stop_ends_idle_and_running_connections(self):
-        idle, running = self.client(), self.client()
-        running.send(query(f"SELECT n FROM {self.topic([{'n': 0}])} EMIT CHANGES"))
-        self.assertEqual(running.receive()[0], "T")
+        # A node of a cluster loses its topics first, which only some of the queries notice.
+        idle, *running = (self.client() for _ in range(24))
+        topic = self.topic([{"n": 0}])
+        for client in running:
+            client.send(query(f"SELECT n FROM {topic} EMIT CHANGES"))
+            self.assertEqual(client.receive()[0], "T")
         self.assertEqual(self.server.stop(), 0)
-        for client in idle, running:
+        for client in idle, *running:
             self.assertEqual(client.ask(), ["E:57P01", "closed"])
 
 
