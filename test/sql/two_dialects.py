@@ -128,8 +128,9 @@ class MeaningTest(DialectCase):
             self.assertIn("Add a cast", answer.error["message"])
 
     def test_a_string_beside_an_undeclared_field(self):
-        topic = self.source(None, {"id": 0, "n": 1, "b": True, "o": {"n": 1}, "m": 10},
-                            {"id": 1, "n": 10, "b": False, "o": {"n": 10}, "m": "10"}, {"id": 2})
+        topic = self.source(None, *enumerate((
+            {"id": 0, "n": 1, "b": True, "o": {"n": 1}, "m": 10},
+            {"id": 1, "n": 10, "b": False, "o": {"n": 10}, "m": "10"}, {"id": 2})))
         connection = psycopg.connect(host="127.0.0.1", port=self.port, user="u", autocommit=True)
         self.addCleanup(connection.close)
         connection.adapters.register_dumper(str, psycopg.types.string.StrDumper)  # declares text
@@ -138,7 +139,8 @@ class MeaningTest(DialectCase):
                  ("m = ?", "10", [0, 1]), ("m < ?", "9", [1]), ("n IN (7, ?)", "10", [1]),
                  ("n NOT IN (?)", "10", [0]), ("n BETWEEN 0 AND ?", "9", [0]),
                  ("? IN (o.x, o.n)", "10", [1]), ("n IS DISTINCT FROM ?", "1", [1, 2]),
-                 ("CASE n WHEN ? THEN TRUE END", "1", [0]), ("(n, id) > (?, 0)", "9", [1]))
+                 ("CASE n WHEN ? THEN TRUE END", "1", [0]), ("(n, id) > (?, 0)", "9", [1]),
+                 ("nullif(n, ?) IS NULL", "1", [0, 2]))
         terms = [form.replace("?", f"'{value}'") for form, value, _ in forms]
         items = ", ".join(f"{term} AS x{n}" for n, term in enumerate(terms))
         rows = self.written(self.start(f"SELECT id, {items} FROM {topic}", POSTGRES), 3)
@@ -149,6 +151,9 @@ class MeaningTest(DialectCase):
                 self.assertEqual([i for i, in self.ask(select + terms[n])], wanted)
                 found = connection.execute(select + form.replace("?", "%s"), [value])
                 self.assertEqual([i for i, in found], wanted)
+        select = f"SELECT id FROM {topic} WHERE id = 0 AND ? IN (SELECT o.n FROM LATEST({topic}))"
+        self.assertEqual(connection.execute(select.replace("?", "%s"), ["10"]).fetchall(), [(0,)])
+        self.assertEqual([self.ask(select.replace("?", n)) for n in ("'10'", "'2'")], [[[0]], []])
         many = ", ".join(f"'{n}'" for n in ("x", *range(2, 5000)))
         self.assertEqual(self.ask(f"SELECT id FROM {topic} WHERE n IN ({many})"), [[1]])
         for end in "WHERE n = '1'", "WHERE b = 'true'", "GROUP BY id HAVING count(*) > '0'":

@@ -270,6 +270,8 @@ static struct arguments convert_arguments(struct binder *binder, struct syntax_e
         arguments.has_only_integers &= argument->type.kind == SYNTAX_INTEGER;
     }
     arguments.common = plan_type_unify(binder, common, common_count);
+    if (is(call, "nullif") && common_count == 2)
+        plan_idiom_adapt(binder, common, common_count, false);
     arguments.shape = plan_nested_common(common, common_count);
     return arguments;
 }

@@ -121,6 +121,8 @@ static void compare(struct binder *binder, struct syntax_expr *expr)
     for (size_t column = 0; column < width; column++) {
         plan_type_compare(binder, cells, count + (query != NULL));
         plan_idiom_adapt(binder, cells, count, is_list);
+        if (query)
+            plan_idiom_adapt_column(binder, cells[count], cells[0]);
         for (size_t i = 0; i < count + (query != NULL); i++)
             cells[i] = cells[i]->next;
     }

@@ -151,6 +151,22 @@ void plan_idiom_adapt(struct binder *binder, struct syntax_expr **list, size_t c
     adapt(binder, list[0], list + 1, count - 1);
 }
 
+/* Makes the column iif(column = number, string, column). */
+void plan_idiom_adapt_column(struct binder *binder, struct syntax_expr *column,
+                             const struct syntax_expr *string)
+{
+    if (!plan_idiom_is_open(column) || !is_adaptable(binder, string))
+        return;
+    struct syntax_expr *own = plan_node_copy(binder, column),
+                       *number = plan_node_copy(binder, string);
+    adapt(binder, number, &own, 1);
+    plan_node_enclose(binder, column, SYNTAX_EXPR_BINARY, "=");
+    plan_node_append(column, number);
+    plan_node_call(binder, column, "iif");
+    plan_node_append(column, plan_node_copy(binder, string));
+    plan_node_append(column, own);
+}
+
 void plan_idiom_make_list(struct binder *binder, struct syntax_expr *expr)
 {
     struct syntax_expr *a = expr->operands, *b = a->next;

@@ -218,6 +218,9 @@ bool plan_idiom_is_open(const struct syntax_expr *expr);
 void plan_idiom_adapt(struct binder *binder, struct syntax_expr **list, size_t count, bool is_list);
 void plan_idiom_extend_list(struct binder *binder, struct syntax_expr *in);
 void plan_idiom_make_list(struct binder *binder, struct syntax_expr *expr);
+/* The same for a string before IN, and a column of its subquery. */
+void plan_idiom_adapt_column(struct binder *binder, struct syntax_expr *column,
+                             const struct syntax_expr *string);
 /* Follows the binding of round() over a number that is not a DECIMAL. */
 void plan_idiom_round(struct binder *binder, struct syntax_expr *call);
 /* Makes timezone(zone, time) read the fields of the time in the zone. */
