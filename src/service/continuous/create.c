@@ -10,6 +10,7 @@
 #include "service/continuous/port.h"
 #include "service/continuous/rights.h"
 #include "service/continuous/task.h"
+#include "service/frozen/frozen.h"
 #include "service/query/topic.h"
 
 #define DELAY_VISITS_MAX 1000
@@ -230,6 +231,7 @@ static enum err plan_run(struct continuous_job *job)
         .describe = describe,
         .arg = &planning,
         .meter = &job->meter,
+        .frozen = frozen_plan,
         .is_legacy = change->is_legacy,
         .has_0_4 = change->has_0_4,
         .earlier =

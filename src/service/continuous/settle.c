@@ -15,6 +15,7 @@
 #include "service/continuous/port.h"
 #include "service/continuous/shared.h"
 #include "service/continuous/task.h"
+#include "service/frozen/frozen.h"
 
 #define SETTING(name, value)                                                                       \
     ((struct broker_setting_pair){SLICE_LITERAL(name), SLICE_LITERAL(value)})
@@ -374,7 +375,8 @@ static enum err load_run(struct continuous_job *job)
     struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
     const struct continuous_definition *definition = change->query->definition;
     struct syntax_error error;
-    enum err err = operator_plan_load(definition->plan, &job->meter, &change->plan, &error);
+    enum err err =
+        operator_plan_load(definition->plan, frozen_plan, &job->meter, &change->plan, &error);
     if (err) {
         change->diag = error.diag;
         return err;

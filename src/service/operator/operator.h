@@ -23,6 +23,10 @@ enum operator_limit {
 
 struct operator_plan; /* immutable; any number of threads may use it */
 
+/* Makes a plan of version 1 or 2 from the text of its SELECT. service/frozen has this function. */
+struct operator_planner;
+typedef void (*operator_frozen_fn)(struct operator_planner *planner);
+
 /* The description of a topic when a query is created. It is borrowed until planning ends. */
 struct operator_topic {
     struct slice name;                     /* the topic's exact name; null: as in the query */
@@ -40,9 +44,10 @@ struct operator_plan_request {
                          struct diag *diag);
     void *arg;
     struct query_meter *meter;
-    bool is_legacy;    /* a node of the cluster can load only plans of version 1 */
-    bool has_0_4;      /* a node of the cluster runs version 0.4 or an earlier one */
-    bool needs_stages; /* no other operator is chosen, which must not change the result */
+    operator_frozen_fn frozen; /* needed with is_legacy, has_0_4 or earlier */
+    bool is_legacy;            /* a node of the cluster can load only plans of version 1 */
+    bool has_0_4;              /* a node of the cluster runs version 0.4 or an earlier one */
+    bool needs_stages;         /* no other operator is chosen, which must not change the result */
     const struct operator_plan *earlier; /* whose state the query must keep, or NULL */
 };
 /* Chooses the operator. SQLite must be initialized. Errors, all described in error: ERR_INVALID for
@@ -53,8 +58,9 @@ NODISCARD enum err operator_plan_new(const struct operator_plan_request *request
  * the columns and times of its topics as they were at CREATE. */
 struct slice operator_plan_saved(const struct operator_plan *plan);
 /* Errors: those of operator_plan_new(), and ERR_CORRUPT. */
-NODISCARD enum err operator_plan_load(struct slice saved, struct query_meter *meter,
-                                      struct operator_plan **out, struct syntax_error *error);
+NODISCARD enum err operator_plan_load(struct slice saved, operator_frozen_fn frozen,
+                                      struct query_meter *meter, struct operator_plan **out,
+                                      struct syntax_error *error);
 /* Returns true if the saved plan has version 1 and no inherited layout. */
 bool operator_plan_is_legacy(struct slice saved);
 /* Returns true if version 0.4 lacks the version of the saved plan, or a function that it calls. */

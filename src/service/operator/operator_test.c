@@ -70,7 +70,8 @@ static struct operator_plan *plan_of(const char *options, const char *select,
                      &statement, error) ||
         operator_plan_new(&request, &first, error))
         return NULL;
-    assert_int_equal(operator_plan_load(operator_plan_saved(first), &meter, &plan, error), ERR_OK);
+    assert_int_equal(operator_plan_load(operator_plan_saved(first), NULL, &meter, &plan, error),
+                     ERR_OK);
     assert_true(slice_equal(first->summary.signature, plan->summary.signature));
     operator_plan_free(first);
     return plan;

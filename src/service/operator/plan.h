@@ -5,12 +5,6 @@
 #include "service/operator/state.h"
 #include "service/query/topic.h"
 
-/* Text that is written in place of the tokens from one on. */
-struct operator_edit {
-    const char *text;
-    uint32_t end;
-};
-
 #define OPERATOR_PLAN_ONLY_TOPICS                                                                  \
     "A continuous query reads only topics, json_each and json_tree. "                              \
     "Put a topic name that contains a dot in double quotes."
@@ -52,21 +46,16 @@ struct operator_planner {
     struct slice stages; /* of a chain, as they are saved */
     const struct operator_plan *views[OPERATOR_INPUTS_MAX]; /* that write the inputs, or NULL */
     struct query_meter *meter;
-    struct syntax_select select;
+    struct syntax_select select; /* its tokens also take the errors */
+    /* These are for service/frozen. */
+    operator_frozen_fn frozen;
     const struct syntax_token *list;
     const struct syntax_block *top;
-    struct operator_edit *edits; /* one for each token */
+    struct frozen_edit *edits;   /* one for each token */
     struct syntax_table *stream; /* the first table that is a stream */
     struct text signature;
     struct operator_connection connection;
     enum err err;
-};
-
-struct operator_call {
-    struct syntax_range range; /* with FILTER */
-    struct syntax_range arguments;
-    struct syntax_range filter;
-    bool is_window; /* OVER follows */
 };
 
 /* plan.c */
@@ -86,6 +75,12 @@ void operator_plan_source_time(struct operator_planner *planner, size_t index);
 int64_t operator_plan_view_lag(const struct operator_plan *view, const char *name);
 /* Returns the column for which a view, or NULL, gives its watermark. Null stands for _timestamp. */
 struct slice operator_plan_view_time(const struct operator_plan *view);
+/* Completes pass, fold, hold or rank from its SQL. stream is the input that a copy copies. */
+void operator_plan_complete(struct operator_planner *planner, size_t stream);
+/* Notes that queries can look the rows of a changing view up by this field. */
+void operator_plan_mark_field(struct operator_plan *plan, const char *name);
+/* Adds the numbers of such an operator to the signature, and sets it. */
+void operator_plan_sign_operator(struct operator_planner *planner);
 /* Sets the plan's signature from the planner's. */
 void operator_plan_sign(struct operator_planner *planner);
 
@@ -102,69 +97,24 @@ void operator_plan_explain_operator(struct operator_planner *planner);
     ((planner)->err = (planner)->err                                                               \
                           ? (planner)->err                                                         \
                           : syntax_token_fail(&(planner)->select.tokens, at, __VA_ARGS__))
+void operator_plan_no_memory(struct operator_planner *planner);
+/* Records the error of the meter, or that of a result code of SQLite. */
+void operator_plan_fail(struct operator_planner *planner, int result);
 void *operator_plan_allocate(struct operator_planner *planner, size_t count, size_t size);
 /* These return strings in the plan's arena, or "" after an error. */
 const char *operator_plan_keep(struct operator_planner *planner, struct text *take_text);
 const char *operator_plan_format(struct operator_planner *planner, const char *format, ...)
     PRINTF_LIKE(2, 3);
-const char *operator_plan_sql(struct operator_planner *planner, struct syntax_range range);
-/* The same for an expression of the block's WHERE or GROUP BY, in which aliases are replaced. */
-const char *operator_plan_expression(struct operator_planner *planner,
-                                     const struct syntax_block *block, struct syntax_range range);
-const char *operator_plan_name(struct operator_planner *planner, uint32_t at);
-bool operator_plan_is(const struct operator_planner *planner, uint32_t at, const char *words);
-/* Returns the token of the name if the range is [table.]name, else 0. */
-uint32_t operator_plan_reference(const struct operator_planner *planner, struct syntax_range range);
-bool operator_plan_is_named(const struct operator_planner *planner, uint32_t at, const char *name);
 /* Returns the index of a column of an input, or -1. */
 int operator_plan_column(const struct operator_source *source, const char *name);
-/* Returns an item of a select list without its alias, whose token is stored in out_alias_at. */
-struct syntax_range operator_plan_unalias(const struct operator_planner *planner,
-                                          struct syntax_range item, uint32_t *out_alias_at);
-/* Returns the expression that a term of GROUP BY stands for. */
-struct syntax_range operator_plan_term(struct operator_planner *planner, struct syntax_range term);
-/* Returns the first token that is one of the words, also in parentheses, or range.end. */
-uint32_t operator_plan_search(const struct operator_planner *planner, struct syntax_range range,
-                              const char *words);
-/* Takes the next call of an aggregate or window function outside subqueries. */
-bool operator_plan_next_call(const struct operator_planner *planner, struct syntax_range *rest,
-                             struct operator_call *out);
-/* Takes the next operand of the outermost ANDs. A condition with OR has none. */
-bool operator_plan_next_conjunct(const struct operator_planner *planner, struct syntax_range *rest,
-                                 struct syntax_range *out);
 void operator_plan_connect(struct operator_planner *planner);
-/* Returns true if SQLite accepts the statement. */
-bool operator_plan_is_valid(struct operator_planner *planner, const char *sql);
 /* Returns NULL after an error. The caller finalizes the statement. */
 sqlite3_stmt *operator_plan_prepare(struct operator_planner *planner, const char *sql);
 /* Appends the definition of a column that has the type of a result column. */
 void operator_plan_add_column(struct operator_planner *planner, const char *name,
                               sqlite3_stmt *statement, int column);
-/* Makes the query's names resolve, by adding fields, and reads its result columns. */
-void operator_plan_resolve(struct operator_planner *planner);
 /* Sets the roles and the labels of the result columns from their names. */
 void operator_plan_set_roles(struct operator_planner *planner);
-/* Returns a SELECT that leaves out the results that are not written. */
-const char *operator_plan_prune(struct operator_planner *planner, const char *sql);
-
-/* plan_kind.c */
-bool operator_plan_is_stream(const struct syntax_table *table);
-void operator_plan_choose(struct operator_planner *planner);
-/* Makes the streams at the start of the block's FROM show new records. Refuses the query unless
- * each row below the block comes from one of these records. */
-void operator_plan_drive(struct operator_planner *planner, const struct syntax_block *block);
-/* Refuses a block that a subquery in its result makes an aggregate. */
-void operator_plan_check_subqueries(struct operator_planner *planner,
-                                    const struct syntax_block *block);
-/* Refuses a changing view whose column _key does not use the columns that the range names. */
-void operator_plan_check_key(struct operator_planner *planner, struct syntax_range range);
-void operator_plan_show(struct operator_planner *planner, const struct syntax_table *table,
-                        const char *name);
-void operator_plan_set_time(struct operator_planner *planner, const struct syntax_table *table,
-                            uint32_t at);
-
-/* Adds the key of the output to the signature, if later rows replace earlier ones by it. */
-void operator_plan_sign_key(struct operator_planner *planner);
 
 /* plan_keep.c: the columns or the aggregates of a group */
 #define OPERATOR_SLOT_COLUMN (-1)
@@ -191,13 +141,6 @@ void operator_plan_keep_end(struct operator_planner *planner, const struct opera
 struct slice operator_plan_keep_take(struct slice *saved);
 void operator_plan_keep_put(struct slice layout, struct text *out);
 
-/* Returns NULL, or why the query is no fold. */
-const char *operator_plan_fold_obstacle(struct operator_planner *planner);
-void operator_plan_fold(struct operator_planner *planner);
-/* Returns false if the query does not have the form of a rank. */
-bool operator_plan_rank(struct operator_planner *planner);
-void operator_plan_spans(struct operator_planner *planner);
-
 /* plan_bind.c */
 /* Fills empty fields with those of a topic. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err operator_plan_describe(const struct operator_topic *topic,
@@ -221,10 +164,6 @@ void operator_plan_annotate(struct operator_planner *planner,
                             const struct operator_binding *binding);
 /* Gives the fields of the output the types of their columns, for the queries that read them. */
 void operator_plan_type_fields(struct operator_plan *plan);
-
-/* plan_key.c */
-/* Marks the fields of a changing view by which queries can look its rows up. */
-void operator_plan_mark_key(struct operator_planner *planner);
 
 /* plan_fit.c */
 /* Returns true if pass, fold, hold and rank would evaluate the query wrongly. */

@@ -14,8 +14,11 @@ static enum err plan_bound(struct operator_binding *binding, int64_t version,
                            struct operator_plan **out, struct syntax_error *error)
 {
     const struct operator_plan_request *request = binding->request;
-    struct operator_planner planner = {
-        .request = request, .binding = binding, .meter = request->meter, .version = version};
+    struct operator_planner planner = {.request = request,
+                                       .binding = binding,
+                                       .frozen = request->frozen,
+                                       .meter = request->meter,
+                                       .version = version};
     return operator_plan_make(&planner, request->statement->text, out, error);
 }
 

@@ -142,8 +142,9 @@ enum err operator_plan_inherit(struct operator_plan **plan, const struct operato
         return ERR_OK;
     operator_plan_keep_put(earlier->layout, &saved);
     text_add(&saved, (*plan)->saved);
-    enum err err =
-        saved.failed ? ERR_NO_MEMORY : operator_plan_load(text_slice(&saved), meter, &heir, &error);
+    enum err err = saved.failed ? ERR_NO_MEMORY
+                                : operator_plan_load(text_slice(&saved), earlier->frozen, meter,
+                                                     &heir, &error);
     text_deinit(&saved);
     if (err)
         return err == ERR_INVALID ? ERR_OK : err; /* both layouts together have too many slots */

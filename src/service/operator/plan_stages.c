@@ -209,6 +209,9 @@ void operator_plan_stages(struct operator_planner *planner)
         plan->columns[i].type = columns->list[i].type;
         plan->columns[i].lag_ms = lag_of(&columns->list[i]);
     }
+    for (const int *key = plan->chain.key; key < plan->chain.key + plan->chain.key_count; key++)
+        if ((size_t)*key < plan->column_count && plan->columns[*key].role == OPERATOR_MEMBER)
+            operator_plan_mark_field(plan, plan->columns[*key].name);
     int stamp = plan->chain.timestamp_column;
     plan->timestamp_lag_ms = stamp >= 0 ? lag_of(&columns->list[stamp]) : -1;
     explain(planner);

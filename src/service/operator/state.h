@@ -105,6 +105,7 @@ struct operator_plan {
     struct operator_source sources[OPERATOR_INPUTS_MAX];
     struct slice saved;
     int64_t version;
+    operator_frozen_fn frozen;
     struct query_fields fields; /* of the output */
     enum operator_kind kind;
     /* The rows of scan_sql are the results, except in fold and rank. There they consist of

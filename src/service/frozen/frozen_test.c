@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "service/frozen/frozen.h"
 #include "service/operator/operator_fixture.h"
 
 static enum err describe(void *arg, struct slice name, struct operator_topic *out,
@@ -31,6 +32,7 @@ static int version_of(const char *source_text, const char *text, int oldest_node
                                                   .describe = describe,
                                                   .arg = &source,
                                                   .meter = &f.meter,
+                                                  .frozen = frozen_plan,
                                                   .is_legacy = oldest_node <= 3,
                                                   .has_0_4 = oldest_node <= 4};
     int version = 0;

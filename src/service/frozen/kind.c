@@ -1,29 +1,29 @@
 // Chooses the operator for a query, and plans pass and the windows of hold.
 // SPDX-License-Identifier: Apache-2.0
-#include "service/operator/plan.h"
+#include "service/frozen/state.h"
 
-bool operator_plan_is_stream(const struct syntax_table *table)
+bool frozen_kind_is_stream(const struct syntax_table *table)
 {
     return table->kind < SYNTAX_TABLE_SUBQUERY && table->kind != SYNTAX_TABLE_LATEST;
 }
 
-void operator_plan_show(struct operator_planner *planner, const struct syntax_table *table,
-                        const char *name)
+void frozen_kind_show(struct operator_planner *planner, const struct syntax_table *table,
+                      const char *name)
 {
     struct slice alias = table->alias_at == table->name_at && table->name_at
                              ? planner->list[table->name_at].text
                              : SLICE_LITERAL("");
     planner->edits[table->range.begin] =
-        (struct operator_edit){operator_plan_format(planner, "main.leat_%s_%d %.*s", name,
-                                                    (int)table->tag, (int)alias.size, alias.data),
-                               table->range.end};
+        (struct frozen_edit){operator_plan_format(planner, "main.leat_%s_%d %.*s", name,
+                                                  (int)table->tag, (int)alias.size, alias.data),
+                             table->range.end};
 }
 
-void operator_plan_set_time(struct operator_planner *planner, const struct syntax_table *table,
-                            uint32_t at)
+void frozen_kind_set_time(struct operator_planner *planner, const struct syntax_table *table,
+                          uint32_t at)
 {
     struct operator_source *source = &planner->plan->sources[table->tag];
-    const char *name = operator_plan_name(planner, at);
+    const char *name = frozen_sql_name(planner, at);
     if (source->declared_time.data && !syntax_token_alike(source->declared_time, slice_text(name)))
         OPERATOR_REFUSE(planner, at, OPERATOR_PLAN_ONE_TIME,
                         (const char *)source->declared_time.data);
@@ -33,14 +33,14 @@ void operator_plan_set_time(struct operator_planner *planner, const struct synta
 static bool has_calls(const struct operator_planner *planner, const struct syntax_block *block)
 {
     struct syntax_range rest = block->clauses[SYNTAX_COLUMNS];
-    struct operator_call call;
-    return operator_plan_next_call(planner, &rest, &call) || block->clauses[SYNTAX_GROUP].end ||
+    struct frozen_call call;
+    return frozen_sql_next_call(planner, &rest, &call) || block->clauses[SYNTAX_GROUP].end ||
            block->clauses[SYNTAX_HAVING].end;
 }
 
 static void check_rowwise(struct operator_planner *planner, const struct syntax_block *block)
 {
-    if (block->joiner_at && !operator_plan_is(planner, block->joiner_at + 1, "ALL"))
+    if (block->joiner_at && !frozen_sql_is(planner, block->joiner_at + 1, "ALL"))
         OPERATOR_REFUSE(planner, block->joiner_at, "Streams can be combined only with UNION ALL.");
     if (block->is_distinct)
         OPERATOR_REFUSE(planner, block->at,
@@ -55,18 +55,18 @@ static void check_rowwise(struct operator_planner *planner, const struct syntax_
 
 /* An aggregate whose arguments name only outer columns belongs to the outer query. SQLite accepts
  * HAVING only in a query that has an aggregate. */
-void operator_plan_check_subqueries(struct operator_planner *planner,
-                                    const struct syntax_block *block)
+void frozen_kind_check_subqueries(struct operator_planner *planner,
+                                  const struct syntax_block *block)
 {
     struct syntax_range columns = block->clauses[SYNTAX_COLUMNS];
-    uint32_t at = operator_plan_search(planner, columns, "SELECT VALUES"),
+    uint32_t at = frozen_sql_search(planner, columns, "SELECT VALUES"),
              end = MAX(block->clauses[SYNTAX_FROM].end, block->clauses[SYNTAX_WHERE].end);
     if (at == columns.end || planner->err)
         return;
     const char *sql = operator_plan_format(
-        planner, "%s HAVING 1 %s", operator_plan_sql(planner, (struct syntax_range){0, end}),
-        operator_plan_sql(planner, (struct syntax_range){end, planner->select.tokens.count}));
-    if (operator_plan_is_valid(planner, sql))
+        planner, "%s HAVING 1 %s", frozen_sql(planner, (struct syntax_range){0, end}),
+        frozen_sql(planner, (struct syntax_range){end, planner->select.tokens.count}));
+    if (frozen_sql_is_valid(planner, sql))
         OPERATOR_REFUSE(planner, at,
                         "An aggregate in a subquery must use a column of that subquery. "
                         "Otherwise it aggregates the stream, which needs GROUP BY or a window.");
@@ -78,15 +78,14 @@ static struct syntax_range key_expression(const struct operator_planner *planner
     for (struct syntax_range rest = planner->top->clauses[SYNTAX_COLUMNS], item;
          syntax_select_item(&planner->select, &rest, &item);) {
         uint32_t at;
-        item = operator_plan_unalias(planner, item, &at);
-        if (operator_plan_is_named(planner, at ? at : operator_plan_reference(planner, item),
-                                   "_key"))
+        item = frozen_sql_unalias(planner, item, &at);
+        if (frozen_sql_is_named(planner, at ? at : frozen_sql_reference(planner, item), "_key"))
             return item;
     }
     return (struct syntax_range){0};
 }
 
-void operator_plan_sign_key(struct operator_planner *planner)
+void frozen_kind_sign_key(struct operator_planner *planner)
 {
     const struct operator_plan *plan = planner->plan;
     struct syntax_range key = key_expression(planner);
@@ -103,11 +102,11 @@ void operator_plan_sign_key(struct operator_planner *planner)
 
 static bool is_bound(const struct operator_planner *planner, uint32_t at)
 {
-    return operator_plan_is_named(planner, at, "window_start") ||
-           operator_plan_is_named(planner, at, "window_end");
+    return frozen_sql_is_named(planner, at, "window_start") ||
+           frozen_sql_is_named(planner, at, "window_end");
 }
 
-void operator_plan_check_key(struct operator_planner *planner, struct syntax_range range)
+void frozen_kind_check_key(struct operator_planner *planner, struct syntax_range range)
 {
     const struct operator_plan *plan = planner->plan;
     bool has_key = false;
@@ -117,12 +116,12 @@ void operator_plan_check_key(struct operator_planner *planner, struct syntax_ran
         return;
     struct syntax_range key = key_expression(planner);
     for (uint32_t at = range.begin; at < range.end && !planner->err; at++) {
-        if (!syntax_token_is_name(&planner->list[at]) || operator_plan_is(planner, at + 1, ". ("))
+        if (!syntax_token_is_name(&planner->list[at]) || frozen_sql_is(planner, at + 1, ". ("))
             continue;
-        const char *name = operator_plan_name(planner, at);
-        bool is_used = !key.end && operator_plan_is_named(planner, at, "_key");
+        const char *name = frozen_sql_name(planner, at);
+        bool is_used = !key.end && frozen_sql_is_named(planner, at, "_key");
         for (uint32_t i = key.begin; i < key.end && !is_used; i++)
-            is_used = operator_plan_is_named(planner, i, name) ||
+            is_used = frozen_sql_is_named(planner, i, name) ||
                       (is_bound(planner, i) && is_bound(planner, at));
         if (!is_used)
             OPERATOR_REFUSE(planner, key.begin,
@@ -137,7 +136,7 @@ static void drive(struct operator_planner *planner, const struct syntax_block *b
 {
     const struct syntax_table *first = block->first;
     check_rowwise(planner, block);
-    operator_plan_check_subqueries(planner, block);
+    frozen_kind_check_subqueries(planner, block);
     for (const struct syntax_table *table = planner->select.tables; table; table = table->next)
         if (table->block == block && table->is_reversed)
             OPERATOR_REFUSE(planner, table->range.begin,
@@ -145,8 +144,8 @@ static void drive(struct operator_planner *planner, const struct syntax_block *b
         else if (first && first->body && table != first && table->body == first->body)
             OPERATOR_REFUSE(planner, table->range.begin,
                             "A name that WITH defines over a stream can be used only once.");
-    if (first && operator_plan_is_stream(first))
-        operator_plan_show(planner, first, "new");
+    if (first && frozen_kind_is_stream(first))
+        frozen_kind_show(planner, first, "new");
     else if (!first || !first->body || depth > OPERATOR_TERMS_MAX)
         OPERATOR_REFUSE(planner, block->at,
                         "FROM must begin with a stream, whose records drive the query. Write "
@@ -162,7 +161,7 @@ static void drive(struct operator_planner *planner, const struct syntax_block *b
     }
 }
 
-void operator_plan_drive(struct operator_planner *planner, const struct syntax_block *block)
+void frozen_kind_drive(struct operator_planner *planner, const struct syntax_block *block)
 {
     drive(planner, block, 0);
 }
@@ -170,7 +169,7 @@ void operator_plan_drive(struct operator_planner *planner, const struct syntax_b
 static const struct syntax_table *held_stream(const struct operator_planner *planner)
 {
     const struct syntax_table *table = planner->select.tables;
-    while (table && !(operator_plan_is_stream(table) &&
+    while (table && !(frozen_kind_is_stream(table) &&
                       strncmp(planner->edits[table->range.begin].text, "main.leat_held", 14) == 0))
         table = table->next;
     return table;
@@ -181,7 +180,7 @@ static const struct syntax_table *held_stream(const struct operator_planner *pla
 static void check_windows(struct operator_planner *planner, const struct syntax_table *window)
 {
     for (const struct syntax_table *table = planner->select.tables; table; table = table->next) {
-        if (!operator_plan_is_stream(table))
+        if (!frozen_kind_is_stream(table))
             continue;
         if (table->kind != window->kind || table->size_ms != window->size_ms ||
             table->slide_ms != window->slide_ms)
@@ -191,7 +190,7 @@ static void check_windows(struct operator_planner *planner, const struct syntax_
         else if (table != window && table->kind == SYNTAX_TABLE_SESSION)
             OPERATOR_REFUSE(planner, table->range.begin, "A query can have only one SESSION.");
         else
-            operator_plan_set_time(planner, table, table->time_at);
+            frozen_kind_set_time(planner, table, table->time_at);
     }
     planner->plan->size_ms = window->size_ms;
     planner->plan->slide_ms = window->slide_ms;
@@ -202,9 +201,9 @@ static bool groups_by(struct operator_planner *planner, const struct syntax_bloc
 {
     for (struct syntax_range rest = block->clauses[SYNTAX_GROUP], term;
          syntax_select_item(&planner->select, &rest, &term);) {
-        uint32_t at = operator_plan_reference(
-            planner, block->is_top ? operator_plan_term(planner, term) : term);
-        if (at && operator_plan_is_named(planner, at, name))
+        uint32_t at =
+            frozen_sql_reference(planner, block->is_top ? frozen_sql_term(planner, term) : term);
+        if (at && frozen_sql_is_named(planner, at, name))
             return true;
     }
     return false;
@@ -233,16 +232,16 @@ static bool reads_window(const struct operator_planner *planner, const struct sy
 /* Whether the expression is window_start or window_end, or an alias that a block gives to one. */
 static bool is_window_column(struct operator_planner *planner, struct syntax_range expression)
 {
-    uint32_t at = operator_plan_reference(planner, expression), alias_at;
+    uint32_t at = frozen_sql_reference(planner, expression), alias_at;
     if (!at || is_bound(planner, at))
         return at != 0;
-    const char *name = operator_plan_name(planner, at);
+    const char *name = frozen_sql_name(planner, at);
     for (const struct syntax_block *block = planner->select.blocks; block; block = block->next)
         for (struct syntax_range rest = block->clauses[SYNTAX_COLUMNS], item;
              syntax_select_item(&planner->select, &rest, &item);) {
-            at = operator_plan_reference(planner, operator_plan_unalias(planner, item, &alias_at));
+            at = frozen_sql_reference(planner, frozen_sql_unalias(planner, item, &alias_at));
             if (at && alias_at && is_bound(planner, at) &&
-                operator_plan_is_named(planner, alias_at, name))
+                frozen_sql_is_named(planner, alias_at, name))
                 return true;
         }
     return false;
@@ -252,9 +251,9 @@ static bool is_window_column(struct operator_planner *planner, struct syntax_ran
 static bool spans_windows(struct operator_planner *planner, const struct syntax_block *block)
 {
     struct syntax_range rest = block->clauses[SYNTAX_COLUMNS];
-    struct operator_call call;
+    struct frozen_call call;
     bool aggregates = block->clauses[SYNTAX_GROUP].end || block->clauses[SYNTAX_HAVING].end;
-    while (operator_plan_next_call(planner, &rest, &call)) {
+    while (frozen_sql_next_call(planner, &rest, &call)) {
         aggregates |= !call.is_window;
         rest.begin = call.arguments.begin; /* sum(count(*)) OVER () contains an aggregate */
     }
@@ -265,7 +264,7 @@ static bool spans_windows(struct operator_planner *planner, const struct syntax_
         uint32_t alias_at;
         if (term.end == term.begin + 1 && text_parse_i64(planner->list[term.begin].text, &number))
             while (number-- > 0 && syntax_select_item(&planner->select, &columns, &item))
-                term = operator_plan_unalias(planner, item, &alias_at);
+                term = frozen_sql_unalias(planner, item, &alias_at);
         if (is_window_column(planner, term))
             return false;
     }
@@ -296,7 +295,7 @@ static void plan_sessions(struct operator_planner *planner, const struct syntax_
     plan->driver = table->tag;
     plan->after_ms = table->size_ms;
     for (uint32_t at = table->keys.begin; at < table->keys.end; at += 2) {
-        const char *name = operator_plan_name(planner, at);
+        const char *name = frozen_sql_name(planner, at);
         int column = operator_plan_column(&plan->sources[table->tag], name);
         is_grouped &= column >= 0 && plan->session_count < OPERATOR_TERMS_MAX &&
                       groups_by(planner, table->block, name);
@@ -316,20 +315,20 @@ static void plan_held_windows(struct operator_planner *planner)
     const struct syntax_block *top = planner->top;
     struct syntax_range rest = top->clauses[SYNTAX_GROUP], term;
     uint32_t end = top->clauses[SYNTAX_COLUMNS].end;
-    const char *sql = operator_plan_sql(planner, (struct syntax_range){0, end});
+    const char *sql = frozen_sql(planner, (struct syntax_range){0, end});
     while (!top->arm && !top->is_distinct && syntax_select_item(&planner->select, &rest, &term)) {
         sql = operator_plan_format(
             planner, "%s, %s", sql,
-            operator_plan_expression(planner, top, operator_plan_term(planner, term)));
+            frozen_sql_expression(planner, top, frozen_sql_term(planner, term)));
         planner->plan->key_count++;
     }
     sql = operator_plan_format(
         planner, "%s %s", sql,
-        operator_plan_sql(planner, (struct syntax_range){end, planner->select.tokens.count}));
+        frozen_sql(planner, (struct syntax_range){end, planner->select.tokens.count}));
     const struct syntax_range all = {0, planner->select.tokens.count};
-    if (top->is_distinct || operator_plan_search(planner, all, "LIMIT OVER") < all.end)
+    if (top->is_distinct || frozen_sql_search(planner, all, "LIMIT OVER") < all.end)
         planner->plan->summary.note = PLAN_CHAIN_EACH_WINDOW;
-    planner->plan->scan_sql = planner->plan->key_count ? sql : operator_plan_prune(planner, sql);
+    planner->plan->scan_sql = planner->plan->key_count ? sql : frozen_sql_prune(planner, sql);
 }
 
 static void plan_windows(struct operator_planner *planner, const struct syntax_table *window)
@@ -343,12 +342,12 @@ static void plan_windows(struct operator_planner *planner, const struct syntax_t
     check_groups(planner);
     bool is_alone = true;
     for (const struct syntax_table *table = planner->select.tables; table; table = table->next)
-        is_alone &= table == window || (!operator_plan_is_stream(table) && !table->is_reversed);
+        is_alone &= table == window || (!frozen_kind_is_stream(table) && !table->is_reversed);
     if (plan->kind == OPERATOR_WINDOWS && is_alone && planner->top->first == window &&
         (groups_by(planner, planner->top, "window_start") ||
          groups_by(planner, planner->top, "window_end")) &&
-        !operator_plan_fold_obstacle(planner))
-        operator_plan_fold(planner);
+        !frozen_fold_obstacle(planner))
+        frozen_fold(planner);
     else
         plan_held_windows(planner);
     if (!plan->is_final && (plan->kind != OPERATOR_FOLD || plan->size_ms != plan->slide_ms))
@@ -379,11 +378,11 @@ static struct syntax_range copied_star(const struct operator_planner *planner)
             return none;
     while (syntax_select_item(&planner->select, &rest, &item)) {
         uint32_t at;
-        item = operator_plan_unalias(planner, item, &at);
-        if (operator_plan_is(planner, item.end - 1, "*") && !star.end)
+        item = frozen_sql_unalias(planner, item, &at);
+        if (frozen_sql_is(planner, item.end - 1, "*") && !star.end)
             star = item;
-        else if (!operator_plan_is(planner, at ? at : operator_plan_reference(planner, item),
-                                   "_key _headers _timestamp _subject"))
+        else if (!frozen_sql_is(planner, at ? at : frozen_sql_reference(planner, item),
+                                "_key _headers _timestamp _subject"))
             return none;
     }
     return star;
@@ -393,21 +392,20 @@ static void plan_rows(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;
     for (const struct syntax_block *arm = planner->top; arm; arm = arm->arm)
-        operator_plan_drive(planner, arm);
+        frozen_kind_drive(planner, arm);
     struct syntax_range star = copied_star(planner);
     if (held_stream(planner)) {
-        operator_plan_spans(planner);
+        frozen_spans(planner);
     } else if (star.end && !planner->err && may_copy(planner)) {
         plan->is_copy = true;
-        planner->edits[star.begin] = (struct operator_edit){"0 AS \"_*\"", star.end};
-        operator_plan_resolve(planner);
+        planner->edits[star.begin] = (struct frozen_edit){"0 AS \"_*\"", star.end};
+        frozen_sql_resolve(planner);
     }
-    plan->scan_sql = operator_plan_prune(
-        planner,
-        operator_plan_sql(planner, (struct syntax_range){0, planner->select.tokens.count}));
+    plan->scan_sql = frozen_sql_prune(
+        planner, frozen_sql(planner, (struct syntax_range){0, planner->select.tokens.count}));
 }
 
-void operator_plan_choose(struct operator_planner *planner)
+void frozen_kind_choose(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;
     const struct syntax_table *window = planner->select.tables;
@@ -419,15 +417,15 @@ void operator_plan_choose(struct operator_planner *planner)
     if (window) {
         plan_windows(planner, window);
     } else if (aggregates) {
-        const char *obstacle = operator_plan_fold_obstacle(planner);
+        const char *obstacle = frozen_fold_obstacle(planner);
         if (obstacle)
             OPERATOR_REFUSE(planner, planner->top->at,
                             "%s It works within a window, such as FROM TUMBLE(topic, "
                             "_timestamp, INTERVAL '1' MINUTE).",
                             obstacle);
         else
-            operator_plan_fold(planner);
-    } else if (!operator_plan_rank(planner)) {
+            frozen_fold(planner);
+    } else if (!frozen_rank(planner)) {
         plan_rows(planner);
     }
     if (plan->kind < OPERATOR_WINDOWS && !planner->err && held_stream(planner))

@@ -1,6 +1,6 @@
 // Finds how far in time each stream of a join can be from the driving one.
 // SPDX-License-Identifier: Apache-2.0
-#include "service/operator/plan.h"
+#include "service/frozen/state.h"
 
 #define UNBOUNDED (OPERATOR_TIME_MS_MAX / 2)
 
@@ -31,16 +31,16 @@ static bool read_operand(struct spans *spans, struct syntax_range range, struct 
     const struct operator_planner *planner = spans->planner;
     const struct syntax_token *list = planner->list;
     *out = (struct operand){.column_at = range.begin + 2};
-    if (range.end < range.begin + 3 || !operator_plan_is(planner, range.begin + 1, "."))
+    if (range.end < range.begin + 3 || !frozen_sql_is(planner, range.begin + 1, "."))
         return false;
     for (uint32_t at = range.begin + 3; at < range.end; at += 2) {
         int64_t ms = list[at + 1].interval_ms;
         out->has_interval |= list[at + 1].kind == SYNTAX_INTERVAL;
-        if (!operator_plan_is(planner, at, "+ -") ||
+        if (!frozen_sql_is(planner, at, "+ -") ||
             (list[at + 1].kind != SYNTAX_INTERVAL && !text_parse_i64(list[at + 1].text, &ms)) ||
             ms > SYNTAX_DURATION_MS_MAX || at > range.begin + 9)
             return false;
-        out->shift_ms += operator_plan_is(planner, at, "+") ? ms : -ms;
+        out->shift_ms += frozen_sql_is(planner, at, "+") ? ms : -ms;
     }
     for (const struct syntax_block *block = spans->list[spans->count - 1].table->block; block;
          block = block->parent)
@@ -73,10 +73,10 @@ static bool is_time(struct spans *spans, const struct operand *operand, bool has
     struct operator_planner *planner = spans->planner;
     const struct operator_source *source = &planner->plan->sources[operand->span->table->tag];
     if (!source->declared_time.data && has_interval && !is_declared_timestamp(planner, operand))
-        operator_plan_set_time(planner, operand->span->table, operand->column_at);
-    return operator_plan_is_named(
-        planner, operand->column_at,
-        source->declared_time.data ? (const char *)source->declared_time.data : "_timestamp");
+        frozen_kind_set_time(planner, operand->span->table, operand->column_at);
+    return frozen_sql_is_named(planner, operand->column_at,
+                               source->declared_time.data ? (const char *)source->declared_time.data
+                                                          : "_timestamp");
 }
 
 /* Applies low <= high. */
@@ -99,20 +99,20 @@ static void equate(struct spans *spans, const struct operand *own, const struct 
     if (own->span != span || other->span == span || own->shift_ms || other->shift_ms || span->route)
         return;
     if (other->span == spans->list && !other->span->route)
-        other->span->route = operator_plan_name(spans->planner, other->column_at);
+        other->span->route = frozen_sql_name(spans->planner, other->column_at);
     if (other->span->route &&
-        operator_plan_is_named(spans->planner, other->column_at, other->span->route))
-        span->route = operator_plan_name(spans->planner, own->column_at);
+        frozen_sql_is_named(spans->planner, other->column_at, other->span->route))
+        span->route = frozen_sql_name(spans->planner, own->column_at);
 }
 
 static void read_condition(struct spans *spans, struct syntax_range rest)
 {
     const struct operator_planner *planner = spans->planner;
-    for (struct syntax_range term; operator_plan_next_conjunct(planner, &rest, &term);) {
+    for (struct syntax_range term; frozen_sql_next_conjunct(planner, &rest, &term);) {
         struct operand left, right, high;
-        if (operator_plan_is(planner, term.begin, "(") &&
+        if (frozen_sql_is(planner, term.begin, "(") &&
             planner->list[term.begin].last + 1 == term.end &&
-            !operator_plan_is(planner, term.begin + 1, "SELECT WITH"))
+            !frozen_sql_is(planner, term.begin + 1, "SELECT WITH"))
             read_condition(spans, (struct syntax_range){term.begin + 1, term.end - 1});
         uint32_t at = syntax_select_find(&planner->select, term, "BETWEEN < <= > >= = ==");
         uint32_t and_at = syntax_select_find(&planner->select, term, "AND");
@@ -120,18 +120,18 @@ static void read_condition(struct spans *spans, struct syntax_range rest)
             !read_operand(spans, (struct syntax_range){at + 1, and_at}, &right))
             continue;
         bool has_interval = left.has_interval || right.has_interval;
-        if (operator_plan_is(planner, at, "BETWEEN")) {
+        if (frozen_sql_is(planner, at, "BETWEEN")) {
             /* An operator after the upper bound can negate the whole comparison. */
             if (!read_operand(spans, (struct syntax_range){and_at + 1, term.end}, &high))
                 continue;
             has_interval |= high.has_interval;
             bound(spans, &left, &high, has_interval);
         }
-        if (!operator_plan_is(planner, at, "< <="))
+        if (!frozen_sql_is(planner, at, "< <="))
             bound(spans, &right, &left, has_interval);
-        if (operator_plan_is(planner, at, "< <= = =="))
+        if (frozen_sql_is(planner, at, "< <= = =="))
             bound(spans, &left, &right, has_interval);
-        if (operator_plan_is(planner, at, "= ==")) {
+        if (frozen_sql_is(planner, at, "= ==")) {
             equate(spans, &left, &right);
             equate(spans, &right, &left);
         }
@@ -150,12 +150,12 @@ static void set_routes(const struct spans *spans)
         }
 }
 
-void operator_plan_spans(struct operator_planner *planner)
+void frozen_spans(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;
     const struct syntax_table *driver = planner->top->first;
     struct spans spans = {.planner = planner, .list = {{.table = driver}}, .count = 1};
-    if (planner->err || planner->top->arm || !operator_plan_is_stream(driver)) {
+    if (planner->err || planner->top->arm || !frozen_kind_is_stream(driver)) {
         OPERATOR_REFUSE(planner, planner->top->at,
                         "A join of streams must begin with a topic, and cannot be in a UNION.");
         return;
@@ -164,7 +164,7 @@ void operator_plan_spans(struct operator_planner *planner)
     plan->driver = driver->tag;
     for (const struct syntax_table *table = planner->select.tables; table && !planner->err;
          table = table->next) {
-        if (table == driver || !operator_plan_is_stream(table))
+        if (table == driver || !frozen_kind_is_stream(table))
             continue;
         struct span *span = &spans.list[spans.count++];
         *span = (struct span){table, -UNBOUNDED, UNBOUNDED, NULL};
