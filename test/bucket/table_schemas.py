@@ -197,7 +197,6 @@ class TypesTest(SchemaCase):
         self.expect(("1",))
         self.send([{"b": "plain JSON"}])
         self.expect(("1",), ("plain JSON",))
-        self.assertEqual(self.status()["min_version"], "0.4")
 
 
 class ChangesTest(SchemaCase):

@@ -155,7 +155,7 @@ class VersionsTest(ContinuousCase):
             self.rows("SELECT name, min_version FROM sys.queries UNION ALL "
                       "SELECT name, min_version FROM sys.sources"),
             [{"name": name, "min_version": version} for name, version in (
-                ("kept", "0.3"), ("option", "0.4"), ("opaque", "0.3"), ("u", "0.4"))])
+                ("kept", "0.5"), ("option", "0.5"), ("opaque", "0.5"), ("u", "0.4"))])
         self.rewrite((b"on_idle", b"on_next"), (b"a DATE", b"a NEXT"), (b"VIEW opaque", b'"' * 11))
         self.write("t", [{"a": 2}])
         self.until("kept", state="running", records_in=2)

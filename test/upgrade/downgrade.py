@@ -133,12 +133,12 @@ class QueriesTest(unittest.TestCase):
         sql("CREATE SOURCE other (day DATE)")
         for name, rest in self.NEWER.items():
             sql(f"CREATE MATERIALIZED VIEW {name} {rest}")
-        self.assertEqual(self.newer("queries"), {"fewer", *self.NEWER})
+        self.assertEqual(self.newer("queries"), {"fewer", "later", *self.NEWER})
         self.assertEqual(self.newer("sources"), {"other"})
         for name in self.newer("queries"):
             sql(f"DROP MATERIALIZED VIEW {name}")
         sql("DROP SOURCE other")
-        self.assert_continued("back", "first", "later")
+        self.assert_continued("back", "first")
 
     def test_a_newer_option_is_removed_again(self):
         self.server.sql(f"CREATE OR REPLACE MATERIALIZED VIEW back {self.NEWER['option']}")

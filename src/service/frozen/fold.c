@@ -110,8 +110,7 @@ static size_t column_add(struct fold *fold, const char *sql)
 /* Gives the calls their slots, and makes them refer to leat_row. */
 static void take_calls(struct operator_planner *planner, struct operator_slots *slots)
 {
-    struct operator_plan *plan = planner->plan;
-    operator_plan_keep_begin(planner, false, slots);
+    operator_plan_keep_begin(planner->layout, false, slots);
     for (int i = 0; i < 2; i++) {
         struct syntax_range rest = planner->top->clauses[i ? SYNTAX_HAVING : SYNTAX_COLUMNS];
         for (struct frozen_call call;
@@ -134,9 +133,6 @@ static void take_calls(struct operator_planner *planner, struct operator_slots *
                 operator_plan_format(planner, "_a%d", (int)slot), call.range.end};
         }
     }
-    for (; plan->function_count < slots->count; plan->function_count++)
-        plan->functions[plan->function_count] =
-            (enum operator_function)slots->list[plan->function_count].function;
 }
 
 /* Returns the end of a term of GROUP BY that is repeated at the position, or 0. */
@@ -208,25 +204,11 @@ static void take_terms(struct fold *fold)
         plan->terms[plan->term_count++] =
             at && is_window_column(planner, at)
                 ? frozen_sql_is_named(planner, at, "window_end")
-                : 2 + plan->function_count +
+                : 2 + fold->calls.count +
                       column_add(fold, frozen_sql_expression(planner, planner->top, term));
     }
     plan->key_count = fold->columns.count;
-    operator_plan_keep_begin(planner, true, &fold->columns);
-}
-
-static void declare_row(struct fold *fold)
-{
-    struct operator_planner *planner = fold->planner;
-    sqlite3_stmt *scan = operator_plan_prepare(planner, planner->plan->scan_sql);
-    planner->plan->row_columns =
-        planner->plan->size_ms ? "window_start, window_end" : "leat_start, leat_end";
-    for (size_t i = 0; i < planner->plan->function_count; i++)
-        operator_plan_add_column(planner, operator_plan_format(planner, "_a%d", (int)i), NULL, 0);
-    for (size_t i = 0; i < fold->columns.count; i++)
-        operator_plan_add_column(planner, operator_plan_format(planner, "_c%d", (int)i), scan,
-                                 (int)i);
-    sqlite3_finalize(scan);
+    operator_plan_keep_begin(planner->layout, true, &fold->columns);
 }
 
 void frozen_fold(struct operator_planner *planner)
@@ -243,7 +225,6 @@ void frozen_fold(struct operator_planner *planner)
     const char *where = clauses[SYNTAX_WHERE].end
                             ? frozen_sql_expression(planner, planner->top, clauses[SYNTAX_WHERE])
                             : "1";
-    struct text slots = {0}, layout = {0};
     take_calls(planner, &fold.calls);
     take_terms(&fold);
     for (struct syntax_range rest = clauses[SYNTAX_COLUMNS], item;
@@ -251,16 +232,8 @@ void frozen_fold(struct operator_planner *planner)
         take_columns(&fold, frozen_sql_unalias(planner, item, &alias_at));
     take_columns(&fold, clauses[SYNTAX_HAVING]);
     plan->extra_count = fold.columns.count - plan->key_count;
-    text_add_format(&planner->signature, "keys %zu;", plan->key_count);
-    operator_plan_keep_end(planner, &fold.columns, &slots, &layout);
-    operator_plan_keep_end(planner, &fold.calls, &slots, &layout);
-    size_t layout_size = layout.size;
-    plan->layout.data = (const uint8_t *)operator_plan_keep(planner, &layout);
-    plan->layout.size = planner->err ? 0 : layout_size;
-    const char *list = operator_plan_keep(planner, &slots);
-    plan->scan_sql = operator_plan_format(planner, "%s SELECT %s %s WHERE %s", fold.prefix,
-                                          *list ? list : "1", fold.from, where);
-    declare_row(&fold);
+    operator_plan_keep_end(planner, &fold.columns, &fold.calls, fold.prefix,
+                           operator_plan_format(planner, " %s WHERE %s", fold.from, where));
     plan->result_sql = operator_plan_format(
         planner, "SELECT %s FROM leat_row_0 WHERE ?1 OR (%s)",
         frozen_sql(planner, clauses[SYNTAX_COLUMNS]),

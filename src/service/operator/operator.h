@@ -44,7 +44,7 @@ struct operator_plan_request {
                          struct diag *diag);
     void *arg;
     struct query_meter *meter;
-    operator_frozen_fn frozen; /* needed with is_legacy, has_0_4 or earlier */
+    operator_frozen_fn frozen; /* for is_legacy, has_0_4, and an earlier plan of version 1 or 2 */
     bool is_legacy;            /* a node of the cluster can load only plans of version 1 */
     bool has_0_4;              /* a node of the cluster runs version 0.4 or an earlier one */
     bool needs_stages;         /* no other operator is chosen, which must not change the result */

@@ -203,8 +203,8 @@ void operator_plan_complete(struct operator_planner *planner, size_t stream)
         return;
     if (plan->is_copy && query_fields_merge(&plan->fields, &plan->sources[stream].fields))
         planner->err = syntax_token_no_memory(&planner->select.tokens);
-    for (size_t i = 0; i < plan->fields.count; i++)
-        plan->fields.list[i].is_view_key = false; /* a copy has the fields of its input */
+    for (size_t i = 0; plan->is_copy && i < plan->fields.count; i++)
+        plan->fields.list[i].is_view_key = false;
     struct operator_summary *summary = &plan->summary;
     summary->waits = plan->is_final || plan->kind == OPERATOR_SPANS;
     summary->uses_watermark = summary->waits || plan->size_ms || plan->statement.options.ttl_ms;
@@ -285,7 +285,7 @@ enum err operator_plan_load(struct slice saved, operator_frozen_fn frozen,
     struct operator_plan *plan = NULL;
     planner.layout = operator_plan_keep_take(&planner.saved);
     planner.version = operator_values_take_integer(&planner.saved);
-    bool is_known = planner.version >= 1 && planner.version <= OPERATOR_PLAN_FUSED;
+    bool is_known = planner.version >= 1 && planner.version <= OPERATOR_PLAN_FAST;
     enum err err =
         is_known
             ? operator_plan_make(&planner, operator_values_take_bytes(&planner.saved), &plan, error)

@@ -43,7 +43,7 @@ struct operator_planner {
     struct operator_binding *binding;            /* may be NULL */
     int64_t version;                             /* of the saved form */
     struct slice layout; /* of the groups of an earlier plan, or null; see plan_keep.c */
-    struct slice stages; /* of a chain, as they are saved */
+    struct slice stages; /* of a chain, or the operator of version 5, as they are saved */
     const struct operator_plan *views[OPERATOR_INPUTS_MAX]; /* that write the inputs, or NULL */
     struct query_meter *meter;
     struct syntax_select select; /* its tokens also take the errors */
@@ -129,14 +129,14 @@ struct operator_slots {
     size_t own_count; /* the inherited slots begin here, and end at kept_count */
     size_t kept_count;
 };
-/* Adds the slots of the earlier plan that follow the present ones. */
-void operator_plan_keep_begin(struct operator_planner *planner, bool is_columns,
-                              struct operator_slots *out);
+/* Adds the slots of an earlier plan's layout, which may be null, that follow the present ones. */
+void operator_plan_keep_begin(struct slice layout, bool is_columns, struct operator_slots *out);
 /* Finds or adds a slot. Returns OPERATOR_TERMS_MAX if there are too many. */
 size_t operator_plan_keep_slot(struct operator_slots *slots, int function, const char *sql);
-/* Appends the slots to the signature, to a select list and to a layout. */
-void operator_plan_keep_end(struct operator_planner *planner, const struct operator_slots *slots,
-                            struct text *list, struct text *layout);
+/* Sets the functions, the layout, the scan and the columns of leat_row. head and tail are the parts
+ * of the scan before its SELECT and after its results. */
+void operator_plan_keep_end(struct operator_planner *planner, const struct operator_slots *columns,
+                            const struct operator_slots *calls, const char *head, const char *tail);
 /* Take and put the inherited layout at the start of a saved plan. It is null if there is none. */
 struct slice operator_plan_keep_take(struct slice *saved);
 void operator_plan_keep_put(struct slice layout, struct text *out);
@@ -156,6 +156,9 @@ void operator_plan_note_time(struct operator_binding *binding, struct slice topi
                              struct slice column);
 /* Returns the noted column, or null. */
 struct slice operator_plan_time_of(const struct operator_binding *binding, struct slice topic);
+/* Marks the fields of a fold or a rank that are its terms. The place is left out, so that a lookup
+ * can ask for all rows of a key. */
+void operator_plan_mark_terms(struct operator_plan *plan, const struct syntax_core *top);
 /* Refuses a column of the plan that comes from a * without known fields. */
 void operator_plan_check_star(struct operator_planner *planner, const struct syntax_query *query,
                               size_t column, size_t result);
@@ -190,8 +193,19 @@ struct syntax_data_type *operator_plan_key_types(struct operator_planner *planne
 size_t operator_plan_key_count(const struct operator_plan *plan);
 
 /* plan_stages.c */
-/* Plans a chain from the binding, or loads one. */
+/* Appends an input with the fields of its topic. */
+void operator_plan_input_describe(struct operator_planner *planner, struct slice name);
+/* Makes the name a field unless it is a column, with a note for the creator. */
+void operator_plan_field_name(struct operator_planner *planner, struct operator_source *source,
+                              const char *name);
+/* Gives the plan the result columns of the bound tree. */
+void operator_plan_columns_describe(struct operator_planner *planner);
+/* Makes a plan of version 3 or later from the binding, or loads one. */
 void operator_plan_stages(struct operator_planner *planner);
+
+/* plan_fast.c and plan_fast_saved.c. ERR_INVALID has no message if the query needs a chain. */
+void operator_plan_fast(struct operator_planner *planner);
+void operator_plan_fast_load(struct operator_planner *planner);
 
 /* plan_chain.c */
 void operator_plan_chain_save(const struct plan_chain *chain, struct text *out);

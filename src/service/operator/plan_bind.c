@@ -235,6 +235,18 @@ static const struct syntax_expr *key_terms(const struct operator_plan *plan,
     return NULL;
 }
 
+void operator_plan_mark_terms(struct operator_plan *plan, const struct syntax_core *top)
+{
+    for (size_t i = 0; i < plan->column_count; i++) {
+        const struct syntax_expr *expr = top->columns.list[i].expr;
+        if (plan->kind == OPERATOR_RANK && expr->kind == SYNTAX_EXPR_NAME)
+            expr = top->from->query->cores->columns.list[expr->column].expr;
+        for (const struct syntax_expr *term = key_terms(plan, top); term; term = term->next)
+            if (plan->columns[i].role == OPERATOR_MEMBER && plan_chain_same(term, expr))
+                operator_plan_mark_field(plan, plan->columns[i].name);
+    }
+}
+
 void operator_plan_check_star(struct operator_planner *planner, const struct syntax_query *query,
                               size_t column, size_t result)
 {

@@ -4,51 +4,15 @@
 // A saved chain is a list of values (values.c) in the order in which chain_code() visits them. It
 // has the generated SQL, so a later planner cannot change the state of a query that is running.
 #include "service/operator/chain_core.h"
-#include "service/operator/plan.h"
+#include "service/operator/plan_code.h"
 
 #define STAGES_MAX 4096
 #define LAG_MS_MAX OPERATOR_TIME_MS_MAX
 
-/* One description of the format serves both directions. */
-struct coder {
-    struct text *out; /* NULL while loading */
-    struct operator_planner *planner;
-    struct slice in; /* null after damage */
-};
-
 /* --- the format ------------------------------------------------------------------------------- */
 
-static int64_t number_code(struct coder *coder, int64_t number, int64_t low, int64_t high)
-{
-    if (coder->out) {
-        operator_values_put_integer(coder->out, number);
-        return number;
-    }
-    number = operator_values_take_integer(&coder->in);
-    if (coder->in.data && number >= low && number <= high)
-        return number;
-    coder->in = SLICE_NULL;
-    return MAX(low, MIN((int64_t)0, high));
-}
-
-#define CODE(coder, member, low, high)                                                             \
-    ((member) = (__typeof__(member))number_code(coder, (int64_t)(member), low, (int64_t)(high)))
-
-static struct slice text_code(struct coder *coder, struct slice text)
-{
-    if (coder->out) {
-        const struct query_value value = query_value_blob(text);
-        operator_values_put(coder->out, &value, 1);
-        return text;
-    }
-    text = operator_values_take_bytes(&coder->in);
-    return text.data ? slice_text(operator_plan_format(coder->planner, "%.*s", (int)text.size,
-                                                       (const char *)text.data))
-                     : text;
-}
-
 /* Returns the array into which the items are coded: the given one, or a new one while loading. */
-static void *array_code(struct coder *coder, const void *array, size_t *count, size_t size)
+static void *array_code(struct operator_coder *coder, const void *array, size_t *count, size_t size)
 {
     if (coder->out)
         return (void *)array;
@@ -60,61 +24,62 @@ static void *array_code(struct coder *coder, const void *array, size_t *count, s
     return made;
 }
 
-static void scan_code(struct coder *coder, struct plan_stage *stage)
+static void scan_code(struct operator_coder *coder, struct plan_stage *stage)
 {
     size_t one = 1;
     struct plan_topic *topic = array_code(coder, stage->topic, &one, sizeof(*topic));
     struct slice *names = array_code(coder, stage->names, &stage->column_count, sizeof(*names));
     if (!topic || !names)
         return;
-    CODE(coder, topic->tag, 0, coder->out ? 0 : coder->planner->plan->summary.input_count - 1);
-    CODE(coder, topic->is_changing, 0, 1);
+    OPERATOR_CODE(coder, topic->tag, 0,
+                  coder->out ? 0 : coder->planner->plan->summary.input_count - 1);
+    OPERATOR_CODE(coder, topic->is_changing, 0, 1);
     topic->name = coder->out ? topic->name : coder->planner->plan->summary.inputs[topic->tag].name;
     for (size_t i = 0; i < stage->column_count; i++)
-        names[i] = text_code(coder, names[i]);
+        names[i] = operator_plan_code_text(coder, names[i]);
     stage->topic = topic;
     stage->names = names;
 }
 
-static void lists_code(struct coder *coder, struct plan_stage *stage, int64_t last_column)
+static void lists_code(struct operator_coder *coder, struct plan_stage *stage, int64_t last_column)
 {
     size_t copy_count = stage->copies ? stage->column_count : 0;
-    CODE(coder, copy_count, 0, stage->column_count);
-    CODE(coder, stage->call_count, 0, OPERATOR_COLUMNS_MAX);
-    CODE(coder, stage->order_count, 0, OPERATOR_COLUMNS_MAX);
+    OPERATOR_CODE(coder, copy_count, 0, stage->column_count);
+    OPERATOR_CODE(coder, stage->call_count, 0, OPERATOR_COLUMNS_MAX);
+    OPERATOR_CODE(coder, stage->order_count, 0, OPERATOR_COLUMNS_MAX);
     bool has_copies = copy_count == stage->column_count && (copy_count > 0 || !stage->sql);
     int *copies = array_code(coder, stage->copies, &copy_count, sizeof(*copies));
     struct plan_call *calls = array_code(coder, stage->calls, &stage->call_count, sizeof(*calls));
     struct plan_order *orders =
         array_code(coder, stage->orders, &stage->order_count, sizeof(*orders));
     for (size_t i = 0; i < copy_count; i++)
-        CODE(coder, copies[i], stage->sql ? -1 : 0, last_column);
+        OPERATOR_CODE(coder, copies[i], stage->sql ? -1 : 0, last_column);
     for (size_t i = 0; i < stage->call_count; i++) {
-        CODE(coder, calls[i].function, 0, PLAN_LAST_VALUE);
-        CODE(coder, calls[i].argument, -1, last_column);
-        CODE(coder, calls[i].is_distinct, 0, 1);
-        CODE(coder, calls[i].preceding, -1, INT64_MAX);
-        CODE(coder, calls[i].is_range, 0, 1);
-        CODE(coder, calls[i].fallback, -1, MAX(last_column, (int64_t)0));
+        OPERATOR_CODE(coder, calls[i].function, 0, PLAN_LAST_VALUE);
+        OPERATOR_CODE(coder, calls[i].argument, -1, last_column);
+        OPERATOR_CODE(coder, calls[i].is_distinct, 0, 1);
+        OPERATOR_CODE(coder, calls[i].preceding, -1, INT64_MAX);
+        OPERATOR_CODE(coder, calls[i].is_range, 0, 1);
+        OPERATOR_CODE(coder, calls[i].fallback, -1, MAX(last_column, (int64_t)0));
     }
     for (size_t i = 0; i < stage->order_count; i++) {
-        CODE(coder, orders[i].column, 0, last_column);
-        CODE(coder, orders[i].is_descending, 0, 1);
-        CODE(coder, orders[i].has_nulls_first, 0, 1);
+        OPERATOR_CODE(coder, orders[i].column, 0, last_column);
+        OPERATOR_CODE(coder, orders[i].is_descending, 0, 1);
+        OPERATOR_CODE(coder, orders[i].has_nulls_first, 0, 1);
     }
     stage->copies = has_copies ? copies : NULL;
     stage->calls = calls;
     stage->orders = orders;
 }
 
-static void stage_code(struct coder *coder, struct plan_stage *stages, size_t index)
+static void stage_code(struct operator_coder *coder, struct plan_stage *stages, size_t index)
 {
     struct plan_stage *stage = &stages[index];
     int64_t counts[2] = {0, 0};
-    CODE(coder, stage->kind, 0, index > 0 ? PLAN_SESSION : PLAN_SCAN);
-    CODE(coder, stage->column_count, 0, OPERATOR_COLUMNS_MAX);
-    CODE(coder, stage->is_changing, 0, 1);
-    CODE(coder, stage->is_lookup, 0, 1);
+    OPERATOR_CODE(coder, stage->kind, 0, index > 0 ? PLAN_SESSION : PLAN_SCAN);
+    OPERATOR_CODE(coder, stage->column_count, 0, OPERATOR_COLUMNS_MAX);
+    OPERATOR_CODE(coder, stage->is_changing, 0, 1);
+    OPERATOR_CODE(coder, stage->is_lookup, 0, 1);
     stage->time[0].column = stage->kind == PLAN_SCAN ? -1 : stage->time[0].column;
     stage->time[1].column = stage->kind == PLAN_JOIN ? stage->time[1].column : -1;
     if (stage->kind == PLAN_SCAN) {
@@ -123,31 +88,33 @@ static void stage_code(struct coder *coder, struct plan_stage *stages, size_t in
     }
     for (size_t side = 0; side < operator_chain_input_count(stage); side++) {
         struct plan_time *time = &stage->time[side];
-        CODE(coder, stage->inputs[side], 0, index - 1);
+        OPERATOR_CODE(coder, stage->inputs[side], 0, index - 1);
         counts[side] = (int64_t)stages[stage->inputs[side]].column_count;
-        CODE(coder, time->column, -1, counts[side] - 1);
+        OPERATOR_CODE(coder, time->column, -1, counts[side] - 1);
         if (time->column < 0)
             continue;
-        CODE(coder, time->lag_ms, -LAG_MS_MAX, LAG_MS_MAX);
-        CODE(coder, time->units_per_ms, 1, 1000);
-        CODE(coder, stage->late_lag_ms[side], -LAG_MS_MAX, LAG_MS_MAX);
+        OPERATOR_CODE(coder, time->lag_ms, -LAG_MS_MAX, LAG_MS_MAX);
+        OPERATOR_CODE(coder, time->units_per_ms, 1, 1000);
+        OPERATOR_CODE(coder, stage->late_lag_ms[side], -LAG_MS_MAX, LAG_MS_MAX);
     }
-    stage->sql =
-        (const char *)text_code(coder, stage->sql ? slice_text(stage->sql) : SLICE_NULL).data;
-    CODE(coder, stage->key_count, 0,
-         stage->kind == PLAN_JOIN ? MIN(counts[0], counts[1]) : counts[0]);
-    CODE(coder, stage->limit, 0, INT64_MAX);
-    CODE(coder, stage->join, 0, PLAN_ANTI);
-    CODE(coder, stage->gap, 0, INT64_MAX);
+    stage->sql = (const char *)operator_plan_code_text(coder, stage->sql ? slice_text(stage->sql)
+                                                                         : SLICE_NULL)
+                     .data;
+    OPERATOR_CODE(coder, stage->key_count, 0,
+                  stage->kind == PLAN_JOIN ? MIN(counts[0], counts[1]) : counts[0]);
+    OPERATOR_CODE(coder, stage->limit, 0, INT64_MAX);
+    OPERATOR_CODE(coder, stage->join, 0, PLAN_ANTI);
+    OPERATOR_CODE(coder, stage->gap, 0, INT64_MAX);
     lists_code(coder, stage, counts[0] - 1);
 }
 
-static void parts_code(struct coder *coder, struct plan_chain *chain, struct plan_stage *stages)
+static void parts_code(struct operator_coder *coder, struct plan_chain *chain,
+                       struct plan_stage *stages)
 {
-    CODE(coder, chain->is_divisible, 0, 1);
+    OPERATOR_CODE(coder, chain->is_divisible, 0, 1);
     for (struct plan_stage *stage = stages; stage < stages + chain->stage_count; stage++) {
-        CODE(coder, stage->part, 0, PLAN_TABLE);
-        CODE(coder, stage->route_count, 0, OPERATOR_COLUMNS_MAX);
+        OPERATOR_CODE(coder, stage->part, 0, PLAN_TABLE);
+        OPERATOR_CODE(coder, stage->route_count, 0, OPERATOR_COLUMNS_MAX);
         for (size_t side = 0; side < operator_chain_input_count(stage); side++) {
             const struct plan_stage *input = &stages[stage->inputs[side]];
             if (input->part != PLAN_FRONT)
@@ -155,15 +122,15 @@ static void parts_code(struct coder *coder, struct plan_chain *chain, struct pla
             int *route =
                 array_code(coder, stage->routes[side], &stage->route_count, sizeof(*route));
             for (size_t i = 0; i < stage->route_count; i++)
-                CODE(coder, route[i], 0, (int64_t)input->column_count - 1);
+                OPERATOR_CODE(coder, route[i], 0, (int64_t)input->column_count - 1);
             stage->routes[side] = route;
         }
     }
 }
 
-static void chain_code(struct coder *coder, struct plan_chain *chain)
+static void chain_code(struct operator_coder *coder, struct plan_chain *chain)
 {
-    CODE(coder, chain->stage_count, 1, STAGES_MAX);
+    OPERATOR_CODE(coder, chain->stage_count, 1, STAGES_MAX);
     struct plan_stage *stages =
         array_code(coder, chain->stages, &chain->stage_count, sizeof(*stages));
     for (size_t i = 0; i < chain->stage_count; i++)
@@ -173,22 +140,19 @@ static void chain_code(struct coder *coder, struct plan_chain *chain)
     struct syntax_result *columns =
         array_code(coder, chain->columns.list, &chain->columns.count, sizeof(*columns));
     for (size_t i = 0; i < chain->columns.count; i++) {
-        CODE(coder, columns[i].type.kind, 0, SYNTAX_SPAN);
-        CODE(coder, columns[i].type.precision, 0, 38);
-        CODE(coder, columns[i].type.scale, 0, 38);
-        CODE(coder, columns[i].type.is_numeric, 0, 1);
-        CODE(coder, columns[i].time.is_set, 0, 1);
-        CODE(coder, columns[i].time.lag_ms, -LAG_MS_MAX, LAG_MS_MAX);
+        operator_plan_code_type(coder, &columns[i].type);
+        OPERATOR_CODE(coder, columns[i].time.is_set, 0, 1);
+        OPERATOR_CODE(coder, columns[i].time.lag_ms, -LAG_MS_MAX, LAG_MS_MAX);
     }
     chain->columns.list = columns;
-    CODE(coder, chain->key_count, 0, OPERATOR_COLUMNS_MAX);
+    OPERATOR_CODE(coder, chain->key_count, 0, OPERATOR_COLUMNS_MAX);
     int *key = array_code(coder, chain->key, &chain->key_count, sizeof(*key));
     for (size_t i = 0; i < chain->key_count; i++)
-        CODE(coder, key[i], 0, (int64_t)chain->columns.count - 1);
+        OPERATOR_CODE(coder, key[i], 0, (int64_t)chain->columns.count - 1);
     chain->key = key;
-    CODE(coder, chain->has_record_key, 0, 1);
-    CODE(coder, chain->timestamp_column, -1, (int64_t)chain->columns.count - 1);
-    CODE(coder, chain->uses_watermark, 0, 1);
+    OPERATOR_CODE(coder, chain->has_record_key, 0, 1);
+    OPERATOR_CODE(coder, chain->timestamp_column, -1, (int64_t)chain->columns.count - 1);
+    OPERATOR_CODE(coder, chain->uses_watermark, 0, 1);
     chain->has_parts |= coder->in.size > 0;
     if (chain->has_parts && stages)
         parts_code(coder, chain, stages);
@@ -197,7 +161,7 @@ static void chain_code(struct coder *coder, struct plan_chain *chain)
 void operator_plan_chain_save(const struct plan_chain *chain, struct text *out)
 {
     struct plan_chain copy = *chain;
-    chain_code(&(struct coder){.out = out}, &copy);
+    chain_code(&(struct operator_coder){.out = out}, &copy);
 }
 
 /* --- completing ------------------------------------------------------------------------------- */
@@ -422,7 +386,7 @@ void operator_plan_chain(struct operator_planner *planner, struct slice saved)
 {
     struct operator_plan *plan = planner->plan;
     struct plan_chain *chain = &plan->chain;
-    struct coder coder = {.planner = planner, .in = slice_or_empty(saved)};
+    struct operator_coder coder = {.planner = planner, .in = slice_or_empty(saved)};
     plan->kind = OPERATOR_CHAIN;
     chain_code(&coder, chain);
     if (!coder.in.data || coder.in.size > 0 || plan->column_count > chain->columns.count)

@@ -68,8 +68,8 @@ static void plan_improve(struct operator_binding *binding, struct operator_plan 
     /* A chain would write only the known fields of a record that must be copied. */
     if ((*plan)->is_copy && !binding->is_uncorrected)
         return;
-    if (request->is_legacy || (request->earlier && request->earlier->kind != OPERATOR_CHAIN) ||
-        !(scans_table(*plan) || joins_debezium(*plan)) || plan_chain(binding, &chain, &error))
+    if (request->is_legacy || request->earlier || !(scans_table(*plan) || joins_debezium(*plan)) ||
+        plan_chain(binding, &chain, &error))
         return;
     bool is_better = (!scans_table(chain) || (scans_table(*plan) && joins_debezium(*plan))) &&
                      chain->summary.is_changing == (*plan)->summary.is_changing;
@@ -77,12 +77,24 @@ static void plan_improve(struct operator_binding *binding, struct operator_plan 
     *plan = is_better ? chain : *plan;
 }
 
-/* The other operators are faster, and older releases have them, so a chain is the last choice. */
+/* Only the frozen planner keeps the state of its plans, and only its plans load on older nodes. */
+static int64_t operator_version(const struct operator_binding *binding)
+{
+    const struct operator_plan_request *request = binding->request;
+    if (!request->is_legacy && !request->has_0_4 &&
+        !(request->earlier && request->earlier->version <= OPERATOR_PLAN_TYPED))
+        return OPERATOR_PLAN_FAST;
+    return binding->is_extended ? OPERATOR_PLAN_TYPED : 1;
+}
+
+/* A chain runs every query that no cheaper operator can, and gives the reason for a refusal. */
 static enum err plan_choose(struct operator_binding *binding, struct operator_plan **out,
                             struct syntax_error *error)
 {
-    enum err err = plan_bound(binding, binding->is_extended ? OPERATOR_PLAN_TYPED : 1, out, error);
+    const struct operator_plan *earlier = binding->request->earlier;
+    enum err err = plan_bound(binding, operator_version(binding), out, error);
     bool is_misfit = binding->request->needs_stages ||
+                     (earlier && earlier->kind == OPERATOR_CHAIN) ||
                      operator_plan_is_misfit(&binding->bound.tree) ||
                      binding->request->statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
     if (!err && !is_misfit)
@@ -97,20 +109,28 @@ static enum err plan_choose(struct operator_binding *binding, struct operator_pl
     return plan_chain(binding, out, error);
 }
 
-/* Fold and rank check only that _key names their keys. The builder of chains sees what it does with
- * them. */
-static enum err key_check(struct operator_binding *binding, struct operator_plan *plan,
-                          struct syntax_error *error)
+/* The stages give the warnings, and check that _key keeps the rows of a view apart. Their other
+ * refusals do not count, because the other operators have always had a few further forms. */
+static enum err stages_consult(struct operator_binding *binding, struct operator_plan **plan,
+                               struct syntax_error *error)
 {
+    const struct operator_summary *summary = &(*plan)->summary;
     bool has_key = false;
-    for (size_t i = 0; i < plan->column_count; i++)
-        has_key |= plan->columns[i].role == OPERATOR_KEY;
-    if (!has_key || !plan->summary.is_changing || plan->kind == OPERATOR_CHAIN ||
-        plan->statement.object != SYNTAX_VIEW)
-        return ERR_OK;
+    for (size_t i = 0; i < (*plan)->column_count; i++)
+        has_key |= (*plan)->columns[i].role == OPERATOR_KEY;
+    has_key &= summary->is_changing && (*plan)->statement.object == SYNTAX_VIEW;
     enum err err = operator_plan_bind_chain(binding, error);
-    plan->summary.note = binding->chain.note ? binding->chain.note : plan->summary.note;
-    return err != ERR_INVALID || binding->chain.has_lossy_key ? err : ERR_OK;
+    const struct plan_chain *chain = &binding->chain;
+    if (chain->note && (has_key || !summary->is_changing))
+        (*plan)->summary.note = chain->note;
+    if ((*plan)->version != OPERATOR_PLAN_FAST || !has_key)
+        return err != ERR_INVALID || (has_key && chain->has_lossy_key) ? err : ERR_OK;
+    if (err || chain->stages[chain->stage_count - 1].is_changing)
+        return err;
+    /* The stages append the groups of a GROUP BY without aggregates, and need no unique key. */
+    operator_plan_free(*plan);
+    *plan = NULL;
+    return plan_chain(binding, plan, error);
 }
 
 /* EMIT FINAL is true of any row that never changes, but this spelling promises a wait. */
@@ -137,8 +157,8 @@ static enum err plan_new(struct operator_binding *binding, struct operator_plan 
         err = plan_choose(binding, &plan, error);
     if (!err && !plan->summary.note)
         plan->summary.note = binding->bound.warning;
-    if (!err)
-        err = key_check(binding, plan, error);
+    if (!err && plan->kind != OPERATOR_CHAIN)
+        err = stages_consult(binding, &plan, error);
     if (!err && !binding->is_uncorrected && lacks_window(plan))
         err = refuse(error, "The query has no window, so its rows would be written at once. Remove "
                             "EMIT ON WINDOW CLOSE, or add ORDER BY on the column of the WATERMARK "
@@ -180,6 +200,7 @@ enum err operator_plan_new(const struct operator_plan_request *request, struct o
                        slice_equal(earlier->statement.select, request->statement->select);
     bool needs_old = err ? err == ERR_INVALID && (is_newer || is_repeated)
                          : earlier && !continues(request, &plan);
+    needs_old &= !earlier || earlier->version < OPERATOR_PLAN_FUSED;
     if (needs_old && !request->meter->err &&
         !plan_new(&(struct operator_binding){.request = request, .is_uncorrected = true}, &old,
                   &is_old_newer, &unused) &&

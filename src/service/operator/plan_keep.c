@@ -29,13 +29,12 @@ static bool slot_take(struct slice *layout, struct operator_slot *out)
            out->function <= OPERATOR_DISTINCT;
 }
 
-void operator_plan_keep_begin(struct operator_planner *planner, bool is_columns,
-                              struct operator_slots *out)
+void operator_plan_keep_begin(struct slice layout, bool is_columns, struct operator_slots *out)
 {
     struct operator_slot slot;
     size_t index = 0;
     out->own_count = out->count;
-    for (struct slice rest = planner->layout; slot_take(&rest, &slot);)
+    for (struct slice rest = layout; slot_take(&rest, &slot);)
         if (is_columns == (slot.function == OPERATOR_SLOT_COLUMN) && index++ >= out->own_count &&
             out->count < OPERATOR_TERMS_MAX)
             out->list[out->count++] = slot;
@@ -60,8 +59,8 @@ size_t operator_plan_keep_slot(struct operator_slots *slots, int function, const
     return found;
 }
 
-void operator_plan_keep_end(struct operator_planner *planner, const struct operator_slots *slots,
-                            struct text *list, struct text *layout)
+static void slots_add(struct operator_planner *planner, const struct operator_slots *slots,
+                      struct text *list, struct text *layout)
 {
     for (const struct operator_slot *slot = slots->list; slot < slots->list + slots->count;
          slot++) {
@@ -74,6 +73,39 @@ void operator_plan_keep_end(struct operator_planner *planner, const struct opera
         text_add_text(list, list->size ? ", " : "");
         text_add(list, slot->is_used ? slot->sql : SLICE_LITERAL("NULL"));
     }
+}
+
+static void row_declare(struct operator_planner *planner, size_t column_count)
+{
+    sqlite3_stmt *scan = operator_plan_prepare(planner, planner->plan->scan_sql);
+    planner->plan->row_columns =
+        planner->plan->size_ms ? "window_start, window_end" : "leat_start, leat_end";
+    for (size_t i = 0; i < planner->plan->function_count; i++)
+        operator_plan_add_column(planner, operator_plan_format(planner, "_a%d", (int)i), NULL, 0);
+    for (size_t i = 0; i < column_count; i++)
+        operator_plan_add_column(planner, operator_plan_format(planner, "_c%d", (int)i), scan,
+                                 (int)i);
+    sqlite3_finalize(scan);
+}
+
+void operator_plan_keep_end(struct operator_planner *planner, const struct operator_slots *columns,
+                            const struct operator_slots *calls, const char *head, const char *tail)
+{
+    struct operator_plan *plan = planner->plan;
+    struct text slots = {0}, layout = {0};
+    for (; plan->function_count < calls->count; plan->function_count++)
+        plan->functions[plan->function_count] =
+            (enum operator_function)calls->list[plan->function_count].function;
+    text_add_format(&planner->signature, "keys %zu;", plan->key_count);
+    slots_add(planner, columns, &slots, &layout);
+    slots_add(planner, calls, &slots, &layout);
+    size_t layout_size = layout.size;
+    plan->layout.data = (const uint8_t *)operator_plan_keep(planner, &layout);
+    plan->layout.size = planner->err ? 0 : layout_size;
+    const char *list = operator_plan_keep(planner, &slots);
+    plan->scan_sql =
+        operator_plan_format(planner, "%s SELECT %s%s", head, *list ? list : "1", tail);
+    row_declare(planner, columns->count);
 }
 
 /* --- saved plans ------------------------------------------------------------------------------ */
@@ -138,7 +170,9 @@ enum err operator_plan_inherit(struct operator_plan **plan, const struct operato
     struct operator_plan *heir = NULL;
     struct syntax_error error;
     struct text saved = {0};
-    if (operator_plan_continues(*plan, earlier) || !(*plan)->layout.data || !earlier->layout.data)
+    /* A plan of this version has inherited the layout when it was made. */
+    if (operator_plan_continues(*plan, earlier) || (*plan)->version == OPERATOR_PLAN_FAST ||
+        !(*plan)->layout.data || !earlier->layout.data)
         return ERR_OK;
     operator_plan_keep_put(earlier->layout, &saved);
     text_add(&saved, (*plan)->saved);

@@ -9,7 +9,8 @@
 // ends with the type and the lag of each column, and the type of each key. It is loaded without the
 // binder, so a change of the binder cannot change a stored query.
 //
-// Versions 3 and 4 are those of chains; see plan_stages.c. Release 0.4 has the first three.
+// Versions 3 and 4 are those of chains, and version 5 has the SQL of another operator; see
+// plan_stages.c. Release 0.4 has the first three.
 #include "service/operator/plan.h"
 
 #define PRECISION_MAX 38

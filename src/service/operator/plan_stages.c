@@ -3,34 +3,52 @@
 //
 // After the version and the statement, a saved plan of version 3 has the number of inputs, and for
 // each its name, time and fields (plan_saved.c); the number of result columns, and for each its
-// name and mark; and the stages as one blob (plan_chain.c).
+// name and mark; and the stages as one blob (plan_chain.c). Version 5 has the blob of
+// plan_fast_saved.c instead.
 #include "service/operator/plan.h"
 #include "service/query/column_names.h"
 #include "service/query/describe.h"
 
 /* --- from the binder -------------------------------------------------------------------------- */
 
-static void source_describe(struct operator_planner *planner, size_t input)
+void operator_plan_input_describe(struct operator_planner *planner, struct slice name)
 {
-    struct operator_source *source = &planner->plan->sources[input];
-    struct slice name = planner->plan->summary.inputs[input].name;
-    struct slice time = operator_plan_time_of(planner->binding, name);
+    size_t input = planner->plan->summary.input_count;
     struct operator_topic topic = {0};
-    struct plan_topic unused;
     struct diag diag = {{0}};
-    enum err err = planner->request->describe(planner->request->arg, name, &topic, &diag);
+    operator_plan_input_add(planner, name);
+    enum err err = planner->err
+                       ? planner->err
+                       : planner->request->describe(planner->request->arg, name, &topic, &diag);
     if (err) {
         OPERATOR_REFUSE(planner, 0, "%s", diag.text);
         planner->err = err;
         return;
     }
-    operator_plan_source_describe(planner, source, &topic);
+    operator_plan_source_describe(planner, &planner->plan->sources[input], &topic);
+    planner->views[input] = topic.view;
+}
+
+void operator_plan_field_name(struct operator_planner *planner, struct operator_source *source,
+                              const char *name)
+{
+    if (operator_plan_column(source, name) >= 0)
+        return;
+    operator_plan_field_add(planner, source, 0, name);
+    planner->plan->summary.note = operator_plan_format(planner, OPERATOR_PLAN_NO_FIELD, name);
+}
+
+/* The fields get the types that the binder has seen. */
+static void time_describe(struct operator_planner *planner, size_t input)
+{
+    struct operator_source *source = &planner->plan->sources[input];
+    struct slice time =
+        operator_plan_time_of(planner->binding, planner->plan->summary.inputs[input].name);
+    struct plan_topic unused;
     if (time.data)
         source->declared_time = slice_text(operator_plan_format(planner, "%s", time.data));
-    /* The fields get the types that the binder has seen. */
     if (!planner->err && query_describe(&source->fields, time, &planner->plan->arena, &unused))
-        planner->err = syntax_token_no_memory(&planner->select.tokens);
-    planner->views[input] = topic.view;
+        operator_plan_no_memory(planner);
 }
 
 /* Scans share an input if they read the same records at the same time, and in the same way. */
@@ -47,9 +65,9 @@ static size_t input_find(struct operator_planner *planner, const struct plan_sta
         if (is_same_input(&stages[index], &stages[i]))
             return stages[i].topic->tag;
     size_t input = planner->plan->summary.input_count;
-    operator_plan_input_add(planner, stages[index].topic->name);
+    operator_plan_input_describe(planner, stages[index].topic->name);
     if (!planner->err)
-        source_describe(planner, input);
+        time_describe(planner, input);
     return input;
 }
 
@@ -63,14 +81,9 @@ static void scan_connect(struct operator_planner *planner, struct plan_stage *st
     *topic = *stage->topic;
     topic->tag = input;
     stage->topic = topic;
-    struct operator_source *source = &planner->plan->sources[input];
-    for (size_t i = 0; i < stage->column_count && !planner->err; i++) {
-        const char *name = (const char *)stage->names[i].data;
-        if (operator_plan_column(source, name) >= 0)
-            continue;
-        operator_plan_field_add(planner, source, 0, name);
-        planner->plan->summary.note = operator_plan_format(planner, OPERATOR_PLAN_NO_FIELD, name);
-    }
+    for (size_t i = 0; i < stage->column_count && !planner->err; i++)
+        operator_plan_field_name(planner, &planner->plan->sources[input],
+                                 (const char *)stage->names[i].data);
 }
 
 static void spellings_apply(struct operator_planner *planner)
@@ -85,18 +98,18 @@ static void spellings_apply(struct operator_planner *planner)
         }
 }
 
-static void columns_describe(struct operator_planner *planner)
+void operator_plan_columns_describe(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;
     const struct syntax_query *query = planner->binding->bound.tree.query;
+    spellings_apply(planner);
     plan->columns = operator_plan_allocate(planner, query->columns.count, sizeof(*plan->columns));
     for (size_t i = 0; i < query->columns.count && !planner->err; i++)
         plan->columns[plan->column_count++] = (struct operator_column){
             .name = operator_plan_format(planner, "%s", query->columns.list[i].name.data),
-            .mark = operator_plan_mark(plan, query, i)};
+            .mark = operator_plan_mark(plan, query, i),
+            .lag_ms = -1};
     operator_plan_set_roles(planner);
-    for (size_t i = 0; i < plan->column_count; i++)
-        operator_plan_check_star(planner, query, i, i);
 }
 
 /* Returns the saved stages. */
@@ -110,8 +123,9 @@ static struct slice stages_describe(struct operator_planner *planner)
         if (stages[i].kind == PLAN_SCAN)
             scan_connect(planner, stages, i);
     }
-    spellings_apply(planner);
-    columns_describe(planner);
+    operator_plan_columns_describe(planner);
+    for (size_t i = 0; i < planner->plan->column_count; i++)
+        operator_plan_check_star(planner, planner->binding->bound.tree.query, i, i);
     chain.stages = stages;
     chain.has_parts = planner->version >= OPERATOR_PLAN_FUSED;
     if (!planner->err)
@@ -188,15 +202,9 @@ static void explain(struct operator_planner *planner)
     operator_plan_explain_output(planner);
 }
 
-void operator_plan_stages(struct operator_planner *planner)
+static void chain_plan(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;
-    /* An error needs a token for its position. */
-    struct syntax_token *start = operator_plan_allocate(planner, 1, sizeof(*start));
-    if (planner->err)
-        return;
-    start->text = planner->select.tokens.text;
-    planner->list = planner->select.tokens.list = start;
     planner->stages = planner->binding ? stages_describe(planner) : stages_load(planner);
     for (size_t i = 0; i < plan->summary.input_count && !planner->err; i++)
         operator_plan_source_time(planner, i);
@@ -216,4 +224,22 @@ void operator_plan_stages(struct operator_planner *planner)
     plan->timestamp_lag_ms = stamp >= 0 ? lag_of(&columns->list[stamp]) : -1;
     explain(planner);
     operator_plan_sign(planner);
+}
+
+void operator_plan_stages(struct operator_planner *planner)
+{
+    /* An error needs a token for its position. */
+    struct syntax_token *start = operator_plan_allocate(planner, 1, sizeof(*start));
+    if (planner->err)
+        return;
+    start->text = planner->select.tokens.text;
+    planner->list = planner->select.tokens.list = start;
+    if (planner->version != OPERATOR_PLAN_FAST) {
+        chain_plan(planner);
+    } else if (planner->binding) {
+        operator_plan_fast(planner);
+    } else {
+        planner->stages = stages_load(planner);
+        operator_plan_fast_load(planner);
+    }
 }

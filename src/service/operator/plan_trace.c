@@ -5,8 +5,6 @@
 
 #define NONE INT64_MAX
 
-enum window_column { WINDOW_START, WINDOW_END, WINDOW_TIME };
-
 struct trace {
     /* Rates a column of a topic, a LATEST or a window. */
     int64_t (*rate)(const struct trace *trace, const struct syntax_from *from, size_t column);
@@ -73,11 +71,11 @@ static int64_t rate_lag(const struct trace *trace, const struct syntax_from *fro
     const struct operator_plan *plan = trace->plan;
     const struct plan_topic *topic = topic_of(from);
     bool is_window = plan_scope_is_window(from);
-    if (is_window && (column == WINDOW_END || column == WINDOW_TIME))
-        return column == WINDOW_TIME && plan->kind == OPERATOR_SESSIONS;
+    if (is_window && (column == PLAN_BOUND_END || column == PLAN_BOUND_TIME))
+        return column == PLAN_BOUND_TIME && plan->kind == OPERATOR_SESSIONS;
     if (!topic || from->kind == SYNTAX_FROM_LATEST || plan->kind == OPERATOR_SESSIONS)
         return NONE;
-    bool is_time = is_window && column == WINDOW_START;
+    bool is_time = is_window && column == PLAN_BOUND_START;
     for (size_t i = 0; i < plan->summary.input_count; i++)
         is_time |= !plan->summary.inputs[i].is_table &&
                    slice_equal(plan->summary.inputs[i].name, topic->name) &&

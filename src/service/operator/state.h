@@ -26,7 +26,12 @@ enum operator_state_limit {
 /* --- Plans --- */
 
 /* The versions of saved plans after the first; see plan_saved.c. */
-enum operator_plan_version { OPERATOR_PLAN_TYPED = 2, OPERATOR_PLAN_STAGED, OPERATOR_PLAN_FUSED };
+enum operator_plan_version {
+    OPERATOR_PLAN_TYPED = 2,
+    OPERATOR_PLAN_STAGED,
+    OPERATOR_PLAN_FUSED,
+    OPERATOR_PLAN_FAST
+};
 
 /* The last three are the forms of hold. */
 enum operator_kind {

@@ -174,3 +174,11 @@ NODISCARD enum err plan_chain_build(const struct plan *plan, struct plan_chain *
 bool plan_chain_keeps_streams(const struct plan_chain *chain, size_t stage);
 /* Appends a line that describes a stage and the bound of its state, for EXPLAIN. */
 void plan_chain_explain(const struct plan_chain *chain, size_t stage, struct text *out);
+
+/* Returns true if both expressions, which may be NULL, always have the same value. */
+bool plan_chain_same(const struct syntax_expr *a, const struct syntax_expr *b);
+/* Returns false unless the expression is a constant integer or duration. */
+NODISCARD bool plan_chain_constant(const struct syntax_expr *expr, int64_t *out);
+/* Visits an expression and, where visit returns true, its parts outside subqueries. */
+void plan_chain_walk(const struct syntax_expr *expr,
+                     bool (*visit)(void *arg, const struct syntax_expr *expr), void *arg);

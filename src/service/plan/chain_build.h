@@ -244,7 +244,6 @@ void plan_chain_copy_facts(struct chain_builder *builder, const struct chain_fac
 /* Returns how far the column can be below the watermark, or CHAIN_UNBOUNDED. */
 int64_t plan_chain_lag(struct chain_builder *builder, const struct chain_fact *facts,
                        const struct chain_column *column);
-NODISCARD bool plan_chain_constant(const struct syntax_expr *expr, int64_t *out);
 /* Records what follows for a new column from its expression. */
 void plan_chain_derive(struct chain_builder *builder, struct chain_scope *scope,
                        const struct syntax_expr *expr, struct chain_column *column);
@@ -329,7 +328,6 @@ void plan_chain_require(const struct chain_term *term);
 bool plan_chain_reads_topics(struct chain_builder *builder, const struct syntax_query *query);
 /* Returns true if the item is the other one, which may be NULL, or a part of it. */
 bool plan_chain_is_within(const struct syntax_from *item, const struct syntax_from *from);
-bool plan_chain_same(const struct syntax_expr *a, const struct syntax_expr *b);
 bool plan_chain_same_list(const struct syntax_expr *a, const struct syntax_expr *b);
 bool plan_chain_same_order(const struct syntax_order *a, const struct syntax_order *b);
 struct chain_binding *plan_chain_bind(struct chain_builder *builder, const struct syntax_from *from,
@@ -340,9 +338,6 @@ void plan_chain_know(struct chain_builder *builder, struct chain_scope *scope,
 struct chain_column *plan_chain_resolve(struct chain_builder *builder,
                                         const struct chain_scope *scope,
                                         const struct syntax_expr *expr);
-/* Visits an expression and, where visit returns true, its parts outside subqueries. */
-void plan_chain_walk(const struct syntax_expr *expr,
-                     bool (*visit)(void *arg, const struct syntax_expr *expr), void *arg);
 /* Returns a column with the value of the expression. */
 struct chain_column *plan_chain_value(struct chain_builder *builder, struct chain_scope *scope,
                                       const struct syntax_expr *expr);

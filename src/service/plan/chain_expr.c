@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/function/function.h"
 #include "service/plan/chain_build.h"
+#include "service/plan/scope.h"
 
 /* --- equality and names ----------------------------------------------------------------------- */
 
@@ -282,50 +283,10 @@ static bool is_unstable(const struct syntax_expr *call)
     return flags & FUNCTION_VOLATILE || (flags & FUNCTION_CLOCK && (has_now || lacks_time));
 }
 
-struct inner_walk {
-    struct chain_builder *builder;
-    const struct syntax_core *core;
-    bool has_names;
-    bool has_own_names;
-};
-
 bool plan_chain_is_within(const struct syntax_from *item, const struct syntax_from *from)
 {
     return from && (from == item || plan_chain_is_within(item, from->left) ||
                     plan_chain_is_within(item, from->right));
-}
-
-static bool note_name(void *arg, const struct syntax_expr *expr)
-{
-    struct inner_walk *walk = arg;
-    bool is_name = expr->kind == SYNTAX_EXPR_NAME;
-    walk->has_names |= is_name;
-    walk->has_own_names |= is_name && plan_chain_is_within(expr->from, walk->core->from);
-    return true;
-}
-
-/* In SQL, an aggregate that names only outer columns belongs to the outer query. Those columns
- * become calls in a stage, where it would belong to the subquery. */
-static bool check_aggregate(void *arg, const struct syntax_expr *expr)
-{
-    struct inner_walk walk = *(const struct inner_walk *)arg;
-    if (expr->is_aggregate)
-        plan_chain_walk(expr, note_name, &walk);
-    if (walk.has_names && !walk.has_own_names)
-        plan_chain_refuse(walk.builder, expr,
-                          "An aggregate in a subquery must use a column of that subquery. Move it "
-                          "to the query whose rows it aggregates.");
-    return true;
-}
-
-static void check_aggregates(struct chain_builder *builder, const struct syntax_query *query)
-{
-    for (const struct syntax_core *core = query->cores; core; core = core->next) {
-        struct inner_walk walk = {.builder = builder, .core = core};
-        for (size_t i = 0; i < core->columns.count; i++)
-            plan_chain_walk(core->columns.list[i].expr, check_aggregate, &walk);
-        plan_chain_walk(core->having, check_aggregate, &walk);
-    }
 }
 
 static bool replace(void *arg, const struct syntax_expr *expr, struct text *out)
@@ -350,8 +311,14 @@ static bool replace(void *arg, const struct syntax_expr *expr, struct text *out)
                           "Several topics may have this field. Qualify it with its table.");
     if (expr->kind == SYNTAX_EXPR_PARAMETER)
         plan_chain_refuse(builder, expr, "A continuous query cannot have parameters.");
-    if (expr->query)
-        check_aggregates(builder, expr->query);
+    /* The outer columns become calls in a stage, where it would belong to the subquery. */
+    for (const struct syntax_core *core = expr->query ? expr->query->cores : NULL; core;
+         core = core->next)
+        if (plan_scope_outer_aggregate(core))
+            plan_chain_refuse(
+                builder, plan_scope_outer_aggregate(core),
+                "An aggregate in a subquery must use a column of that subquery. Move it "
+                "to the query whose rows it aggregates.");
     if (expr->query && plan_chain_reads_topics(builder, expr->query)) {
         term->stateful = expr;
         return true;

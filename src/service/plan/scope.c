@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/plan/scope.h"
 
-#define BOUND_COUNT 3 /* the first columns of a window */
+#include "service/plan/chain_build.h"
 
 bool plan_scope_is_window(const struct syntax_from *from)
 {
@@ -15,7 +15,7 @@ static int bound_of(const struct syntax_expr *expr)
     const struct syntax_from *from = expr && expr->kind == SYNTAX_EXPR_NAME ? expr->from : NULL;
     int bound = -1;
     if (from && plan_scope_is_window(from))
-        return expr->column < BOUND_COUNT ? (int)expr->column : -1;
+        return expr->column < PLAN_BOUND_COUNT ? (int)expr->column : -1;
     for (const struct syntax_core *core = from && from->query ? from->query->cores : NULL; core;
          core = core->next) {
         const struct syntax_results *columns = &core->columns;
@@ -66,4 +66,39 @@ bool plan_scope_spans_windows(const struct syntax_window *over)
     for (const struct syntax_expr *term = over->partition; term; term = term->next)
         spans &= bound_of(term) < 0;
     return spans;
+}
+
+struct search {
+    const struct syntax_core *core;
+    const struct syntax_expr *found;
+    bool has_names;
+    bool has_own_names;
+};
+
+static bool note_name(void *arg, const struct syntax_expr *expr)
+{
+    struct search *search = arg;
+    bool is_name = expr->kind == SYNTAX_EXPR_NAME;
+    search->has_names |= is_name;
+    search->has_own_names |= is_name && plan_chain_is_within(expr->from, search->core->from);
+    return true;
+}
+
+static bool note_aggregate(void *arg, const struct syntax_expr *expr)
+{
+    struct search *search = arg, names = {.core = search->core};
+    if (expr->is_aggregate)
+        plan_chain_walk(expr, note_name, &names);
+    if (names.has_names && !names.has_own_names && !search->found)
+        search->found = expr;
+    return true;
+}
+
+const struct syntax_expr *plan_scope_outer_aggregate(const struct syntax_core *core)
+{
+    struct search search = {.core = core};
+    for (size_t i = 0; i < core->columns.count; i++)
+        plan_chain_walk(core->columns.list[i].expr, note_aggregate, &search);
+    plan_chain_walk(core->having, note_aggregate, &search);
+    return search.found;
 }
