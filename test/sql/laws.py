@@ -128,6 +128,26 @@ class WindowsTest(LawCase):
         self.written(self.start(f"SELECT shop FROM {topic} EMIT FINAL"), len(SALES))
 
 
+class ShortcutTest(LawCase):
+    def test_a_scan_without_sqlite_changes_nothing(self):
+        """COLLATE BINARY and + change no value, but make SQLite evaluate the scan."""
+        values = [4, 5, 6, 5.0, 5.5, "5", "6x", "b", "B", "", True, None, [5], 2**63]
+        records = [{"id": n, "x": value} for n, value in enumerate(values)]
+        tests = "{x} = 5", "{x} <> 'b'", "{x} > 4 AND id <= 9", "{x} < 'b' AND {x} >= 5"
+        for kind in "INTEGER", "REAL", "TEXT", "ANY":
+            topic = self.source(f"(id INTEGER, x {kind})", *records)
+            selects = [(f"SELECT id, x FROM {topic} WHERE {test}", "x COLLATE BINARY")
+                       for test in tests]
+            selects.append((f"SELECT id, sum({{x}}) AS s, max({{x}}) AS m, count(*) AS n "
+                            f"FROM {topic} GROUP BY id", "+x"))
+            for select, other in selects:
+                names = [self.start(select.format(x=x)) for x in ("x", other)]
+                count = self.until(names[1], records_in=len(values), lag=0)["records_out"]
+                with self.subTest(kind=kind, select=select):
+                    self.assertGreater(count, 0)
+                    self.assertCountEqual(*(self.written(name, count) for name in names))
+
+
 class OptionsTest(LawCase):
     def test_ttl_does_not_depend_on_types(self):
         forms = {"SELECT k, sum(v) AS s FROM {} GROUP BY k": [1, 3, 4, 8, 20],

@@ -197,6 +197,8 @@ void operator_plan_complete(struct operator_planner *planner, size_t stream)
     if (plan->result_sql)
         sqlite3_finalize(operator_plan_prepare(planner, plan->result_sql));
     plan->is_streaming = is_streaming(planner);
+    if (plan->version == OPERATOR_PLAN_FAST && plan->kind < OPERATOR_CHAIN && !planner->err)
+        operator_direct_plan(planner);
     for (size_t i = 0; i < plan->summary.input_count && !planner->err; i++)
         source_complete(planner, i);
     if (planner->err)

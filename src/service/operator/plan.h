@@ -168,6 +168,10 @@ void operator_plan_annotate(struct operator_planner *planner,
 /* Gives the fields of the output the types of their columns, for the queries that read them. */
 void operator_plan_type_fields(struct operator_plan *plan);
 
+/* direct.c */
+/* Sets plan->direct if the scan has its form. */
+void operator_direct_plan(struct operator_planner *planner);
+
 /* plan_fit.c */
 /* Returns true if pass, fold, hold and rank would evaluate the query wrongly. */
 bool operator_plan_is_misfit(const struct syntax_tree *tree);

@@ -335,6 +335,8 @@ void operator_scan_run(struct operator_task *task, sqlite3_stmt *statement, oper
     task->consume = consume;
     text_clear(&task->rows);
     while (operator_scan_advance(task)) {
+        if (statement && task->plan->direct && operator_direct_run(task))
+            continue;
         if (statement)
             run_once(task, statement);
         else if (task->options.stage == OPERATOR_KEYED)

@@ -122,6 +122,7 @@ struct operator_plan {
     size_t scan_count;
     size_t key_count; /* in windows and sessions: keys that follow the results */
     size_t extra_count;
+    const struct operator_direct *direct; /* evaluates most records instead, or NULL */
     bool is_streaming; /* one run of scan_sql may read many records; see scan.c */
     bool is_copy;      /* the output is the input record */
     bool is_final;
@@ -458,6 +459,11 @@ void operator_scan_run(struct operator_task *task, sqlite3_stmt *statement, oper
  * with a message in diag. In the last case err is set only if the data is not at fault. */
 int operator_scan_step(struct operator_task *task, sqlite3_stmt *statement,
                        struct query_value *out);
+
+/* direct.c */
+/* Puts the row of the current record, if it has one, into task->rows. Returns false if SQLite must
+ * evaluate the record. */
+bool operator_direct_run(struct operator_task *task);
 
 /* input.c */
 /* Reads the tables, and then the streams if the tables are complete. Returns whether they are. */
