@@ -52,7 +52,7 @@ const struct syntax_expr *operator_plan_fast_unconverted(const struct syntax_exp
 const char *operator_plan_fast_expr(struct operator_fast *fast, const struct syntax_expr *expr);
 /* Returns the FROM and the WHERE of a core. */
 const char *operator_plan_fast_source(struct operator_fast *fast, const struct syntax_core *core);
-/* Returns the results of the statement's first core, with NULL for those that are not written. */
+/* Returns the results of the statement's first core, with NULL for each omitted column. */
 const char *operator_plan_fast_results(struct operator_fast *fast);
 /* Returns the statement. If the plan has keys, the terms of GROUP BY follow its results. */
 const char *operator_plan_fast_query(struct operator_fast *fast);

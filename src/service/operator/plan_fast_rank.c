@@ -61,8 +61,8 @@ static const char *over_add(struct operator_fast *fast, const struct syntax_wind
     return operator_plan_keep(fast->planner, &list);
 }
 
-/* The scan gives the keys, the sort terms and the columns of the subquery. Of those of a *, it
- * keeps only the ones that are read. */
+/* The scan gives the keys, the sort terms and the columns of the subquery. It keeps a column of a *
+ * only if the query reads it. */
 static void scan_make(struct operator_fast *fast, const struct syntax_from *from,
                       const bool *is_read)
 {

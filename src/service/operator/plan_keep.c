@@ -170,7 +170,7 @@ enum err operator_plan_inherit(struct operator_plan **plan, const struct operato
     struct operator_plan *heir = NULL;
     struct syntax_error error;
     struct text saved = {0};
-    /* A plan of this version has inherited the layout when it was made. */
+    /* A plan of this version inherits the layout while it is created. */
     if (operator_plan_continues(*plan, earlier) || (*plan)->version == OPERATOR_PLAN_FAST ||
         !(*plan)->layout.data || !earlier->layout.data)
         return ERR_OK;

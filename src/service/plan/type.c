@@ -297,8 +297,8 @@ void plan_type_accept_iso(struct binder *binder, struct syntax_expr *expr)
     plan_node_call(binder, expr, "leat_millis");
     plan_node_append_zone(binder, expr);
     expr->time = time;
-    /* The planners of spans make such a field the event time, and the frozen one must find it in the
-     * text. A chain does not, and prints the conversion. */
+    /* The planners of spans make such a field the event time, and the frozen one must find it in
+     * the text. A chain does not, and prints the conversion. */
     if (is_hidden) {
         expr->sql = plan_node_source(binder, expr->range);
         expr->is_changed = false;
