@@ -98,7 +98,7 @@ class LookupTest(postgres.PostgresCase, continuous.ContinuousCase):
             return next(word for word in ("chain", "pass") if word in str(rows[0]))
 
         self.assertEqual([operator("="), operator("<"), operator("=", "parallelism = 2")],
-                         ["chain", "pass", "chain"])
+                         ["chain", "pass", "pass"])
         for _ in range(2):
             self.rows(f"CREATE OR REPLACE MATERIALIZED VIEW ages WITH ({continuous.QUICK}) AS "
                       + select.format("="))

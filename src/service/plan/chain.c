@@ -75,6 +75,9 @@ static struct result build_core(struct chain_builder *builder, struct chain_sele
                           "joined to one.");
         return result;
     }
+    if (core->having && !core->is_aggregate && !builder->plan->is_uncorrected)
+        plan_chain_refuse(builder, core->having,
+                          "HAVING needs GROUP BY or an aggregate. Use WHERE to filter rows.");
     declare(builder, core->from);
     struct chain_condition *where = plan_chain_split(builder, core->where, NULL);
     struct chain_scope scope = {.rows = plan_chain_from(builder, core->from, where)};
