@@ -69,6 +69,18 @@ class KeepTest(ReplacingCase):
         self.define("shops", removed, REBUILD, "start = 'earliest'")
         self.becomes("SELECT shop, low FROM shops", [("a", 9)])
 
+    def test_an_aggregate_is_known_by_its_value_and_not_by_its_name(self):
+        self.make_topic(name="parts")
+        self.append("parts", 0, [{"k": "a", "x": 2, "y": 7}])
+        select = "SELECT k, sum(x) AS s FROM {} GROUP BY k"
+        for source in "parts", "(SELECT * FROM parts)", "(SELECT y, x, k FROM parts)":
+            self.define("sums", select.format(source))
+            self.becomes("SELECT k, s FROM sums", [("a", 2)])
+        self.append("parts", 0, [{"k": "a", "x": 3, "y": 7}])
+        self.becomes("SELECT k, s FROM sums", [("a", 5)])
+        for source in "(SELECT k, y AS x FROM parts)", "(SELECT y AS k, x FROM parts)":
+            self.refused(self.statement("sums", select.format(source)), 400, "rebuild = true")
+
     def test_a_rank_writes_the_places_that_differ(self):
         self.make_topic(name="scores")
         self.append("scores", 0, [{"v": n} for n in (5, 30, 20, 10)])

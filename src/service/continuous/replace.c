@@ -149,11 +149,12 @@ enum err continuous_replace_check(struct continuous_change *change)
                                       "This query runs as a chain of stages, whose state depends "
                                       "on all of its SELECT. Add the option rebuild = true.");
     if (!continues)
-        return continuous_change_fail(change, ERR_INVALID,
-                                      "A replacement continues with the state of the query, so it "
-                                      "must have the same sources, "
-                                      "window and keys, and no new aggregate. Drop the query and "
-                                      "create it again, or add the option rebuild = true.");
+        return continuous_change_fail(
+            change, ERR_INVALID,
+            "A replacement continues with the state of the query, so it "
+            "must have the same sources, "
+            "window, keys and use of ttl, and no new aggregate. Drop the query and "
+            "create it again, or add the option rebuild = true.");
     change->draft.revision +=
         after->can_restate && !has_same_rows(&old->statement, &change->statement);
     return ERR_OK;

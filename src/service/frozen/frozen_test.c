@@ -96,6 +96,7 @@ static void both_planners_choose_the_same_operator(void **state)
         "SELECT * FROM t WHERE k NOT IN (SELECT k FROM LATEST(u))",
         "SELECT count(*) AS n, count(DISTINCT v) FILTER (WHERE v > 0) AS m FROM t",
         "SELECT k FROM t GROUP BY 1",
+        "SELECT 1 AS one, *, 2 AS two FROM TUMBLE(t, ts, 10) ORDER BY v LIMIT 2",
         "SELECT k % 2 AS odd, sum(v) AS s FROM t GROUP BY odd HAVING s > 1 AND odd",
         "SELECT k || '' AS _key, max(v) AS m FROM t GROUP BY k",
         "SELECT window_start, window_time, avg(v) AS a FROM HOP(t, ts, 5, 20) GROUP BY "

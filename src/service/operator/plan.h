@@ -120,9 +120,10 @@ void operator_plan_set_roles(struct operator_planner *planner);
 #define OPERATOR_SLOT_COLUMN (-1)
 struct operator_slots {
     struct operator_slot {
-        struct slice sql;
-        int function;   /* enum operator_function, or OPERATOR_SLOT_COLUMN */
-        bool is_usable; /* it has been kept up to date */
+        struct slice sql; /* identifies it */
+        const char *scan; /* what the scan selects for it, or NULL if that is sql */
+        int function;     /* enum operator_function, or OPERATOR_SLOT_COLUMN */
+        bool is_usable;   /* it has been kept up to date */
         bool is_used;
     } list[OPERATOR_TERMS_MAX];
     size_t count;

@@ -68,6 +68,9 @@ static void plan_improve(struct operator_binding *binding, struct operator_plan 
     /* A chain would write only the known fields of a record that must be copied. */
     if ((*plan)->is_copy && !binding->is_uncorrected)
         return;
+    /* A chain would also choose other partitions than version 0.4 has for a parallel pass. */
+    if ((*plan)->kind == OPERATOR_PASS && request->statement->options.parallelism > 1)
+        return;
     if (request->is_legacy || request->earlier || !(scans_table(*plan) || joins_debezium(*plan)) ||
         plan_chain(binding, &chain, &error))
         return;

@@ -45,7 +45,7 @@ void operator_plan_fast_sign_key(struct operator_fast *fast)
         if (plan->columns[i].role == OPERATOR_KEY)
             text_add_format(
                 &fast->planner->signature, "key %s;",
-                operator_plan_fast_expr(fast, fast->query->cores->columns.list[i].expr));
+                operator_plan_fast_define(fast, fast->query->cores->columns.list[i].expr));
 }
 
 /* --- rows ------------------------------------------------------------------------------------- */
@@ -117,7 +117,7 @@ static bool is_copy(const struct operator_fast *fast)
            may_copy(fast->planner->plan);
 }
 
-/* The columns of the * give way to one that is not written. */
+/* One omitted column replaces all columns of the *. */
 static void copy_plan(struct operator_fast *fast)
 {
     struct operator_plan *plan = fast->planner->plan;
@@ -253,10 +253,32 @@ static void annotate(struct operator_fast *fast)
         operator_plan_mark_terms(plan, fast->query->cores);
 }
 
+/* A * over a window has its bounds first, but these operators have always written them last. */
+static void bounds_move(const struct syntax_query *query)
+{
+    struct syntax_result *own = query->cores->columns.list, *lists[] = {own, query->columns.list};
+    for (size_t at = 0, end; !query->cores->next && at + 2 < query->columns.count; at = end) {
+        const struct syntax_expr *start = own[at].expr;
+        for (end = at + 1; end < query->columns.count && own[end].expr->range.end == 0 &&
+                           own[end].expr->from == start->from;)
+            end++;
+        if (end - at <= 2 || !slice_equal_text(own[at].name, "window_start") ||
+            !slice_equal_text(own[at + 2].name, "_topic"))
+            continue;
+        for (size_t i = 0; i < (lists[0] == lists[1] ? 1U : 2U); i++) {
+            const struct syntax_result bounds[] = {lists[i][at], lists[i][at + 1]};
+            memmove(&lists[i][at], &lists[i][at + 2], (end - at - 2) * sizeof(*own));
+            memcpy(&lists[i][end - 2], bounds, sizeof(bounds));
+        }
+    }
+}
+
 void operator_plan_fast(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;
     struct operator_fast fast = {.planner = planner, .query = planner->binding->bound.tree.query};
+    if (fast.query->cores->from)
+        bounds_move(fast.query);
     /* The first FROM gets the first numbers, so that a change of the results keeps the slots. */
     (void)operator_plan_fast_source(&fast, fast.query->cores);
     (void)operator_plan_fast_query(&fast);

@@ -25,7 +25,9 @@ struct operator_fast {
     /* If set, it gets each expression first, and returns true if it has printed it. */
     bool (*replace)(struct operator_fast *fast, const struct syntax_expr *expr, struct text *out);
     void *arg;
+    bool is_defining; /* see operator_plan_fast_define() */
     /* Printing adds to these. */
+    size_t defined_count; /* columns of subqueries */
     size_t window_count;
     size_t bound_count; /* names of the bounds of a window */
     size_t over_count;
@@ -50,6 +52,9 @@ struct operator_item *operator_plan_fast_item(struct operator_fast *fast,
 /* Removes the conversion of ISO 8601 that the binder applies to an undeclared field in a span. */
 const struct syntax_expr *operator_plan_fast_unconverted(const struct syntax_expr *expr);
 const char *operator_plan_fast_expr(struct operator_fast *fast, const struct syntax_expr *expr);
+/* Returns a text that names the value in terms of the fields of topics. It stays the same if a
+ * subquery orders or names its columns differently, but is not valid SQL. */
+const char *operator_plan_fast_define(struct operator_fast *fast, const struct syntax_expr *expr);
 /* Returns the FROM and the WHERE of a core. */
 const char *operator_plan_fast_source(struct operator_fast *fast, const struct syntax_core *core);
 /* Returns the results of the statement's first core, with NULL for each omitted column. */

@@ -34,19 +34,42 @@ static int function_of(const struct syntax_expr *call)
 static bool result_replace(struct operator_fast *fast, const struct syntax_expr *expr,
                            struct text *out);
 
+static const char *argument_print(struct operator_fast *fast, const struct syntax_expr *call,
+                                  const char *(*print)(struct operator_fast *,
+                                                       const struct syntax_expr *))
+{
+    const char *sql = call->operands ? print(fast, call->operands) : "1";
+    return call->filter ? operator_plan_format(fast->planner, "CASE WHEN %s THEN %s END",
+                                               print(fast, call->filter), sql)
+                        : sql;
+}
+
 static size_t call_add(struct operator_fast *fast, const struct syntax_expr *call)
 {
     struct fold *fold = fast->arg;
-    fast->replace = NULL;
-    const char *sql = call->operands ? operator_plan_fast_expr(fast, call->operands) : "1";
-    if (call->filter)
-        sql = operator_plan_format(fast->planner, "CASE WHEN %s THEN %s END",
-                                   operator_plan_fast_expr(fast, call->filter), sql);
-    fast->replace = result_replace;
     int function = function_of(call);
+    fast->replace = NULL;
     size_t slot =
-        function < 0 ? OPERATOR_TERMS_MAX : operator_plan_keep_slot(&fold->calls, function, sql);
+        function < 0
+            ? OPERATOR_TERMS_MAX
+            : operator_plan_keep_slot(&fold->calls, function,
+                                      argument_print(fast, call, operator_plan_fast_define));
     fold->fits &= slot < OPERATOR_TERMS_MAX;
+    bool is_defining = fast->is_defining;
+    fast->is_defining = false;
+    if (fold->fits)
+        fold->calls.list[slot].scan = argument_print(fast, call, operator_plan_fast_expr);
+    fast->is_defining = is_defining;
+    fast->replace = result_replace;
+    return slot;
+}
+
+static size_t key_add(struct operator_fast *fast, struct fold *fold, const struct syntax_expr *term)
+{
+    size_t slot = operator_plan_keep_slot(&fold->keys, OPERATOR_SLOT_COLUMN,
+                                          operator_plan_fast_define(fast, term));
+    CHECK(slot < OPERATOR_TERMS_MAX);
+    fold->keys.list[slot].scan = operator_plan_fast_expr(fast, term);
     return slot;
 }
 
@@ -83,10 +106,7 @@ static void terms_add(struct operator_fast *fast, struct fold *fold)
         fold->fits = fold->term_count < OPERATOR_TERMS_MAX;
         if (fold->fits)
             fold->places[fold->term_count++] =
-                is_bound(fold, term, PLAN_BOUND_TIME)
-                    ? term->column
-                    : operator_plan_keep_slot(&fold->keys, OPERATOR_SLOT_COLUMN,
-                                              operator_plan_fast_expr(fast, term));
+                is_bound(fold, term, PLAN_BOUND_TIME) ? term->column : key_add(fast, fold, term);
     }
 }
 

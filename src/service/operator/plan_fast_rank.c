@@ -47,8 +47,6 @@ static const char *over_add(struct operator_fast *fast, const struct syntax_wind
          order && operator_plan_fast_require(fast, plan->extra_count < OPERATOR_TERMS_MAX);
          order = order->next) {
         text_add_format(&list, "%s, ", operator_plan_fast_expr(fast, order->expr));
-        text_add_format(&fast->planner->signature, "order %d %d;", order->is_descending,
-                        order->has_nulls_first);
         plan->orders[plan->extra_count++] =
             (struct operator_order){order->is_descending, order->has_nulls_first};
     }
@@ -72,8 +70,8 @@ static void scan_make(struct operator_fast *fast, const struct syntax_from *from
     const char *terms = over_add(fast, inner->columns.list[plan->place_column].expr->over);
     struct text list = {0};
     fast->over_count = 0;
-    text_add_format(&planner->signature, "places %d %zu %s;", (int)plan->place_count,
-                    plan->key_count, terms);
+    text_add_format(&planner->signature, "places %d %s;", (int)plan->place_count,
+                    operator_plan_fast_define(fast, inner->columns.list[plan->place_column].expr));
     for (size_t i = 0; i < inner->columns.count; i++) {
         const struct syntax_expr *expr = inner->columns.list[i].expr;
         const char *sql = i == plan->place_column ? "0" : operator_plan_fast_expr(fast, expr);

@@ -6,6 +6,8 @@
 #include "service/operator/plan_fast.h"
 #include "service/plan/scope.h"
 
+#define DEFINED_MAX 100000 /* nested subqueries can double a definition at each level */
+
 static void query_write(struct operator_fast *fast, const struct syntax_query *query,
                         struct text *out);
 static void expr_write(struct operator_fast *fast, const struct syntax_expr *expr,
@@ -79,6 +81,28 @@ struct operator_item *operator_plan_fast_item(struct operator_fast *fast,
 
 /* --- expressions ------------------------------------------------------------------------------ */
 
+static bool has_own_columns(const struct syntax_from *from)
+{
+    if (!from->query || (from->with && from->with->is_recursive))
+        return false;
+    for (const struct syntax_core *core = from->query->cores; core; core = core->next)
+        if (core->values)
+            return false;
+    return true;
+}
+
+static void definition_write(struct operator_fast *fast, const struct syntax_expr *name,
+                             struct text *out)
+{
+    const struct syntax_core *first = name->from->query->cores;
+    for (const struct syntax_core *core = first;
+         core && operator_plan_fast_require(fast, fast->defined_count++ < DEFINED_MAX);
+         core = core->next) {
+        text_add_text(out, core == first ? "" : " | ");
+        expr_write(fast, core->columns.list[name->column].expr, out);
+    }
+}
+
 static void name_write(struct operator_fast *fast, const struct syntax_expr *expr, struct text *out)
 {
     const struct operator_item *item = operator_plan_fast_item(fast, expr->from);
@@ -87,7 +111,9 @@ static void name_write(struct operator_fast *fast, const struct syntax_expr *exp
     struct slice name = item->from->columns.list[expr->column].name;
     const struct syntax_token word = {.kind = SYNTAX_WORD, .text = name};
     bool is_window = plan_scope_is_window(item->from);
-    if (item->from->kind == SYNTAX_FROM_QUERY) {
+    if (fast->is_defining && has_own_columns(item->from)) {
+        definition_write(fast, expr, out);
+    } else if (item->from->kind == SYNTAX_FROM_QUERY) {
         text_add_format(out, "t%d.c%zu", item->number, expr->column);
     } else if (is_window && expr->column < PLAN_BOUND_COUNT) {
         fast->bound_count++;
@@ -98,7 +124,8 @@ static void name_write(struct operator_fast *fast, const struct syntax_expr *exp
             field_use(fast->planner, item->input, name);
         if (is_window && syntax_token_is(&word, "window_start window_end"))
             name = slice_text(operator_plan_format(fast->planner, "%s:1", name.data));
-        text_add_format(out, "t%d.", item->number);
+        if (!fast->is_defining || !item->is_stream)
+            text_add_format(out, "t%d.", item->number);
         syntax_tree_print_quoted(out, name, '"');
     }
 }
@@ -340,6 +367,15 @@ const char *operator_plan_fast_expr(struct operator_fast *fast, const struct syn
     struct text out = {0};
     expr_write(fast, expr, &out);
     return operator_plan_keep(fast->planner, &out);
+}
+
+const char *operator_plan_fast_define(struct operator_fast *fast, const struct syntax_expr *expr)
+{
+    struct operator_fast copy = *fast; /* its counts concern only the SQL */
+    copy.is_defining = true;
+    const char *text = operator_plan_fast_expr(&copy, expr);
+    fast->defined_count = copy.defined_count;
+    return text;
 }
 
 const char *operator_plan_fast_source(struct operator_fast *fast, const struct syntax_core *core)

@@ -25,6 +25,7 @@ static bool slot_take(struct slice *layout, struct operator_slot *out)
     out->is_usable = operator_values_take_integer(layout);
     out->sql = operator_values_take_bytes(layout);
     out->is_used = false;
+    out->scan = NULL;
     return out->sql.data && out->function >= OPERATOR_SLOT_COLUMN &&
            out->function <= OPERATOR_DISTINCT;
 }
@@ -55,7 +56,8 @@ size_t operator_plan_keep_slot(struct operator_slots *slots, int function, const
         }
     }
     if (found == slots->count && found < OPERATOR_TERMS_MAX)
-        slots->list[slots->count++] = (struct operator_slot){slice_text(sql), function, true, true};
+        slots->list[slots->count++] =
+            (struct operator_slot){slice_text(sql), NULL, function, true, true};
     return found;
 }
 
@@ -71,7 +73,9 @@ static void slots_add(struct operator_planner *planner, const struct operator_sl
         text_add_format(&planner->signature, "%d %.*s;", slot->function, (int)slot->sql.size,
                         (const char *)slot->sql.data);
         text_add_text(list, list->size ? ", " : "");
-        text_add(list, slot->is_used ? slot->sql : SLICE_LITERAL("NULL"));
+        text_add(list, !slot->is_used ? SLICE_LITERAL("NULL")
+                       : slot->scan   ? slice_text(slot->scan)
+                                      : slot->sql);
     }
 }
 
