@@ -188,10 +188,22 @@ QUERIES = {
                       lambda orders: [(each, start) for (_, start), ids in sessions(orders)
                                       for each in ids]),
 }
+# A row that changes must be found by its key.
+WIDE = "(SELECT shop, max(printf('%300d', price)) AS wide FROM prices GROUP BY shop)"
+EXACT = ("SELECT shop, sum(id::DECIMAL(9, 2)) AS s FROM orders GROUP BY shop",
+         lambda orders: [(shop, sum(ids)) for shop, ids in groups(orders)])
+# Plan version 4 has added keys with the digest of a wide row, and the options of chains.
+QUERIES_V4 = {
+    "wide_join": (f"SELECT o.id, p.wide + 0 AS price FROM orders o JOIN {WIDE} p USING (shop)",
+                  joined),
+    "exact_parallel": EXACT,
+    "exact_ttl": EXACT,
+}
 
 
 def statement(name):
     options = ", parallelism = 2" if name.endswith("_parallel") else ""
+    options += ", ttl = '1h'" if name.endswith("_ttl") else ""
     return (f"CREATE MATERIALIZED VIEW {name} WITH (idle = 'off', commit = '10ms'{options}) "
             f"AS {QUERIES[name][0]}")
 

@@ -79,6 +79,7 @@ WRITERS = {
     "registry": registry.write,
     "clustered": clustered.write,
     **{each.kind: each().write_samples for each in resumed.KINDS},
+    "plans": resumed.PlansTest().write_samples,
     "founded": lambda commit: three_nodes.write(f"{commit}-founded"),
     "interface": write_interface,
 }

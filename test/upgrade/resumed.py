@@ -32,6 +32,7 @@ class Sample:
     starts them and writes the state, and resume() starts them and checks that it continues."""
 
     kind = ""
+    forms = FORMS
     store = None  # the bucket
 
     def setUp(self):
@@ -67,7 +68,7 @@ class Sample:
 
     def write_samples(self, commit):
         try:
-            for form, end in FORMS:
+            for form, end in self.forms:
                 name = f"{commit}-{self.kind}-{form}-{end}"
                 self.begin(name)
                 self.populate()
@@ -135,6 +136,28 @@ class OperatorsTest(Sample, unittest.TestCase):
             self.assertLessEqual(self.statements().items(), statements.items())
             self.assertEqual(operators.unused_kinds(self.server, statements.values()), [])
         self.for_each("operators-plain", check)
+
+
+class PlansTest(Sample, unittest.TestCase):
+    """The same queries and further ones, with the plans that new queries get."""
+
+    kind = "plans"
+    forms = (("plain", "killed"),)
+    QUERY_COUNT = 28  # in the samples
+    maxDiff = None
+    populate = OperatorsTest.populate
+    statements = OperatorsTest.statements
+    resume = OperatorsTest.resume
+
+    def prepare(self):
+        OperatorsTest.prepare(self)
+        self.enterContext(unittest.mock.patch.dict(operators.QUERIES, operators.QUERIES_V4))
+
+    def test_the_changelogs_alone_have_the_state(self):
+        def check():
+            shutil.rmtree(self.server.data / "continuous")
+            self.resume()
+        self.for_each(self.kind, check)
 
 
 class SessionsTest(Sample, contexts.StateCase):
