@@ -301,6 +301,82 @@ class MeaningTest(DialectCase):
         self.assertEqual(self.ask("SELECT 1 UNION (SELECT 2 INTERSECT SELECT 2) ORDER BY 1"),
                          [[1], [2]])
 
+    def rejects(self, query, advice):
+        self.assertIn(advice, str(self.sql(query, dialect="postgres").error), query)
+
+    def check_both(self, select, wanted, records):
+        name = self.start(select, POSTGRES)
+        self.until(name, records_in=records, lag=0, backfilling=0)
+        for query in select, f"SELECT * FROM {name}":
+            self.assertCountEqual(self.ask(query), wanted, select)
+
+    def test_a_comma_binds_less_tightly_than_join(self):
+        a, b, c = (self.source("(k INT PRIMARY KEY)", *((k, {"k": k}) for k in keys))
+                   for keys in ((1, 2), (1,), (1, 2)))
+        start = f"SELECT a.k AS x, b.k AS y, c.k AS z FROM {a} a, {b} b"
+        using = f"{start} JOIN {c} c USING (k) WHERE a.k = b.k + 1"
+        self.check_both(using, [[2, 1, 1]], 5)
+        self.assertEqual(self.table(using), [[2, 1, 2]])
+        self.assertEqual(self.ask(f"{start} NATURAL JOIN {c} c, (SELECT 1) d WHERE a.k = 2"),
+                         [[2, 1, 1]])
+        for kind in "RIGHT", "FULL OUTER":
+            self.assertCountEqual(self.ask(f"{start} {kind} JOIN {c} c ON b.k = c.k "
+                                           "WHERE a.k = c.k"), [[1, 1, 1], [2, None, 2]])
+
+    def test_operators_of_json_and_arrays(self):
+        topic = self.source("(doc JSONB, list INT[])", {"doc": {"a": [1, 2]}, "list": [1, 2]})
+        for term, advice in (("ARRAY[1] || ARRAY[2]", "json_insert"), ("0 || list", "json_insert"),
+                             ("'{}'::jsonb || '{}'", "json_patch"), ("doc - 'a'", "json_remove"),
+                             ("'[1]'::jsonb - 1", "json_remove"), ("('[1]'::jsonb)[0]", "-> 0"),
+                             ("doc[0]", "-> 0"), ("doc['a'][1]", "-> 0"),
+                             ("(doc -> 'a')[1]", "-> 0")):
+            self.rejects(f"SELECT {term} FROM {topic}", advice)
+        self.assertEqual(self.ask("SELECT list[1], ('{3,4}'::int[])[1], doc['a'] ->> 0, "
+                                  "list::text || '!', json_insert(list, '$[#]', 3)::text, "
+                                  f"(doc -> 'a' -> 1)::int - 1 FROM {topic}"),
+                         [[1, 3, "1", "[1, 2]!", "[1,2,3]", 1]])
+        self.assertEqual(self.table("SELECT json('[1]') || json('[2]')"), [["[1][2]"]])
+
+    def test_an_interval_with_a_range_of_units(self):
+        for literal, wanted in (("'1 2' DAY TO HOUR", "26 hours"), ("'1' DAY TO HOUR", "1 hour"),
+                                ("'1 2:03' HOUR TO MINUTE", "26:03:00"),
+                                ("'1 2:03' MINUTE TO SECOND", "24:02:03"),
+                                ("'1 2:03:04' DAY TO MINUTE", "26:03:00"),
+                                ("'1 2:03:04.5' DAY TO SECOND", "26:03:04.5")):
+            self.assertEqual(self.ask(f"SELECT INTERVAL {literal} = INTERVAL '{wanted}'"), [[1]],
+                             literal)
+        for literal in "'1 2' DAY TO MINUTE", "'1 2 3' DAY TO HOUR", "'1 2' DAY":
+            self.rejects(f"SELECT INTERVAL {literal}", "written like")
+
+    def test_format(self):
+        self.assertEqual(self.ask("SELECT format('%s%% %s|%s', 1, TRUE, NULL), printf('%Q', 'a')"),
+                         [["1% t|", "'a'"]])
+        for pattern in "'%1$s'", "'%I'", "'x %L y'", "'%s %s'", "'%'", "lower('%L')":
+            self.rejects(f"SELECT format({pattern}, 'a')", "printf()")
+        self.assertEqual(self.table("SELECT format('%02d', 1)"), [["01"]])
+
+    def test_an_array_of_no_rows_is_null(self):
+        topic = self.source("(k INT, n INT)", {"k": 1, "n": 1}, {"k": 2, "n": 2})
+        for call in "array_agg(n)", "array_agg(n ORDER BY n)":
+            select = f"SELECT k, {call} FILTER (WHERE n > 1) AS a FROM {topic} GROUP BY k"
+            self.assertCountEqual(self.ask(select), [[1, None], self.table(select)[1]])
+            self.assertCountEqual(self.written(self.start(select, POSTGRES), 2),
+                                  [{"k": 1, "a": None}, {"k": 2, "a": [2]}])
+        self.assertEqual(self.ask(f"SELECT json_array(array_agg(n))::text FROM {topic}"),
+                         [["[[1,2]]"]])
+        select = f"SELECT array_agg(n) IS NULL FROM {topic} WHERE n > 2"
+        self.assertEqual((self.ask(select), self.table(select)), ([[1]], [[0]]))
+
+    def test_a_string_can_be_an_interval(self):
+        for digits in 3, 6:
+            topic = self.source(f"(t TIMESTAMP({digits}))", {"t": "2026-01-01T00:00:10Z"},
+                                {"t": "2026-01-01T00:07:10Z"})
+            self.check_both("SELECT max(t) - min(t) > '402 seconds' AS a, "
+                            "max(t) - min(t) > '8 minutes' AS b, "
+                            "extract(minute FROM max(date_bin('5 minutes', t, timestamptz "
+                            f"'2026-01-01')))::int AS c FROM {topic}", [[1, 0, 5]], 2)
+            self.rejects(f"SELECT t - t < '1 month' FROM {topic}", "30 days")
+
     def test_windows_and_spans_keep_their_times(self):
         topic = self.source("(ts BIGINT, k INT, WATERMARK FOR ts AS ts)",
                             *({"ts": ts, "k": 1} for ts in (1, 2, 1500, 9000)))

@@ -480,6 +480,14 @@ static void localize_literal(struct binder *binder, struct syntax_expr *call)
         plan_idiom_localize(binder, call);
 }
 
+/* PostgreSQL's array_agg() of no rows is NULL. */
+static void nullify_empty(struct binder *binder, struct syntax_expr *call)
+{
+    plan_node_call(binder, call, "nullif");
+    plan_node_append(call, plan_node_quoted(binder, SLICE_LITERAL("[]")));
+    call->type = BINDER_TYPE(JSON);
+}
+
 void plan_call_bind(struct binder *binder, struct syntax_expr *call)
 {
     if (bind_as_column(binder, call))
@@ -495,7 +503,10 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
         plan_idiom_call(binder, call); /* it may call another function */
         if (plan_dialect_call(binder, call))
             return;
+        bool is_array = is(call, "array_agg");
         bind_known(binder, call, function_find(call->text, plan_node_count(call->operands)));
+        if (is_array && plan_dialect_is_on(binder))
+            nullify_empty(binder, call);
         plan_dialect_result(binder, call);
         if (call->over && is(call, "arg_min arg_max"))
             rename_call(call, is(call, "arg_min") ? "leat_over_arg_min" : "leat_over_arg_max");

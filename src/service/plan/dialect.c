@@ -48,9 +48,28 @@ static void convert_text(struct binder *binder, struct syntax_expr *expr,
     expr->type = type;
 }
 
+static void convert_interval(struct binder *binder, struct syntax_expr *expr)
+{
+    struct slice text = plan_node_string(binder, expr);
+    int64_t ms;
+    int32_t months;
+    if (!text.data || !syntax_token_interval(text, SLICE_NULL, &ms, &months))
+        return;
+    if (months != 0)
+        plan_node_refuse(binder, expr->range,
+                         "Months and years have no fixed length. Write days, such as '30 days'.");
+    plan_node_unpack(binder, expr);
+    plan_cast_to(binder, expr, BINDER_TYPE(SPAN), false);
+}
+
 void plan_dialect_align(struct binder *binder, struct syntax_expr **list, size_t count)
 {
     struct syntax_data_type type = {0};
+    bool has_interval = false;
+    for (size_t i = 0; i < count && plan_dialect_is_on(binder); i++)
+        has_interval |= plan_idiom_is_interval(binder, list[i]);
+    for (size_t i = 0; i < count && has_interval; i++)
+        convert_interval(binder, list[i]);
     for (size_t i = 0; i < count && plan_dialect_is_on(binder); i++) {
         struct syntax_data_type own = list[i]->type;
         if (own.kind == SYNTAX_TIMESTAMP || plan_type_is_encoded(own))
@@ -150,6 +169,11 @@ void plan_dialect_truncate(struct binder *binder, struct syntax_expr *expr, stru
 void plan_dialect_operands(struct binder *binder, struct syntax_expr *expr)
 {
     struct syntax_expr *a = expr->operands, *b = a->next;
+    if (plan_dialect_is_on(binder) && b && a->type.kind == SYNTAX_JSON &&
+        plan_node_is(expr->text, "-"))
+        plan_node_refuse(binder, expr->range,
+                         "The operator - does not take JSON. Write json_remove(x, '$.name') or "
+                         "json_remove(x, '$[0]'), or cast the value to a number.");
     for (struct syntax_expr *operand = a; operand && plan_dialect_is_on(binder);
          operand = operand->next) {
         struct syntax_data_type other = operand == a && b ? b->type : a->type;
@@ -250,6 +274,13 @@ void plan_dialect_subquery(struct binder *binder, struct syntax_expr *expr)
 bool plan_dialect_binary(struct binder *binder, struct syntax_expr *expr)
 {
     bool is_like = plan_node_is(expr->text, "LIKE"), is_text = plan_node_is(expr->text, "->>");
+    if (plan_dialect_is_on(binder) && plan_node_is(expr->text, "||") &&
+        (expr->operands->type.kind == SYNTAX_JSON ||
+         expr->operands->next->type.kind == SYNTAX_JSON))
+        plan_node_refuse(binder, expr->range,
+                         "The operator || does not take JSON or arrays. Merge objects with "
+                         "json_patch(a, b), append with json_insert(a, '$[#]', x), or cast the "
+                         "value to TEXT.");
     if (!plan_dialect_is_on(binder) || !(is_like || is_text || plan_node_is(expr->text, "->")))
         return false;
     for (struct syntax_expr *operand = expr->operands; operand; operand = operand->next)
@@ -278,6 +309,24 @@ static void concat_convert(struct binder *binder, struct syntax_expr *argument)
     argument->type = BINDER_TYPE(TEXT);
 }
 
+/* SQLite's printf() agrees with PostgreSQL's format() only in %s and %%. */
+static void check_format(struct binder *binder, const struct syntax_expr *pattern)
+{
+    struct slice text = plan_node_string(binder, pattern);
+    size_t count = 0;
+    bool is_plain = text.data != NULL;
+    for (size_t i = 0; i < text.size && is_plain; i++)
+        if (text.data[i] == '%') {
+            is_plain = ++i < text.size && (text.data[i] == 's' || text.data[i] == '%');
+            count += is_plain && text.data[i] == 's';
+        }
+    if (!is_plain || count > plan_node_count(pattern->next))
+        plan_node_refuse(binder, pattern->range,
+                         "The function format() takes a literal with only %%%% and one %%s for "
+                         "each value. Use concat(), or printf() for SQLite's patterns, in which "
+                         "%%Q quotes a string.");
+}
+
 bool plan_dialect_call(struct binder *binder, struct syntax_expr *call)
 {
     static const char *const variants[][2] = {{"acos", "leat_acos"},
@@ -302,11 +351,15 @@ bool plan_dialect_call(struct binder *binder, struct syntax_expr *call)
         plan_arithmetic_bind(binder, call);
         return true;
     }
+    if (plan_node_is(call->text, "format"))
+        check_format(binder, first);
+    if (plan_node_is(call->text, "date_bin time_bucket"))
+        convert_interval(binder, first);
     const struct function *function = function_find(call->text, count);
     for (struct syntax_expr *argument = first; argument; argument = argument->next)
         if (function_argument(function, index++) == FUNCTION_TAKES_NUMBER)
             convert_text(binder, argument, BINDER_TYPE(REAL));
-        else if (plan_node_is(call->text, "concat concat_ws"))
+        else if (plan_node_is(call->text, "concat concat_ws format"))
             concat_convert(binder, argument);
     for (size_t i = 0; i < COUNT_OF(variants) && first->type.kind != SYNTAX_BLOB; i++)
         if (plan_node_is(call->text, variants[i][0]))

@@ -244,9 +244,36 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
         plan_cast_plain_names(binder, expr->operands, right);
 }
 
+/* Returns true for a value that is json or jsonb in PostgreSQL, and not an array. */
+static bool is_document(const struct syntax_expr *expr)
+{
+    if (plan_node_is(expr->shape, "JSON JSONB"))
+        return true;
+    expr = plan_idiom_origin(expr);
+    return expr->kind == SYNTAX_EXPR_CALL &&
+           (plan_node_is(expr->text, "leat_element json_object json_patch") ||
+            (plan_node_is(expr->text, "leat_subscript") && is_document(expr->operands)));
+}
+
+static void bind_cast(struct binder *binder, struct syntax_expr *cast)
+{
+    bool is_json = plan_dialect_is_on(binder) && plan_node_is(cast->text, "JSON JSONB");
+    plan_cast_bind(binder, cast);
+    if (is_json)
+        cast->shape = SLICE_LITERAL("JSON");
+}
+
 static void bind_subscript(struct binder *binder, struct syntax_expr *expr)
 {
     enum syntax_type kind = expr->operands->type.kind;
+    const struct syntax_expr *key = expr->operands->next;
+    struct slice name = plan_node_string(binder, key);
+    int64_t index;
+    if (plan_dialect_is_on(binder) && is_document(expr->operands) &&
+        (name.data ? text_parse_i64(name, &index) : key->type.kind != SYNTAX_TEXT))
+        plan_node_refuse(binder, expr->range,
+                         "A subscript counts from 1, and JSON from 0. Write x -> key, such as "
+                         "x -> 0 for the first element.");
     if (kind != SYNTAX_ANY && kind != SYNTAX_JSON && kind != SYNTAX_TEXT)
         plan_node_refuse(binder, expr->range, "A value of the type %s has no elements.",
                          plan_type_name(expr->operands->type));
@@ -276,7 +303,7 @@ static void bind_operator(struct binder *binder, struct syntax_expr *expr)
         bind_case(binder, expr);
         break;
     case SYNTAX_EXPR_CAST:
-        plan_cast_bind(binder, expr);
+        bind_cast(binder, expr);
         break;
     case SYNTAX_EXPR_COLLATE:
         expr->type = expr->operands->type;

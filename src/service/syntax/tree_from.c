@@ -328,17 +328,35 @@ static struct syntax_from *parse_join_words(struct tree_parser *parser)
     return join;
 }
 
-struct syntax_from *syntax_tree_from(struct tree_parser *parser)
+/* In PostgreSQL a comma binds less tightly than JOIN. Only these joins show the difference. */
+static bool has_tighter_join(const struct tree_parser *parser)
+{
+    for (const struct syntax_token *token = &parser->list[parser->at];
+         token->kind != SYNTAX_END && !syntax_token_is(token, ") SELECT");
+         token = &parser->list[token->last + 1])
+        if (syntax_token_is(token, "USING NATURAL") ||
+            (syntax_token_is(token, "RIGHT FULL") && syntax_token_is(token + 1, "JOIN OUTER")))
+            return true;
+    return false;
+}
+
+static struct syntax_from *parse_joins(struct tree_parser *parser, bool ends_at_comma)
 {
     uint32_t begin = parser->at;
     unsigned deepest = parser->deepest;
     parser->deepest = 0;
     syntax_tree_reach(parser, ++parser->depth);
     struct syntax_from *from = parse_item(parser);
-    for (struct syntax_from *join; (join = parse_join_words(parser)); from = join) {
+    for (struct syntax_from *join;
+         !(ends_at_comma && syntax_state_is(parser, 0, ",")) && (join = parse_join_words(parser));
+         from = join) {
         unsigned left_depth = parser->deepest + 1;
+        bool is_loose =
+            parser->is_postgres && syntax_state_is(parser, -1, ",") && has_tighter_join(parser);
         join->left = from;
-        join->right = parse_item(parser);
+        join->right = is_loose ? parse_joins(parser, true) : parse_item(parser);
+        /* The printer adds the parentheses. */
+        join->right->is_changed |= is_loose && join->right->kind == SYNTAX_FROM_JOIN;
         if (syntax_state_take(parser, "ON"))
             join->on = syntax_tree_expr(parser, LEVEL_OR);
         else if (syntax_state_take(parser, "USING"))
@@ -349,4 +367,9 @@ struct syntax_from *syntax_tree_from(struct tree_parser *parser)
     parser->depth--;
     parser->deepest = MAX(parser->deepest, deepest);
     return from;
+}
+
+struct syntax_from *syntax_tree_from(struct tree_parser *parser)
+{
+    return parse_joins(parser, false);
 }
