@@ -123,11 +123,16 @@ class WindowsTest(LawCase):
         topic = self.sales("TIMESTAMP(3)")
         self.refused(f"CREATE MATERIALIZED VIEW w AS SELECT shop FROM {topic} EMIT ON WINDOW CLOSE",
                      400, "has no window")
-        self.refused(f"CREATE MATERIALIZED VIEW w AS SELECT 1 AS x FROM {topic} HAVING 1 < 2", 400,
-                     "HAVING needs")
         name = self.start(f"SELECT shop FROM {topic} ORDER BY ts EMIT ON WINDOW CLOSE")
         self.assertEqual(len(self.written(name, len(SALES) - 1)), len(SALES) - 1)
         self.written(self.start(f"SELECT shop FROM {topic} EMIT FINAL"), len(SALES))
+
+    def test_a_clause_that_would_be_ignored_is_refused(self):
+        topic = self.sales("TIMESTAMP(3)")
+        self.refused(f"CREATE MATERIALIZED VIEW w AS SELECT 1 AS x FROM {topic} HAVING 1 < 2", 400,
+                     "HAVING needs")
+        self.refused(f"CREATE MATERIALIZED VIEW w AS SELECT shop FROM (SELECT shop FROM {topic} "
+                     "ORDER BY total) LIMIT 1", 400, "does not reach LIMIT")
 
 
 class ShortcutTest(LawCase):

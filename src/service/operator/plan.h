@@ -121,7 +121,7 @@ void operator_plan_set_roles(struct operator_planner *planner);
 struct operator_slots {
     struct operator_slot {
         struct slice sql; /* identifies it */
-        const char *scan; /* what the scan selects for it, or NULL if that is sql */
+        const char *scan; /* its expression in the scan, or NULL if that is sql */
         int function;     /* enum operator_function, or OPERATOR_SLOT_COLUMN */
         bool is_usable;   /* it has been kept up to date */
         bool is_used;

@@ -247,6 +247,10 @@ static void apply_limit(struct chain_builder *builder, const struct syntax_query
                           "after OFFSET.");
         return;
     }
+    if (!query->order && result->rows.is_sorted && !builder->plan->is_uncorrected)
+        plan_chain_refuse(builder, query->limit,
+                          "In a continuous query, the order of a subquery does not reach LIMIT. "
+                          "Write ORDER BY before this LIMIT.");
     struct chain_top top = {.keys = result->keys,
                             .order = query->order,
                             .order_columns = result->order_columns,
