@@ -338,15 +338,14 @@ class MeaningTest(DialectCase):
         self.assertEqual(self.table("SELECT json('[1]') || json('[2]')"), [["[1][2]"]])
 
     def test_an_interval_with_a_range_of_units(self):
-        for literal, wanted in (("'1 2' DAY TO HOUR", "26 hours"), ("'1' DAY TO HOUR", "1 hour"),
-                                ("'1 2:03' HOUR TO MINUTE", "26:03:00"),
-                                ("'1 2:03' MINUTE TO SECOND", "24:02:03"),
-                                ("'1 2:03:04' DAY TO MINUTE", "26:03:00"),
+        for literal, wanted in (("'1 2:03' DAY TO MINUTE", "26:03:00"),
+                                ("'2:03' HOUR TO MINUTE", "2:03:00"),
                                 ("'1 2:03:04.5' DAY TO SECOND", "26:03:04.5")):
             self.assertEqual(self.ask(f"SELECT INTERVAL {literal} = INTERVAL '{wanted}'"), [[1]],
                              literal)
-        for literal in "'1 2' DAY TO MINUTE", "'1 2 3' DAY TO HOUR", "'1 2' DAY":
-            self.rejects(f"SELECT INTERVAL {literal}", "written like")
+        for literal in ("'1 2' DAY TO HOUR", "'1' DAY TO HOUR", "'1 2:03' HOUR TO MINUTE",
+                        "'1 2:03:04' DAY TO MINUTE", "'1 2' DAY", "'1' YEAR TO MONTH"):
+            self.rejects(f"SELECT INTERVAL {literal}", "its unit")
 
     def test_format(self):
         self.assertEqual(self.ask("SELECT format('%s%% %s|%s', 1, TRUE, NULL), printf('%Q', 'a')"),

@@ -245,13 +245,6 @@ static bool part_add(struct slice *text, struct slice unit, struct syntax_token 
     } else {
         (void)take_while(text, " ", false);
         struct slice name = take_while(text, "", true);
-        /* In '1 02:03' and in '1 2' DAY TO HOUR, the first number counts days. */
-        if (name.size == 0 && unit.size > 0 && text->size > 0) {
-            if (sum->interval_ms != 0 ||
-                !(is_listed(unit, "hour") || memchr(text->data, ':', text->size)))
-                return false;
-            name = SLICE_LITERAL("day");
-        }
         name = name.size > 0 ? name : unit;
         int64_t factor = is_listed(name, "mon mons month months") ? 1
                          : is_listed(name, "quarter quarters")    ? 3
@@ -306,14 +299,8 @@ static bool interval_take(struct syntax_token *token, struct slice *rest)
     if (last.kind != SYNTAX_STRING && last.kind != SYNTAX_NUMBER)
         return true;
     struct slice unit = unit_take(&after_unit), after_range = after_unit;
-    struct slice end_unit = is_listed(syntax_token_next(&after_range).text, "TO")
-                                ? unit_take(&after_range)
-                                : SLICE_NULL;
-    bool has_range = end_unit.size > 0;
-    /* As in PostgreSQL, the last number has the last unit, and smaller fields are dropped. */
-    int64_t step_ms = has_range ? unit_ms(end_unit) : 0;
-    if (has_range && !memchr(count.data, ':', count.size))
-        unit = end_unit;
+    bool has_range =
+        is_listed(syntax_token_next(&after_range).text, "TO") && unit_take(&after_range).size > 0;
     *rest = after_count;
     if (has_range ||
         !syntax_token_interval(count, SLICE_NULL, &token->interval_ms, &token->months)) {
@@ -321,8 +308,6 @@ static bool interval_take(struct syntax_token *token, struct slice *rest)
             (has_range && count.data[0] == '-'))
             return false;
         *rest = has_range ? after_range : after_unit;
-        if (step_ms > 1000)
-            token->interval_ms -= token->interval_ms % step_ms;
     }
     token->kind = token->months != 0 || token->interval_ms < 0 ? SYNTAX_PERIOD : SYNTAX_INTERVAL;
     token->text.size = (size_t)(rest->data - token->text.data);
