@@ -144,6 +144,7 @@ class VersionsTest(ContinuousCase):
         for name in "t", "u":
             self.make_topic(name=name)
             self.write(name, [{"a": 1}])
+        self.rows("CREATE SOURCE t (a INTEGER)")
         self.rows(f"CREATE MATERIALIZED VIEW kept AS {self.COUNT}")
         self.rows(f"CREATE MATERIALIZED VIEW option WITH (on_idle = 'wait', parallelism = 2) "
                   f"AS {self.COUNT}")
@@ -155,7 +156,8 @@ class VersionsTest(ContinuousCase):
             self.rows("SELECT name, min_version FROM sys.queries UNION ALL "
                       "SELECT name, min_version FROM sys.sources"),
             [{"name": name, "min_version": version} for name, version in (
-                ("kept", "0.5"), ("option", "0.5"), ("opaque", "0.5"), ("u", "0.4"))])
+                ("kept", "0.5"), ("option", "0.5"), ("opaque", "0.5"), ("t", "0.3"),
+                ("u", "0.4"))])
         self.rewrite((b"on_idle", b"on_next"), (b"a DATE", b"a NEXT"), (b"VIEW opaque", b'"' * 11))
         self.write("t", [{"a": 2}])
         self.until("kept", state="running", records_in=2)
@@ -172,11 +174,12 @@ class VersionsTest(ContinuousCase):
             self.refused(statement, 400, "cannot read the definition of the source u")
         self.rows("DROP SOURCE u")
         self.assertEqual(self.rows("SELECT a FROM u"), [{"a": 1}])
-        # Version 0.3 trusts only the definitions after the last record that it cannot parse.
-        self.assertEqual(self.rows("SELECT _key FROM __queries ORDER BY _offset DESC LIMIT 2"),
-                         [{"_key": "qkept"}, {"_key": "su"}])
         self.server.restart(kill=True)
         self.until("kept", state="running", records_in=2)
+        # Version 0.3 trusts only the definitions after the last record that it cannot parse.
+        self.rows("DROP MATERIALIZED VIEW kept")
+        self.assertEqual(self.rows("SELECT _key FROM __queries ORDER BY _offset DESC LIMIT 2"),
+                         [{"_key": "st"}, {"_key": "qkept"}])
 
 
 class QueriesTest(ContinuousCase):
