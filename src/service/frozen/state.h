@@ -32,7 +32,8 @@ struct syntax_range frozen_sql_unalias(const struct operator_planner *planner,
                                        struct syntax_range item, uint32_t *out_alias_at);
 /* Returns the expression that a term of GROUP BY stands for. */
 struct syntax_range frozen_sql_term(struct operator_planner *planner, struct syntax_range term);
-/* Returns the first token that is one of the words, also in parentheses, or range.end. */
+/* Returns the first token that matches any of the words, or range.end. The search includes tokens
+ * in parentheses. */
 uint32_t frozen_sql_search(const struct operator_planner *planner, struct syntax_range range,
                            const char *words);
 /* Takes the next call of an aggregate or window function outside subqueries. */
@@ -68,7 +69,7 @@ void frozen_kind_set_time(struct operator_planner *planner, const struct syntax_
 void frozen_kind_sign_key(struct operator_planner *planner);
 
 /* fold.c, rank.c and spans.c */
-/* Returns NULL, or why the query is no fold. */
+/* Returns the reason why the query cannot run as a fold, or NULL if it can. */
 const char *frozen_fold_obstacle(struct operator_planner *planner);
 void frozen_fold(struct operator_planner *planner);
 /* Returns false if the query does not have the form of a rank. */

@@ -21,7 +21,7 @@ struct operator_item {
 struct operator_fast {
     struct operator_planner *planner;
     const struct syntax_query *query;
-    struct operator_item *items; /* those of the first FROM come first */
+    struct operator_item *items; /* begins with the items of the first FROM */
     /* If set, it gets each expression first, and returns true if it has printed it. */
     bool (*replace)(struct operator_fast *fast, const struct syntax_expr *expr, struct text *out);
     void *arg;
@@ -36,8 +36,8 @@ struct operator_fast {
     bool has_reversed_join; /* RIGHT or FULL */
 };
 
-/* Returns false after an error. ERR_INVALID needs no message, because a chain then runs the query
- * or says why it cannot. */
+/* Returns false after an error. ERR_INVALID needs no message, because the planner then tries a
+ * chain, which has its own error messages. */
 static inline bool operator_plan_fast_require(struct operator_fast *fast, bool holds)
 {
     if (!holds && !fast->planner->err)
@@ -52,8 +52,8 @@ struct operator_item *operator_plan_fast_item(struct operator_fast *fast,
 /* Removes the conversion of ISO 8601 that the binder applies to an undeclared field in a span. */
 const struct syntax_expr *operator_plan_fast_unconverted(const struct syntax_expr *expr);
 const char *operator_plan_fast_expr(struct operator_fast *fast, const struct syntax_expr *expr);
-/* Returns a text that names the value in terms of the fields of topics. It stays the same if a
- * subquery orders or names its columns differently, but is not valid SQL. */
+/* Returns the expression in terms of topic fields. The text is not valid SQL, and does not change
+ * if a subquery reorders or renames its columns. */
 const char *operator_plan_fast_define(struct operator_fast *fast, const struct syntax_expr *expr);
 /* Returns the FROM and the WHERE of a core. */
 const char *operator_plan_fast_source(struct operator_fast *fast, const struct syntax_core *core);

@@ -9,8 +9,8 @@
 // ends with the type and the lag of each column, and the type of each key. It is loaded without the
 // binder, so a change of the binder cannot change a stored query.
 //
-// Versions 3 and 4 are those of chains, and version 5 has the SQL of another operator; see
-// plan_stages.c. Release 0.4 has the first three.
+// Versions 3 and 4 store chains. Version 5 stores the generated SQL of pass, fold, hold and rank;
+// see plan_stages.c. Release 0.4 reads versions 1 to 3.
 #include "service/operator/plan.h"
 
 #define PRECISION_MAX 38

@@ -30,7 +30,7 @@ static void parameters_count(struct binder *binder)
 }
 
 /* Returns true for an interval such as '1 2' DAY TO HOUR, in which the tokenizer gives each number
- * the first unit. It must go on doing so, because stored plans contain such text. */
+ * the first unit. The tokenizer cannot change, because stored plans contain such text. */
 static bool is_misread(const struct syntax_token *token)
 {
     struct slice rest = token->text;
