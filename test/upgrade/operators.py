@@ -276,14 +276,18 @@ def feed(server, numbers):
             assert client.delete_records(topic, 0, end)[1] == 0
 
 
-def populate(server):
+def define(server, names=QUERIES):
     server.leat("topic", "create", "orders", "prices", "shops", "--partitions", "1")
     with server.kafka("kate") as client:
         send(client, "shops", [(shop, {"city": city}) for shop, city in CITIES.items()])
     for source in SOURCES:
         server.sql(f"CREATE SOURCE {source}")
-    for name in QUERIES:
+    for name in names:
         server.sql(statement(name))
     feed(server, ROUNDS[0])
+
+
+def populate(server):
+    define(server)
     server.restart()
     feed(server, ROUNDS[1])

@@ -14,7 +14,9 @@ from lib import case
 from lib import command
 from lib import leatd
 from lib import raw
+from upgrade import operators
 from upgrade import resumed
+from upgrade import views
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 import table_sinks
@@ -23,22 +25,74 @@ WITHOUT_TRASH = unittest.mock.patch.object(
     bucket.Bucket, "config", functools.partialmethod(bucket.Bucket.config, trash=None))
 
 
+def released():
+    return unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"])
+
+
+class ReleasedSink:
+    """The release runs only the queries that it has created."""
+
+    def create(self, select=tables.SELECT, options="", verb="CREATE"):
+        if verb != "CREATE":
+            super().create(select, options, verb)
+            return
+        with released():
+            self.server.restart()
+        super().create(select, options)
+        self.server.restart()
+
+
+def operators_sample():
+    def populate():
+        with released():
+            operators.define(sample.server.start())
+        sample.server.restart()
+        operators.feed(sample.server, operators.ROUNDS[1])
+    sample = resumed.OperatorsTest()
+    sample.populate, sample.QUERY_COUNT = populate, len(operators.QUERIES)
+    return sample
+
+
+def table_sample():
+    return type("TableTest", (ReleasedSink, resumed.TableTest), {})()
+
+
 class RevertedTest(unittest.TestCase):
     def test_the_release_continues_each_kind_of_state(self):
         """survivor.py has the tiered topics, which the release refuses."""
         self.enterContext(WITHOUT_TRASH)
-        kinds = [kind for kind in resumed.KINDS if kind is not resumed.TieredTest]
+        kinds = operators_sample, resumed.SessionsTest, resumed.LeafTest, table_sample
         for kind, (form, end) in itertools.product(kinds, resumed.FORMS):
-            name, sample = f"{kind.kind}-{form}-{end}", kind()
+            sample = kind()
+            name = f"{sample.kind}-{form}-{end}"
             with self.subTest(name):
                 try:
                     sample.begin(name)
                     sample.populate()
                     sample.end(is_kill=end == "killed")
-                    with unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"]):
+                    with released():
                         sample.resume()
                 finally:
                     sample.doCleanups()
+
+    def test_a_new_query_waits_under_the_release(self):
+        def states():
+            return server.sql("SELECT name, state FROM sys.queries ORDER BY 1")
+        server = views.Server()
+        self.addCleanup(server.close)
+        names = sorted(operators.QUERIES)
+        operators.define(server.start())
+        with released():
+            server.restart(kill=True)
+        case.eventually_equal(states, [[name, "paused"] for name in names], tables.WAIT_S, 0.05)
+        server.restart(kill=True)
+        operators.feed(server, [*operators.ROUNDS[1], operators.CLOSING])
+        for name in names:
+            case.eventually_equal(
+                lambda name=name: operators.rows_of(server, name),
+                operators.expected(name, [*operators.ROUNDS[0], *operators.ROUNDS[1],
+                                          operators.CLOSING]),
+                tables.WAIT_S, 0.05)
 
     def test_the_release_keeps_an_acl_for_a_network(self):
         """The rule matches no client there, and its topic stays closed."""
@@ -54,21 +108,21 @@ class RevertedTest(unittest.TestCase):
         self.assertEqual(command.run(server.address, "acl", "allow", "*", "all", "t",
                                      "--host", "127.0.0.0/8").code, command.OK)
         self.assertEqual(describe(), 0)
-        with unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"]):
+        with released():
             server.restart()
             self.assertEqual(describe(), 29)
         server.restart()
         self.assertEqual(describe(), 0)
 
 
-class TablesTest(tables.TableCase):
+class TablesTest(ReleasedSink, tables.TableCase):
     def setUp(self):
         super().setUp()
         self.configure(self.bucket.config(trash=None))
         self.make_topic()
 
     def start_release(self):
-        with unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"]):
+        with released():
             self.server.restart(kill=True)
 
     def assert_pauses(self, words):
@@ -111,8 +165,7 @@ class RollingTest(unittest.TestCase):
             return sinks.table().files(sinks.table().snapshots[-1])
         sinks = table_sinks.TablesTest()
         self.addCleanup(sinks.doCleanups)
-        released = unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"])
-        with released, WITHOUT_TRASH:
+        with released(), WITHOUT_TRASH:
             sinks.setUp()
         cluster = sinks.cluster
         *upgraded, old = cluster
