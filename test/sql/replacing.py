@@ -81,6 +81,25 @@ class KeepTest(ReplacingCase):
         for source in "(SELECT k, y AS x FROM parts)", "(SELECT y AS k, x FROM parts)":
             self.refused(self.statement("sums", select.format(source)), 400, "rebuild = true")
 
+    def test_the_same_text_is_accepted_after_the_sample_has_changed(self):
+        self.make_topic(name="drift")
+        self.append("drift", 0, [{"k": "a", "x": 1, "ts": 0}])
+        selects = {
+            "listed": "SELECT k, length(group_concat(x, '')) AS n FROM drift GROUP BY k",
+            "most": "SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY k ORDER BY x DESC) "
+                    "AS n FROM drift) WHERE n = 1",
+            "visits": "SELECT k, count(*) AS n FROM SESSION(drift PARTITION BY k, ts, 1000) "
+                      "GROUP BY k, window_start"}
+        for name, select in selects.items():
+            self.define(name, select)
+        self.append("drift", 0, [{"z": 0, "ts": 1, "x": 2, "k": "a"}] * 200)
+        for name, select in selects.items():
+            self.assertEqual(self.define(name, select)["action"], "replaced")
+        self.append("drift", 0, [{"k": "a", "x": 3, "ts": 10**6}])
+        self.becomes("SELECT k, n FROM listed", [("a", 202)])
+        self.becomes("SELECT k, x FROM most", [("a", 3)])
+        self.becomes("SELECT k, n FROM visits", [("a", 201)])
+
     def test_a_rank_writes_the_places_that_differ(self):
         self.make_topic(name="scores")
         self.append("scores", 0, [{"v": n} for n in (5, 30, 20, 10)])

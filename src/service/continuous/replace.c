@@ -63,8 +63,8 @@ static enum err rebuild(struct continuous_change *change)
     if (before->is_changing != after->is_changing && change->statement.object == SYNTAX_VIEW)
         return continuous_change_fail(change, ERR_INVALID,
                                       "The topic of this view was created for %s, so its query "
-                                      "cannot be replaced by one that "
-                                      "%s. Drop the view and create it again.",
+                                      "cannot be replaced by one that %s. Drop the view and create "
+                                      "it again.",
                                       before->is_changing ? "rows that change"
                                                           : "rows that never change",
                                       before->is_changing ? "only appends rows" : "changes rows");
@@ -151,10 +151,10 @@ enum err continuous_replace_check(struct continuous_change *change)
     if (!continues)
         return continuous_change_fail(
             change, ERR_INVALID,
-            "A replacement continues with the state of the query, so it "
-            "must have the same sources, "
-            "window, keys and use of ttl, and no new aggregate. Drop the query and "
-            "create it again, or add the option rebuild = true.");
+            "A replacement continues with the state of the query, so it must have the same "
+            "sources, "
+            "window, keys and use of ttl, and no new aggregate. Drop the query and create it "
+            "again, or add the option rebuild = true.");
     change->draft.revision +=
         after->can_restate && !has_same_rows(&old->statement, &change->statement);
     return ERR_OK;

@@ -186,6 +186,33 @@ static bool continues(const struct operator_plan_request *request, struct operat
            operator_plan_continues(*plan, request->earlier);
 }
 
+static struct slice options_and_select(const struct syntax_statement *statement)
+{
+    return slice_make(statement->text.data + statement->options_offset,
+                      statement->text.size - statement->options_offset);
+}
+
+/* A script that repeats its definitions must not fail because the samples have changed. */
+static void plan_retain(const struct operator_plan_request *request, struct operator_plan **plan)
+{
+    const struct operator_plan *earlier = request->earlier;
+    struct operator_plan *kept = NULL;
+    struct syntax_error unused;
+    bool is_sampled = earlier->summary.input_count == (*plan)->summary.input_count;
+    for (size_t i = 0; i < earlier->summary.input_count && is_sampled; i++)
+        is_sampled =
+            !earlier->sources[i].fields.is_declared && !(*plan)->sources[i].fields.is_declared;
+    if (!is_sampled || operator_plan_continues(*plan, earlier) ||
+        !slice_equal(options_and_select(request->statement),
+                     options_and_select(&earlier->statement)) ||
+        operator_plan_load(earlier->saved, request->frozen, request->meter, &kept, &unused))
+        return;
+    kept->summary.note = "The query keeps the fields that its inputs had when it was created. The "
+                         "option rebuild = true adopts the present ones.";
+    operator_plan_free(*plan);
+    *plan = kept;
+}
+
 /* The corrections since version 0.4 must not take the state from a query that is replaced, and must
  * not refuse a statement that worked before a rolling upgrade began. */
 enum err operator_plan_new(const struct operator_plan_request *request, struct operator_plan **out,
@@ -219,6 +246,8 @@ enum err operator_plan_new(const struct operator_plan_request *request, struct o
         return ERR_OK;
     }
     operator_plan_free(old);
+    if (!err && earlier)
+        plan_retain(request, &plan);
     if (!err)
         *out = plan;
     return err;
