@@ -225,6 +225,8 @@ class KeysTest(LawCase):
             self.assertNotIn("are lost", self.message(form.format("(id % 2) || ':' || id")))
         name = self.start(f"SELECT id % 2 AS _key, count(*) AS n FROM {table} GROUP BY id % 2")
         self.assertEqual(self.written(name, 2), [{"n": 4}, {"n": 4}])
+        name = self.start(f"SELECT 'all' AS k, 'x' AS _key, count(*) AS n FROM {table} GROUP BY 1")
+        self.assertEqual(self.written(name, 1), [{"k": "all", "n": 8}])
 
 
 class TypesTest(LawCase):
@@ -249,6 +251,11 @@ class TypesTest(LawCase):
                   f"2.5 % r AS c FROM {topic}")
         self.assertEqual(self.table(select), [[0.5, 3.5, 0.5]])
         self.assertEqual(self.written(self.start(select), 1), [{"a": 0.5, "b": 3.5, "c": 0.5}])
+
+    def test_text_in_an_integer_field_stays_text_beside_a_real(self):
+        select = f"SELECT coalesce(i, 0.5) AS x FROM {self.source('(i INTEGER)', {'i': 'N/A'})}"
+        self.assertEqual(self.table(select), [["N/A"]])
+        self.assertEqual(self.written(self.start(select), 1), [{"x": "N/A"}])
 
     def test_a_nested_value_keeps_its_form_in_every_operator(self):
         credit = decimal.Decimal("12345678901234567.89")

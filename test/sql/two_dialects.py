@@ -323,6 +323,64 @@ class MeaningTest(DialectCase):
             self.assertCountEqual(self.ask(f"{start} {kind} JOIN {c} c ON b.k = c.k "
                                            "WHERE a.k = c.k"), [[1, 1, 1], [2, None, 2]])
 
+    def test_the_columns_of_using_come_first(self):
+        tables = ("WITH a(p, j, k) AS (VALUES (1, 2, 3)), b(k, q, j) AS (VALUES (3, 4, 2)), "
+                  "c(r, q) AS (VALUES (5, 4)) ")
+        for tail, names in (("* FROM a JOIN b USING (k, j)", "kjpq"),
+                            ("* FROM a NATURAL JOIN b", "jkpq"),
+                            ("* FROM a FULL JOIN b USING (k, j) JOIN c USING (q)", "qkjpr"),
+                            ("* FROM a JOIN b USING (k, j) NATURAL JOIN a d", "kjpq"),
+                            ("* FROM c, a RIGHT JOIN b USING (j, k)", "rqjkpq"),
+                            ("* FROM a JOIN (b JOIN c USING (q)) USING (j, k)", "jkpqr"),
+                            ("a.*, r FROM a JOIN b USING (k) JOIN c USING (q)", "pjkr")):
+            wanted = [str(" pjkqr".index(name)) for name in names]
+            self.assertEqual(self.psql("SET dialect = postgres", f"{tables} SELECT {tail}"),
+                             f"SET\n{'|'.join(names)}\n{'|'.join(wanted)}\n(1 row)\n", tail)
+        self.assertEqual(self.names(f"{tables} SELECT * FROM a JOIN b USING (k, j)", "sqlite"),
+                         list("pjkq"))
+        a = self.source("(p INT, k INT PRIMARY KEY)", (3, {"p": 1, "k": 3}))
+        name = self.start(f"SELECT * FROM (SELECT p, k FROM {a}) x JOIN "
+                          f"(SELECT p + 1 AS q, k FROM {a}) y USING (k)", POSTGRES)
+        self.assertEqual(list(self.written(name, 1)[0].items()), [("k", 3), ("p", 1), ("q", 2)])
+
+    def test_a_difference_of_times_is_an_interval_at_any_precision(self):
+        terms = ("e - s", "-(s - e)", "abs(s - e)", "(e - s) * 2 / 2", "(e - s) + (s - s)",
+                 "coalesce(e - s, INTERVAL '1' SECOND)", "e - s + INTERVAL '0' SECOND",
+                 "(SELECT d FROM (SELECT e - s AS d) x)", "max(e - s) OVER ()",
+                 "sum(e - s) OVER ()", "avg(e - s) OVER ()")
+        for digits, fraction in (3, "567"), (6, "567891"):
+            topic = self.source(f"(s TIMESTAMP({digits}), e TIMESTAMP({digits}))",
+                                {"s": "2026-01-01T00:00:00Z",
+                                 "e": f"2026-01-01T01:02:03.{fraction}Z"})
+            for term in terms:
+                self.assertEqual(self.psql(f"SELECT {term} AS x FROM {topic}",
+                                           options="options='-c dialect=postgres'"),
+                                 f"x\n01:02:03.{fraction}\n(1 row)\n", term)
+            self.check_both(f"SELECT s + (e - s) = e AS a, e - (e - s) = s AS b FROM {topic}",
+                            [[1, 1]], 1)
+            self.assertEqual(self.ask(f"SELECT s + (e - s) FROM {topic}"),
+                             [[f"2026-01-01T01:02:03.{fraction}Z"]])
+        self.assertIn("3723567.891", self.psql(f"SELECT e - s FROM {topic}"))
+
+    def test_json_keeps_the_forms_of_undeclared_fields(self):
+        rows = [{"k": 1, "flag": True, "doc": {"a": 1}, "n": 1, "mixed": [1], "text": "[1]"},
+                {"k": 1, "flag": False, "doc": [2], "n": 0, "mixed": "x", "text": "{}"}]
+        names = list(rows[0])[1:]
+        select = ("SELECT " + ", ".join(f"array_agg({name}) AS {name}" for name in names)
+                  + " FROM {} GROUP BY k")
+        wanted = [[row[name] for row in rows] for name in names]
+        early = self.source(None)
+        views = [self.start(select.format(early), POSTGRES)]
+        self.put(early.strip('"'), *rows)
+        views.append(self.start(select.format(early), POSTGRES))
+        for name in views:
+            self.until(name, records_in=2, lag=0, backfilling=0)
+        for query in select.format(early), *(f"SELECT * FROM {name}" for name in views):
+            self.assertEqual(repr([json.loads(array) for array in self.ask(query)[0]]),
+                             repr(wanted), query)
+        self.rejects(f"SELECT doc || doc FROM {early}", "json_patch")
+        self.rejects(f"SELECT doc - 'a' FROM {early}", "json_remove")
+
     def test_operators_of_json_and_arrays(self):
         topic = self.source("(doc JSONB, list INT[])", {"doc": {"a": [1, 2]}, "list": [1, 2]})
         for term, advice in (("ARRAY[1] || ARRAY[2]", "json_insert"), ("0 || list", "json_insert"),
@@ -346,6 +404,9 @@ class MeaningTest(DialectCase):
         for literal in ("'1 2' DAY TO HOUR", "'1' DAY TO HOUR", "'1 2:03' HOUR TO MINUTE",
                         "'1 2:03:04' DAY TO MINUTE", "'1 2' DAY", "'1' YEAR TO MONTH"):
             self.rejects(f"SELECT INTERVAL {literal}", "its unit")
+        self.make_topic(name="late")
+        self.refused("CREATE SOURCE late (t TIMESTAMP, WATERMARK FOR t AS t - INTERVAL '1 2' DAY "
+                     "TO HOUR)", 400, "its unit")
 
     def test_format(self):
         self.assertEqual(self.ask("SELECT format('%s%% %s|%s', 1, TRUE, NULL), printf('%Q', 'a')"),

@@ -204,8 +204,19 @@ void function_array_nested(struct function_call *call)
 {
     struct walk walk;
     struct json_token token;
-    sqlite3_result_value(call->context, call->values[0]);
-    if (function_call_type(call, 0) != SQLITE_TEXT)
+    sqlite3_value *value = call->values[0];
+    int forms = sqlite3_value_int(call->values[1]), type = function_call_type(call, 0);
+    unsigned mark = sqlite3_value_subtype(value);
+    if (type == SQLITE_INTEGER && (uint64_t)sqlite3_value_int64(value) <= 1 &&
+        (forms & FUNCTION_ANY_TRUTH ||
+         (forms & FUNCTION_MARKED_TRUTH && mark == FUNCTION_BOOLEAN_SUBTYPE))) {
+        sqlite3_result_text(call->context, sqlite3_value_int(value) ? "true" : "false", -1,
+                            SQLITE_STATIC);
+        sqlite3_result_subtype(call->context, FUNCTION_JSON_SUBTYPE);
+        return;
+    }
+    sqlite3_result_value(call->context, value);
+    if (type != SQLITE_TEXT || !(forms & FUNCTION_ANY_NESTED || mark == FUNCTION_NESTED_SUBTYPE))
         return;
     walk_init(&walk, call);
     while (walk.kind != JSON_NULL && json_next(&walk.reader, &token)) {

@@ -10,6 +10,7 @@
 
 #define FUNCTION_JSON_SUBTYPE    'J' /* SQLite's subtype of JSON values */
 #define FUNCTION_BOOLEAN_SUBTYPE 'B' /* queries write such an integer as true or false */
+#define FUNCTION_NESTED_SUBTYPE  'N' /* a field of a record that is an object or an array */
 
 struct function_connection {
     struct function_host host;

@@ -29,6 +29,8 @@ void function_cast_to_real(struct function_call *call)
     int type = sqlite3_value_numeric_type(call->values[0]);
     if (type == SQLITE_INTEGER || type == SQLITE_FLOAT)
         sqlite3_result_double(call->context, sqlite3_value_double(call->values[0]));
+    else if (sqlite3_value_int(call->values[1]) == 2)
+        sqlite3_result_value(call->context, call->values[0]);
     else
         reject(call, "a REAL");
 }

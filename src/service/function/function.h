@@ -54,6 +54,13 @@ enum function_flag {
     FUNCTION_GROUPED = 1 << 10, /* an aggregate for which OVER needs the one named leat_over_... */
 };
 
+/* The values that leat_nested() turns into JSON, besides those marked as an object or array. */
+enum function_forms {
+    FUNCTION_ANY_NESTED = 1 << 0,   /* all text that is an object or an array */
+    FUNCTION_MARKED_TRUTH = 1 << 1, /* a 0 or 1 that has the mark of a boolean */
+    FUNCTION_ANY_TRUTH = 1 << 2,    /* every 0 and 1 */
+};
+
 struct function {
     const char *name;
     const char *target; /* the name that SQLite must get, which differs for an alias */

@@ -17,8 +17,8 @@ struct test {
 
 struct operator_direct {
     int *columns; /* of the input, or an enum constant */
-    struct test tests[OPERATOR_TERMS_MAX];
     size_t test_count;
+    struct test tests[];
 };
 
 /* --- planning --------------------------------------------------------------------------------- */
@@ -103,30 +103,30 @@ void operator_direct_plan(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;
     struct parser parser = {planner, slice_text(plan->scan_sql)};
-    struct operator_direct *direct = operator_plan_allocate(planner, 1, sizeof(*direct));
+    struct test tests[OPERATOR_TERMS_MAX] = {0};
+    size_t count = 0;
     int *columns = operator_plan_allocate(planner, plan->scan_count + 1, sizeof(*columns));
-    bool fits = direct && columns && skip(&parser, "SELECT");
+    bool fits = columns && skip(&parser, "SELECT");
     for (size_t i = 0; i < plan->scan_count && fits; i++)
         fits = (i == 0 || skip(&parser, ",")) && result_parse(&parser, &columns[i]);
     static const char *const words[] = {"FROM", "main", ".", "leat_new_0", "AS", "t0"};
     for (size_t i = 0; i < COUNT_OF(words) && fits; i++)
         fits = skip(&parser, words[i]);
-    while (fits && skip(&parser, direct->test_count ? "AND" : "WHERE"))
-        fits = direct->test_count < COUNT_OF(direct->tests) &&
-               test_parse(&parser, &direct->tests[direct->test_count++]);
+    while (fits && skip(&parser, count ? "AND" : "WHERE"))
+        fits = count < COUNT_OF(tests) && test_parse(&parser, &tests[count++]);
     if (!fits || syntax_token_next(&parser.rest).kind)
         return;
-    direct->columns = columns;
+    struct operator_direct *direct =
+        operator_plan_allocate(planner, 1, sizeof(*direct) + count * sizeof(*tests));
+    if (!direct)
+        return;
+    *direct = (struct operator_direct){.columns = columns, .test_count = count};
+    memcpy(direct->tests, tests, count * sizeof(*tests));
     plan->direct = direct;
     plan->is_streaming = false;
 }
 
 /* --- evaluating ------------------------------------------------------------------------------- */
-
-static bool has_bytes(const struct query_value *value)
-{
-    return value->type == SQLITE_TEXT || value->type == SQLITE_BLOB;
-}
 
 bool operator_direct_run(struct operator_task *task)
 {
@@ -137,7 +137,7 @@ bool operator_direct_run(struct operator_task *task)
         struct query_value value = operator_scan_column(task, test->column);
         if (value.type == SQLITE_NULL)
             return true;
-        if (has_bytes(&value) != has_bytes(&test->literal))
+        if (operator_values_has_bytes(&value) != operator_values_has_bytes(&test->literal))
             return false;
         int order = operator_values_compare(&value, &test->literal);
         if (test->accepts[1 + (order > 0) - (order < 0)] != 'y')
@@ -148,7 +148,7 @@ bool operator_direct_run(struct operator_task *task)
         struct query_value value = column >= 0            ? operator_scan_column(task, column)
                                    : column == ALWAYS_ONE ? query_value_integer(1)
                                                           : QUERY_VALUE_NULL;
-        if (has_bytes(&value) && i - first < plan->function_count &&
+        if (operator_values_has_bytes(&value) && i - first < plan->function_count &&
             plan->functions[i - first] >= OPERATOR_SUM &&
             plan->functions[i - first] <= OPERATOR_AVG) {
             text_clear(&task->rows);

@@ -97,9 +97,7 @@ static void stage_code(struct operator_coder *coder, struct plan_stage *stages, 
         OPERATOR_CODE(coder, time->units_per_ms, 1, 1000);
         OPERATOR_CODE(coder, stage->late_lag_ms[side], -LAG_MS_MAX, LAG_MS_MAX);
     }
-    stage->sql = (const char *)operator_plan_code_text(coder, stage->sql ? slice_text(stage->sql)
-                                                                         : SLICE_NULL)
-                     .data;
+    stage->sql = operator_plan_code_sql(coder, stage->sql);
     OPERATOR_CODE(coder, stage->key_count, 0,
                   stage->kind == PLAN_JOIN ? MIN(counts[0], counts[1]) : counts[0]);
     OPERATOR_CODE(coder, stage->limit, 0, INT64_MAX);

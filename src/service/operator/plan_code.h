@@ -43,6 +43,11 @@ static inline struct slice operator_plan_code_text(struct operator_coder *coder,
     return copy;
 }
 
+static inline const char *operator_plan_code_sql(struct operator_coder *coder, const char *sql)
+{
+    return (const char *)operator_plan_code_text(coder, sql ? slice_text(sql) : SLICE_NULL).data;
+}
+
 static inline void operator_plan_code_type(struct operator_coder *coder,
                                            struct syntax_data_type *type)
 {

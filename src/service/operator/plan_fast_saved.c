@@ -8,11 +8,6 @@
 
 #define MS_MAX (OPERATOR_TIME_MS_MAX / 4)
 
-static const char *sql_code(struct operator_coder *coder, const char *sql)
-{
-    return (const char *)operator_plan_code_text(coder, sql ? slice_text(sql) : SLICE_NULL).data;
-}
-
 static void source_code(struct operator_coder *coder, struct operator_plan *plan, size_t input)
 {
     struct operator_source *source = &plan->sources[input];
@@ -77,9 +72,9 @@ static void plan_code(struct operator_coder *coder, struct operator_plan *plan)
     OPERATOR_CODE(coder, plan->summary.is_changing, 0, 1);
     OPERATOR_CODE(coder, plan->summary.is_ordered, 0, 1);
     OPERATOR_CODE(coder, plan->summary.has_wildcard, 0, 1);
-    plan->scan_sql = sql_code(coder, plan->scan_sql);
-    plan->result_sql = sql_code(coder, plan->result_sql);
-    plan->row_columns = sql_code(coder, plan->row_columns);
+    plan->scan_sql = operator_plan_code_sql(coder, plan->scan_sql);
+    plan->result_sql = operator_plan_code_sql(coder, plan->result_sql);
+    plan->row_columns = operator_plan_code_sql(coder, plan->row_columns);
     for (size_t i = 0; i < plan->summary.input_count; i++)
         source_code(coder, plan, i);
     state_code(coder, plan);

@@ -27,20 +27,14 @@ struct operand {
     bool has_interval;
 };
 
-static bool is_operator(const struct syntax_expr *expr, const char *words)
-{
-    return expr->kind == SYNTAX_EXPR_BINARY &&
-           syntax_token_is(&(struct syntax_token){.kind = SYNTAX_SIGN, .text = expr->text}, words);
-}
-
 static struct operand operand_of(struct spans *spans, const struct syntax_expr *expr)
 {
     struct operand operand = {0};
     int64_t ms;
-    for (int i = 0; i < SHIFTS_MAX && is_operator(expr, "+ -") &&
+    for (int i = 0; i < SHIFTS_MAX && syntax_tree_is_operator(expr, "+ -") &&
                     plan_chain_constant(expr->operands->next, &ms);
          i++, expr = expr->operands) {
-        operand.shift_ms += is_operator(expr, "+") ? ms : -ms;
+        operand.shift_ms += syntax_tree_is_operator(expr, "+") ? ms : -ms;
         operand.has_interval |= expr->operands->next->kind == SYNTAX_EXPR_INTERVAL;
     }
     expr = operator_plan_fast_unconverted(expr);
@@ -104,7 +98,7 @@ static void condition_read(struct spans *spans, const struct syntax_expr *expr)
         condition_read(spans, expr->operands);
         condition_read(spans, expr->operands->next);
     }
-    if (!is_between && !is_operator(expr, "< <= > >= ="))
+    if (!is_between && !syntax_tree_is_operator(expr, "< <= > >= ="))
         return;
     const struct syntax_expr *second = expr->operands->next;
     struct operand left = operand_of(spans, expr->operands), low = operand_of(spans, second);
@@ -112,11 +106,11 @@ static void condition_read(struct spans *spans, const struct syntax_expr *expr)
     bool has_interval = left.has_interval || low.has_interval || high.has_interval;
     if (!left.span || !low.span || !high.span)
         return;
-    if (!is_operator(expr, "> >="))
+    if (!syntax_tree_is_operator(expr, "> >="))
         bound(spans, &left, &high, has_interval);
-    if (!is_operator(expr, "< <="))
+    if (!syntax_tree_is_operator(expr, "< <="))
         bound(spans, &low, &left, has_interval);
-    if (is_operator(expr, "=")) {
+    if (syntax_tree_is_operator(expr, "=")) {
         equate(spans, &left, &low);
         equate(spans, &low, &left);
     }

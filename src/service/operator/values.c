@@ -15,11 +15,6 @@
 static const uint8_t marks[] = {0, QUERY_VALUE_BOOL, QUERY_VALUE_NESTED, QUERY_VALUE_JSON,
                                 QUERY_VALUE_INEXACT};
 
-static bool has_bytes(const struct query_value *value)
-{
-    return value->type == SQLITE_TEXT || value->type == SQLITE_BLOB;
-}
-
 /* Writes a value, but only the size of a text or blob. Returns the end. */
 static inline uint8_t *head_put(uint8_t *at, const struct query_value *value)
 {
@@ -30,8 +25,8 @@ static inline uint8_t *head_put(uint8_t *at, const struct query_value *value)
         return at + 1;
     if (value->type != SQLITE_FLOAT)
         return at + 1 +
-               varint_i64_put(at + 1,
-                              has_bytes(value) ? (int64_t)value->bytes.size : value->integer);
+               varint_i64_put(at + 1, operator_values_has_bytes(value) ? (int64_t)value->bytes.size
+                                                                       : value->integer);
     le64_put(at + 1, (uint64_t)value->integer);
     return at + 9;
 }
@@ -39,7 +34,7 @@ static inline uint8_t *head_put(uint8_t *at, const struct query_value *value)
 void operator_values_put(struct text *out, const struct query_value *values, size_t count)
 {
     for (const struct query_value *value = values; value < values + count; value++) {
-        struct slice bytes = has_bytes(value) ? value->bytes : SLICE_NULL;
+        struct slice bytes = operator_values_has_bytes(value) ? value->bytes : SLICE_NULL;
         uint8_t head[1 + VARINT_U64_SIZE_MAX];
         /* The buffer usually has room, and two calls would cost more than the value. */
         if (!out->failed && out->capacity - out->size > sizeof(head) + bytes.size) {
@@ -68,14 +63,14 @@ static INLINE bool take(struct slice *bytes, struct query_value *out)
     if (out->type == SQLITE_FLOAT && end - at >= 8) {
         out->integer = (int64_t)le64_get(at);
         at += 8;
-    } else if (out->type == SQLITE_INTEGER || has_bytes(out)) {
+    } else if (out->type == SQLITE_INTEGER || operator_values_has_bytes(out)) {
         int64_t number = 0;
         size_t size = varint_i64_get(at, (size_t)(end - at), &number);
         at += size;
-        if (size == 0 || (has_bytes(out) && (number < 0 || number > end - at)))
+        if (size == 0 || (operator_values_has_bytes(out) && (number < 0 || number > end - at)))
             return false;
         out->integer = number;
-        if (has_bytes(out)) {
+        if (operator_values_has_bytes(out)) {
             out->bytes = slice_make(at, (size_t)number);
             at += number;
         }
@@ -106,9 +101,9 @@ int64_t operator_values_take_integer(struct slice *bytes)
 struct slice operator_values_take_bytes(struct slice *bytes)
 {
     struct query_value value;
-    if (!take(bytes, &value) || (!has_bytes(&value) && value.type != SQLITE_NULL))
+    if (!take(bytes, &value) || (!operator_values_has_bytes(&value) && value.type != SQLITE_NULL))
         *bytes = SLICE_NULL;
-    else if (has_bytes(&value))
+    else if (operator_values_has_bytes(&value))
         return value.bytes;
     return SLICE_NULL;
 }
@@ -148,7 +143,7 @@ void operator_values_add_record_key(struct text *out, const struct query_value *
         type.kind = type.kind == SYNTAX_BOOLEAN && !typed_output ? SYNTAX_ANY : type.kind;
         if (!is_array && query_typed_print(&value, type, &text))
             text_add(out, slice_make(text.data, text.size));
-        else if (!is_array && has_bytes(&value))
+        else if (!is_array && operator_values_has_bytes(&value))
             text_add(out, value.bytes);
         else if (!query_typed_add_json(out, &value, type))
             query_value_add_json(out, &value);
@@ -165,7 +160,7 @@ int operator_values_compare(const struct query_value *a, const struct query_valu
                                   [SQLITE_BLOB] = 3};
     if (classes[a->type] != classes[b->type] || a->type == SQLITE_NULL)
         return classes[a->type] - classes[b->type];
-    if (has_bytes(a))
+    if (operator_values_has_bytes(a))
         return slice_compare(a->bytes, b->bytes);
     if (a->type == SQLITE_INTEGER && b->type == SQLITE_INTEGER)
         return (a->integer > b->integer) - (a->integer < b->integer);
@@ -195,7 +190,7 @@ uint64_t operator_values_hash(uint64_t hash, const struct query_value *value)
         number.real = (double)value->integer;
     else if (value->type == SQLITE_FLOAT)
         number.real = value->real;
-    else if (has_bytes(value) && !spells_number(value->bytes, &number.real))
+    else if (operator_values_has_bytes(value) && !spells_number(value->bytes, &number.real))
         return hash_siphash(key, value->bytes);
     /* Text affinity keeps only 15 digits of a fraction. */
     if (number.real != floor(number.real))

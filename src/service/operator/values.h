@@ -4,6 +4,11 @@
 
 #include "service/query/typed.h"
 
+static inline bool operator_values_has_bytes(const struct query_value *value)
+{
+    return value->type == SQLITE_TEXT || value->type == SQLITE_BLOB;
+}
+
 void operator_values_put(struct text *out, const struct query_value *values, size_t count);
 void operator_values_put_integer(struct text *out, int64_t integer);
 /* Takes count values, which point into the bytes. Returns false if the bytes are damaged. */

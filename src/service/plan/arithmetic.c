@@ -210,7 +210,10 @@ static void add_months(struct binder *binder, struct syntax_expr *time,
 static void add_interval(struct binder *binder, struct syntax_expr *expr, struct syntax_expr *time,
                          struct syntax_expr *interval)
 {
+    bool is_fine = interval->type.kind == SYNTAX_REAL;
     (void)plan_type_infer(binder, time, BINDER_TIMESTAMP(3));
+    if (is_fine)
+        plan_cast_to(binder, time, BINDER_TIMESTAMP(6), false);
     /* The caller refuses months that remain in the interval. */
     if (interval->kind == SYNTAX_EXPR_INTERVAL && interval->months != 0 &&
         !plan_idiom_is_interval(binder, time))
@@ -222,6 +225,8 @@ static void add_interval(struct binder *binder, struct syntax_expr *expr, struct
         expr->type = time->type;
         if (time->type.precision == 6)
             plan_node_operate(binder, interval, "*", "1000");
+        if (is_fine)
+            plan_node_call(binder, interval, "round");
         if (!time->type.is_numeric && interval->kind != SYNTAX_EXPR_INTERVAL &&
             !(time->type.precision == 6 && interval->operands->kind == SYNTAX_EXPR_INTERVAL))
             plan_node_enclose(binder, interval, SYNTAX_EXPR_CAST, "INTEGER");
@@ -229,6 +234,8 @@ static void add_interval(struct binder *binder, struct syntax_expr *expr, struct
         plan_type_accept_iso(binder, time);
         expr->type = BINDER_MILLIS;
     } else {
+        if (plan_idiom_is_interval(binder, time))
+            expr->shape = SLICE_LITERAL(PLAN_SHAPE_DURATION);
         plan_cast_number(binder, time);
         expr->type = time->type.kind == SYNTAX_REAL ? BINDER_TYPE(REAL) : BINDER_TYPE(INTEGER);
     }
@@ -244,6 +251,17 @@ static void subtract_times(struct binder *binder, struct syntax_expr *expr)
     expr->type = type.kind == SYNTAX_DATE ? BINDER_TYPE(INTEGER)
                  : type.precision == 6    ? BINDER_TYPE(REAL)
                                           : BINDER_TYPE(SPAN);
+    if (type.precision == 6)
+        expr->shape = SLICE_LITERAL(PLAN_SHAPE_DURATION);
+}
+
+/* Version 0.4 adds a REAL to a time as a number, whatever it was computed from. */
+static bool moves_time(const struct binder *binder, const struct syntax_expr *interval,
+                       const struct syntax_expr *time)
+{
+    if (interval->type.kind == SYNTAX_SPAN)
+        return time->type.kind != SYNTAX_SPAN;
+    return plan_dialect_is_on(binder) && plan_idiom_is_interval(binder, interval) && is_time(time);
 }
 
 /* Returns true if the other operand of a subtraction is a time too, or should be read as one. */
@@ -272,9 +290,9 @@ static bool bind_times(struct binder *binder, struct syntax_expr *expr, bool sub
     if (a->type.kind == SYNTAX_TIMESTAMP && !a->type.is_numeric)
         (void)plan_type_infer(binder, b, BINDER_TYPE(SPAN));
     plan_idiom_interval(binder, a, b);
-    if (b->type.kind == SYNTAX_SPAN && a->type.kind != SYNTAX_SPAN) {
+    if (moves_time(binder, b, a)) {
         add_interval(binder, expr, a, b);
-    } else if (a->type.kind == SYNTAX_SPAN && b->type.kind != SYNTAX_SPAN && !subtracts) {
+    } else if (!subtracts && moves_time(binder, a, b)) {
         add_interval(binder, expr, b, a);
     } else if (subtracts && (is_other_time(binder, a, b) || is_other_time(binder, b, a))) {
         subtract_times(binder, expr);
@@ -316,11 +334,17 @@ static void refuse_words(struct binder *binder, const struct syntax_expr *expr)
                          "to a number.");
 }
 
-static struct syntax_data_type number_result(const struct syntax_expr *expr, char sign)
+static bool gives_interval(const struct binder *binder, const struct syntax_expr *expr, char sign)
+{
+    bool is_a = plan_idiom_is_interval(binder, expr->operands);
+    bool is_b = plan_idiom_is_interval(binder, expr->operands->next);
+    return sign == '*' ? is_a != is_b : is_a && is_b == (sign != '/');
+}
+
+static struct syntax_data_type number_result(const struct syntax_expr *expr, bool is_interval)
 {
     const struct syntax_expr *a = expr->operands, *b = a->next;
-    bool is_a_span = a->type.kind == SYNTAX_SPAN, is_b_span = b->type.kind == SYNTAX_SPAN;
-    if (sign == '*' ? is_a_span != is_b_span : is_a_span && is_b_span == (sign != '/'))
+    if (is_interval && (a->type.kind == SYNTAX_SPAN || b->type.kind == SYNTAX_SPAN))
         return BINDER_TYPE(SPAN);
     if (a->type.kind == SYNTAX_REAL || b->type.kind == SYNTAX_REAL)
         return BINDER_TYPE(REAL);
@@ -370,7 +394,8 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
         (void)plan_type_infer(binder, a, b->type);
     if (a->type.kind == SYNTAX_INTEGER || a->type.kind == SYNTAX_REAL)
         (void)plan_type_infer(binder, b, a->type);
-    expr->type = number_result(expr, sign);
+    bool is_interval = gives_interval(binder, expr, sign);
+    expr->type = number_result(expr, is_interval);
     if (plan_dialect_is_on(binder) && plan_arithmetic_fold(binder, expr))
         return;
     if (sign == '%' && expr->type.kind == SYNTAX_REAL && !binder->request->is_uncorrected)
@@ -386,4 +411,6 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
     else if (sign == '+' && plan_nested_is_time(b) && a->type.kind == SYNTAX_INTEGER)
         expr->shape = b->shape;
     plan_dialect_arithmetic(binder, expr);
+    if (is_interval && expr->type.kind == SYNTAX_REAL)
+        expr->shape = SLICE_LITERAL(PLAN_SHAPE_DURATION);
 }

@@ -227,19 +227,28 @@ static void convert_micros(struct binder *binder, const struct syntax_expr *call
     plan_cast_to(binder, argument, BINDER_TIMESTAMP(6), false);
 }
 
-/* SQLite's functions take the JSON in a column for a string. */
+/* SQLite's functions take the JSON in a column for a string, and its booleans for numbers. A value
+ * has a mark until SQLite sorts it, and afterwards only the sample shows its form. */
 static void convert_json(struct binder *binder, struct syntax_expr *argument)
 {
+    bool is_name = argument->kind == SYNTAX_EXPR_NAME;
+    bool is_member =
+        argument->kind == SYNTAX_EXPR_CALL && is(argument, "leat_member leat_subscript");
     bool is_nested = argument->type.kind == SYNTAX_JSON
-                         ? argument->kind == SYNTAX_EXPR_NAME
-                         : plan_nested_is_sampled(argument->shape) &&
-                               !(argument->kind == SYNTAX_EXPR_CALL &&
-                                 is(argument, "leat_member leat_subscript"));
-    if (!is_nested || binder->request->is_uncorrected) {
+                         ? is_name
+                         : plan_nested_is_sampled(argument->shape) && !is_member;
+    bool is_unknown = is_name && plan_idiom_is_open(argument) && !argument->shape.data;
+    int forms = is_nested ? FUNCTION_ANY_NESTED : 0;
+    if (plan_dialect_is_on(binder) && plan_idiom_is_open(argument))
+        forms |= slice_equal_text(argument->shape, PLAN_SHAPE_TRUTH) ? FUNCTION_ANY_TRUTH
+                 : is_name || is_member                              ? FUNCTION_MARKED_TRUTH
+                                                                     : 0;
+    if ((!forms && !is_unknown) || binder->request->is_uncorrected) {
         plan_cast_json(binder, argument);
         return;
     }
     plan_node_call(binder, argument, "leat_nested");
+    plan_node_append_integer(binder, argument, forms);
     argument->type = BINDER_TYPE(JSON);
 }
 
@@ -460,6 +469,9 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
     call->shape = function->result == FUNCTION_GIVES_NUMBER || is(call, "date_part")
                       ? SLICE_LITERAL(PLAN_SHAPE_NUMBER)
                       : arguments.shape;
+    if (type.kind == SYNTAX_REAL && is(call, "sum avg abs") &&
+        plan_idiom_is_interval(binder, call->operands))
+        call->shape = SLICE_LITERAL(PLAN_SHAPE_DURATION);
     if (lag_ms >= 0)
         call->time = (struct syntax_time){true, arguments.time.lag_ms + lag_ms};
     if (call->order)

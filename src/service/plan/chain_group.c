@@ -255,8 +255,15 @@ void plan_chain_group(struct chain_builder *builder, struct chain_scope *scope,
         plan_chain_aggregate(builder, &scope->rows, keys,
                              is_incremental ? PLAN_AGGREGATE : PLAN_PARTITION, calls != NULL);
     size_t index = 0;
-    for (const struct syntax_expr *term = select->core->group; term; term = term->next)
-        plan_chain_know(builder, scope, term, plan_chain_at(builder, keys, index++));
+    /* A constant term is equal in all rows, so _key need not include it. */
+    scope->rows.key = (struct chain_columns){0};
+    for (const struct syntax_expr *term = select->core->group; term; term = term->next) {
+        struct chain_column *key = plan_chain_at(builder, keys, index++);
+        plan_chain_know(builder, scope, term, key);
+        if (term->kind != SYNTAX_EXPR_LITERAL || builder->plan->is_uncorrected)
+            plan_chain_add(builder, &scope->rows.key, key);
+    }
+    plan_chain_merge(builder, &scope->rows.key, select->keys);
     for (struct found *found = calls; found; found = found->next) {
         add_call(builder, scope, node, found);
         plan_chain_derive_extreme(builder, scope, found->expr, found->result, node->times[0]);

@@ -55,12 +55,6 @@ int64_t plan_chain_lag(struct chain_builder *builder, const struct chain_fact *f
 
 /* --- expressions ------------------------------------------------------------------------------ */
 
-static bool is_operator(const struct syntax_expr *expr, const char *words)
-{
-    struct syntax_token sign = {.kind = SYNTAX_SIGN, .text = expr->text};
-    return expr->kind == SYNTAX_EXPR_BINARY && syntax_token_is(&sign, words);
-}
-
 bool plan_chain_constant(const struct syntax_expr *expr, int64_t *out)
 {
     int64_t a = 0, b = 0;
@@ -70,12 +64,12 @@ bool plan_chain_constant(const struct syntax_expr *expr, int64_t *out)
         if (!plan_chain_constant(expr->operands, &b))
             return false;
         a = -b;
-    } else if (is_operator(expr, "+ - *")) {
+    } else if (syntax_tree_is_operator(expr, "+ - *")) {
         if (!plan_chain_constant(expr->operands->next, &b) ||
             !plan_chain_constant(expr->operands, &a))
             return false;
-        if (is_operator(expr, "+ -"))
-            a += is_operator(expr, "+") ? b : -b;
+        if (syntax_tree_is_operator(expr, "+ -"))
+            a += syntax_tree_is_operator(expr, "+") ? b : -b;
         else if (__builtin_mul_overflow(a, b, &a))
             return false;
     } else if (expr->kind != SYNTAX_EXPR_LITERAL || !text_parse_i64(expr->text, &a)) {
@@ -108,19 +102,20 @@ static struct shifted shifted_of(struct chain_builder *builder, const struct cha
         shifted.units_per_ms = gives_micros ? 1000 : 1;
         return shifted;
     }
-    if (shifted.column || !is_operator(expr, "+ - *"))
+    if (shifted.column || !syntax_tree_is_operator(expr, "+ - *"))
         return shifted;
     const struct syntax_expr *a = expr->operands, *b = a->next;
     if (plan_chain_constant(b, &number))
         shifted = shifted_of(builder, scope, a);
-    else if (!is_operator(expr, "-") && plan_chain_constant(a, &number))
+    else if (!syntax_tree_is_operator(expr, "-") && plan_chain_constant(a, &number))
         shifted = shifted_of(builder, scope, b);
     if (!shifted.column)
         return shifted;
-    if (is_operator(expr, "*") && number == 1000 && shifted.units_per_ms == 1)
+    if (syntax_tree_is_operator(expr, "*") && number == 1000 && shifted.units_per_ms == 1)
         shifted.units_per_ms = 1000;
-    else if (is_operator(expr, "+ -") && number % shifted.units_per_ms == 0)
-        shifted.ms += (is_operator(expr, "+") ? number : -number) / shifted.units_per_ms;
+    else if (syntax_tree_is_operator(expr, "+ -") && number % shifted.units_per_ms == 0)
+        shifted.ms +=
+            (syntax_tree_is_operator(expr, "+") ? number : -number) / shifted.units_per_ms;
     else
         shifted.column = NULL;
     return shifted;
@@ -192,10 +187,11 @@ static void learn_difference(struct chain_builder *builder, const struct chain_s
                        slice_equal_text(expr->text, "abs") && bound.sign > 0;
     expr = is_absolute ? expr->operands : expr;
     /* The binder converts a difference of microseconds to milliseconds. */
-    bool is_scaled = is_operator(expr, "/") && expr->operands->next->kind == SYNTAX_EXPR_LITERAL &&
+    bool is_scaled = syntax_tree_is_operator(expr, "/") &&
+                     expr->operands->next->kind == SYNTAX_EXPR_LITERAL &&
                      slice_equal_text(expr->operands->next->text, "1000.0");
     expr = is_scaled ? expr->operands : expr;
-    if (!is_operator(expr, "-"))
+    if (!syntax_tree_is_operator(expr, "-"))
         return;
     struct shifted x = shifted_of(builder, scope, expr->operands);
     struct shifted y = shifted_of(builder, scope, expr->operands->next);
@@ -230,9 +226,9 @@ void plan_chain_learn(struct chain_builder *builder, const struct chain_scope *s
         learn_order(builder, scope, a->next, a, facts);
         learn_order(builder, scope, a, a->next->next, facts);
     }
-    if (is_operator(condition, "= < <="))
+    if (syntax_tree_is_operator(condition, "= < <="))
         learn_order(builder, scope, a, a->next, facts);
-    if (is_operator(condition, "= > >="))
+    if (syntax_tree_is_operator(condition, "= > >="))
         learn_order(builder, scope, a->next, a, facts);
 }
 

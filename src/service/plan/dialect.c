@@ -25,6 +25,12 @@ static bool is_number(struct syntax_data_type type)
     return type.kind == SYNTAX_INTEGER || type.kind == SYNTAX_REAL;
 }
 
+static bool is_json(const struct syntax_expr *expr)
+{
+    return expr->type.kind == SYNTAX_JSON ||
+           (expr->type.kind == SYNTAX_ANY && plan_nested_is_sampled(expr->shape));
+}
+
 /* --- text beside other types ------------------------------------------------------------------ */
 
 /* A string literal has no type of its own, and takes that of its place. */
@@ -169,8 +175,7 @@ void plan_dialect_truncate(struct binder *binder, struct syntax_expr *expr, stru
 void plan_dialect_operands(struct binder *binder, struct syntax_expr *expr)
 {
     struct syntax_expr *a = expr->operands, *b = a->next;
-    if (plan_dialect_is_on(binder) && b && a->type.kind == SYNTAX_JSON &&
-        plan_node_is(expr->text, "-"))
+    if (plan_dialect_is_on(binder) && b && is_json(a) && plan_node_is(expr->text, "-"))
         plan_node_refuse(binder, expr->range,
                          "The operator - does not take JSON. Write json_remove(x, '$.name') or "
                          "json_remove(x, '$[0]'), or cast the value to a number.");
@@ -275,8 +280,7 @@ bool plan_dialect_binary(struct binder *binder, struct syntax_expr *expr)
 {
     bool is_like = plan_node_is(expr->text, "LIKE"), is_text = plan_node_is(expr->text, "->>");
     if (plan_dialect_is_on(binder) && plan_node_is(expr->text, "||") &&
-        (expr->operands->type.kind == SYNTAX_JSON ||
-         expr->operands->next->type.kind == SYNTAX_JSON))
+        (is_json(expr->operands) || is_json(expr->operands->next)))
         plan_node_refuse(binder, expr->range,
                          "The operator || does not take JSON or arrays. Merge objects with "
                          "json_patch(a, b), append with json_insert(a, '$[#]', x), or cast the "
@@ -398,6 +402,8 @@ void plan_dialect_result(struct binder *binder, struct syntax_expr *call)
     bool is_whole = call->type.kind == SYNTAX_INTEGER;
     if (plan_node_is(call->text, "date_part"))
         make_field_exact(binder, call);
+    else if (plan_node_is(call->text, "sum abs") && call->operands->type.kind == SYNTAX_SPAN)
+        call->type = call->operands->type;
     else if (plan_node_is(call->text, "leat_decimal_sign"))
         plan_cast_to(binder, call, plan_type_decimal(1, 0), false);
     else if (is_whole && plan_node_is(call->text, "ceil ceiling floor trunc sign"))

@@ -66,7 +66,8 @@ static void bind_unary(struct binder *binder, struct syntax_expr *expr)
         enum syntax_type kind = value->type.kind;
         if (kind == SYNTAX_INTEGER || kind == SYNTAX_REAL || kind == SYNTAX_SPAN)
             expr->type = value->type;
-        expr->shape = SLICE_LITERAL(PLAN_SHAPE_NUMBER);
+        expr->shape = plan_idiom_is_interval(binder, value) ? SLICE_LITERAL(PLAN_SHAPE_DURATION)
+                                                            : SLICE_LITERAL(PLAN_SHAPE_NUMBER);
         if (kind == SYNTAX_INTEGER)
             plan_dialect_arithmetic(binder, expr);
     }

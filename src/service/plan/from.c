@@ -16,8 +16,8 @@ void plan_from_use(struct syntax_from *from, size_t column)
     from->columns.list[column].is_used = true;
     if (from->kind == SYNTAX_FROM_LATEST)
         plan_from_use(from->left, column);
-    else if (from->left && column >= BINDER_BOUNDS)
-        plan_from_use(from->left, column - BINDER_BOUNDS);
+    else if (from->left && column >= PLAN_BOUND_COUNT)
+        plan_from_use(from->left, column - PLAN_BOUND_COUNT);
 }
 
 /* --- topics ----------------------------------------------------------------------------------- */
@@ -348,6 +348,11 @@ static struct binder_item *add_item(struct binder *binder, struct syntax_from *f
     if (from->kind == SYNTAX_FROM_FUNCTION &&
         (is_unnest || from->column_names || from->has_ordinality))
         rename_function(binder, item, shape);
+    for (size_t i = 0; i < plan_name_columns(item)->count && plan_dialect_is_on(binder); i++) {
+        struct binder_place *place = *scope->place_end = plan_node_array(binder, 1, sizeof(*place));
+        *place = (struct binder_place){.item = item, .column = i};
+        scope->place_end = &place->next;
+    }
     scope->must_qualify |= item->is_packed || item->renamed.list;
     if (scope->must_qualify)
         qualify_all(binder);
@@ -403,6 +408,8 @@ static void merge(struct binder *binder, struct syntax_from *join, struct side l
         join->on = equal;
     }
     right.item->merges[right.column].is_skipped = true;
+    binder->scope->turn += !join->is_natural;
+    left.item->merges[left.column].turn = binder->scope->turn;
     if (join->join < SYNTAX_JOIN_RIGHT)
         return;
     struct syntax_expr *value = side_value(binder, join->join == SYNTAX_JOIN_FULL ? left : right);
@@ -480,16 +487,39 @@ static void bind_using(struct binder *binder, struct syntax_from *join, struct b
         bind_natural(binder, join, first, second);
 }
 
+/* In PostgreSQL, a join begins with its merged columns: in the order of USING, or in that of the
+ * left side for a NATURAL JOIN, whose columns share a turn. */
+static void places_move(struct binder *binder, struct binder_place **front, size_t turn)
+{
+    for (; turn <= binder->scope->turn; turn++)
+        for (struct binder_place **link = front, *place; (place = *link);) {
+            plan_node_charge(binder, 1);
+            if (place->item->merges[place->column].turn != turn) {
+                link = &place->next;
+                continue;
+            }
+            *link = place->next;
+            place->next = *front;
+            *front = place;
+            link = link == front ? &place->next : link;
+            front = &place->next;
+        }
+}
+
 /* Returns the first item. */
 static struct binder_item *add_items(struct binder *binder, struct syntax_from *from)
 {
     if (from->kind != SYNTAX_FROM_JOIN)
         return add_item(binder, from);
+    struct binder_place **front = binder->scope->place_end;
     struct binder_item *first = add_items(binder, from->left);
     struct binder_item *second = add_items(binder, from->right);
     if (from->is_natural && from->on)
         plan_node_refuse(binder, from->on->range, "A NATURAL JOIN has no ON.");
+    size_t turn = binder->scope->turn + 1;
+    binder->scope->turn += from->is_natural;
     bind_using(binder, from, first, second);
+    places_move(binder, front, turn);
     for (struct binder_item *item = first; item && from->alias.data; item = item->next)
         item->join_name = from->alias;
     return first;
@@ -497,7 +527,10 @@ static struct binder_item *add_items(struct binder *binder, struct syntax_from *
 
 void plan_from_bind(struct binder *binder, struct syntax_from *from)
 {
+    binder->scope->place_end = &binder->scope->places;
     (void)add_items(binder, from);
+    if (binder->scope->places && binder->scope->turn > 0) /* a * is then expanded */
+        qualify_all(binder);
     for (const struct binder_item *item = binder->scope->items; item; item = item->next)
         for (struct syntax_expr *argument = item->from->arguments;
              argument && item->from->kind == SYNTAX_FROM_FUNCTION; argument = argument->next) {

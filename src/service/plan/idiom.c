@@ -14,11 +14,6 @@ static bool is_call(const struct syntax_expr *expr, const char *names)
     return expr->kind == SYNTAX_EXPR_CALL && plan_node_is(expr->text, names);
 }
 
-static bool is_operator(const struct syntax_expr *expr, const char *signs)
-{
-    return expr->kind == SYNTAX_EXPR_BINARY && plan_node_is(expr->text, signs);
-}
-
 /* Returns true for a string literal with a number or a boolean. */
 static bool is_spelled(struct binder *binder, const struct syntax_expr *expr)
 {
@@ -49,7 +44,7 @@ void plan_idiom_arithmetic(struct binder *binder, struct syntax_expr *expr)
     for (size_t i = 0; i < COUNT_OF(operands) && !binder->request->is_uncorrected; i++) {
         struct syntax_expr *operand = operands[i];
         bool is_text = operand->type.kind == SYNTAX_TEXT;
-        if (is_operator(operand, "||") && !has_parentheses(binder, operand))
+        if (syntax_tree_is_operator(operand, "||") && !has_parentheses(binder, operand))
             binder->plan->warning = "Unlike in PostgreSQL, || is evaluated before arithmetic. Put "
                                     "the arithmetic in parentheses, or use the dialect postgres.";
         /* SQLite would compute with the year. */
@@ -69,7 +64,7 @@ void plan_idiom_comparison(struct binder *binder, const struct syntax_expr *oper
 {
     bool has_member = false, has_spelling = false;
     for (const struct syntax_expr *expr = operands; expr; expr = expr->next)
-        has_member |= is_operator(expr, "->>");
+        has_member |= syntax_tree_is_operator(expr, "->>");
     for (const struct syntax_expr *expr = operands; expr && has_member; expr = expr->next)
         has_spelling |= is_spelled(binder, expr);
     if (has_spelling)
@@ -132,7 +127,8 @@ static void adapt(struct binder *binder, struct syntax_expr *string,
 static bool has_only_numbers(const struct syntax_expr *expr)
 {
     if (expr->type.kind == SYNTAX_ANY)
-        return plan_node_is(expr->shape, PLAN_SHAPE_NUMBER " " PLAN_SHAPE_UNQUOTED);
+        return plan_node_is(expr->shape,
+                            PLAN_SHAPE_NUMBER " " PLAN_SHAPE_UNQUOTED " " PLAN_SHAPE_TRUTH);
     expr = plan_idiom_origin(expr);
     return (expr->type.kind == SYNTAX_INTEGER || expr->type.kind == SYNTAX_REAL) &&
            (expr->kind == SYNTAX_EXPR_CALL || expr->kind == SYNTAX_EXPR_BINARY);
@@ -205,24 +201,11 @@ void plan_idiom_extend_list(struct binder *binder, struct syntax_expr *in)
 
 /* --- calls ------------------------------------------------------------------------------------ */
 
-/* A difference of microseconds is a REAL of milliseconds. */
-static bool is_duration(const struct syntax_expr *expr)
-{
-    expr = plan_idiom_origin(expr);
-    if (expr->type.kind != SYNTAX_REAL || !expr->operands)
-        return false;
-    const struct syntax_expr *first = expr->operands;
-    if (is_call(expr, "min max sum avg abs"))
-        return first->type.kind == SYNTAX_SPAN || is_duration(first);
-    return is_operator(expr, "/") && is_operator(first, "-") &&
-           (first->operands->type.kind == SYNTAX_TIMESTAMP ||
-            first->operands->next->type.kind == SYNTAX_TIMESTAMP);
-}
-
 bool plan_idiom_is_interval(const struct binder *binder, const struct syntax_expr *expr)
 {
     return expr->type.kind == SYNTAX_SPAN ||
-           (!binder->request->is_uncorrected && is_duration(expr));
+           (expr->type.kind == SYNTAX_REAL && slice_equal_text(expr->shape, PLAN_SHAPE_DURATION) &&
+            !binder->request->is_uncorrected);
 }
 
 /* Returns true if AT TIME ZONE has made the value a local time. A time that is shifted to UTC is
@@ -233,9 +216,9 @@ static bool is_local(struct binder *binder, const struct syntax_expr *expr)
     plan_node_charge(binder, 1);
     if (is_call(expr, "timezone"))
         return !plan_node_is(plan_node_string(binder, expr->operands), "UTC");
-    if (is_operator(expr, "- * /"))
+    if (syntax_tree_is_operator(expr, "- * /"))
         return is_local(binder, expr->operands) && !is_local(binder, expr->operands->next);
-    if (!is_operator(expr, "+") &&
+    if (!syntax_tree_is_operator(expr, "+") &&
         !is_call(expr, "date_trunc date_bin date_add epoch_ms min max coalesce leat_time_bucket "
                        "leat_add_months leat_timestamp_date leat_date_timestamp"))
         return false;

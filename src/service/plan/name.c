@@ -39,7 +39,7 @@ static struct slice column_sql(struct binder *binder, const struct binder_item *
     const struct syntax_from *from = item->from;
     struct syntax_data_type type = from->columns.list[column].type;
     struct text *out = &binder->scratch;
-    if (!item->is_packed && (from->kind < SYNTAX_FROM_TUMBLE || column != BINDER_TIME))
+    if (!item->is_packed && (from->kind < SYNTAX_FROM_TUMBLE || column != PLAN_BOUND_TIME))
         return SLICE_NULL;
     text_add_text(out, type.kind == SYNTAX_DECIMAL ? "leat_to_decimal(" : "(");
     if (item->name.data) {

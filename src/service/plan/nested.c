@@ -155,6 +155,12 @@ size_t plan_nested_members(struct binder *binder, struct slice shape, struct sli
 struct slice plan_nested_common(struct syntax_expr *const *list, size_t count)
 {
     struct slice shape = SLICE_NULL;
+    size_t duration_count = 0;
+    for (size_t i = 0; i < count; i++)
+        duration_count +=
+            plan_node_is_null(list[i]) || slice_equal_text(list[i]->shape, PLAN_SHAPE_DURATION);
+    if (count > 0 && duration_count == count)
+        return SLICE_LITERAL(PLAN_SHAPE_DURATION);
     for (size_t i = 0; i < count; i++) {
         if (plan_node_is_null(list[i]))
             continue;

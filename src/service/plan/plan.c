@@ -29,38 +29,12 @@ static void parameters_count(struct binder *binder)
         plan->parameters[i] = request->parameters[i];
 }
 
-/* Returns true for an interval such as '1 2' DAY TO HOUR, in which the tokenizer gives each number
- * the first unit. The tokenizer cannot change, because stored plans contain such text. */
-static bool is_misread(const struct syntax_token *token)
-{
-    struct slice rest = token->text;
-    (void)syntax_token_next(&rest);
-    struct syntax_token count = syntax_token_next(&rest), unit = syntax_token_next(&rest);
-    struct syntax_token to = syntax_token_next(&rest), last = syntax_token_next(&rest);
-    struct slice text = syntax_token_inner(&count);
-    const uint8_t *blank = memchr(text.data, ' ', text.size);
-    bool has_clock = memchr(text.data, ':', text.size);
-    bool has_days = blank && blank > text.data && blank + 1 < text.data + text.size;
-    if (!to.kind)
-        return unit.kind && has_days && !(has_clock && syntax_token_is(&unit, "DAY DAYS"));
-    if (syntax_token_is(&unit, "YEAR YEARS"))
-        return !memchr(text.data, '-', text.size);
-    size_t colon_count = 0;
-    for (size_t i = 0; i < text.size; i++)
-        colon_count += text.data[i] == ':';
-    return !has_clock || (has_days && !syntax_token_is(&unit, "DAY DAYS")) ||
-           syntax_token_is(&last, colon_count > 1 ? "HOUR HOURS MINUTE MINUTES" : "HOUR HOURS");
-}
-
 static void intervals_check(struct binder *binder)
 {
     const struct syntax_tokens *tokens = &binder->plan->tree.tokens;
     for (uint32_t i = 0; i < tokens->count && !binder->request->is_uncorrected; i++)
-        if ((tokens->list[i].kind == SYNTAX_INTERVAL || tokens->list[i].kind == SYNTAX_PERIOD) &&
-            is_misread(&tokens->list[i]))
-            plan_node_refuse(binder, (struct syntax_range){i, i + 1},
-                             "Give each number of this interval its unit, as in INTERVAL '1 day "
-                             "2 hours'.");
+        if (syntax_token_is_misread(&tokens->list[i]))
+            plan_node_refuse(binder, (struct syntax_range){i, i + 1}, SYNTAX_TOKEN_MISREAD);
 }
 
 static void bind_expression(struct binder *binder, const struct syntax_results *columns,
@@ -99,9 +73,10 @@ static void run_pass(struct binder *binder, const struct syntax_results *columns
     if (err)
         plan_node_exit(binder, err);
     plan->is_parsed = plan->is_deterministic = true;
-    if (!plan->parameters)
+    if (!plan->parameters) { /* the first pass */
         parameters_count(binder);
-    intervals_check(binder);
+        intervals_check(binder);
+    }
     binder->needs_pass = false;
     binder->use_next = &binder->uses;
     binder->windows = NULL;

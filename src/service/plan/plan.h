@@ -19,8 +19,11 @@
 /* The shape of a computed number that may be an integer or a real. As a result column of a
  * continuous query, it has the type ANY with is_numeric. */
 #define PLAN_SHAPE_NUMBER "NUMBER"
-/* The shape of an undeclared field whose sample has only numbers, or only booleans. */
+/* The shapes of an undeclared field whose sample has only numbers, or only booleans. */
 #define PLAN_SHAPE_UNQUOTED "UNQUOTED"
+#define PLAN_SHAPE_TRUTH    "BOOLEAN"
+/* The shape of a REAL that is an interval in milliseconds, such as a difference of microseconds. */
+#define PLAN_SHAPE_DURATION "INTERVAL"
 
 /* A topic or a system table, as the caller describes it. Its memory must outlive the plan. */
 struct plan_topic {

@@ -19,9 +19,24 @@ static void add_result(struct binder *binder, struct slice name, struct syntax_e
                                                              .expr = value};
 }
 
+static bool star_add(struct binder *binder, const struct syntax_expr *star,
+                     struct binder_item *item, size_t column, bool adds)
+{
+    const struct syntax_result *result = &plan_name_columns(item)->list[column];
+    struct binder_merge merge = star->name_count ? (struct binder_merge){0} : item->merges[column];
+    if (result->is_hidden || merge.is_skipped)
+        return false;
+    if (adds)
+        add_result(binder, result->name,
+                   merge.value ? plan_node_copy(binder, merge.value)
+                               : plan_name_column(binder, item, column));
+    return true;
+}
+
 /* Returns the number of columns, which it adds to the result if adds is set. */
 static size_t star_visit(struct binder *binder, const struct syntax_expr *star, bool adds)
 {
+    const struct binder_place *places = star->name_count ? NULL : binder->scope->places;
     size_t count = 0;
     bool has_table = false;
     for (struct binder_item *item = binder->scope->items; item; item = item->next) {
@@ -30,18 +45,11 @@ static size_t star_visit(struct binder *binder, const struct syntax_expr *star, 
             continue;
         has_table = true;
         binder->scope->core->columns.is_open |= columns->is_open;
-        for (size_t i = 0; i < columns->count; i++) {
-            struct binder_merge merge = item->merges[i];
-            if (columns->list[i].is_hidden || (merge.is_skipped && star->name_count == 0))
-                continue;
-            count++;
-            if (adds)
-                add_result(binder, columns->list[i].name,
-                           merge.value && star->name_count == 0
-                               ? plan_node_copy(binder, merge.value)
-                               : plan_name_column(binder, item, i));
-        }
+        for (size_t i = 0; i < columns->count && !places; i++)
+            count += star_add(binder, star, item, i, adds);
     }
+    for (const struct binder_place *place = places; place; place = place->next)
+        count += star_add(binder, star, place->item, place->column, adds);
     if (!has_table && !binder->request->is_ad_hoc)
         plan_node_refuse(binder, star->range, "FROM has no table for this *.");
     return count;
@@ -101,8 +109,10 @@ static void bind_items(struct binder *binder, struct syntax_core *core)
         else
             bind_item(binder, item);
     }
-    /* SQLite's * has the columns of a record also where the caller hides them. */
-    bool must_expand = binder->scope->must_qualify;
+    /* SQLite's * leaves the columns of USING in their table, and has the columns of a record also
+     * where the caller hides them. */
+    bool must_expand =
+        binder->scope->must_qualify || (binder->scope->places && binder->scope->turn > 0);
     for (const struct binder_item *item = binder->scope->items; item && has_star;
          item = item->next) {
         const struct syntax_results *columns = &item->from->columns;
@@ -160,7 +170,7 @@ static bool is_bound(const struct syntax_expr *expr)
     if (!expr->from)
         return false;
     if (expr->from->kind != SYNTAX_FROM_QUERY || !expr->from->query)
-        return expr->from->kind >= SYNTAX_FROM_TUMBLE && expr->column < BINDER_BOUNDS;
+        return expr->from->kind >= SYNTAX_FROM_TUMBLE && expr->column < PLAN_BOUND_COUNT;
     const struct syntax_results *inner = &expr->from->query->cores->columns;
     return is_bound(inner->list[expr->column].expr);
 }

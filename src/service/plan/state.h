@@ -5,6 +5,7 @@
 #include <setjmp.h>
 
 #include "service/plan/plan.h"
+#include "service/plan/scope.h"
 
 enum binder_limit {
     BINDER_COLUMNS_MAX = 2000, /* of a result, as in SQLite */
@@ -12,8 +13,6 @@ enum binder_limit {
     BINDER_USING_MAX = 200,    /* SQLite nests expressions no deeper */
     BINDER_WORK_MAX = 1 << 27, /* comparisons of names, and bytes of copied expressions times 32 */
 };
-/* The first columns of a window. */
-enum binder_window { BINDER_START, BINDER_END, BINDER_TIME, BINDER_BOUNDS };
 
 #define BINDER_TYPE(name) ((struct syntax_data_type){.kind = SYNTAX_##name})
 #define BINDER_CONDITION  ((struct syntax_data_type){.kind = SYNTAX_BOOLEAN, .is_numeric = true})
@@ -26,6 +25,14 @@ enum binder_window { BINDER_START, BINDER_END, BINDER_TIME, BINDER_BOUNDS };
 struct binder_merge {
     bool is_skipped;           /* by * and by names without a table */
     struct syntax_expr *value; /* stands for the column there, or NULL */
+    size_t turn;               /* the scope's count of merges when USING last merged it */
+};
+
+/* A column in the order of a * without a table. */
+struct binder_place {
+    struct binder_place *next;
+    struct binder_item *item;
+    size_t column;
 };
 
 /* An item of FROM as names see it. */
@@ -53,6 +60,8 @@ struct binder_scope {
     struct syntax_core *core;
     struct binder_item *items;
     size_t item_count;
+    struct binder_place *places, **place_end; /* only in the dialect postgres */
+    size_t turn;
     /* The values of the select list, once it is bound, before a compound has converted them. */
     struct syntax_expr **results;
     size_t use_count;  /* of its columns */

@@ -162,18 +162,21 @@ static bool needs_cast(const struct syntax_expr *expr, struct syntax_data_type t
 }
 
 /* SQLite would divide an integer as one, also where its alternatives are reals. Unlike CAST, the
- * function does not turn the text in an INTEGER field into 0. */
+ * function does not turn the text in an INTEGER field into 0, and the dialect sqlite keeps it. */
 static void make_real(struct binder *binder, struct syntax_expr *expr)
 {
     struct slice number = plan_node_number(binder, expr);
+    bool is_interval = expr->type.kind == SYNTAX_SPAN;
     if (number.data && expr->kind == SYNTAX_EXPR_LITERAL) {
         number = plan_node_format(binder, "%.*s.0", (int)number.size, (const char *)number.data);
         plan_node_replace(expr, plan_node_literal(binder, number));
     } else {
         plan_node_call(binder, expr, "leat_to_real");
-        plan_node_append_integer(binder, expr, 0);
+        plan_node_append_integer(binder, expr, plan_dialect_is_on(binder) ? 0 : 2);
     }
     expr->type = BINDER_TYPE(REAL);
+    if (is_interval)
+        expr->shape = SLICE_LITERAL(PLAN_SHAPE_DURATION);
 }
 
 /* Beside a time or its text, a field counts in the unit of its schema. */

@@ -38,14 +38,14 @@ static void set_bounds(struct syntax_from *from, struct syntax_result *bounds)
     const struct syntax_expr *time = from->time_column;
     /* A local day lasts an hour longer when the clocks go back. */
     const int64_t lags[] = {from->size_ms - 1 + (from->zone.data ? HOUR_MS : 0), -1, 0};
-    for (size_t i = 0; i < BINDER_BOUNDS; i++)
+    for (size_t i = 0; i < PLAN_BOUND_COUNT; i++)
         bounds[i] = (struct syntax_result){
             .name = slice_text(names[i]),
             .type = time->type.kind == SYNTAX_TIMESTAMP ? time->type : BINDER_MILLIS,
             .time = {time->time.is_set, time->time.is_set ? time->time.lag_ms + lags[i] : 0},
-            .is_hidden = i == BINDER_TIME};
+            .is_hidden = i == PLAN_BOUND_TIME};
     if (from->kind == SYNTAX_FROM_SESSION)
-        bounds[BINDER_START].time = (struct syntax_time){0};
+        bounds[PLAN_BOUND_START].time = (struct syntax_time){0};
 }
 
 void plan_window_bind(struct binder *binder, struct syntax_from *from)
@@ -67,14 +67,14 @@ void plan_window_bind(struct binder *binder, struct syntax_from *from)
                          "A window with a time zone must last whole days. Use an offset instead.");
     const struct syntax_results *inner = &from->left->columns;
     struct syntax_result *list =
-        plan_node_array(binder, BINDER_BOUNDS + inner->count, sizeof(*list));
+        plan_node_array(binder, PLAN_BOUND_COUNT + inner->count, sizeof(*list));
     set_bounds(from, list);
     for (size_t i = 0; i < inner->count; i++)
-        list[BINDER_BOUNDS + i] = inner->list[i];
+        list[PLAN_BOUND_COUNT + i] = inner->list[i];
     /* Statements that read a field of this name are older than the column. */
-    if (plan_name_find(binder, inner, list[BINDER_TIME].name) != SIZE_MAX)
-        list[BINDER_TIME].name = SLICE_LITERAL("window_time:1");
-    from->columns = (struct syntax_results){list, BINDER_BOUNDS + inner->count, inner->is_open};
+    if (plan_name_find(binder, inner, list[PLAN_BOUND_TIME].name) != SIZE_MAX)
+        list[PLAN_BOUND_TIME].name = SLICE_LITERAL("window_time:1");
+    from->columns = (struct syntax_results){list, PLAN_BOUND_COUNT + inner->count, inner->is_open};
     if (from->kind == SYNTAX_FROM_CUMULATE || from->offset_ms != 0 || from->zone.data ||
         from->left->schema.data || (kind == SYNTAX_TIMESTAMP && time->type.precision == 6))
         plan_window_note(binder, from);
@@ -227,7 +227,7 @@ static void write_variable(const struct syntax_printer *printer, const struct sy
                            char letter)
 {
     struct text *out = printer->out;
-    int64_t units = from->columns.list[BINDER_START].type.precision == 6 ? 1000 : 1;
+    int64_t units = from->columns.list[PLAN_BOUND_START].type.precision == 6 ? 1000 : 1;
     const int64_t numbers[] = {from->size_ms * units, from->slide_ms * units,
                                from->size_ms / from->slide_ms, from->offset_ms * units, units};
     static const char number_letters[] = "sdcou";

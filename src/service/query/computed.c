@@ -150,6 +150,8 @@ enum err query_computed_check(const struct syntax_statement *statement, struct o
     struct slice name = statement->options.time_zone;
     struct function_time_zone zone;
     struct map zones;
+    if (statement->misread_offset > 0)
+        return refuse(error, statement->misread_offset, SYNTAX_TOKEN_MISREAD);
     map_init(&zones, 0);
     bool is_known = function_time_zone_find(os, &zones, name, &zone);
     os_zones_deinit(&zones);

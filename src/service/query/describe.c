@@ -38,9 +38,9 @@ static const char *sampled_shape(const struct query_field *field)
     if (field->type.kind != SYNTAX_ANY)
         return NULL;
     if (seen == 1U << QUERY_JSON_BOOL)
-        return PLAN_SHAPE_UNQUOTED;
+        return PLAN_SHAPE_TRUTH;
     if (seen != 1U << QUERY_JSON_NUMBER)
-        return seen == 1U << QUERY_JSON_NESTED ? field->example : NULL;
+        return seen & 1U << QUERY_JSON_NESTED ? field->example : NULL;
     if (field->schema_type.kind != SYNTAX_TIMESTAMP)
         return field->schema_type.kind == SYNTAX_DATE ? PLAN_SHAPE_DAYS : PLAN_SHAPE_UNQUOTED;
     return field->schema_scale == 9   ? PLAN_SHAPE_NANOS

@@ -168,10 +168,14 @@ static bool add_date(const struct cell *cell, int64_t days)
     return true;
 }
 
-static bool add_interval(const struct cell *cell, int64_t span_ms)
+static bool add_interval(const struct cell *cell)
 {
+    const struct query_value *span_ms = &cell->value;
     int64_t span_us;
-    if (__builtin_mul_overflow(span_ms, 1000, &span_us))
+    if (span_ms->type == SQLITE_FLOAT && fabs(span_ms->real * 1000) < 0x1p63)
+        span_us = llround(span_ms->real * 1000);
+    else if (span_ms->type != SQLITE_INTEGER ||
+             __builtin_mul_overflow(span_ms->integer, 1000, &span_us))
         return false;
     if (!cell->is_binary) {
         wire_postgres_value_add_interval(cell->out, span_us);
@@ -194,8 +198,6 @@ static bool add_counted(const struct cell *cell, int64_t number)
         return add_timestamp(cell, number);
     case WIRE_POSTGRES_DATE:
         return add_date(cell, number);
-    case WIRE_POSTGRES_INTERVAL:
-        return add_interval(cell, number);
     default:
         if (cell->is_binary)
             wire_postgres_add_int64(cell->out, (uint64_t)number);
@@ -218,6 +220,8 @@ static bool add_cell(const struct cell *cell)
         return add_bytes(cell);
     case WIRE_POSTGRES_FLOAT8:
         return add_float(cell);
+    case WIRE_POSTGRES_INTERVAL:
+        return add_interval(cell);
     case WIRE_POSTGRES_NUMERIC:
         return wire_postgres_value_add_numeric(cell->out, number_of(cell), cell->is_binary);
     default:

@@ -212,9 +212,14 @@ struct wire_postgres_column query_postgres_types_column(const struct query_engin
                                        .modifier = -1};
     if (type.kind == SYNTAX_DECIMAL)
         out.modifier = (type.precision << 16 | type.scale) + 4;
+    bool is_bound = query && query->columns.count == (size_t)sqlite3_column_count(statement);
+    /* Released programs read such an interval as a number. */
+    if (type.kind == SYNTAX_REAL && is_bound && engine->plan.tree.dialect == SYNTAX_POSTGRES &&
+        slice_equal_text(query->columns.list[column].shape, PLAN_SHAPE_DURATION))
+        out.type = WIRE_POSTGRES_INTERVAL;
     if (type.kind != SYNTAX_ANY)
         return out;
-    if (query && query->columns.count == (size_t)sqlite3_column_count(statement))
+    if (is_bound)
         out.type = type_of_result(&(struct search){.engine = engine}, query, (size_t)column);
     else if (sqlite3_column_decltype(statement, column)) /* a column of a table */
         out.type = type_in_sample(engine, SLICE_NULL, out.name);

@@ -703,6 +703,11 @@ enum err syntax_parse(struct arena *arena, struct slice text, struct syntax_stat
         return syntax_token_no_memory(&parser.tokens);
     if (syntax_is_definition(statement.text) && !(parser.err = syntax_token_list(&parser.tokens)))
         take_statement(&parser);
+    for (parser.at = 0; !parser.err && parser.at < parser.tokens.count &&
+                        peek(&parser)->text.data != statement.select.data;
+         parser.at++)
+        if (syntax_token_is_misread(peek(&parser)))
+            statement.misread_offset = offset_here(&parser);
     if (!parser.err)
         *out = statement;
     return parser.err;

@@ -146,6 +146,7 @@ struct syntax_statement {
     struct slice name;
     size_t name_offset;
     size_t options_offset; /* of the first option, or where WITH would be */
+    size_t misread_offset; /* of an interval outside the SELECT that CREATE refuses, or 0 */
     bool has_options;
     /* CREATE MATERIALIZED VIEW and CREATE SINK */
     struct slice target; /* a view's target is its name */

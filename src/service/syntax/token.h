@@ -43,6 +43,11 @@ NODISCARD bool syntax_token_duration(struct slice text, struct slice unit, int64
  * of a number without one, or null. */
 NODISCARD bool syntax_token_interval(struct slice text, struct slice unit, int64_t *out_ms,
                                      int32_t *out_months);
+/* Returns true for an interval such as '1 2' DAY TO HOUR, in which the tokenizer gives each number
+ * the first unit. The tokenizer cannot change, because stored plans contain such text. */
+bool syntax_token_is_misread(const struct syntax_token *token);
+#define SYNTAX_TOKEN_MISREAD                                                                       \
+    "Give each number of this interval its unit, as in INTERVAL '1 day 2 hours'."
 
 enum syntax_token_limit { SYNTAX_TOKEN_PADDING = 4, SYNTAX_TOKEN_DEPTH_MAX = 1000 };
 

@@ -224,6 +224,8 @@ struct syntax_tree {
 NODISCARD enum err syntax_tree_parse(struct syntax_tree *tree);
 /* The same for a single expression. */
 NODISCARD enum err syntax_tree_parse_expr(struct syntax_tree *tree, struct syntax_expr **out);
+/* Returns true for a binary operator that is among the words, such as "+ -". */
+bool syntax_tree_is_operator(const struct syntax_expr *expr, const char *words);
 
 struct syntax_printer {
     const struct syntax_tree *tree;

@@ -561,3 +561,9 @@ struct syntax_expr *syntax_tree_expr(struct tree_parser *parser, enum level leve
     parser->deepest = MAX(parser->deepest, deepest);
     return expr;
 }
+
+bool syntax_tree_is_operator(const struct syntax_expr *expr, const char *words)
+{
+    const struct syntax_token sign = {.kind = SYNTAX_SIGN, .text = expr->text};
+    return expr->kind == SYNTAX_EXPR_BINARY && syntax_token_is(&sign, words);
+}
