@@ -170,6 +170,7 @@ struct broker_topic_create {
     size_t setting_count;
     bool validate_only;
     bool internal;
+    bool is_by_node;       /* the controller authorizes this node instead of the caller */
     bool is_from_hook;     /* by the future hook (hook.h): nats.stream may be set */
     const struct uuid *id; /* an id that no topic has ever had; NULL: a random one */
     struct uuid out_id;

@@ -200,12 +200,14 @@ void broker_cluster_topic_create(struct core *core, struct broker_topic_create *
     bool is_known = caller && caller->principal;
     if (is_known)
         memcpy(request->address, caller->address, sizeof(request->address));
+    bool is_by_node =
+        create->internal || create->is_by_node || (is_known && broker_tenant_is(caller->principal));
     request->core = core;
     request->create = create;
     core_timer_init(&request->timer, topic_poll);
     request->wanted = (struct cluster_create_request){
         .done = topic_done,
-        .user = create->internal || (is_known && broker_tenant_is(caller->principal)) ? SLICE_NULL
+        .user = is_by_node ? SLICE_NULL
                 : is_known ? caller->principal->name
                            : SLICE_LITERAL("ANONYMOUS"),
         .address = slice_make(request->address, sizeof(request->address)),

@@ -172,6 +172,21 @@ static enum err config_text(const struct config_rule *rule, struct slice text, v
     return ERR_OK;
 }
 
+static enum err config_name(const struct config_rule *rule, struct slice text, char *field,
+                            struct diag *diag)
+{
+    enum broker_topic_name_error error = broker_topic_name_validate(text);
+    if (error == BROKER_TOPIC_NAME_TOO_LONG || error == BROKER_TOPIC_NAME_CHARACTER) {
+        diag_set(diag, "%s: a topic name has at most %d ASCII letters, digits, '.', '_' and '-'",
+                 rule->name, BROKER_TOPIC_NAME_SIZE_MAX);
+        return ERR_INVALID;
+    }
+    memset(field, 0, sizeof(SETTING_TYPE_NAME));
+    if (text.size > 0)
+        memcpy(field, text.data, text.size);
+    return ERR_OK;
+}
+
 /* Cuts the part before the next comma off *rest. */
 static struct slice config_list_next(struct slice *rest)
 {
@@ -276,6 +291,8 @@ enum err broker_config_parse(const struct config_rule *rule, struct slice text, 
         return config_double(rule, text, field, diag);
     case CONFIG_TYPE_RESET:
         return config_reset(rule, text, field, diag);
+    case CONFIG_TYPE_NAME:
+        return config_name(rule, text, field, diag);
     }
     CHECK(false);
     return ERR_INVALID;
@@ -317,6 +334,8 @@ const char *broker_config_text(const struct config_rule *rule, const void *objec
         return config_double_text(*(const double *)field, buffer);
     case CONFIG_TYPE_RESET:
         return broker_config_reset_text(*(const int64_t *)field, buffer);
+    case CONFIG_TYPE_NAME:
+        return field;
     default:
         return *(const char *const *)field;
     }
@@ -334,6 +353,8 @@ static size_t config_size(const struct config_rule *rule)
         return sizeof(int64_t);
     case CONFIG_TYPE_DOUBLE:
         return sizeof(double);
+    case CONFIG_TYPE_NAME:
+        return sizeof(SETTING_TYPE_NAME);
     default:
         return sizeof(const char *);
     }

@@ -8,10 +8,12 @@
 static const struct {
     const char *feature;
     const char *protocol; /* NULL: Kafka ignores the setting for this kind */
+    int16_t level;
 } kinds[] = {
-    [BROKER_FEATURE_CONSUMER_GROUPS] = {"group.version", "consumer"},
-    [BROKER_FEATURE_SHARE_GROUPS] = {"share.version", NULL},
-    [BROKER_FEATURE_STREAMS_GROUPS] = {"streams.version", "streams"},
+    [BROKER_FEATURE_CONSUMER_GROUPS] = {"group.version", "consumer", 1},
+    [BROKER_FEATURE_SHARE_GROUPS] = {"share.version", NULL, 1},
+    [BROKER_FEATURE_STREAMS_GROUPS] = {"streams.version", "streams", 1},
+    [BROKER_FEATURE_DEAD_LETTERS] = {"share.version", NULL, 2},
 };
 
 bool broker_features_has(const struct core *core, enum broker_feature feature)
@@ -32,7 +34,7 @@ void broker_features_update(struct broker *broker, const struct cluster_image *i
 {
     unsigned disabled = 0;
     for (size_t i = 0; i < COUNT_OF(kinds); i++)
-        if (cluster_image_feature(image, kinds[i].feature) < 1)
+        if (cluster_image_feature(image, kinds[i].feature) < kinds[i].level)
             disabled |= 1u << i;
     atomic_store_explicit(&broker->features_disabled, disabled, memory_order_relaxed);
 }

@@ -13,6 +13,7 @@
 #define LIMITS_INT(low, high)    .min = low, .max = high
 #define LIMITS_LONG(low, high)   .min = low, .max = high
 #define LIMITS_DOUBLE(low, high) .min = low, .max = high
+#define LIMITS_NAME(low, high)   .words = low
 #define LIMITS_TEXT(low, high)   .words = low
 #define LIMITS_LIST(low, high)   .words = low
 

@@ -2,12 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "broker/topic_name.h"
 #include "lib/base/err.h"
 #include "lib/base/slice.h"
 
+#define SETTING_TYPE_NAME __typeof__(char[BROKER_TOPIC_NAME_SIZE_MAX + 1])
+
 /* settings.def: SETTING(kind, field, "kafka.name", default, min, max, dynamic, "documentation")
  * kind: BOOL bool, INT int32_t, LONG int64_t, DOUBLE double (max INT64_MAX: none), TEXT and LIST
- * const char * (owned by whoever filled it). */
+ * const char * (owned by whoever filled it), NAME an array for a topic's name or its start. */
 struct broker_settings {
 #define SETTING_TYPE_BOOL                                         bool
 #define SETTING_TYPE_INT                                          int32_t

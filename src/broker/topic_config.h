@@ -35,6 +35,7 @@ enum config_type {
     CONFIG_TYPE_TEXT,
     CONFIG_TYPE_LIST,
     CONFIG_TYPE_RESET, /* earliest, latest, by_duration:P...; see BROKER_RESET_LATEST */
+    CONFIG_TYPE_NAME,  /* a topic's name or its start; may be empty */
 };
 
 /* Values of a CONFIG_TYPE_RESET (int64_t); others are milliseconds before now. */

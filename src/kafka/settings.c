@@ -139,6 +139,8 @@ struct kafka_settings *kafka_settings_read(struct kafka_request *request, const 
                         : !plain_read(&ones[i], &plain->resources[i]))
             return NULL;
         changes_check(&ones[i]);
+        if (!ones[i].code && ones[i].type == KAFKA_RESOURCE_GROUP)
+            kafka_settings_check_dead_letters(&ones[i]);
     }
     if (doubles_refuse(settings, request->core))
         return settings;

@@ -25,6 +25,8 @@ struct kafka_settings {
 /* Converts a decoded request of either API, and refuses each resource with a malformed change.
  * Returns NULL if the request was rejected. */
 struct kafka_settings *kafka_settings_read(struct kafka_request *request, const void *asked);
+/* Refuses a group's dead-letter settings that are invalid, or need rights that the caller lacks. */
+void kafka_settings_check_dead_letters(struct kafka_settings_resource *one);
 /* words must live as long as the request. */
 void kafka_settings_refuse(struct kafka_settings_resource *one, int16_t code, const char *words);
 /* Responds with the result of every resource. */

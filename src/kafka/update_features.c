@@ -34,7 +34,10 @@ static int16_t update_judge(const struct kafka_update_features_request_update *a
         const struct feature *feature = &features[i];
         if (!slice_equal_text(asked->feature, feature->name))
             continue;
-        if (asked->max_version_level == feature->level)
+        /* Scripts that enable share groups ask for level 1, which level 2 includes. */
+        bool is_included = asked->upgrade_type == UPGRADE && asked->max_version_level == 1 &&
+                           slice_equal_text(asked->feature, "share.version");
+        if (asked->max_version_level == feature->level || is_included)
             return KAFKA_NONE;
         diag_set(diag,
                  "Invalid update version %d for feature %.*s. The feature is fixed at level %d.",

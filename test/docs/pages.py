@@ -92,6 +92,9 @@ class PagesTest(Case):
     def test_quotas(self):
         self.follow("quotas.md")
 
+    def test_dead_letters(self):
+        self.follow("dead-letters.md")
+
     def test_two_views(self):
         self.follow("two-views.md")
 

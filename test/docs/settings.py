@@ -13,7 +13,7 @@ from lib import leatd
 ROOM = "server/settings"
 COLUMNS = ["setting", "type", "default", "meaning"]
 TYPES = {"INT": "integer", "LONG": "long", "BOOL": "boolean", "DOUBLE": "double", "LIST": "list",
-         "TEXT": "string", "RESET": "string"}
+         "TEXT": "string", "RESET": "string", "NAME": "string"}
 UNLIMITED = ("INT32_MAX", "INT64_MAX", "1.7976931348623157e308")
 NAME = r'"[a-z][a-z0-9_.]*"'
 # How the room's sources name a key: in a comparison, or at the start of a table's row.

@@ -200,7 +200,7 @@ class AdministrationTest(case.ServerCase):
         self.assertEqual({each["name"]: each["max_version_level"]
                           for each in answer["finalized_features"]},
                          {"eligible.leader.replicas.version": 1, "group.version": 1,
-                          "share.version": 1, "streams.version": 1, "transaction.version": 2})
+                          "share.version": 2, "streams.version": 1, "transaction.version": 2})
         update = raw.compact("no.such.feature") + number("hb", 3, 1) + NO_TAGS
         body = number("i", 1000) + raw.compact_array([update]) + number("b", 0) + NO_TAGS
         reader = self.client.call_compact(57, 2, body)
@@ -215,6 +215,10 @@ class AdministrationTest(case.ServerCase):
             body = number("i", 1000) + raw.compact_array([update]) + number("b", 1) + NO_TAGS
             reader = self.client.call_compact(57, 2, body)
             self.assertEqual(reader.take("ih"), (0, expected))
+        for kind, expected in [(1, NONE), (2, INVALID_UPDATE)]:  # level 2 includes level 1
+            self.assertEqual(client.ask("UpdateFeatures", feature_updates=[
+                {"feature": "share.version", "max_version_level": 1, "upgrade_type": kind}])[
+                    "error_code"], expected)
 
     def test_log_level(self):
         name = "1"

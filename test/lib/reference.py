@@ -30,6 +30,8 @@ class Setting(typing.NamedTuple):
             return [self.default != "true", self.default == "true"]
         if words := re.findall(r"`([^`]+)`", self.kind):
             return [*(word for word in words if word != self.default), self.default][:2]
+        if self.kind == "string":
+            return ["one.", "two."]
         if self.default == "max":
             return [2_000_000_001, 2_000_000_002]
         if self.kind.startswith("double"):
@@ -39,6 +41,8 @@ class Setting(typing.NamedTuple):
 
     def invalid_values(self):
         """Returns a value of the wrong type, and one beyond each end of the range."""
+        if self.kind == "string":
+            return ["two words"]
         found = re.search(r"(?:at least (-?\d+)|(-?\d+) to (\d+))$", self.kind)
         beyond = [int(found[1] or found[2]) - 1] if found else []
         beyond += [int(found[3]) + 1] if found and found[3] else []

@@ -36,7 +36,8 @@ static void test_the_sample_says_the_defaults(void **state)
     assert_true(server_address_equal(&settings.kafka_listeners[0].address,
                                      &defaults.kafka_listeners[0].address));
 #define SETTING(kind, field, name, value, min, max, dynamic, doc)                                  \
-    assert_true(settings.broker.field == defaults.broker.field);
+    assert_memory_equal(&settings.broker.field, &defaults.broker.field,                            \
+                        sizeof(SETTING_TYPE_##kind));
 #include "broker/settings.def"
 #undef SETTING
     server_settings_deinit(&settings);

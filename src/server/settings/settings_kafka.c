@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "broker/config.h"
 #include "lib/base/text.h"
 #include "lib/conf/conf_scalar.h"
 #include "server/settings/settings_authorizer.h"
@@ -21,7 +22,7 @@
 #include "server/settings/settings_unsupported.h"
 #include "server/settings/settings_users.h"
 
-enum kind { KIND_BOOL, KIND_INT, KIND_LONG, KIND_DOUBLE, KIND_TEXT, KIND_LIST };
+enum kind { KIND_BOOL, KIND_INT, KIND_LONG, KIND_DOUBLE, KIND_TEXT, KIND_LIST, KIND_NAME };
 
 struct setting {
     const char *name;
@@ -38,6 +39,7 @@ struct setting {
 #define LIMITS_DOUBLE(low, high) .min = low, .max = high
 #define LIMITS_TEXT(low, high)   .words = low
 #define LIMITS_LIST(low, high)   .words = low
+#define LIMITS_NAME(low, high)   .words = low
 
 static const struct setting settings_table[] = {
 #define SETTING(kind_name, field, text, value, low, high, dynamic, doc)                            \
@@ -270,6 +272,19 @@ static enum err apply_text(struct walk *walk, const struct setting *setting,
     return ERR_OK;
 }
 
+static enum err apply_name(struct walk *walk, const struct setting *setting,
+                           const struct conf_value *value)
+{
+    const struct config_rule *rule =
+        broker_config_find(broker_settings_rules(), slice_text(setting->name));
+    struct diag diag;
+    if (!is_scalar(value))
+        return conf_complain(walk->diag, &value->place, "%s must be a string", setting->name);
+    if (broker_config_parse(rule, value->text, &walk->settings->broker, &diag) != ERR_OK)
+        return conf_complain(walk->diag, &value->place, "%s", diag.text);
+    return ERR_OK;
+}
+
 static const struct other_name *find_other_name(struct slice key)
 {
     for (size_t i = 0; i < COUNT_OF(other_names); i++)
@@ -299,6 +314,8 @@ static enum err apply_setting(struct walk *walk, size_t index, const struct othe
         err = apply_double(walk, setting, value);
     else if (setting->kind == KIND_TEXT || setting->kind == KIND_LIST)
         err = apply_text(walk, setting, value);
+    else if (setting->kind == KIND_NAME)
+        err = apply_name(walk, setting, value);
     else
         err = apply_number(walk, setting, other, value);
     int rank = (other ? other->rank : 0) + 1;

@@ -7,6 +7,7 @@
 
 #define LIMITS_BOOL(low, high)  .min = low, .max = high
 #define LIMITS_RESET(low, high) .min = low, .max = high
+#define LIMITS_NAME(low, high)  .words = low
 #define LIMITS_TEXT(low, high)  .words = low
 
 static const struct config_rule group_rules[] = {

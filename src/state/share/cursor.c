@@ -103,7 +103,7 @@ static bool is_same(const struct cursor_run *a, const struct cursor_run *b)
     if (is_over(a))
         return true;
     return a->count == b->count && a->batch_first == b->batch_first &&
-           a->batch_next == b->batch_next &&
+           a->batch_next == b->batch_next && a->is_rejected == b->is_rejected &&
            (a->state != CURSOR_LOCKED ||
             (a->owner == b->owner && a->deadline_ms == b->deadline_ms));
 }
@@ -115,18 +115,27 @@ static void tidy(struct cursor *cursor)
         cursor->start = cursor->runs[from++].next;
     for (; from < cursor->run_count; from++) {
         const struct cursor_run *run = &cursor->runs[from];
-        if (kept > 0 && is_same(&cursor->runs[kept - 1], run))
-            cursor->runs[kept - 1].next = run->next;
-        else
+        if (kept == 0 || !is_same(&cursor->runs[kept - 1], run)) {
             cursor->runs[kept++] = *run;
+            continue;
+        }
+        /* The share coordinator would ignore a finished run with fewer deliveries than it knows. */
+        struct cursor_run *before = &cursor->runs[kept - 1];
+        before->next = run->next;
+        before->count = MAX(before->count, run->count);
     }
     cursor->run_count = kept;
+}
+
+static enum cursor_state state_failed(const struct cursor *cursor)
+{
+    return cursor->has_dead_letters ? CURSOR_ARCHIVING : CURSOR_DEAD;
 }
 
 /* Free again, unless it was delivered often enough. */
 static void unlock(const struct cursor *cursor, struct cursor_run *run)
 {
-    run->state = run->count >= cursor->count_max ? CURSOR_DEAD : CURSOR_FREE;
+    run->state = run->count >= cursor->count_max ? state_failed(cursor) : CURSOR_FREE;
     run->owner = 0;
     run->deadline_ms = 0;
 }
@@ -278,6 +287,27 @@ enum err share_cursor_kill(struct cursor *cursor, int64_t first, int64_t next)
     return ERR_OK;
 }
 
+enum err share_cursor_archive(struct cursor *cursor, int64_t first, int64_t next)
+{
+    enum err err = first <= cursor->start && next >= cursor->end ? ERR_OK : reserve(cursor, 2);
+    if (err)
+        return err;
+    size_t index = cut(cursor, first);
+    for (size_t end = cut(cursor, next); index < end; index++)
+        if (cursor->runs[index].state == CURSOR_ARCHIVING)
+            cursor->runs[index].state = CURSOR_DEAD;
+    tidy(cursor);
+    return ERR_OK;
+}
+
+size_t share_cursor_archiving_count(const struct cursor *cursor)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < cursor->run_count; i++)
+        count += cursor->runs[i].state == CURSOR_ARCHIVING;
+    return count;
+}
+
 enum err share_cursor_trim(struct cursor *cursor, int64_t start)
 {
     if (start <= cursor->start)
@@ -355,8 +385,11 @@ static void run_acknowledge(const struct cursor *cursor, struct cursor_run *run,
         run->deadline_ms = deadline_ms;
         break;
     case CURSOR_GAP:
-    case CURSOR_REJECT:
         run->state = CURSOR_DEAD;
+        break;
+    case CURSOR_REJECT:
+        run->state = state_failed(cursor);
+        run->is_rejected = true;
         break;
     }
 }
@@ -458,8 +491,7 @@ static bool is_later(const struct cursor_run *run, const struct cursor_run *know
 
 enum err share_cursor_restore(struct cursor *cursor, const struct cursor_run *run)
 {
-    bool is_state =
-        run->state == CURSOR_FREE || run->state == CURSOR_DONE || run->state == CURSOR_DEAD;
+    bool is_state = run->state == CURSOR_FREE || run->state == CURSOR_ARCHIVING || is_over(run);
     if (run->first < 0 || run->next <= run->first || run->count < 0 || !is_state)
         return ERR_CORRUPT;
     if (run->next <= cursor->start)
@@ -478,6 +510,8 @@ enum err share_cursor_restore(struct cursor *cursor, const struct cursor_run *ru
             continue;
         known->state = run->state;
         known->count = run->count;
+        /* The cause is not stored. Kafka infers it in the same way. */
+        known->is_rejected = run->state == CURSOR_ARCHIVING && run->count < cursor->count_max;
         known->batch_first = run->count > 0 ? first : 0; /* as far as that is known */
         known->batch_next = run->count > 0 ? run->next : 0;
     }

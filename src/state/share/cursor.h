@@ -6,6 +6,7 @@
 // Time is passed in.
 //   FREE -> LOCKED (lock)          LOCKED -> DONE (accept), DEAD (reject), FREE (release, expire)
 //   FREE -> DEAD (kill)            instead of FREE, DEAD when delivered often enough
+//   ARCHIVING -> DEAD (archive)    with dead letters, ARCHIVING replaces DEAD after a delivery
 //
 // DONE and DEAD runs at the front move start. Locks exist only in memory; all else is durable as
 // runs.
@@ -20,7 +21,13 @@
 #include "lib/base/err.h"
 
 /* Numbers as in Kafka's share state records; LOCKED is never written. */
-enum cursor_state { CURSOR_FREE = 0, CURSOR_LOCKED = 1, CURSOR_DONE = 2, CURSOR_DEAD = 4 };
+enum cursor_state {
+    CURSOR_FREE = 0,
+    CURSOR_LOCKED = 1,
+    CURSOR_DONE = 2,
+    CURSOR_ARCHIVING = 3, /* the dead letter has not been written yet */
+    CURSOR_DEAD = 4,
+};
 
 enum cursor_verb { CURSOR_GAP, CURSOR_ACCEPT, CURSOR_RELEASE, CURSOR_REJECT, CURSOR_RENEW };
 
@@ -32,6 +39,7 @@ struct cursor_run {
     int64_t next;
     enum cursor_state state;
     int16_t count;       /* number of deliveries */
+    bool is_rejected;    /* ARCHIVING: by a reader, and not for its number of deliveries */
     uint64_t owner;      /* of the lock */
     int64_t deadline_ms; /* of the lock */
     int64_t batch_first; /* the in-flight batch; both 0: never delivered */
@@ -46,6 +54,7 @@ struct cursor {
     size_t run_capacity;
     int64_t window_max; /* limit on offsets between start and end */
     int16_t count_max;  /* limit on deliveries */
+    bool has_dead_letters;
     struct budget *budget;
 };
 
@@ -89,6 +98,11 @@ struct cursor_lock {
 NODISCARD enum err share_cursor_lock(struct cursor *cursor, struct cursor_lock *lock);
 /* Marks free offsets of the range DEAD. ERR_NO_MEMORY: unchanged. */
 NODISCARD enum err share_cursor_kill(struct cursor *cursor, int64_t first, int64_t next);
+/* Marks the ARCHIVING offsets of the range DEAD. ERR_NO_MEMORY, with which the cursor is unchanged,
+ * is possible only for a part of the cursor. */
+NODISCARD enum err share_cursor_archive(struct cursor *cursor, int64_t first, int64_t next);
+/* Returns the number of runs that are ARCHIVING. */
+size_t share_cursor_archiving_count(const struct cursor *cursor);
 /* Applies a new start of the log: earlier offsets are finished. ERR_NO_MEMORY: unchanged. */
 NODISCARD enum err share_cursor_trim(struct cursor *cursor, int64_t start);
 /* Whether owner has locked all offsets of the range, apart from those before the cursor's start. */

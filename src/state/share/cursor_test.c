@@ -437,6 +437,71 @@ static void test_acknowledged_together_or_not_at_all(void **state)
     share_cursor_deinit(&cursor);
 }
 
+static void lock_ignored(void *arg, const struct cursor_run *run)
+{
+}
+
+/* Delivers the offset, and acknowledges it with the verb. */
+static void deliver(struct cursor *cursor, int64_t offset, int8_t verb)
+{
+    struct cursor_delivery delivery = {0};
+    struct cursor_lock lock = {.delivery = &delivery,
+                               .owner = 1,
+                               .first = offset,
+                               .next = offset + 1,
+                               .count_max = 1,
+                               .locked = lock_ignored};
+    assert_int_equal(share_cursor_lock(cursor, &lock), ERR_OK);
+    assert_int_equal(lock.count, 1);
+    const struct cursor_ack ack = {offset, offset + 1, &verb, 1};
+    assert_int_equal(share_cursor_acknowledge(cursor, &ack, 1, 0), ERR_OK);
+}
+
+static void test_dead_letters_hold_the_start(void **state)
+{
+    struct budget budget;
+    struct cursor cursor;
+    budget_init(&budget, 1 << 20);
+    share_cursor_init(&cursor, &budget, 0, &limits);
+    cursor.has_dead_letters = true;
+    deliver(&cursor, 0, CURSOR_GAP);
+    deliver(&cursor, 1, CURSOR_REJECT);
+    for (int i = 0; i < COUNTS; i++)
+        deliver(&cursor, 2, CURSOR_RELEASE);
+    deliver(&cursor, 3, CURSOR_RELEASE);
+    assert_int_equal(cursor.start, 1);
+    assert_int_equal(share_cursor_archiving_count(&cursor), 2);
+    assert_true(cursor.runs[0].is_rejected && !cursor.runs[1].is_rejected);
+    assert_int_equal(share_cursor_wanted(&cursor, 0), 3);
+    assert_int_equal(share_cursor_over(&cursor), 0);
+    assert_int_equal(share_cursor_archive(&cursor, 2, 4), ERR_OK);
+    assert_int_equal(cursor.start, 1);
+    assert_int_equal(share_cursor_archive(&cursor, 0, INT64_MAX), ERR_OK);
+    assert_int_equal(cursor.start, 3);
+    assert_int_equal(share_cursor_wanted(&cursor, 0), 3);
+    share_cursor_deinit(&cursor);
+}
+
+/* Of two states of an offset, the share coordinator keeps the one with more deliveries. */
+static void test_a_finished_run_overrides_the_stored_state(void **state)
+{
+    struct budget budget;
+    struct cursor cursor, stored;
+    budget_init(&budget, 1 << 20);
+    share_cursor_init(&cursor, &budget, 0, &limits);
+    share_cursor_init(&stored, &budget, 0, &limits);
+    deliver(&cursor, 1, CURSOR_ACCEPT);
+    for (int i = 0; i < 3; i++) {
+        deliver(&cursor, 2, i < 2 ? CURSOR_RELEASE : CURSOR_ACCEPT);
+        for (size_t j = 0; j < cursor.run_count; j++)
+            assert_int_equal(share_cursor_restore(&stored, &cursor.runs[j]), ERR_OK);
+        share_cursor_restored(&stored);
+    }
+    assert_int_equal(share_cursor_wanted(&stored, 1), 3);
+    share_cursor_deinit(&cursor);
+    share_cursor_deinit(&stored);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -445,6 +510,8 @@ int main(void)
         cmocka_unit_test(test_one_bad_record_is_isolated),
         cmocka_unit_test(test_no_memory),
         cmocka_unit_test(test_acknowledged_together_or_not_at_all),
+        cmocka_unit_test(test_dead_letters_hold_the_start),
+        cmocka_unit_test(test_a_finished_run_overrides_the_stored_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

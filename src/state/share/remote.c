@@ -109,6 +109,7 @@ static void read_done(struct share_state_request *request)
         return;
     }
     cursor->is_ready = true;
+    share_cursor_settle(cursor);
     share_cursor_wake(cursor);
     share_coordinator_tidy(cursor->group);
 }

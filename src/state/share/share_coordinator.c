@@ -91,7 +91,13 @@ static void part_close(struct core *core)
     core_slot_set(core, CORE_SLOT_SHARE, NULL);
 }
 
-const struct broker_module share_module = {.open = part_open, .close = part_close};
+static void part_drain(struct core *core)
+{
+    share_coordinator_get(core)->is_draining = true;
+}
+
+const struct broker_module share_module = {
+    .open = part_open, .drain = part_drain, .close = part_close};
 
 struct share_group *share_coordinator_group(struct shares *shares, struct slice id, bool create)
 {
@@ -263,7 +269,11 @@ static void load_end(struct statelog_partition *partition, enum err err)
 /* Topics may have gone before. */
 static void loaded_all(struct statelog *log, enum err err)
 {
-    sweep_later(CONTAINER_OF(log, struct shares, log));
+    struct shares *shares = CONTAINER_OF(log, struct shares, log);
+    sweep_later(shares);
+    list_for_each (node, &shares->groups)
+        list_for_each (part, &LIST_ENTRY(node, struct share_group, node)->cursors)
+            share_cursor_settle(LIST_ENTRY(part, struct share_cursor, node));
 }
 
 static const struct statelog_ops log_ops = {.topic = SHARE_TOPIC,

@@ -6,6 +6,9 @@
 #include "lib/base/units.h"
 #include "state/share/share_state.h"
 
+/* Delay before the dead letters of a loaded state are written. */
+#define RESUME_MS 500
+
 static void cursor_timer(struct core *core, struct core_timer *timer);
 static void cursor_send(struct share_cursor *cursor);
 static void start_find(struct share_cursor *cursor, enum broker_offset_kind kind,
@@ -74,7 +77,7 @@ bool share_cursor_is_idle(const struct share_cursor *cursor)
     return (!cursor->is_ready || is_kept_elsewhere) && cursor->durable.size == 0 &&
            !cursor->is_starting && !cursor->is_writing && !cursor->is_dirty && !cursor->reader &&
            list_empty(&cursor->waiters) && list_empty(&cursor->resting) && !cursor->watch.armed &&
-           !share_remote_is_busy(cursor);
+           !share_remote_is_busy(cursor) && !cursor->letters && !share_dead_letter_is_due(cursor);
 }
 
 void share_cursor_free(struct share_cursor *cursor)
@@ -85,6 +88,7 @@ void share_cursor_free(struct share_cursor *cursor)
     list_remove(&cursor->node);
     map_remove(&cursor->group->parts, part_key(&cursor->part));
     share_remote_free(cursor);
+    share_dead_letter_free(cursor);
     share_cursor_deinit(&cursor->cursor);
     codec_output_deinit(&cursor->durable);
     codec_output_deinit(&cursor->writing);
@@ -110,7 +114,9 @@ enum err share_cursor_revive(struct share_cursor *cursor)
 {
     if (cursor->is_ready || cursor->is_writing || cursor->durable.size == 0)
         return ERR_OK;
-    return cursor_from(cursor, slice_make(cursor->durable.data, cursor->durable.size));
+    enum err err = cursor_from(cursor, slice_make(cursor->durable.data, cursor->durable.size));
+    share_cursor_settle(cursor);
+    return err;
 }
 
 struct share_cursor *share_cursor_find(const struct share_group *group, const struct uuid *topic_id,
@@ -222,6 +228,8 @@ void share_cursor_watch(struct share_cursor *cursor)
 void share_cursor_settle(struct share_cursor *cursor)
 {
     int64_t due_ms = share_cursor_deadline_ms(&cursor->cursor);
+    if (share_dead_letter_is_due(cursor))
+        due_ms = MIN(due_ms, share_coordinator_now_ms(cursor->group->shares) + RESUME_MS);
     if (due_ms >= cursor->timer_ms)
         return; /* the timer looks again when it fires */
     cursor->timer_ms = due_ms;
@@ -233,10 +241,14 @@ static void cursor_timer(struct core *core, struct core_timer *timer)
     struct share_cursor *cursor = CONTAINER_OF(timer, struct share_cursor, timer);
     int64_t now_ms = share_coordinator_now_ms(cursor->group->shares);
     cursor->timer_ms = CURSOR_NEVER_MS;
+    share_dead_letter_refresh(cursor);
     bool is_changed = share_cursor_expire(&cursor->cursor, now_ms);
     share_cursor_settle(cursor);
-    if (!is_changed)
+    if (!is_changed && !share_dead_letter_is_due(cursor)) {
+        if (list_empty(&cursor->group->sessions))
+            share_coordinator_tidy(cursor->group);
         return;
+    }
     share_cursor_write(cursor, NULL);
     share_cursor_wake(cursor);
 }
@@ -295,6 +307,8 @@ void share_cursor_written(struct share_cursor *cursor, enum err err)
     if (cursor->is_dirty)
         cursor_send(cursor);
     if (err)
+        share_cursor_settle(cursor);
+    if (err)
         share_cursor_fail(cursor, err);
     else if (is_first && !list_empty(&cursor->waiters))
         share_cursor_wake(cursor);
@@ -349,6 +363,7 @@ static void cursor_send(struct share_cursor *cursor)
     struct shares *shares = cursor->group->shares;
     cursor->is_dirty = false;
     cursor->is_writing = true;
+    share_dead_letter_prepare(cursor);
     list_splice_back(&cursor->sent, &cursor->answers);
     if (shares->is_member) {
         share_remote_write(cursor);

@@ -258,7 +258,9 @@ static void part_done(struct broker_call *read_call)
             broker_read_release(read);
         err = ERR_BUSY;
     } else if (err == ERR_OUT_OF_RANGE && read->offset < read->log_start) {
-        err = share_cursor_trim(&cursor->cursor, read->log_start);
+        err = share_cursor_archiving_count(&cursor->cursor) > 0 /* those keep their dead letters */
+                  ? share_cursor_kill(&cursor->cursor, read->offset, read->log_start)
+                  : share_cursor_trim(&cursor->cursor, read->log_start);
         is_again = !err;
     } else if (err == ERR_OUT_OF_RANGE) {
         err = ERR_OK; /* it was set beyond the end, which will come there */

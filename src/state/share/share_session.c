@@ -90,6 +90,8 @@ void share_session_end(struct share_group *group, struct share_session *session)
         return;
     list_for_each_safe (node, following, &group->cursors) {
         struct share_cursor *cursor = LIST_ENTRY(node, struct share_cursor, node);
+        if (cursor->cursor.run_count > 0)
+            share_dead_letter_refresh(cursor);
         if (!share_cursor_release(&cursor->cursor, owner))
             continue;
         share_cursor_write(cursor, NULL);

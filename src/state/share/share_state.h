@@ -33,7 +33,8 @@ struct share_cursor {
     struct broker_offset_find find;
     int32_t state_epoch;
     int32_t snapshot_epoch;
-    struct share_remote *remote; /* in a cluster, once its state was requested */
+    struct share_remote *remote;   /* in a cluster, once its state was requested */
+    struct share_letters *letters; /* the dead letters that are being written; NULL: none */
     /* writing: one record at a time, with the current state */
     bool is_dirty;
     bool is_writing;
@@ -109,6 +110,7 @@ struct shares {
     /* this node is in a cluster, so the share coordinator stores the cursors' state instead of
      * `log` */
     bool is_member;
+    bool is_draining;
     struct broker_topic_listener topic_listener;
     struct budget *budget;
     struct map by_id;
@@ -183,7 +185,7 @@ void share_cursor_start(struct share_cursor *cursor, const struct group_settings
 void share_cursor_write(struct share_cursor *cursor, struct share_wait *wait);
 /* Records may be available: all waiting calls retry. */
 void share_cursor_wake(struct share_cursor *cursor);
-/* Call after locks were taken or released. */
+/* Call after locks were taken or released, and after the state was loaded. */
 void share_cursor_settle(struct share_cursor *cursor);
 /* While calls wait or sessions rest at the cursor's end: watches for new records. */
 void share_cursor_watch(struct share_cursor *cursor);
@@ -275,6 +277,45 @@ void share_state_coordinator_trim(struct share_state_partition *partition);
  * are durable. */
 void share_acknowledge_apply(struct share_call *call, struct share_group *group,
                              struct share_call_part *part);
+
+/* --- dead_letter.c --- */
+/* Whether a group with these settings has dead letters. */
+bool share_dead_letter_is_on(const struct core *core, const struct group_settings *settings);
+/* Updates cursor.has_dead_letters from the group's settings. */
+void share_dead_letter_refresh(struct share_cursor *cursor);
+/* Whether the cursor has dead letters that only a write of its state will start. */
+bool share_dead_letter_is_due(const struct share_cursor *cursor);
+/* Call before each write of the state. The dead letters that it names follow when it is durable. */
+void share_dead_letter_prepare(struct share_cursor *cursor);
+void share_dead_letter_free(struct share_cursor *cursor);
+
+/* --- dead_letter_batch.c --- */
+struct share_letter_run {
+    int64_t first;
+    int64_t next;
+    int16_t count;
+    bool is_rejected;
+};
+
+/* The description of one batch of dead letters. */
+struct share_letter_batch {
+    struct slice topic; /* the names within the account */
+    struct slice group;
+    int32_t partition;
+    int64_t timestamp_ms;
+    size_t size_max;
+    const struct share_letter_run *runs; /* ascending; at least one */
+    size_t run_count;
+    const struct store_read *records; /* the records to copy, in memory; may be NULL */
+    int64_t limit;                    /* the batch ends before it; above the first offset */
+    /* out */
+    struct build build; /* the caller frees it */
+    int64_t next;       /* the batch has the offsets of the runs before it */
+    int64_t bare_count; /* of letters that lack their record although records was given */
+};
+/* Builds a batch with the first dead letters. Any thread. Errors: ERR_NO_MEMORY, and ERR_TOO_LARGE
+ * if not even the headers of one fit. */
+NODISCARD enum err share_dead_letter_batch_build(struct share_letter_batch *batch);
 
 /* --- share_fetch.c --- */
 /* Call when all acknowledgements of the call are durable. Fetches records, or ends the call. */
