@@ -273,6 +273,15 @@ class NextGroupsTest(case.ServerCase):
         self.settle([two])
         self.assertEqual(two.count(), 4)
 
+    def test_a_static_member_keeps_its_place_in_a_full_group(self):
+        client, topic = self.client(), self.make_topic()
+        members = [Member(client, topic, f"m{i}", [topic], instance=f"i{i}") for i in range(12)]
+        self.assertEqual({self.first(member.join)["code"] for member in members}, {0})
+        self.assertEqual(members[0].leave(-2)["code"], 0)
+        for instance, code in (("other", GROUP_FULL), ("i0", 0)):
+            answer = Member(client, topic, "new", [topic], instance=instance).join()
+            self.assertEqual(answer["code"], code)
+
     def test_range_cuts_in_order(self):
         client, topic, other = self.client(), self.make_topic(5), self.make_topic(5)
         members = [Member(client, topic, f"m{i}", [topic, other], assignor="range")

@@ -265,12 +265,15 @@ void membership_classic_join(struct group *group, struct group_join *join)
     join->protocol_name = SLICE_NULL;
     join->protocol_type_out = SLICE_NULL;
     struct group_member *member = membership_member_find(group, join->member_id);
+    const struct group_member *replaced = join->member_id.size == 0 && join->instance_id.data
+                                              ? map_get(&group->instances, join->instance_id)
+                                              : NULL;
     if (join->session_timeout_ms < group->env->session_ms_min ||
         join->session_timeout_ms > group->env->session_ms_max) {
         join_refuse(group, join, ERR_SESSION_TIMEOUT);
     } else if (group->state == GROUP_DEAD) {
         join_refuse(group, join, ERR_CLOSED);
-    } else if (!join_is_welcome(group, member)) {
+    } else if (!join_is_welcome(group, replaced ? replaced : member)) {
         if (member) { /* the group has shrunk by a smaller limit */
             membership_member_remove(group, member);
             membership_rebalance_check(group);

@@ -583,6 +583,7 @@ static void test_static_member_keeps_its_assignment(void **state)
 {
     struct world *world = calloc(1, sizeof(*world));
     world_init(world, 1);
+    world->env.size_max = 1; /* it also keeps its place in a full group */
     world->clients[0].is_static = true;
     client_join(world, 0);
     make_stable(world, 1);

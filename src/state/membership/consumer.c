@@ -418,8 +418,9 @@ static enum err heartbeat(struct group_consumer *group, struct group_beat *beat,
                           const struct group_parts *owned)
 {
     struct consumer_member *member = NULL;
-    bool is_full = group->members.count >= (size_t)group->env->size_max &&
-                   !membership_consumer_member_find(group, beat->member_id);
+    bool has_place = membership_consumer_member_find(group, beat->member_id) ||
+                     (beat->instance_id.data && map_get(&group->instances, beat->instance_id));
+    bool is_full = !has_place && group->members.count >= (size_t)group->env->size_max;
     enum err err = is_full ? ERR_GROUP_FULL : member_look_up(group, beat, owned, &member);
     if (!err)
         err = regex_check(group, member, beat);
