@@ -20,6 +20,8 @@ WORKER = pathlib.Path(__file__).resolve().parent.parent / "lib" / "transform.py"
 class TransactionsCase(case.ServerCase):
     """What the tests share."""
 
+    config = "kafka { transaction.abort.timed.out.transaction.cleanup.interval.ms: 100 }"
+
     def producer(self, name, **more):
         settings = {key.replace("_", "."): value for key, value in more.items()}
         producer = confluent_kafka.Producer({

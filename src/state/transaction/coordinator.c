@@ -66,6 +66,14 @@ struct transaction_ids *transaction_coordinator(struct core *core)
     return transactions;
 }
 
+int64_t transaction_coordinator_abort_ms(const struct transaction_ids *transactions,
+                                         int64_t left_ms)
+{
+    int64_t interval_ms = broker_settings_now(transactions->core)->transaction_abort_interval_ms;
+    int64_t due_ms = transaction_coordinator_now_ms(transactions) + left_ms;
+    return due_ms + interval_ms - (due_ms - transactions->opened_ms) % interval_ms;
+}
+
 /* Starts loading, so that transactions interrupted by the last shutdown are finished. */
 static enum err part_open(struct core *core)
 {
@@ -73,6 +81,7 @@ static enum err part_open(struct core *core)
     if (!transactions)
         return ERR_NO_MEMORY;
     transactions->core = core;
+    transactions->opened_ms = transaction_coordinator_now_ms(transactions);
     transactions->limbo.transactions = transactions;
     list_init(&transactions->limbo.entries);
     map_init(&transactions->by_id, core_random(core));

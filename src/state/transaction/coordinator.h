@@ -36,7 +36,7 @@ struct transaction_entry {
     struct list node;
     struct core_timer timer;
     int64_t timer_ms;  /* TRANSACTION_NEVER_MS: not set */
-    int64_t abort_ms;  /* monotonic: timeout of the ongoing transaction */
+    int64_t abort_ms;  /* monotonic: when the ongoing transaction is aborted */
     int64_t retry_ms;  /* TRANSACTION_NEVER_MS: no retry due */
     unsigned failures; /* since the last success */
     struct list parked;
@@ -56,6 +56,7 @@ struct transaction_ids {
     struct core *core;
     struct map by_id;
     struct statelog log;
+    int64_t opened_ms; /* monotonic */
     /* At start all partitions are loaded one by one, to finish decided transactions. */
     bool is_starting;
     bool is_draining;                   /* the server is stopping */
@@ -72,6 +73,10 @@ enum statelog_entry_result
 transaction_coordinator_enter(struct core *core, struct broker_call *call, struct slice id,
                               bool create, struct transaction_partition **out_partition);
 int64_t transaction_coordinator_now_ms(const struct transaction_ids *transactions);
+/* When to abort a transaction that has left_ms until its timeout: at the first check after that.
+ * Kafka checks periodically, and applications with short timeouts depend on the delay. */
+int64_t transaction_coordinator_abort_ms(const struct transaction_ids *transactions,
+                                         int64_t left_ms);
 
 /* --- transaction.c --- */
 /* Implements group_above.check. */

@@ -52,7 +52,7 @@ static void entry_begin(struct transaction_entry *entry)
     const struct transaction_value *now = &entry->transaction.now;
     int64_t passed_ms = core_wall_ms(transactions->core) - now->start_ms;
     int64_t left_ms = now->timeout_ms - MAX(MIN(passed_ms, (int64_t)now->timeout_ms), 0);
-    entry->abort_ms = transaction_coordinator_now_ms(transactions) + left_ms;
+    entry->abort_ms = transaction_coordinator_abort_ms(transactions, left_ms);
     transaction_entry_settle(entry);
 }
 

@@ -493,6 +493,7 @@ static void model_run(unsigned core_count, uint64_t seed, unsigned steps)
     m->f = fixture_groups_new(core_count, &m->clock);
     fixture_stop(m->f);
     m->f->settings.transaction_state_log_num_partitions = 2;
+    m->f->settings.transaction_abort_interval_ms = 500;
     fixture_start(m->f);
     for (unsigned id = 0; id < IDS_MAX; id++)
         m->offsets[id] = -1;

@@ -350,6 +350,26 @@ static void what_cannot_be_written_waits(void **state)
     fixture_free(f);
 }
 
+/* The checks are 10 s apart and begin with the start, so the first after 65 s is at 70 s. */
+static void a_late_transaction_lives_until_the_next_check(void **state)
+{
+    char text[32];
+    struct group_clock clock;
+    struct transaction_call producer;
+    struct fixture *f = new_with(state, &clock);
+    assert_int_equal(claim(f, &producer), ERR_OK);
+    group_clock_pass(&clock, f, 5000);
+    assert_int_equal(add(f, &producer, 0, false), ERR_OK);
+    group_clock_pass(&clock, f, 64000);
+    assert_int_equal(add(f, &producer, 1, false), ERR_OK);
+    describe(f, text);
+    assert_string_equal(text, "Ongoing");
+    group_clock_pass(&clock, f, 1000);
+    assert_int_equal(end(f, &producer, true), ERR_FENCED);
+    await_state(f, &clock, "CompleteAbort");
+    fixture_free(f);
+}
+
 int main(void)
 {
     static unsigned one = 1, three = 3;
@@ -359,9 +379,13 @@ int main(void)
 #test " (3 cores)", test, NULL, NULL, &three                                               \
     }
     const struct CMUnitTest tests[] = {
-        ON_CORES(what_nobody_uses_is_forgotten), ON_CORES(markers_are_tried_until_they_are_there),
-        ON_CORES(timeouts_have_a_range),         ON_CORES(adds_that_come_together_are_one_write),
-        ON_CORES(what_cannot_be_written_waits),  ON_CORES(an_end_is_answered_when_readers_see_it),
+        ON_CORES(what_nobody_uses_is_forgotten),
+        ON_CORES(markers_are_tried_until_they_are_there),
+        ON_CORES(timeouts_have_a_range),
+        ON_CORES(adds_that_come_together_are_one_write),
+        ON_CORES(what_cannot_be_written_waits),
+        ON_CORES(an_end_is_answered_when_readers_see_it),
+        ON_CORES(a_late_transaction_lives_until_the_next_check),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,8 +45,8 @@ static void write_applied(struct transaction_write *write, enum err err)
     else if (!err)
         entry->failures = 0;
     if (transaction->now.state == TRANSACTION_ONGOING && before != TRANSACTION_ONGOING)
-        entry->abort_ms = transaction_coordinator_now_ms(entry->partition->transactions) +
-                          transaction->now.timeout_ms;
+        entry->abort_ms = transaction_coordinator_abort_ms(entry->partition->transactions,
+                                                           transaction->now.timeout_ms);
 }
 
 static void write_finish(struct transaction_write *write, enum err err)

@@ -121,8 +121,9 @@ void logs_create(struct sim *sim)
 {
     if (sim->site.cluster_count == 0 || sim_dice(sim, 4) == 0)
         topics_write(sim);
-    if (sim->kafka_block.size > 0)
-        sim_configure(sim, "kafka { %s }\n", sim->kafka_block.data);
+    text_add_text(&sim->kafka_block,
+                  "transaction.abort.timed.out.transaction.cleanup.interval.ms: 500\n");
+    sim_configure(sim, "kafka { %s }\n", sim->kafka_block.data);
     if (sim->site.cluster_count > 0)
         sim_await(sim, registry_lack, NULL);
     for (unsigned i = 0; log_at(sim, i); i++) {
