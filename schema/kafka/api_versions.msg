@@ -1,10 +1,12 @@
 # Which requests and versions a broker answers; the response header stays version 0 for ever.
 
-api ApiVersions key=18 versions=0-4 flexible=3 response_header=0
+api ApiVersions key=18 versions=0-5 flexible=3 response_header=0
 
 request
   client_software_name     string  3+
   client_software_version  string  3+
+  cluster_id               string  5+  null
+  node_id                  int32  5+  default=-1
 
 response
   error_code                int16

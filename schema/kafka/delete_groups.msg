@@ -1,6 +1,6 @@
 # Deletes empty groups.
 
-api DeleteGroups key=42 versions=0-2 flexible=2
+api DeleteGroups key=42 versions=0-3 flexible=2
 
 request
   groups_names  []string
@@ -10,3 +10,4 @@ response
   results           []result  echo=groups_names
     group_id        string  echo
     error_code      int16
+    error_message   string  3+  null

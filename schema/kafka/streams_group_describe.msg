@@ -1,10 +1,11 @@
 # The state, topology and members of groups of Kafka Streams.
 
-api StreamsGroupDescribe key=89 versions=0 flexible=0
+api StreamsGroupDescribe key=89 versions=0-1 flexible=0
 
 request
   group_ids                      []string
   include_authorized_operations  bool
+  include_topology_description   bool  1+
 
 response
   struct task_ids
@@ -22,6 +23,13 @@ response
     partitions          int32
     replication_factor  int16
     topic_configs       []key_value
+  struct node
+    name           string  is=none
+    node_type      int8
+    source_topics  []string
+    sink_topic     string  null  is=topic
+    stores         []string  is=none
+    successors     []string  is=none
   struct task_offset
     subtopology_id                 string
     partition                      int32
@@ -61,3 +69,12 @@ response
       target_assignment            assignment
       is_classic                   bool
     authorized_operations          int32  default=-2147483648
+    topology_description           description  1+  null
+      subtopologies                []described_subtopology
+        subtopology_id             string
+        nodes                      []node
+      global_stores                []global_store
+        source                     node
+        processor                  node
+    topology_description_status    int8  1+
+    assignor_name                  string  1+  null

@@ -1,6 +1,6 @@
 # Joins, keeps alive and leaves a group of Kafka Streams whose tasks the broker assigns (KIP-1071).
 
-api StreamsGroupHeartbeat key=88 versions=0 flexible=0
+api StreamsGroupHeartbeat key=88 versions=0-1 flexible=0
 
 request
   struct task_ids
@@ -63,14 +63,16 @@ response
   member_id                    string
   member_epoch                 int32
   heartbeat_interval_ms        int32
-  acceptable_recovery_lag      int32
+  legacy_recovery_lag          int32  0
   task_offset_interval_ms      int32
+  acceptable_recovery_lag      int64  1+  default=-1
   status                       []status  null
     status_code                int8
     status_detail              string
   active_tasks                 []task_ids  null
   standby_tasks                []task_ids  null
   warmup_tasks                 []task_ids  null
+  topology_description_required  bool  1+
   endpoint_information_epoch   int32
   partitions_by_user_endpoint  []endpoint_partitions  null
     user_endpoint              endpoint

@@ -1,6 +1,6 @@
-# Commits consumer offsets inside a transaction.
+# Commits consumer offsets inside a transaction; topics go by id from version 6 on.
 
-api TxnOffsetCommit key=28 versions=0-5 flexible=3
+api TxnOffsetCommit key=28 versions=0-6 flexible=3
 
 request
   transactional_id            string
@@ -11,7 +11,8 @@ request
   member_id                   string  3+
   group_instance_id           string  3+  null
   topics                      []topic
-    name                      string  is=topic
+    name                      string  0-5  is=topic
+    topic_id                  uuid  6+
     partitions                []partition
       partition_index         int32
       committed_offset        int64
@@ -21,7 +22,8 @@ request
 response
   throttle_time_ms     int32
   topics               []topic  echo
-    name               string  echo  is=topic
+    name               string  0-5  echo  is=topic
+    topic_id           uuid  6+  echo
     partitions         []partition  echo
       partition_index  int32  echo
       error_code       int16

@@ -37,6 +37,7 @@ static const char *const config_words[] = {
     "range,uniform",
     "read_committed",
     "read_uncommitted",
+    "sticky",
     "uniform",
     "uniform,range",
     "upgrade",
@@ -220,7 +221,7 @@ static enum err config_list_add(const struct config_rule *rule, struct slice par
         struct slice part = config_list_next(&parts);
         enum err err = ERR_INVALID;
         if (part.size > 0)
-            err = config_text(rule, part, &word, diag);
+            err = rule->type == CONFIG_TYPE_KEYS ? ERR_OK : config_text(rule, part, &word, diag);
         else
             diag_set(diag, "%s: the list has an empty entry", rule->name);
         if (err)
@@ -243,8 +244,21 @@ static enum err config_reset(const struct config_rule *rule, struct slice text, 
     return ERR_INVALID;
 }
 
-/* The parts of list and more, each once, but for those of less. Each list that a setting can have
- * is a word of its table. */
+static enum err config_keys(const struct config_rule *rule, struct slice text, char *field,
+                            struct diag *diag)
+{
+    if (text.size >= CONFIG_KEYS_SIZE || !text_is_utf8(text) ||
+        (text.size > 0 && memchr(text.data, 0, text.size))) {
+        diag_set(diag, "%s: not valid text, or longer than %d bytes", rule->name,
+                 CONFIG_KEYS_SIZE - 1);
+        return ERR_INVALID;
+    }
+    *slice_put((uint8_t *)field, text) = 0;
+    return ERR_OK;
+}
+
+/* The parts of list and more, each once, but for those of less. Each value that a LIST can have is
+ * a word of its table. */
 static enum err config_list_make(const struct config_rule *rule, const struct list_change *change,
                                  void *field, struct diag *diag)
 {
@@ -256,7 +270,8 @@ static enum err config_list_make(const struct config_rule *rule, const struct li
     if (!err && made.failed)
         err = ERR_NO_MEMORY;
     if (!err)
-        err = config_text(rule, text_slice(&made), field, diag);
+        err = rule->type == CONFIG_TYPE_KEYS ? config_keys(rule, text_slice(&made), field, diag)
+                                             : config_text(rule, text_slice(&made), field, diag);
     text_deinit(&made);
     return err;
 }
@@ -284,6 +299,7 @@ enum err broker_config_parse(const struct config_rule *rule, struct slice text, 
     case CONFIG_TYPE_LONG:
         return config_number(rule, text, field, diag);
     case CONFIG_TYPE_LIST:
+    case CONFIG_TYPE_KEYS:
         return config_list_make(rule, &(struct list_change){.more = text}, field, diag);
     case CONFIG_TYPE_TEXT:
         return config_text(rule, text, field, diag);
@@ -324,6 +340,8 @@ const char *broker_config_text(const struct config_rule *rule, const void *objec
     switch (rule->type) {
     case CONFIG_TYPE_BOOL:
         return *(const bool *)field ? "true" : "false";
+    case CONFIG_TYPE_KEYS:
+        return field;
     case CONFIG_TYPE_INT:
         (void)snprintf(buffer, CONFIG_VALUE_SIZE, "%" PRId32, *(const int32_t *)field);
         return buffer;
@@ -346,6 +364,8 @@ static size_t config_size(const struct config_rule *rule)
     switch (rule->type) {
     case CONFIG_TYPE_BOOL:
         return sizeof(bool);
+    case CONFIG_TYPE_KEYS:
+        return CONFIG_KEYS_SIZE;
     case CONFIG_TYPE_INT:
         return sizeof(int32_t);
     case CONFIG_TYPE_LONG:
@@ -385,7 +405,7 @@ static enum err config_list_change(struct config_layer *layer, const struct conf
     config_set bit = (config_set)1 << (rule - layer->rules.rules);
     const void *now = *layer->set & bit ? layer->values : layer->effective;
     char buffer[CONFIG_VALUE_SIZE];
-    if (rule->type != CONFIG_TYPE_LIST) {
+    if (rule->type != CONFIG_TYPE_LIST && rule->type != CONFIG_TYPE_KEYS) {
         diag_set(diag, "%s is not a list: append and subtract are not possible", rule->name);
         return ERR_INVALID;
     }
@@ -394,15 +414,20 @@ static enum err config_list_change(struct config_layer *layer, const struct conf
         return ERR_INVALID;
     }
     struct list_change list = {.list = slice_text(broker_config_text(rule, now, buffer))};
-    const char *made;
+    struct config_rule alone = *rule;
+    union {
+        const char *word;
+        char keys[CONFIG_KEYS_SIZE];
+    } made;
+    alone.offset = 0;
     if (change->op == BROKER_SETTING_APPEND)
         list.more = change->value;
     else
         list.less = change->value;
     enum err err = config_list_make(rule, &list, &made, diag);
-    if (err || slice_equal_text(list.list, made))
+    if (err || slice_equal_text(list.list, broker_config_text(&alone, &made, buffer)))
         return err;
-    *(const char **)((char *)layer->values + rule->offset) = made;
+    broker_config_copy(rule, layer->values, &made, 0);
     *layer->set |= bit;
     return ERR_OK;
 }
@@ -420,8 +445,12 @@ enum err broker_config_change(struct config_layer *layer,
     if (!rule && change->op == BROKER_SETTING_DELETE)
         return ERR_OK; /* it is not set, as Kafka sees it */
     if (!rule) {
-        diag_set(diag, "%.*s: this setting is unknown or not implemented",
-                 (int)MIN(change->name.size, 249), (const char *)change->name.data);
+        int shown = (int)MIN(change->name.size, 249);
+        const char *name = (const char *)change->name.data;
+        if (layer->scope)
+            diag_set(diag, "Unknown %s config name: %.*s", layer->scope, shown, name);
+        else
+            diag_set(diag, "%.*s: this setting is unknown or not implemented", shown, name);
         return ERR_INVALID;
     }
     if (layer->dynamic_only && !rule->dynamic) {

@@ -39,7 +39,8 @@ struct config_layer {
     void *values;
     const void *effective; /* base for list changes where the layer has no value */
     struct broker_ignored_config *
-        *ignored; /* the layer's settings without effect; NULL: the table has none */
+        *ignored;      /* the layer's settings without effect; NULL: the table has none */
+    const char *scope; /* "topic" or "group", for Kafka's message about an unknown name */
     bool dynamic_only;
     bool is_fixed; /* out: a change named a setting that is not dynamic */
 };

@@ -5,11 +5,13 @@
 #include "broker/state.h"
 
 #define RECODE_COUNT_MAX 4                  /* at work for one core */
+#define RECORD_SIZE_ANY  2147483639         /* the default of max.decompressed.message.bytes */
 #define RECODE_SIZE_MAX  ((size_t)64 << 20) /* of the records, decompressed */
 
 /* What has to be done with a batch. */
 struct recode_plan {
     struct broker_record_rules rules;
+    int32_t record_size_max;
     bool want_look;  /* at the records */
     bool want_codec; /* in: another one */
 };
@@ -42,11 +44,31 @@ static size_t unpacked_size_max(const struct broker_recode *recode)
     return stays_plain ? MIN(recode->out.size_max, RECODE_SIZE_MAX) : RECODE_SIZE_MAX;
 }
 
+/* As in Kafka, the limit applies to what follows a record's length prefix. */
+static enum err sizes_check(struct broker_recode *recode, struct slice records)
+{
+    struct record record;
+    while (record_next(&records, &record) == ERR_OK) {
+        size_t size = record.whole.size;
+        for (const uint8_t *at = record.whole.data; *at & 0x80; at++)
+            size--;
+        if (size - 1 <= (size_t)recode->plan.record_size_max)
+            continue;
+        diag_set(&recode->append->call.diag,
+                 "a decompressed record has %zu bytes, max.decompressed.message.bytes is %d",
+                 size - 1, recode->plan.record_size_max);
+        return ERR_RECORD_INVALID;
+    }
+    return ERR_OK;
+}
+
 /* diag is set where the records themselves are to blame. */
 static enum err recode_records(struct broker_recode *recode, struct slice records)
 {
     struct batch_header *header = &recode->header;
     enum err err = batch_check_records(header, records);
+    if (err == ERR_OK && recode->plan.record_size_max < RECORD_SIZE_ANY)
+        err = sizes_check(recode, records);
     if (err == ERR_OK && recode->plan.want_look)
         err = broker_append_validate(&recode->plan.rules, header, records, &recode->verdict,
                                      &recode->append->call.diag);
@@ -160,7 +182,7 @@ static void queue_advance(struct core *core, struct recode_queue *queue)
 static enum err recode_explain(const struct broker_recode *recode, enum err err)
 {
     struct diag *diag = &recode->append->call.diag;
-    if (recode->verdict.faults)
+    if (diag->text[0])
         return err;
     if (err == ERR_TOO_LARGE) {
         diag_set(diag,
@@ -214,8 +236,12 @@ static bool recode_plan(struct core *core, const struct broker_append *append,
         return false;
     broker_append_rules(core, append, &out->rules);
     out->want_codec = settings->recode && codec != settings->codec;
-    out->want_look =
-        codec != BATCH_CODEC_NONE && (out->rules.want_keys || !is_believed(append, &out->rules));
+    out->record_size_max = codec == BATCH_CODEC_NONE
+                               ? RECORD_SIZE_ANY
+                               : settings->config.max_decompressed_message_bytes;
+    out->want_look = codec != BATCH_CODEC_NONE &&
+                     (out->rules.want_keys || out->record_size_max < RECORD_SIZE_ANY ||
+                      !is_believed(append, &out->rules));
     return out->want_codec || out->want_look;
 }
 

@@ -56,7 +56,7 @@ static const struct limited limited_settings[] = {
 #define GROUP_LIMITED(field, text, same, low, high, min, doc)                                      \
     {offsetof(struct broker_settings, same), offsetof(struct broker_settings, low),                \
      offsetof(struct broker_settings, high)},
-#define GROUP_SAME(field, text, same, min, max, doc)
+#define GROUP_SAME(kind, field, text, same, min, max, doc)
 #define GROUP_OWN(kind, field, text, value, min, max, doc)
 #include "broker/group_settings.def"
 #undef GROUP_LIMITED
@@ -117,6 +117,13 @@ enum err broker_settings_check(const struct broker_settings *settings, struct di
              settings->group_streams_max_standby_replicas,
          "group.streams.num.standby.replicas must be less than or equal to "
          "group.streams.max.standby.replicas"},
+        {settings->group_streams_num_warmup_replicas > settings->group_streams_max_warmup_replicas,
+         "group.streams.num.warmup.replicas must be less than or equal to "
+         "group.streams.max.warmup.replicas"},
+        {settings->group_streams_task_offset_interval_ms <
+             settings->group_streams_min_task_offset_interval_ms,
+         "group.streams.task.offset.interval.ms must be greater than or equal to "
+         "group.streams.min.task.offset.interval.ms"},
     };
     for (size_t i = 0; i < COUNT_OF(misfits); i++) {
         if (!misfits[i].is_there)
@@ -331,6 +338,17 @@ static unsigned settings_index_of(size_t offset)
     return 0;
 }
 
+/* Kafka has no default under these names: it derives one from a setting in other units. */
+static bool has_listed_default(const char *name)
+{
+    static const char *const derived[] = {"log.retention.ms", "log.roll.ms", "log.roll.jitter.ms",
+                                          "log.flush.interval.ms"};
+    for (size_t i = 0; i < COUNT_OF(derived); i++)
+        if (strcmp(name, derived[i]) == 0)
+            return false;
+    return true;
+}
+
 void broker_settings_synonyms(struct core *core, const struct config_own *own, config_entry_fn fn,
                               void *arg)
 {
@@ -351,5 +369,6 @@ void broker_settings_synonyms(struct core *core, const struct config_own *own, c
     d.entry.source = d.entry.synonyms[0].source;
     d.entry.type = rule->type;
     d.entry.doc = rule->doc;
+    d.entry.synonym_count -= !has_listed_default(d.entry.synonyms[d.entry.synonym_count - 1].name);
     fn(arg, &d.entry);
 }

@@ -1,6 +1,7 @@
 // Tests of settings: tables, limits, what is refused, layers of the broker, what topics make of it.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/broker_fixture.h"
+#include "broker/ignored_config.h"
 
 static enum err alter(struct fixture *f, struct broker_settings_alter *ask)
 {
@@ -130,9 +131,9 @@ struct said {
 static void said_entry(void *arg, const struct config_entry *entry)
 {
     struct said *said = arg;
-    const struct config_synonym *last = &entry->synonyms[entry->synonym_count - 1];
+    const struct config_synonym *last = &entry->synonyms[MAX(entry->synonym_count, 1u) - 1];
     said->entries++;
-    CHECK(entry->doc && entry->synonym_count > 0 && last->source == CONFIG_SOURCE_DEFAULT);
+    CHECK(entry->doc);
     if (strcmp(entry->name, said->name) != 0)
         return;
     strncpy(said->value, entry->value, sizeof(said->value) - 1);
@@ -174,14 +175,16 @@ static void topics_follow_the_brokers_settings(void **state)
     struct said said = describe(f, 1, "retention.ms", false);
     assert_string_equal(said.value, "5000");
     assert_int_equal(said.source, CONFIG_SOURCE_DEFAULT_BROKER_DYNAMIC);
-    assert_string_equal(said.last_value, "604800000");
+    assert_string_equal(said.last_value, "5000"); /* Kafka has no default of this name */
     assert_string_equal(said.synonym, "log.retention.ms");
-    assert_int_equal(said.entries, broker_topic_config_rules().count + 7);
+    assert_string_equal(describe(f, 1, "segment.bytes", false).last_value, "1073741824");
+    assert_int_equal(said.entries, broker_topic_config_rules().count + 1 +
+                                       broker_ignored_config_rules(true).count);
     assert_int_equal(alter_one(f, &broker, "log.retention.ms", "6000"), ERR_OK);
     said = describe(f, 2, "retention.ms", false);
     assert_string_equal(said.value, "6000");
     assert_int_equal(said.source, CONFIG_SOURCE_BROKER_DYNAMIC);
-    assert_int_equal(said.synonym_count, 3);
+    assert_int_equal(said.synonym_count, 2);
     const struct broker_topic *topic = fixture_find(f, 2, "t");
     assert_int_equal(topic->config->retention_ms, 6000);
     assert_int_equal(topic->partitions[1]->log->config->retention_ms, 6000);

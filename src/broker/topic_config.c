@@ -177,6 +177,7 @@ enum err broker_topic_config_change(struct topic_settings *settings,
         .set = &settings->set,
         .values = &settings->config,
         .effective = &settings->config,
+        .scope = "topic",
     };
     if (slice_equal_text(change->name, BROKER_BINDING_NAME))
         return broker_binding_change(&settings->binding, change, diag);

@@ -32,6 +32,7 @@ enum config_type {
     CONFIG_TYPE_INT,
     CONFIG_TYPE_LONG,
     CONFIG_TYPE_DOUBLE,
+    CONFIG_TYPE_KEYS, /* a list of any words, in an array of CONFIG_KEYS_SIZE bytes */
     CONFIG_TYPE_TEXT,
     CONFIG_TYPE_LIST,
     CONFIG_TYPE_RESET, /* earliest, latest, by_duration:P...; see BROKER_RESET_LATEST */
@@ -43,6 +44,7 @@ enum config_type {
 #define BROKER_RESET_EARLIEST INT64_C(-2)
 
 #define CONFIG_SYNONYMS_MAX 5
+#define CONFIG_KEYS_SIZE    256
 
 struct config_synonym {
     const char *name;
@@ -59,7 +61,7 @@ struct config_entry {
     bool read_only;
     bool sensitive;
     const char *doc;
-    /* Every source with a value, the effective one first, the default last. */
+    /* Every source with a value, the effective one first. A default is last, if Kafka lists one. */
     struct config_synonym synonyms[CONFIG_SYNONYMS_MAX];
     unsigned synonym_count;
 };

@@ -1,4 +1,4 @@
-// ApiVersions: what is answered here, and in which versions. KIP-35, KIP-511, KIP-584.
+// ApiVersions: what is answered here, and in which versions. KIP-35, KIP-511, KIP-584, KIP-1242.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/wire/kafka_api_versions.h"
 
@@ -121,9 +121,29 @@ static unsigned fetcher_core(const struct kafka_request *request)
     return (unsigned)(number % reactor_core_count(core_reactor(request->core)));
 }
 
+/* Whether the client expects another node at this address. A member that has no metadata yet
+ * compares only its node id. */
+static bool is_misrouted(const struct kafka_request *request, const struct versions *state)
+{
+    struct slice expected = state->asked.cluster_id, here = state->listing.data.cluster_id;
+    return expected.data && (state->asked.node_id != broker_node_id(broker_of(request->core)) ||
+                             (here.data && !slice_equal(expected, here)));
+}
+
+static bool is_valid(const struct kafka_api_versions_request *asked, int16_t version)
+{
+    return version < 3 || (software_text_ok(asked->client_software_name) &&
+                           software_text_ok(asked->client_software_version) &&
+                           !asked->cluster_id.data == (asked->node_id == -1));
+}
+
 static void api_versions_answer(struct kafka_request *request)
 {
     struct versions *state = request->state;
+    if (!state->response.error_code && is_misrouted(request, state)) {
+        kafka_api_versions_response_init(&state->response);
+        state->response.error_code = KAFKA_REBOOTSTRAP_REQUIRED;
+    }
     if (!state->response.error_code && request->version >= 3 && request->conn) {
         struct kafka_software *software = kafka_conn_software(request->conn);
         software_keep(software->name, state->asked.client_software_name);
@@ -151,8 +171,7 @@ void kafka_api_versions_handle(struct kafka_request *request)
     }
     if (!kafka_request_decode(request, &kafka_api_versions_request_codec, &state->asked))
         return;
-    if (request->version >= 3 && (!software_text_ok(state->asked.client_software_name) ||
-                                  !software_text_ok(state->asked.client_software_version))) {
+    if (!is_valid(&state->asked, request->version)) {
         response->error_code = KAFKA_INVALID_REQUEST;
         api_versions_answer(request);
     } else if (api_versions_fill(request, response, NULL)) {

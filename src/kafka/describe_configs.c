@@ -31,7 +31,7 @@ static int8_t type_code(enum config_type type)
     static const int8_t codes[] = {
         [CONFIG_TYPE_BOOL] = 1,   [CONFIG_TYPE_INT] = 3,  [CONFIG_TYPE_LONG] = 5,
         [CONFIG_TYPE_DOUBLE] = 6, [CONFIG_TYPE_TEXT] = 2, [CONFIG_TYPE_LIST] = 7,
-        [CONFIG_TYPE_RESET] = 2,  [CONFIG_TYPE_NAME] = 2,
+        [CONFIG_TYPE_RESET] = 2,  [CONFIG_TYPE_NAME] = 2, [CONFIG_TYPE_KEYS] = 7,
     };
     return (unsigned)type < COUNT_OF(codes) ? codes[type] : 0;
 }

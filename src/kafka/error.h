@@ -7,7 +7,7 @@
 
 enum kafka_error_limit {
     KAFKA_ERROR_CODE_MIN = -1,
-    KAFKA_ERROR_CODE_MAX = 133,
+    KAFKA_ERROR_CODE_MAX = 136,
 };
 
 /* Kafka's name of a code; NULL: the server does not use it. */

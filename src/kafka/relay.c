@@ -188,8 +188,11 @@ static void delete_groups_take(struct part *part, const void *message)
 {
     const struct kafka_delete_groups_response *response = message;
     struct kafka_delete_groups_response_result *out = part->out;
-    if (response->results_count == 1)
-        out->error_code = response->results->error_code;
+    if (response->results_count != 1)
+        return;
+    out->error_code = response->results->error_code;
+    if (response->results->error_message.data)
+        out->error_message = arena_copy(&part->request->arena, response->results->error_message);
 }
 
 /* --- descriptions ----------------------------------------------------------------------------- */

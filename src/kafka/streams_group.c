@@ -1,4 +1,4 @@
-// StreamsGroupHeartbeat and StreamsGroupDescribe. KIP-1071.
+// The heartbeats and descriptions of streams groups. KIP-1071, KIP-1331.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
@@ -7,7 +7,10 @@
 #include "kafka/handlers.h"
 #include "lib/wire/kafka_streams_group_describe.h"
 #include "lib/wire/kafka_streams_group_heartbeat.h"
+#include "lib/wire/kafka_streams_group_topology_description_update.h"
 #include "state/group/streams.h"
+
+#define DESCRIPTION_NOT_STORED 1 /* a status of a topology's description */
 
 /* --- StreamsGroupHeartbeat --- */
 
@@ -81,6 +84,10 @@ static bool heartbeat_fill(struct streams_heartbeat *beat,
     response->member_epoch = beat->member_epoch_out;
     response->heartbeat_interval_ms = beat->heartbeat_ms;
     response->endpoint_information_epoch = beat->endpoint_epoch_out;
+    if (beat->member_epoch >= 0) {
+        response->task_offset_interval_ms = beat->offset_interval_ms;
+        response->acceptable_recovery_lag = beat->recovery_lag;
+    }
     for (size_t i = 0; i < beat->status_count; i++)
         response->status[response->status_count++] =
             (struct kafka_streams_group_heartbeat_response_status){
@@ -233,6 +240,19 @@ static bool decode_tags(struct kafka_request *request, struct streams_heartbeat 
     return tags != NULL;
 }
 
+static bool decode_offsets(struct kafka_request *request, struct streams_offsets *out,
+                           const struct kafka_streams_group_heartbeat_request_task_offset *from,
+                           size_t count)
+{
+    if (!from)
+        return true;
+    out->items = kafka_request_alloc(request, count, sizeof(*out->items));
+    for (size_t i = 0; i < count && out->items; i++)
+        out->items[out->count++] =
+            (struct streams_offset){from[i].subtopology_id, from[i].partition, from[i].offset};
+    return out->items != NULL;
+}
+
 /* The whole heartbeat is denied if the caller lacks DESCRIBE on any of its topics. */
 static bool topology_is_refused(struct kafka_request *request,
                                 const struct kafka_streams_group_heartbeat_request *asked)
@@ -282,8 +302,7 @@ void kafka_streams_group_heartbeat_handle(struct kafka_request *request)
                                        .member_epoch = asked.member_epoch,
                                        .endpoint_epoch = asked.endpoint_information_epoch,
                                        .rebalance_timeout_ms = asked.rebalance_timeout_ms,
-                                       .has_offsets = asked.task_offsets != NULL,
-                                       .has_end_offsets = asked.task_end_offsets != NULL,
+                                       .knows_tag_status = request->version >= 1,
                                        .shuts_down = asked.shutdown_application,
                                        .caller = &request->caller};
     if (asked.user_endpoint)
@@ -296,6 +315,10 @@ void kafka_streams_group_heartbeat_handle(struct kafka_request *request)
                       asked.standby_tasks_count) ||
         !decode_tasks(request, &beat->owned[STREAMS_WARMUP], asked.warmup_tasks,
                       asked.warmup_tasks_count) ||
+        !decode_offsets(request, &beat->offsets[STREAMS_REACHED], asked.task_offsets,
+                        asked.task_offsets_count) ||
+        !decode_offsets(request, &beat->offsets[STREAMS_END], asked.task_end_offsets,
+                        asked.task_end_offsets_count) ||
         !decode_tags(request, beat, &asked))
         return;
     arena_init(&beat->arena, KAFKA_RESULT_SIZE_MAX);
@@ -340,6 +363,20 @@ static bool describe_assignment(struct arena *arena, const struct streams_parts_
     return out->active_tasks && out->standby_tasks && out->warmup_tasks;
 }
 
+static struct kafka_streams_group_describe_response_task_offset *
+describe_offsets(struct arena *arena, const struct streams_offsets *from, size_t *out_count)
+{
+    struct kafka_streams_group_describe_response_task_offset *out =
+        arena_alloc_array(arena, from->count, sizeof(*out));
+    for (size_t i = 0; i < from->count && out; i++)
+        out[i] = (struct kafka_streams_group_describe_response_task_offset){
+            .subtopology_id = from->items[i].subtopology,
+            .partition = from->items[i].partition,
+            .offset = from->items[i].offset};
+    *out_count = out ? from->count : 0;
+    return out;
+}
+
 static bool describe_member(struct arena *arena, const struct group_member_description *member,
                             struct kafka_streams_group_describe_response_member *out)
 {
@@ -347,6 +384,7 @@ static bool describe_member(struct arena *arena, const struct group_member_descr
     kafka_streams_group_describe_response_member_init(out);
     out->member_id = member->member_id;
     out->member_epoch = member->epoch;
+    out->instance_id = member->instance_id;
     out->rack_id = member->rack_id;
     out->client_id = member->client_id;
     out->client_host = member->client_host;
@@ -361,7 +399,12 @@ static bool describe_member(struct arena *arena, const struct group_member_descr
     }
     out->client_tags = describe_pairs(arena, from->tags, from->tag_count);
     out->client_tags_count = out->client_tags ? from->tag_count : 0;
-    return out->client_tags && describe_assignment(arena, from->assigned, &out->assignment) &&
+    out->task_offsets =
+        describe_offsets(arena, &from->offsets[STREAMS_REACHED], &out->task_offsets_count);
+    out->task_end_offsets =
+        describe_offsets(arena, &from->offsets[STREAMS_END], &out->task_end_offsets_count);
+    return out->client_tags && out->task_offsets && out->task_end_offsets &&
+           describe_assignment(arena, from->assigned, &out->assignment) &&
            describe_assignment(arena, from->target, &out->target_assignment);
 }
 
@@ -455,18 +498,51 @@ static void describe_finish(struct kafka_group_part *part, int16_t code, struct 
     out->group_state = slice_text(part->describe.state);
     out->group_epoch = part->describe.epoch;
     out->assignment_epoch = part->describe.assignment_epoch;
+    out->assignor_name = SLICE_LITERAL("sticky");
     kafka_group_describe_operations(part, &out->authorized_operations);
+}
+
+/* Leat stores no descriptions of topologies, like a Kafka broker without a plugin for them. */
+static void describe_finish_with_status(struct kafka_group_part *part, int16_t code,
+                                        struct slice message)
+{
+    struct kafka_streams_group_describe_response *response = part->response;
+    describe_finish(part, code, message);
+    if (!code)
+        response->groups[part->index].topology_description_status = DESCRIPTION_NOT_STORED;
 }
 
 void kafka_streams_group_describe_handle(struct kafka_request *request)
 {
-    static const struct kafka_group_describe_ops ops = {
-        .kind = GROUP_KIND_STREAMS,
-        .response_codec = &kafka_streams_group_describe_response_codec,
-        .fill = describe_fill,
-        .finish = describe_finish};
+    static const struct kafka_group_describe_ops ops[] = {
+        {.kind = GROUP_KIND_STREAMS,
+         .response_codec = &kafka_streams_group_describe_response_codec,
+         .fill = describe_fill,
+         .finish = describe_finish},
+        {.kind = GROUP_KIND_STREAMS,
+         .response_codec = &kafka_streams_group_describe_response_codec,
+         .fill = describe_fill,
+         .finish = describe_finish_with_status}};
     struct kafka_streams_group_describe_request asked;
     if (kafka_request_decode(request, &kafka_streams_group_describe_request_codec, &asked))
-        kafka_group_describe(request, &ops, &asked, asked.group_ids,
-                             asked.include_authorized_operations);
+        kafka_group_describe(request, &ops[asked.include_topology_description], &asked,
+                             asked.group_ids, asked.include_authorized_operations);
+}
+
+/* --- StreamsGroupTopologyDescriptionUpdate --- */
+
+/* No heartbeat of Leat asks for this request. The response is that of Kafka without a plugin. */
+void kafka_streams_group_topology_description_update_handle(struct kafka_request *request)
+{
+    const struct kafka_codec *codec =
+        &kafka_streams_group_topology_description_update_response_codec;
+    struct kafka_streams_group_topology_description_update_request asked;
+    struct kafka_streams_group_topology_description_update_response response = {
+        .error_code = KAFKA_UNSUPPORTED_VERSION,
+        .error_message = SLICE_LITERAL(
+            "The broker has no streams group topology description plugin configured.")};
+    if (kafka_request_decode(
+            request, &kafka_streams_group_topology_description_update_request_codec, &asked) &&
+        !kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id, codec, &asked))
+        kafka_request_answer(request, codec, &response);
 }

@@ -11,9 +11,10 @@
 #include "state/transaction/transaction.h"
 
 /* From these versions on: TRANSACTION_ABORTABLE is known; the group is added to the transaction
- * with its first offsets. */
+ * with its first offsets; topics have ids, and errors of the group keep their own codes. */
 #define ABORTABLE_VERSION 4
 #define ADDING_VERSION    5
+#define TOPIC_ID_VERSION  6
 
 struct txn_commit {
     struct transaction_add add;
@@ -30,12 +31,13 @@ struct txn_commit {
 static int16_t txn_offset_commit_code(const struct txn_commit *state, enum err err)
 {
     bool is_old = state->request->version < ADDING_VERSION;
+    bool is_exact = state->request->version >= TOPIC_ID_VERSION;
     switch (err) {
     case ERR_TOO_LARGE:
         return KAFKA_OFFSET_METADATA_TOO_LARGE;
-    case ERR_NOT_FOUND:   /* the group is gone */
-    case ERR_EPOCH_STALE: /* a transaction knows no other word for it */
-        return KAFKA_ILLEGAL_GENERATION;
+    case ERR_NOT_FOUND: /* the group is gone */
+    case ERR_EPOCH_STALE:
+        return is_exact ? kafka_error_of_group(err) : KAFKA_ILLEGAL_GENERATION;
     case ERR_TXN_ABORTABLE:
         return state->request->version < ABORTABLE_VERSION ? KAFKA_INVALID_TXN_STATE
                                                            : KAFKA_TRANSACTION_ABORTABLE;
@@ -138,8 +140,17 @@ static void topic_fill(struct txn_commit *state,
                        const struct kafka_txn_offset_commit_request_topic *in,
                        const struct kafka_txn_offset_commit_response_topic *out)
 {
-    const struct broker_topic *topic = kafka_topic_find(state->request, in->name);
-    int16_t refused = kafka_authorizer_read(state->request, in->name, NULL);
+    struct kafka_request *request = state->request;
+    bool has_id = request->version >= TOPIC_ID_VERSION;
+    const struct broker_topic *topic =
+        has_id ? kafka_topic_find_id(request, &in->topic_id) : kafka_topic_find(request, in->name);
+    int16_t refused = has_id ? kafka_authorizer_read_by_id(request, topic, NULL)
+                             : kafka_authorizer_read(request, in->name, NULL);
+    struct slice name = topic ? arena_copy(&request->arena, topic->name) : SLICE_NULL;
+    if (!refused && has_id && !topic)
+        refused = KAFKA_UNKNOWN_TOPIC_ID;
+    if (!refused && topic && !name.data)
+        refused = kafka_error_of_group(ERR_NO_MEMORY);
     for (size_t i = 0; i < in->partitions_count; i++) {
         const struct kafka_txn_offset_commit_request_partition *part = &in->partitions[i];
         if (refused) {
@@ -153,7 +164,7 @@ static void topic_fill(struct txn_commit *state,
         size_t at = state->commit.offset_count++;
         state->codes[at] = &out->partitions[i].error_code;
         state->commit.offsets[at] =
-            (struct group_offset){.topic = in->name,
+            (struct group_offset){.topic = name,
                                   .topic_id = topic->id,
                                   .partition = part->partition_index,
                                   .offset = part->committed_offset,

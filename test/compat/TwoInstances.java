@@ -1,6 +1,7 @@
 // Two Kafka Streams instances share a group's tasks (KIP-1071); the server and one get killed.
 // SPDX-License-Identifier: Apache-2.0
-// usage: java -cp JARS TwoInstances.java LEATD FOLDER THIS_FILE; exits with 1 if a count is wrong.
+// usage: java -cp JARS TwoInstances.java LEATD FOLDER THIS_FILE [static]; exits with 1 if a count
+// is wrong. With "static", the instances are static members, and one of them is restarted.
 import java.io.File;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -32,6 +33,7 @@ import org.apache.kafka.streams.kstream.Produced;
 public class TwoInstances {
     static final String[] WORDS = {"leat", "mill", "water", "wheel", "stone", "flour"};
     static final String GROUP = "shared-words";
+    static boolean isStatic;
     static final int LINES = 1000;
     static final int TASKS = 8;
     static final long DEADLINE_MS = 300_000;
@@ -75,6 +77,9 @@ public class TwoInstances {
         p.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         p.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         p.put("auto.offset.reset", "earliest");
+        if (isStatic) {
+            p.put("group.instance.id", new File(folder).getName());
+        }
         KafkaStreams streams = new KafkaStreams(builder.build(), p);
         streams.start();
         while (System.in.read() >= 0) {
@@ -92,7 +97,8 @@ public class TwoInstances {
 
     static Process instance(String source, String bootstrap, String folder) throws Exception {
         return process(folder + ".log", "java", "-XX:TieredStopAtLevel=1", "-cp",
-                       System.getProperty("java.class.path"), source, "work", bootstrap, folder);
+                       System.getProperty("java.class.path"), source, "work", bootstrap, folder,
+                       isStatic ? "static" : "dynamic");
     }
 
     static Process server(String leatd, String bootstrap, String folder) throws Exception {
@@ -157,8 +163,14 @@ public class TwoInstances {
             .groupEpoch();
     }
 
+    /* Returns the number of members that have left, but whose places are kept. */
+    static long absent(Admin admin) throws Exception {
+        return admin.describeStreamsGroups(List.of(GROUP)).describedGroups().get(GROUP).get()
+            .members().stream().filter(member -> member.memberEpoch() == -2).count();
+    }
+
     /* processes: server, instances */
-    static void run(String leatd, String folder, String source, List<Process> processes)
+    static long run(String leatd, String folder, String source, List<Process> processes)
         throws Exception {
         String bootstrap;
         try (ServerSocket free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
@@ -185,6 +197,18 @@ public class TwoInstances {
             produce(bootstrap, wanted, 1);
             await("both count", () -> read(consumer, seen, wanted));
             int epoch = epoch(admin);
+            if (isStatic) {
+                processes.get(1).getOutputStream().close();
+                processes.get(1).waitFor();
+                await("the first keeps its place", () -> absent(admin) == 1);
+                processes.set(1, instance(source, bootstrap, folder + "-one"));
+                produce(bootstrap, wanted, 2);
+                await("both count after the restart", () -> read(consumer, seen, wanted));
+                if (epoch(admin) != epoch || !isShared(admin, 2)) {
+                    throw new IllegalStateException("the restart moved tasks");
+                }
+                return sum(wanted);
+            }
             processes.get(0).destroyForcibly().waitFor();
             processes.set(0, server(leatd, bootstrap, folder));
             produce(bootstrap, wanted, 2);
@@ -206,16 +230,22 @@ public class TwoInstances {
             }
             admin.deleteStreamsGroups(List.of(GROUP)).all().get();
         }
-        System.out.println("shared " + wanted.values().stream().mapToLong(n -> n).sum());
+        return sum(wanted);
+    }
+
+    static long sum(Map<String, Long> counts) {
+        return counts.values().stream().mapToLong(n -> n).sum();
     }
 
     public static void main(String[] arguments) throws Exception {
+        isStatic = arguments.length > 3 && arguments[3].equals("static");
         if (arguments[0].equals("work")) {
             work(arguments[1], arguments[2]);
         }
         List<Process> processes = new ArrayList<>();
         try {
-            run(arguments[0], arguments[1], arguments[2], processes);
+            System.out.println(
+                "shared " + run(arguments[0], arguments[1], arguments[2], processes));
         } finally {
             processes.forEach(Process::destroyForcibly);
         }

@@ -13,7 +13,7 @@ from lib import leatd
 ROOM = "server/settings"
 COLUMNS = ["setting", "type", "default", "meaning"]
 TYPES = {"INT": "integer", "LONG": "long", "BOOL": "boolean", "DOUBLE": "double", "LIST": "list",
-         "TEXT": "string", "RESET": "string", "NAME": "string"}
+         "TEXT": "string", "RESET": "string", "NAME": "string", "KEYS": "list"}
 UNLIMITED = ("INT32_MAX", "INT64_MAX", "1.7976931348623157e308")
 NAME = r'"[a-z][a-z0-9_.]*"'
 # How the room's sources name a key: in a comparison, or at the start of a table's row.
@@ -96,7 +96,7 @@ def group_section(broker):
         if macro == "GROUP_OWN":
             lines.append([*typed(row[2], row[0], *row[3:]), ""])
             continue
-        _, name, synonym, low, high, *_, meaning = row
+        _, name, synonym, low, high, *_, meaning = row[macro == "GROUP_SAME":]
         if macro == "GROUP_LIMITED":
             low, high = broker[low][2], broker[high][2]
         kind, broker_name, default, *_ = broker[synonym]

@@ -5,6 +5,7 @@ import struct
 import time
 import unittest
 
+from lib import api
 from lib import batch
 from lib import case
 from lib import measure
@@ -12,7 +13,7 @@ from lib import raw
 
 NONE, CORRUPT, TOO_LARGE, UNSUPPORTED_CODEC = 0, 2, 10, 76
 OUT_OF_RANGE, UNKNOWN_TOPIC, INVALID_RECORD, OUT_OF_ORDER = 1, 3, 87, 45
-INVALID_TIMESTAMP = 32
+INVALID_TIMESTAMP, INVALID_CONFIG, INVALID_REQUEST, REBOOTSTRAP_REQUIRED = 32, 40, 42, 129
 HOUR_MS = 3600000
 
 
@@ -293,7 +294,54 @@ class ExactTest(case.ServerCase):
         self.assertEqual(ranges[raw.FETCH], (4, 18))
         self.assertEqual(ranges[raw.LIST_OFFSETS], (1, 11))
         self.assertEqual(ranges[raw.METADATA], (0, 13))
-        self.assertEqual(ranges[raw.API_VERSIONS], (0, 4))
+        self.assertEqual(ranges[raw.API_VERSIONS], (0, 5))
+
+    def test_a_client_that_expects_another_node_is_sent_back(self):
+        with api.Client(self.server.port) as client:
+            def ask(**fields):
+                answer = client.ask("ApiVersions", client_software_name="t",
+                                    client_software_version="1", **fields)
+                self.assertEqual(bool(answer["api_keys"]), answer["error_code"] == NONE)
+                return answer["error_code"]
+
+            known = client.ask("Metadata", topics=[])
+            cluster = known["cluster_id"]
+            node, = (each["node_id"] for each in known["brokers"]
+                     if each["port"] == self.server.port)
+            self.assertEqual((ask(), ask(cluster_id=cluster, node_id=node)), (NONE, NONE))
+            self.assertEqual(ask(cluster_id=cluster, node_id=node + 1), REBOOTSTRAP_REQUIRED)
+            self.assertEqual(ask(cluster_id="other", node_id=node), REBOOTSTRAP_REQUIRED)
+            self.assertEqual((ask(cluster_id=cluster), ask(node_id=node)), (INVALID_REQUEST,) * 2)
+
+    def test_the_limit_on_a_decompressed_record(self):
+        limit = "max.decompressed.message.bytes"
+        client, topic = self.raw(), self.make_topic(settings={limit: "500"})
+
+        def produce(size, codec=1):
+            """The record has 7 bytes besides its value and its length."""
+            body = batch.record(0, None, b"") + batch.record(1, None, b"x" * (size - 7))
+            data = batch.wrap(gzip.compress(body) if codec else body, 2, now_ms(), attributes=codec)
+            return client.produce(topic, 0, data)[:2]
+
+        self.assertEqual(produce(500), (NONE, 0))
+        self.assertEqual(produce(501)[0], INVALID_RECORD)
+        self.assertEqual(produce(501, codec=0), (NONE, 2))
+        self.assertEqual(client.alter_topic(topic, limit, None, 1)[0], NONE)
+        self.assertEqual(produce(501), (NONE, 4))
+
+    def test_settings_are_described_as_by_kafka(self):
+        topic = self.make_topic(settings={"remote.copy.lag.ms": "5", "segment.ms": "9000"})
+        with api.Client(self.server.port) as client:
+            self.assertEqual(client.alter_topic(topic, "no.such", "1"),
+                             (INVALID_CONFIG, "Unknown topic config name: no.such"))
+            found, = client.ask("DescribeConfigs", include_synonyms=True, resources=[
+                {"resource_type": 2, "resource_name": topic}])["results"]
+            synonyms = {each["name"]: [(one["name"], one["value"]) for one in each["synonyms"]]
+                        for each in found["configs"]}
+            self.assertEqual(synonyms["retention.ms"], [])
+            self.assertEqual(synonyms["segment.ms"], [("segment.ms", "9000")])
+            self.assertEqual(synonyms["retention.bytes"], [("log.retention.bytes", "-1")])
+            self.assertEqual(synonyms["remote.copy.lag.ms"][0], ("remote.copy.lag.ms", "5"))
 
 
 if __name__ == "__main__":

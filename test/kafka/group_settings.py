@@ -121,7 +121,9 @@ class GroupSettingsTest(case.ServerCase):
                            ("consumer.session.timeout.ms", "60001"),
                            ("share.session.timeout.ms", "44999"),
                            ("share.auto.offset.reset", "none"),
-                           ("streams.session.timeout.ms", "44999"), ("no.such", "1")):
+                           ("streams.session.timeout.ms", "44999"), ("no.such", "1"),
+                           ("streams.num.warmup.replicas", "21"), ("streams.assignor.name", "x"),
+                           ("streams.task.offset.interval.ms", "14999")):
             self.assertEqual(self.put(group, key, value), INVALID_CONFIG, key)
         self.assertEqual(self.put("", "consumer.session.timeout.ms", "1000"), INVALID_REQUEST)
         self.assertEqual(self.described(""), INVALID_REQUEST)

@@ -7,10 +7,11 @@ from lib import api
 from lib import case
 
 INVALID_REQUEST, NON_EMPTY, STALE_EPOCH, INVALID_CONFIG = 42, 68, 113, 40
-GROUP = 32
+UNKNOWN_MEMBER, UNSUPPORTED, GROUP_FULL, FENCED_INSTANCE, UNRELEASED_INSTANCE = 25, 35, 81, 82, 111
+GROUP, APPEND, SUBTRACT = 32, 2, 3
 DEADLINE_S = 30 * case.SLOWER
 
-# Requests to Kafka 4.3.0 and its responses: (description, request, response). The first four are
+# Requests to Kafka 4.3.0 and its responses: (description, request, response). The first three are
 # sent before the group has a member "a" that reads the topic "in", the others after.
 REFUSED = (
     ("no such group",
@@ -23,11 +24,6 @@ REFUSED = (
      "2d61ff0100000000",
      "000000040000000000002a2d546f706f6c6f6779206d757374206265206e6f6e2d6e756c6c207768656e"
      "202872652d296a6f696e696e672e010000000000000000000000000000000001000000000000000000"),
-    ("a static member",
-     "0058000000000009000268620007683331303237026100000000000000000278000000ea600100000000"
-     "0202300203696e0101010101000001010104702d61ff0100000000",
-     "000000090000000000002a28537461746963206d656d62657273686970206973206e6f74207965742073"
-     "7570706f727465642e010000000000000000000000000000000001000000000000000000"),
     ("a changelog with partitions",
      "005800000000000b0002686200076833313032370261000000000000000000000000ea60010000000002"
      "02300203696e01020c782d6368616e67656c6f670000000300000100010101000001010104702d61ff01"
@@ -54,7 +50,7 @@ REFUSED = (
      "6572206d757374206162616e646f6e20616c6c2069747320706172746974696f6e7320616e642072656a"
      "6f696e2e010000000000000000000000000000000001000000000000000000"),
 )
-REFUSED_EARLY = 4
+REFUSED_EARLY = 3
 
 
 def topic_info(name, partitions=0, **configs):
@@ -83,15 +79,19 @@ class Member:
              "state_changelog_topics": [topic_info(counts, cleanup_policy="compact")]}]}
 
     def ask(self, epoch, **fields):
+        fields.setdefault("instance_id", self.fields.get("instance_id"))
         return self.client.ask("StreamsGroupHeartbeat", group_id=self.group, member_id=self.name,
                                member_epoch=epoch, **fields)
+
+    def joining(self):
+        return {"topology": self.topology, "rebalance_timeout_ms": 60000,
+                "process_id": f"process-{self.name}", "active_tasks": [], "standby_tasks": [],
+                "warmup_tasks": [], "task_offsets": [], "task_end_offsets": [], **self.fields}
 
     def beat(self, **fields):
         """Sends one heartbeat like the Java client and returns the response."""
         if self.epoch == 0:
-            fields = {"topology": self.topology, "rebalance_timeout_ms": 60000,
-                      "process_id": f"process-{self.name}", "active_tasks": [],
-                      "standby_tasks": [], "warmup_tasks": [], **self.fields, **fields}
+            fields = {**self.joining(), **fields}
         elif self.tells:
             fields = {"active_tasks": [{"subtopology_id": key, "partitions": value}
                                        for key, value in self.tasks.items()],
@@ -116,6 +116,7 @@ class StreamsTest(case.ServerCase):
             group.streams.initial.rebalance.delay.ms: 0
             group.streams.assignment.interval.ms: 0
             group.streams.max.assignment.interval.ms: 600000
+            group.streams.max.size: 3
         }
     """
 
@@ -139,9 +140,9 @@ class StreamsTest(case.ServerCase):
                                    generation_id_or_member_epoch=epoch, topics=topics)
         return answer["topics"][0]["partitions"][0]["error_code"]
 
-    def shared(self):
-        """Returns two members that own half of the tasks each."""
-        one, two = self.member("one"), self.member("two")
+    def shared(self, **fields):
+        """Returns two members that own half of the tasks each. The first has the fields."""
+        one, two = self.member("one", **fields), self.member("two")
         one.until({"0": [0, 1, 2, 3], "1": [0, 1, 2, 3]})
         two.beat()
         one.until({"0": [0, 1], "1": [0, 1]})
@@ -165,6 +166,87 @@ class StreamsTest(case.ServerCase):
             (each["group_id"], each["group_type"], each["group_state"]) for each in listed])
         self.assertEqual(two.ask(-1)["member_epoch"], -1)
         one.until({"0": [0, 1, 2, 3], "1": [0, 1, 2, 3]})
+
+    def test_a_static_member_returns_to_its_tasks(self):
+        one, two = self.shared(instance_id="i")
+        again = self.member("again", instance_id="i", process_id="process-one",
+                            user_endpoint={"host": "elsewhere", "port": 1})
+        self.assertEqual(again.ask(0, **again.joining())["error_code"], UNRELEASED_INSTANCE)
+        self.assertEqual(one.ask(one.epoch, instance_id="other")["error_code"], UNKNOWN_MEMBER)
+        self.assertEqual(two.ask(two.epoch, instance_id="i")["error_code"], FENCED_INSTANCE)
+        self.assertEqual(one.ask(-2)["member_epoch"], -2)
+        self.server.restart(kill=True)
+        self.client = one.client = two.client = again.client = api.Client(self.server.port)
+        self.addCleanup(self.client.close)
+        case.eventually(lambda: self.described()["error_code"] == 0, DEADLINE_S)
+        self.assertEqual({each["member_id"]: (each["instance_id"], each["member_epoch"])
+                          for each in self.described()["members"]},
+                         {"one": ("i", -2), "two": (None, two.epoch)})
+        self.assertIsNone(two.beat()["active_tasks"])
+        again.beat()
+        self.assertEqual((again.epoch, again.tasks), (two.epoch, one.tasks))
+        self.assertEqual(self.described()["group_epoch"], two.epoch)
+        self.assertEqual(self.commit(again, again.epoch, 0), 0)
+        self.assertEqual(one.ask(one.epoch)["error_code"], FENCED_INSTANCE)
+        self.assertEqual(again.ask(-1)["member_epoch"], -1)
+        two.until({"0": [0, 1, 2, 3], "1": [0, 1, 2, 3]})
+
+    def test_a_static_member_keeps_its_place_in_a_full_group(self):
+        one, _ = self.shared(instance_id="i", user_endpoint={"host": "one", "port": 1})
+        self.member("three").beat()
+        self.assertEqual(one.ask(-2)["error_code"], 0)
+        late = self.member("late", instance_id="j")
+        self.assertEqual(late.ask(0, **late.joining())["error_code"], GROUP_FULL)
+        self.member("again", instance_id="i").beat()
+        self.assertFalse([each for each in self.described()["members"] if each["user_endpoint"]])
+
+    def test_offsets_of_tasks_are_described(self):
+        reached = [{"subtopology_id": "1", "partition": 2, "offset": 1 << 40}]
+        ends = [{"subtopology_id": "1", "partition": 2, "offset": 1 << 41}]
+        one = self.member("one", task_offsets=reached)
+        answer = one.beat()
+        self.assertEqual((answer["task_offset_interval_ms"], answer["acceptable_recovery_lag"],
+                          answer["topology_description_required"]), (60000, 10000, False))
+        for name, value in (("task.offset.interval.ms", 15000),
+                            ("acceptable.recovery.lag", 1 << 33)):
+            self.assertEqual(
+                self.client.alter_setting(GROUP, self.group, f"streams.{name}", str(value))[0], 0)
+        answer = one.beat(task_end_offsets=ends)
+        self.assertEqual((answer["task_offset_interval_ms"], answer["acceptable_recovery_lag"]),
+                         (15000, 1 << 33))
+        member, = self.described()["members"]
+        self.assertEqual((member["task_offsets"], member["task_end_offsets"]), (reached, ends))
+
+    def test_a_member_is_told_which_tags_it_lacks(self):
+        setting = GROUP, self.group, "streams.rack.aware.assignment.tags"
+        one = self.member("one", client_tags=[{"key": "rack", "value": "1"}])
+        one.until({"0": [0, 1, 2, 3], "1": [0, 1, 2, 3]})
+        self.assertEqual(self.client.alter_setting(*setting, "zone, rack")[0], 0)
+        self.assertEqual(self.client.alter_setting(*setting, "row", APPEND)[0], 0)
+        self.assertEqual(self.client.alter_setting(*setting, "x" * 256)[0], INVALID_CONFIG)
+        status, = one.beat()["status"]
+        self.assertEqual(status["status_code"], 6)
+        self.assertIn("[zone, row]", status["status_detail"])
+        self.assertEqual(one.ask(one.epoch, version=0)["status"], [])
+        self.assertEqual(self.client.alter_setting(*setting, "row,zone", SUBTRACT)[0], 0)
+        self.assertEqual(one.beat()["status"], [])
+
+    def test_no_description_of_a_topology_is_stored(self):
+        self.member("one").beat()
+        for is_wanted, status in ((False, 0), (True, 1)):
+            group, = self.client.ask("StreamsGroupDescribe", group_ids=[self.group],
+                                     include_topology_description=is_wanted)["groups"]
+            self.assertEqual((group["topology_description"], group["topology_description_status"],
+                              group["assignor_name"]), (None, status, "sticky"))
+        answer = self.client.ask("StreamsGroupTopologyDescriptionUpdate", group_id=self.group,
+                                 member_id="one")
+        self.assertEqual(answer["error_code"], UNSUPPORTED)
+
+    def test_a_shutdown_is_requested_while_leaving(self):
+        one, two = self.shared()
+        self.assertEqual(one.ask(-1, shutdown_application=True)["error_code"], 0)
+        two.beat()
+        self.assertEqual(two.statuses, [4])
 
     def test_a_member_needs_no_process_id(self):
         self.member("one", process_id=None).until({"0": [0, 1, 2, 3], "1": [0, 1, 2, 3]})

@@ -3,6 +3,7 @@
 import struct
 import unittest
 
+from lib import api
 from lib import case
 from lib import raw
 from lib.transactional import Producer
@@ -12,6 +13,7 @@ OFFSET_FETCH = 9
 OUT_OF_ORDER, OLD_EPOCH, BAD_STATE, BAD_MAPPING = 45, 47, 48, 49
 NOT_AUTHORIZED, NOT_ATTEMPTED, UNKNOWN_TOPIC, FENCED = 53, 55, 3, 90
 UNSTABLE, ABORTABLE, TOPIC_NOT_AUTHORIZED, INVALID_GROUP = 88, 120, 29, 24
+UNKNOWN_TOPIC_ID, OLD_GENERATION, GROUP_NOT_FOUND, STALE_MEMBER_EPOCH = 100, 22, 69, 113
 GROUPS = "__consumer_offsets"
 GROUP_PARTITIONS = 50
 BATCHES = 20
@@ -150,6 +152,36 @@ class TransactionsRaw(case.ServerCase):
         self.assertEqual(self.fetch_offset(client, group, topic, stable=False), (0, 5))
         self.assertEqual(producer.end(False), 0)
         self.eventually_offset(client, group, topic, 5)
+
+    def test_offsets_by_topic_id_have_exact_errors(self):
+        topic, producer, group = self.make_topic(1), self.producer(2), self.topic_name("group")
+        client = api.Client(self.server.port)
+        self.addCleanup(client.close)
+        topic_id = client.ask("Metadata", topics=[{"name": topic}])["topics"][0]["topic_id"]
+
+        def commit(version, partition=0, which=topic_id, **fields):
+            named = {"topic_id": which} if version >= 6 else {"name": topic}
+            answer, = client.ask(
+                "TxnOffsetCommit", version, transactional_id=producer.name, group_id=group,
+                producer_id=producer.id, producer_epoch=producer.epoch, **fields, topics=[{
+                    **named, "partitions": [{"partition_index": partition, "committed_offset": 8}]
+                }])["topics"]
+            self.assertLessEqual(named.items(), answer.items())
+            return answer["partitions"][0]["error_code"]
+
+        self.assertEqual(commit(6, which=b"?" * 16), UNKNOWN_TOPIC_ID)
+        self.assertEqual(commit(6, partition=1), UNKNOWN_TOPIC)
+        member = {"member_id": "m", "generation_id": 9}
+        case.eventually_equal(lambda: commit(6, **member), GROUP_NOT_FOUND, 30 * case.SLOWER)
+        self.assertEqual(commit(5, **member), OLD_GENERATION)
+        joined = client.ask("ConsumerGroupHeartbeat", group_id=group, member_id="m",
+                            rebalance_timeout_ms=60000, subscribed_topic_names=[topic],
+                            topic_partitions=[])
+        self.assertEqual((commit(6, **member), commit(5, **member)),
+                         (STALE_MEMBER_EPOCH, OLD_GENERATION))
+        self.assertEqual(commit(6, member_id="m", generation_id=joined["member_epoch"]), 0)
+        self.assertEqual(producer.end(True), 0)
+        self.eventually_offset(producer.client, group, topic, 8)
 
     def test_an_administrator_ends_promises_of_offsets(self):
         topic, producer, group = self.make_topic(1), self.producer(2), self.topic_name("group")

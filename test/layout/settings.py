@@ -9,7 +9,7 @@ TABLES = {
     "SETTING": ("src/broker/settings.def", 1),
     "TOPIC_CONFIG": ("src/broker/topic_config.def", 1),
     "GROUP_LIMITED": ("src/broker/group_settings.def", 0),
-    "GROUP_SAME": ("src/broker/group_settings.def", 0),
+    "GROUP_SAME": ("src/broker/group_settings.def", 1),
     "GROUP_OWN": ("src/broker/group_settings.def", 1),
 }
 

@@ -32,7 +32,7 @@ class Setting(typing.NamedTuple):
             return [*(word for word in words if word != self.default), self.default][:2]
         if self.kind == "string":
             return ["one.", "two."]
-        if self.default == "max":
+        if self.default in ("max", "2147483639"):  # the latter is the longest array of Java
             return [2_000_000_001, 2_000_000_002]
         if self.kind.startswith("double"):
             return [float(self.default) + 0.125, float(self.default) + 0.25]

@@ -212,6 +212,7 @@ ROWS = [
         **member(w), **streams_join(w)}),
     Row("StreamsGroupDescribe", (group(DESCRIBE, name="streamers"), topic(DESCRIBE)), lambda w: {
         "group_ids": [w.streamers]}),
+    Row("StreamsGroupTopologyDescriptionUpdate", (group(READ),), member),
     Row("ShareFetch", (group(READ), topic(READ)), lambda w: {
         **member(w), "max_records": 1, "batch_size": 1, "topics": by_id(w, partition_index=0)}),
     Row("ShareAcknowledge", (group(READ), topic(READ)), lambda w: {
@@ -235,7 +236,9 @@ ROWS = [
     Row("AddOffsetsToTxn", (txn(WRITE), group(READ)), lambda w: {
         **producer(w), "group_id": w.group}),
     Row("TxnOffsetCommit", (txn(WRITE), group(READ), topic(READ)), lambda w: {
-        **producer(w), "group_id": w.group, "topics": parts("name", w, committed_offset=0)}),
+        **producer(w), "group_id": w.group, "topics": parts("name", w, committed_offset=0)}, 5),
+    Row("TxnOffsetCommit", (txn(WRITE), group(READ), topic(READ)), lambda w: {
+        **producer(w), "group_id": w.group, "topics": by_id(w, partition_index=0)}),
     Row("EndTxn", (txn(WRITE),), producer),
     Row("WriteTxnMarkers", (cluster(ALTER, CLUSTER_ACTION),), lambda w: {"markers": [
         {"producer_id": w.producer[0], "topics": [{"name": w.topic, "partition_indexes": [0]}]}]}),

@@ -384,8 +384,6 @@ static enum err commit_check(struct core *core, struct group_offset_commit *comm
     bool is_named =
         commit->generation >= 0 || commit->member_id.size > 0 || commit->instance_id.data;
     enum err err = is_named ? member_check(commit, entry) : ERR_OK;
-    if (err == ERR_EPOCH_STALE)
-        err = ERR_GENERATION; /* the word that producers know */
     if (err && err != ERR_REBALANCE)
         return err;
     if (commit->is_verified)

@@ -5,6 +5,7 @@
 #include "broker/cluster.h"
 #include "state/group/settings_state.h"
 
+#define LIMITS_KEYS(low, high)  .words = low
 #define LIMITS_BOOL(low, high)  .min = low, .max = high
 #define LIMITS_RESET(low, high) .min = low, .max = high
 #define LIMITS_NAME(low, high)  .words = low
@@ -20,9 +21,9 @@ static const struct config_rule group_rules[] = {
      .min = low,                                                                                   \
      .max = INT32_MAX,                                                                             \
      .doc = words_for_people},
-#define GROUP_SAME(field, text, same, low, high, words_for_people)                                 \
+#define GROUP_SAME(kind, field, text, same, low, high, words_for_people)                           \
     {.name = text,                                                                                 \
-     .type = CONFIG_TYPE_INT,                                                                      \
+     .type = CONFIG_TYPE_##kind,                                                                   \
      .dynamic = true,                                                                              \
      .offset = offsetof(struct group_settings, field),                                             \
      .synonym = offsetof(struct broker_settings, same),                                            \
@@ -53,7 +54,7 @@ struct group_limit {
 static const struct group_limit group_limits[] = {
 #define GROUP_LIMITED(field, text, same, low, high, min, doc)                                      \
     {offsetof(struct broker_settings, low), offsetof(struct broker_settings, high), true},
-#define GROUP_SAME(field, text, same, min, max, doc)       {.is_there = false},
+#define GROUP_SAME(kind, field, text, same, min, max, doc) {.is_there = false},
 #define GROUP_OWN(kind, field, text, value, min, max, doc) {.is_there = false},
 #include "broker/group_settings.def"
 #undef GROUP_LIMITED
@@ -129,7 +130,7 @@ void group_settings_base(const struct broker_settings *settings, struct group_se
 {
     *out = (struct group_settings){
 #define GROUP_LIMITED(field, name, same, least, most, min, doc) .field = settings->same,
-#define GROUP_SAME(field, name, same, min, max, doc)            .field = settings->same,
+#define GROUP_SAME(kind, field, name, same, min, max, doc)      .field = settings->same,
 #define GROUP_OWN(kind, field, name, value, min, max, doc)      .field = value,
 #include "broker/group_settings.def"
 #undef GROUP_LIMITED
@@ -253,6 +254,16 @@ enum err group_settings_judge(const struct broker_settings *settings, const stru
     if (all.streams_num_standby_replicas > settings->group_streams_max_standby_replicas) {
         diag_set(diag, "streams.num.standby.replicas must be less than or equal to "
                        "group.streams.max.standby.replicas");
+        return ERR_INVALID;
+    }
+    if (all.streams_num_warmup_replicas > settings->group_streams_max_warmup_replicas) {
+        diag_set(diag, "streams.num.warmup.replicas must be less than or equal to "
+                       "group.streams.max.warmup.replicas");
+        return ERR_INVALID;
+    }
+    if (all.streams_task_offset_interval_ms < settings->group_streams_min_task_offset_interval_ms) {
+        diag_set(diag, "streams.task.offset.interval.ms must be greater than or equal to "
+                       "group.streams.min.task.offset.interval.ms");
         return ERR_INVALID;
     }
     enum err err = pair_judge(diag, "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms",

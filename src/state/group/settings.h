@@ -8,11 +8,13 @@
 #define GROUP_SETTINGS_MAX           10000
 #define GROUP_SETTINGS_NAME_SIZE_MAX 32767
 
+#define SETTING_TYPE_KEYS __typeof__(char[CONFIG_KEYS_SIZE])
+
 /* A group's effective settings. Each is the group's own value, kept within the broker's limits, or
  * else the broker's value. */
 struct group_settings {
 #define GROUP_LIMITED(field, name, same, least, most, min, doc) int32_t field;
-#define GROUP_SAME(field, name, same, min, max, doc)            int32_t field;
+#define GROUP_SAME(kind, field, name, same, min, max, doc)      SETTING_TYPE_##kind field;
 #define GROUP_OWN(kind, field, name, value, min, max, doc)      SETTING_TYPE_##kind field;
 #include "broker/group_settings.def" // IWYU pragma: keep
 #undef GROUP_LIMITED

@@ -11,7 +11,8 @@ static enum err rule_change(struct core *core, struct broker_settings_alter *alt
     struct config_layer layer = {.rules = group_settings_rules(),
                                  .set = &rule->set,
                                  .values = &rule->values,
-                                 .effective = &base};
+                                 .effective = &base,
+                                 .scope = "group"};
     enum err err = ERR_OK;
     for (size_t i = 0; i < alter->change_count && !err; i++)
         err = broker_config_change(&layer, &alter->changes[i], &alter->call.diag);

@@ -9,19 +9,28 @@
 #include "state/group/coordinator.h"
 #include "state/group/settings.h"
 
+static struct group_streams_config config_of(struct core *core,
+                                             const struct group_settings *settings)
+{
+    const struct broker_settings *broker = broker_settings_now(core);
+    return (struct group_streams_config){
+        .session_ms = settings->streams_session_timeout_ms,
+        .heartbeat_ms = settings->streams_heartbeat_interval_ms,
+        .interval_ms = settings->streams_assignment_interval_ms,
+        .initial_delay_ms = settings->streams_initial_rebalance_delay_ms,
+        .standby_count =
+            MIN(settings->streams_num_standby_replicas, broker->group_streams_max_standby_replicas),
+        .size_max = broker->group_streams_max_size,
+        .offset_interval_ms = MAX(settings->streams_task_offset_interval_ms,
+                                  broker->group_streams_min_task_offset_interval_ms),
+        .recovery_lag = settings->streams_acceptable_recovery_lag};
+}
+
 struct group_streams_config group_streams_config(struct core *core, struct slice group_id)
 {
     struct group_settings settings;
-    const struct broker_settings *broker = broker_settings_now(core);
     group_settings_get(core, group_id, &settings);
-    return (struct group_streams_config){
-        .session_ms = settings.streams_session_timeout_ms,
-        .heartbeat_ms = settings.streams_heartbeat_interval_ms,
-        .interval_ms = settings.streams_assignment_interval_ms,
-        .initial_delay_ms = settings.streams_initial_rebalance_delay_ms,
-        .standby_count =
-            MIN(settings.streams_num_standby_replicas, broker->group_streams_max_standby_replicas),
-        .size_max = broker->group_streams_max_size};
+    return config_of(core, &settings);
 }
 
 /* --- heartbeats --- */
@@ -48,8 +57,12 @@ static enum err heartbeat_apply(struct group_entry *entry, struct broker_call *c
 {
     struct streams_heartbeat *beat = CONTAINER_OF(call, struct streams_heartbeat, call);
     struct core *core = entry->partition->groups->core;
-    const struct group_streams_config config = group_streams_config(core, beat->group_id);
+    struct group_settings settings;
+    group_settings_get(core, beat->group_id, &settings);
+    const struct group_streams_config config = config_of(core, &settings);
+    beat->required_tags = beat->knows_tag_status ? slice_text(settings.streams_tags) : SLICE_NULL;
     enum err err = membership_streams_heartbeat(entry->streams, beat, &config);
+    beat->required_tags = SLICE_NULL;
     if (!err && entry->streams->is_broken)
         err = ERR_NO_MEMORY;
     if (!err && beat->member_epoch >= 0)
@@ -103,8 +116,9 @@ static bool subtopology_is_bad(struct streams_heartbeat *beat,
 
 static enum err heartbeat_validate(struct streams_heartbeat *beat)
 {
-    const struct slice names[] = {beat->member_id,   beat->rack_id,    beat->client_id,
-                                  beat->client_host, beat->process_id, beat->endpoint.host};
+    const struct slice names[] = {beat->member_id,    beat->instance_id, beat->rack_id,
+                                  beat->client_id,    beat->client_host, beat->process_id,
+                                  beat->endpoint.host};
     if (group_beat_is_oversized(&beat->call, names, COUNT_OF(names)))
         return ERR_INVALID;
     enum err err = membership_streams_check(beat);

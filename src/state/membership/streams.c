@@ -2,7 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "state/membership/streams.h"
 
+#include "lib/base/text_setting.h"
 #include "lib/record/form.h"
+
+/* The arguments of "%.*s" for an id in a message. */
+#define ID_SHOWN(id) (int)MIN((id).size, (size_t)100), (const char *)(id).data
 
 void membership_streams_init(struct group_streams *group, struct consumer_env *env, struct slice id,
                              void *owner)
@@ -12,11 +16,13 @@ void membership_streams_init(struct group_streams *group, struct consumer_env *e
                                     .epoch = 1, /* the first member makes it 2, as in Kafka */
                                     .assignment_epoch = 1,
                                     .validated_epoch = -1,
+                                    .description_epochs = {-1, -1},
                                     .plan = {.status = STREAMS_STATUS_NONE},
                                     .target_ms = CONSUMER_NEVER_MS,
                                     .delay_ms = CONSUMER_NEVER_MS,
                                     .deadline_ms = CONSUMER_NEVER_MS};
     map_init(&group->members, env->random(env));
+    map_init(&group->instances, env->random(env));
     map_init(&group->processes, env->random(env));
     list_init(&group->order);
     membership_owners_init(&group->active, env->budget, env->random(env));
@@ -50,6 +56,7 @@ void membership_streams_deinit(struct group_streams *group)
     topology_clear(group);
     membership_parts_text_free(group->env->budget, &group->shutdown_by);
     map_deinit(&group->members);
+    map_deinit(&group->instances);
     map_deinit(&group->processes);
     membership_owners_deinit(&group->active);
     membership_owners_deinit(&group->held);
@@ -75,23 +82,17 @@ static const char *join_error(const struct streams_heartbeat *beat)
 static const char *heartbeat_error(const struct streams_heartbeat *beat)
 {
     const struct streams_parts_list *owned = beat->owned;
-    if (beat->instance_id.data)
-        return "Static membership is not yet supported.";
-    if (beat->has_offsets)
-        return "TaskOffsets are not supported yet.";
-    if (beat->has_end_offsets)
-        return "TaskEndOffsets are not supported yet.";
-    if (owned[STREAMS_WARMUP].count > 0)
-        return "WarmupTasks are not supported yet.";
     if (beat->has_regex)
         return "Regular expressions for source topics are not supported yet.";
     if (beat->member_id.size == 0)
         return "MemberId can't be empty.";
     if (beat->group_id.size == 0)
         return "GroupId can't be empty.";
+    if (beat->instance_id.data && text_setting_trim(beat->instance_id).size == 0)
+        return "InstanceId can't be empty.";
     if (beat->rack_id.data && beat->rack_id.size == 0)
         return "RackId can't be empty.";
-    if (beat->member_epoch == STREAMS_EPOCH_LEAVE_STATIC)
+    if (beat->member_epoch == STREAMS_EPOCH_LEAVE_STATIC && !beat->instance_id.data)
         return "InstanceId can't be null.";
     if (!owned[0].items != !owned[1].items || !owned[0].items != !owned[2].items)
         return "If one task-type is non-null, all must be non-null.";
@@ -104,7 +105,7 @@ enum err membership_streams_check(struct streams_heartbeat *beat)
 {
     struct diag *diag = &beat->call.diag;
     const char *error = heartbeat_error(beat);
-    if (error || beat->member_epoch < STREAMS_EPOCH_LEAVE) {
+    if (error || beat->member_epoch < STREAMS_EPOCH_LEAVE_STATIC) {
         diag_set(diag, "MemberEpoch is %d, but must be greater than or equal to -2.",
                  beat->member_epoch);
         if (error)
@@ -134,6 +135,39 @@ static enum err member_unknown(const struct group_streams *group, struct streams
              (int)MIN(beat->member_id.size, (size_t)100), (const char *)beat->member_id.data,
              (int)MIN(group->id.size, (size_t)100), (const char *)group->id.data);
     return ERR_MEMBER_UNKNOWN;
+}
+
+/* Finds the member that sends the heartbeat, or the static member whose place it takes. *out is
+ * NULL for a new member. */
+static enum err member_look_up(const struct group_streams *group, struct streams_heartbeat *beat,
+                               struct group_streams_member **out)
+{
+    struct diag *diag = &beat->call.diag;
+    struct group_streams_member *member = membership_streams_member_find(group, beat->member_id);
+    bool is_new = !member && beat->member_epoch == 0;
+    if (!beat->instance_id.data) {
+        *out = member;
+        return member || is_new ? ERR_OK : member_unknown(group, beat);
+    }
+    struct group_streams_member *holder = map_get(&group->instances, beat->instance_id);
+    if (!holder && !is_new) {
+        diag_set(diag, "Instance id %.*s is unknown.", ID_SHOWN(beat->instance_id));
+        return ERR_MEMBER_UNKNOWN;
+    }
+    if (holder != member && !is_new) {
+        diag_set(diag, "Static member %.*s with instance id %.*s was fenced by member %.*s.",
+                 ID_SHOWN(beat->member_id), ID_SHOWN(beat->instance_id), ID_SHOWN(holder->id));
+        return ERR_FENCED;
+    }
+    if (holder != member && holder->epoch != STREAMS_EPOCH_LEAVE_STATIC) {
+        diag_set(diag,
+                 "Static member %.*s with instance id %.*s cannot join the group because the "
+                 "instance id is owned by %.*s member.",
+                 ID_SHOWN(beat->member_id), ID_SHOWN(beat->instance_id), ID_SHOWN(holder->id));
+        return ERR_INSTANCE_HELD;
+    }
+    *out = holder;
+    return ERR_OK;
 }
 
 /* --- the topology --- */
@@ -205,14 +239,55 @@ static void member_drop(struct group_streams *group, struct group_streams_member
     membership_parts_text_free(group->env->budget, &group->shutdown_by);
 }
 
-static enum err leave(struct group_streams *group, struct streams_heartbeat *beat)
+/* A static member keeps its assigned tasks until its session expires. The tasks that it was
+ * revoking are free at once, because it has stopped. */
+static enum err leave_static(struct group_streams *group, struct group_streams_member *member)
 {
-    struct group_streams_member *member = membership_streams_member_find(group, beat->member_id);
-    if (!member)
-        return member_unknown(group, beat);
+    const struct group_parts none = {NULL, 0};
+    member->epoch = STREAMS_EPOCH_LEAVE_STATIC;
+    member->state = CONSUMER_STABLE;
+    member->rebalance_deadline_ms = CONSUMER_NEVER_MS;
+    enum err err = membership_streams_member_hold(group, member, &member->assigned, &none);
+    if (!err)
+        membership_streams_record_current(group, member);
+    return err;
+}
+
+static enum err shutdown_note(struct group_streams *group, const struct streams_heartbeat *beat)
+{
+    return beat->shuts_down && !group->shutdown_by.data
+               ? membership_parts_text(group->env->budget, &group->shutdown_by, beat->member_id)
+               : ERR_OK;
+}
+
+static enum err leave(struct group_streams *group, struct group_streams_member *member,
+                      struct streams_heartbeat *beat)
+{
+    enum err err = shutdown_note(group, beat);
+    if (err)
+        return err;
+    beat->member_epoch_out = beat->member_epoch;
+    if (beat->member_epoch == STREAMS_EPOCH_LEAVE_STATIC)
+        return leave_static(group, member);
     member_drop(group, member);
     group_bump(group, true);
-    beat->member_epoch_out = STREAMS_EPOCH_LEAVE;
+    return ERR_OK;
+}
+
+/* A static member returns, usually with another id, and takes over the tasks and the target. */
+static enum err member_replace(struct group_streams *group, struct group_streams_member *member,
+                               struct slice id)
+{
+    membership_record_member_gone(&group->writer, member->id);
+    enum err err = membership_streams_member_rename(group, member, id);
+    if (err)
+        return err;
+    for (unsigned kind = 0; kind < STREAMS_OFFSET_KINDS; kind++)
+        membership_parts_text_free(group->env->budget, &member->offsets[kind]);
+    membership_streams_record_member(group, member);
+    membership_streams_record_target(group, member);
+    member->has_target = true;
+    membership_streams_record_current(group, member);
     return ERR_OK;
 }
 
@@ -292,10 +367,34 @@ static enum err tags_update(struct group_streams *group, struct group_streams_me
                  : membership_parts_text_update(group->env->budget, &member->tags, tags, changed);
 }
 
-static enum err endpoint_update(struct group_streams *group, struct group_streams_member *member,
-                                const struct streams_endpoint *endpoint, bool *changed)
+static enum err offsets_update(struct group_streams *group, const struct streams_offsets *from,
+                               struct slice *encoded)
 {
+    struct form_out w = {.out = &group->writer.scratch};
+    if (!from->items)
+        return ERR_OK;
+    group->writer.scratch.size = 0;
+    form_put_count(&w, from->count);
+    for (size_t i = 0; i < from->count; i++) {
+        form_put_text_not_null(&w, from->items[i].subtopology);
+        form_put_i32(&w, from->items[i].partition);
+        form_put_i64(&w, from->items[i].offset);
+    }
+    return w.err ? w.err
+                 : membership_parts_text(group->env->budget, encoded,
+                                         slice_make(w.out->data, w.out->size));
+}
+
+/* Without an endpoint, a join removes the previous one, and a later heartbeat keeps it. */
+static enum err endpoint_update(struct group_streams *group, struct group_streams_member *member,
+                                const struct streams_heartbeat *beat, bool *changed)
+{
+    const struct streams_endpoint *endpoint = &beat->endpoint;
     bool is_other = endpoint->host.data && endpoint->port != member->endpoint_port;
+    if (beat->member_epoch == 0 && !endpoint->host.data && member->endpoint_host.data) {
+        membership_parts_text_free(group->env->budget, &member->endpoint_host);
+        is_other = true;
+    }
     enum err err = membership_parts_text_update(group->env->budget, &member->endpoint_host,
                                                 endpoint->host, &is_other);
     if (!is_other)
@@ -319,8 +418,11 @@ static enum err member_update(struct group_streams *group, struct group_streams_
             membership_parts_text_update(budget, &member->client_host, beat->client_host, &changed);
     if (!err)
         err = membership_parts_text_update(budget, &member->rack_id, beat->rack_id, &is_bumped);
-    if (!err)
-        err = endpoint_update(group, member, &beat->endpoint, &is_bumped);
+    if (!err) /* a static member may return at another address without a rebalance */
+        err =
+            endpoint_update(group, member, beat, member->instance_id.data ? &changed : &is_bumped);
+    for (unsigned kind = 0; kind < STREAMS_OFFSET_KINDS && !err; kind++)
+        err = offsets_update(group, &beat->offsets[kind], &member->offsets[kind]);
     if (!err)
         err = tags_update(group, member, beat, &is_bumped);
     /* As in Kafka, the members that never name a process share the one with the empty id. */
@@ -462,6 +564,8 @@ static void statuses_add(const struct group_streams *group,
                  (const char *)group->shutdown_by.data);
         status_add(beat, STREAMS_STATUS_SHUTDOWN, message.text);
     }
+    if (membership_streams_view_missing_tags(member, beat->required_tags, &message))
+        status_add(beat, STREAMS_STATUS_MISSING_TAGS, message.text);
 }
 
 static enum err fill_response(struct group_streams *group,
@@ -475,6 +579,8 @@ static enum err fill_response(struct group_streams *group,
     statuses_add(group, member, beat);
     beat->member_epoch_out = member->epoch;
     beat->heartbeat_ms = group->config.heartbeat_ms;
+    beat->offset_interval_ms = group->config.offset_interval_ms;
+    beat->recovery_lag = group->config.recovery_lag;
     /* the member should send its next heartbeat when the next target is due */
     if (group->epoch > group->assignment_epoch)
         beat->heartbeat_ms = MIN(beat->heartbeat_ms, MAX(target_wait_ms(group), 1));
@@ -500,8 +606,8 @@ static enum err member_serve(struct group_streams *group, struct group_streams_m
         err = group_advance(group, is_bumped);
     if (!err)
         err = membership_streams_member_reconcile(group, member, owned);
-    if (!err && beat->shuts_down && !group->shutdown_by.data)
-        err = membership_parts_text(budget, &group->shutdown_by, member->id);
+    if (!err)
+        err = shutdown_note(group, beat);
     /* A member that reports other tasks may have missed a response. If a new target is about to
      * replace its tasks, they are sent only then. */
     if (owned)
@@ -529,12 +635,14 @@ static enum err member_enter(struct group_streams *group, struct group_streams_m
     enum err err = owned_take(group, beat, &owned);
     if (!err && member)
         err = epoch_check(member, beat, &owned.tasks);
+    if (!err && member && member->epoch == STREAMS_EPOCH_LEAVE_STATIC)
+        err = member_replace(group, member, beat->member_id);
     if (!err && !member) {
         if (group->members.count == 0 && group->config.initial_delay_ms > 0) {
             group->delay_ms = group->env->now_ms + group->config.initial_delay_ms;
             group->deadline_ms = MIN(group->deadline_ms, group->delay_ms);
         }
-        member = membership_streams_member_new(group, beat->member_id);
+        member = membership_streams_member_new(group, beat->member_id, beat->instance_id);
         err = member ? ERR_OK : ERR_NO_MEMORY;
     }
     if (!err)
@@ -547,11 +655,12 @@ static enum err member_enter(struct group_streams *group, struct group_streams_m
 enum err membership_streams_heartbeat(struct group_streams *group, struct streams_heartbeat *beat,
                                       const struct group_streams_config *config)
 {
-    if (beat->member_epoch == STREAMS_EPOCH_LEAVE)
-        return leave(group, beat);
-    struct group_streams_member *member = membership_streams_member_find(group, beat->member_id);
-    if (!member && beat->member_epoch != 0)
-        return member_unknown(group, beat);
+    struct group_streams_member *member;
+    enum err err = member_look_up(group, beat, &member);
+    if (err)
+        return err;
+    if (beat->member_epoch < 0)
+        return leave(group, member, beat);
     if (!member && group->members.count >= (size_t)config->size_max) {
         diag_set(&beat->call.diag,
                  "The streams group has reached its maximum capacity of %d members.",
@@ -560,7 +669,7 @@ enum err membership_streams_heartbeat(struct group_streams *group, struct stream
     }
     group->config = *config;
     bool is_first = !group->record.data;
-    enum err err = beat->topology ? topology_admit(group, beat) : ERR_OK;
+    err = beat->topology ? topology_admit(group, beat) : ERR_OK;
     if (!err)
         err = membership_streams_refresh(group, &beat->call.diag);
     if (!err)

@@ -26,6 +26,9 @@ struct group_streams_config {
     int32_t initial_delay_ms; /* before the first target of a group that was empty */
     int32_t standby_count;    /* standby replicas of each stateful task */
     int32_t size_max;
+    /* passed on to the members */
+    int32_t offset_interval_ms; /* between two reports of task offsets */
+    int64_t recovery_lag;       /* up to which a task counts as restored */
 };
 
 /* An instance of the application; each of its threads is a member. */
@@ -39,16 +42,18 @@ struct group_streams_member {
     struct list node; /* in order of joining */
     /* each separately allocated; null if not given */
     struct slice id;
+    struct slice instance_id;
     struct slice rack_id;
     struct slice client_id;
     struct slice client_host;
     struct slice endpoint_host;
-    struct slice tags; /* as in its record: array of (key, value) */
+    struct slice tags;                          /* as in its record: array of (key, value) */
+    struct slice offsets[STREAMS_OFFSET_KINDS]; /* encoded as last reported; in no record */
     uint16_t endpoint_port;
     struct streams_process *process;
     int32_t topology_epoch;
     int32_t rebalance_timeout_ms;
-    int32_t epoch;
+    int32_t epoch; /* STREAMS_EPOCH_LEAVE_STATIC while its place is kept */
     int32_t previous_epoch;
     enum consumer_state state;
     struct group_parts assigned;
@@ -67,14 +72,18 @@ struct group_streams {
     int32_t assignment_epoch;
     int32_t validated_epoch; /* topology epoch, once all its topics exist; else -1 */
     int32_t standby_count;   /* value used for the last target */
-    uint64_t hash;           /* hash of the topology's topics */
-    uint64_t topics_seen;    /* topics generation of the plan; 0: none */
-    struct slice record;     /* encoded topology, separately allocated; or null */
-    struct arena arena;      /* holds the decoded topology */
+    /* The topology epochs whose description a Kafka broker has stored, and has failed to store; -1:
+     * none. They are only kept for the next such broker. */
+    int32_t description_epochs[2];
+    uint64_t hash;        /* hash of the topology's topics */
+    uint64_t topics_seen; /* topics generation of the plan; 0: none */
+    struct slice record;  /* encoded topology, separately allocated; or null */
+    struct arena arena;   /* holds the decoded topology */
     size_t arena_charged;
     struct streams_topology topology;
     struct streams_plan plan;
     struct map members;
+    struct map instances; /* static members by instance id */
     struct map processes;
     uint32_t process_last; /* last process number issued */
     struct list order;
@@ -96,8 +105,8 @@ void membership_streams_init(struct group_streams *group, struct consumer_env *e
 void membership_streams_deinit(struct group_streams *group);
 /* Checks the fields against each other; ERR_INVALID or ERR_TOPOLOGY with a message. */
 NODISCARD enum err membership_streams_check(struct streams_heartbeat *beat);
-/* Applies a heartbeat. Errors: INVALID, TOPOLOGY, MEMBER_UNKNOWN, EPOCH_FENCED and GROUP_FULL, each
- * with a message; NO_MEMORY. */
+/* Applies a heartbeat. Errors: INVALID, TOPOLOGY, MEMBER_UNKNOWN, EPOCH_FENCED, FENCED,
+ * INSTANCE_HELD and GROUP_FULL, each with a message; NO_MEMORY. */
 NODISCARD enum err membership_streams_heartbeat(struct group_streams *group,
                                                 struct streams_heartbeat *beat,
                                                 const struct group_streams_config *config);
@@ -118,7 +127,12 @@ struct group_streams_member *membership_streams_member_find(const struct group_s
                                                             struct slice id);
 /* Adds a member with epoch 0 and no tasks. NULL: out of memory. Writes no records. */
 struct group_streams_member *membership_streams_member_new(struct group_streams *group,
-                                                           struct slice id);
+                                                           struct slice id,
+                                                           struct slice instance_id);
+/* Gives a static member the id of its successor, and the epoch 0. Writes no records. */
+NODISCARD enum err membership_streams_member_rename(struct group_streams *group,
+                                                    struct group_streams_member *member,
+                                                    struct slice id);
 void membership_streams_member_free(struct group_streams *group,
                                     struct group_streams_member *member);
 /* Sets the member's process. A member that moves to another process loses all its tasks. */
@@ -151,6 +165,9 @@ NODISCARD bool membership_streams_view_tasks(const struct group_streams *group,
 /* Lists the partitions assigned to the members at each endpoint. */
 NODISCARD bool membership_streams_view_endpoints(const struct group_streams *group,
                                                  struct streams_heartbeat *beat);
+/* Writes Kafka's message about the required tags that the member lacks. Returns false for none. */
+bool membership_streams_view_missing_tags(const struct group_streams_member *member,
+                                          struct slice required, struct diag *out);
 /* Describes the group, its members and its topology. May return ERR_NO_MEMORY. */
 NODISCARD enum err membership_streams_view_all(const struct group_streams *group,
                                                struct group_describe *out);

@@ -65,6 +65,20 @@ struct streams_parts_list {
     size_t count;
 };
 
+/* How far a member has restored the state of a task, and where the task's changelogs end. */
+enum streams_offset_kind { STREAMS_REACHED, STREAMS_END, STREAMS_OFFSET_KINDS };
+
+struct streams_offset {
+    struct slice subtopology;
+    int32_t partition;
+    int64_t offset; /* the sum over the task's changelogs */
+};
+
+struct streams_offsets {
+    struct streams_offset *items; /* NULL: unchanged */
+    size_t count;
+};
+
 /* A member's endpoint for interactive queries; host is null if it has none. */
 struct streams_endpoint {
     struct slice host;
@@ -78,9 +92,10 @@ enum streams_status_code {
     STREAMS_STATUS_MISSING_INTERNALS = 3,
     STREAMS_STATUS_SHUTDOWN = 4,
     STREAMS_STATUS_DELAYED = 5,
+    STREAMS_STATUS_MISSING_TAGS = 6,
     STREAMS_STATUS_NONE = -1,
 };
-#define STREAMS_STATUSES_MAX 4
+#define STREAMS_STATUSES_MAX 5
 
 struct streams_status {
     enum streams_status_code code;
@@ -99,18 +114,19 @@ struct streams_heartbeat {
                                 GROUP_FULL (all with diag), GROUP_ID, LOADING */
     struct slice group_id;
     struct slice member_id;
-    struct slice instance_id; /* null: none; static members are refused */
+    struct slice instance_id; /* null: not a static member */
     struct slice rack_id;     /* this and the next fields: null means unchanged */
     struct slice process_id;
     struct slice client_id;
     struct slice client_host;
-    int32_t member_epoch;         /* 0: join; -1: leave */
+    int32_t member_epoch;         /* 0: join; -1: leave; -2: a static member will return */
     int32_t endpoint_epoch;       /* endpoint epoch that the member last saw */
     int32_t rebalance_timeout_ms; /* -1: unchanged */
     const struct streams_topology *topology;
-    bool has_regex; /* regex sources; unsupported, like the next two fields */
-    bool has_offsets;
-    bool has_end_offsets;
+    bool has_regex;             /* regex sources, which are refused */
+    bool knows_tag_status;      /* the client understands STREAMS_STATUS_MISSING_TAGS */
+    struct slice required_tags; /* from the coordinator: keys with commas between them */
+    struct streams_offsets offsets[STREAMS_OFFSET_KINDS];
     struct streams_parts_list owned[STREAMS_ROLES];
     struct streams_endpoint endpoint;
     const struct streams_pair *tags; /* NULL: unchanged */
@@ -121,6 +137,8 @@ struct streams_heartbeat {
     /* out */
     int32_t member_epoch_out;
     int32_t heartbeat_ms;
+    int32_t offset_interval_ms;
+    int64_t recovery_lag;
     struct streams_status statuses[STREAMS_STATUSES_MAX];
     size_t status_count;
     bool has_tasks;
@@ -138,6 +156,7 @@ struct streams_member_view {
     struct streams_pair *tags;
     size_t tag_count;
     int32_t topology_epoch;
+    struct streams_offsets offsets[STREAMS_OFFSET_KINDS];
     struct streams_parts_list assigned[STREAMS_ROLES];
     struct streams_parts_list target[STREAMS_ROLES];
 };

@@ -99,8 +99,15 @@ enum err membership_streams_member_process(struct group_streams *group,
 static void member_release(struct group_streams *group, struct group_streams_member *member)
 {
     struct budget *budget = group->env->budget;
-    struct slice *const texts[] = {&member->id,          &member->rack_id,       &member->client_id,
-                                   &member->client_host, &member->endpoint_host, &member->tags};
+    struct slice *const texts[] = {&member->id,
+                                   &member->instance_id,
+                                   &member->rack_id,
+                                   &member->client_id,
+                                   &member->client_host,
+                                   &member->endpoint_host,
+                                   &member->tags,
+                                   &member->offsets[STREAMS_REACHED],
+                                   &member->offsets[STREAMS_END]};
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         membership_parts_text_free(budget, texts[i]);
     membership_parts_free(budget, &member->assigned, member->assigned.count);
@@ -111,8 +118,10 @@ static void member_release(struct group_streams *group, struct group_streams_mem
 }
 
 struct group_streams_member *membership_streams_member_new(struct group_streams *group,
-                                                           struct slice id)
+                                                           struct slice id,
+                                                           struct slice instance_id)
 {
+    CHECK(!instance_id.data || !map_get(&group->instances, instance_id));
     struct group_streams_member *member =
         membership_parts_take(group->env->budget, sizeof(*member));
     if (!member)
@@ -126,7 +135,27 @@ struct group_streams_member *membership_streams_member_new(struct group_streams 
         return NULL;
     }
     list_push_back(&group->order, &member->node);
+    if (instance_id.data &&
+        (membership_parts_text(group->env->budget, &member->instance_id, instance_id) ||
+         !map_put(&group->instances, member->instance_id, member, NULL))) {
+        membership_streams_member_free(group, member);
+        return NULL;
+    }
     return member;
+}
+
+enum err membership_streams_member_rename(struct group_streams *group,
+                                          struct group_streams_member *member, struct slice id)
+{
+    map_remove(&group->members, member->id);
+    enum err err = membership_parts_text(group->env->budget, &member->id, id);
+    if (!map_put(&group->members, member->id, member, NULL))
+        err = ERR_NO_MEMORY;
+    member->epoch = 0;
+    member->previous_epoch = 0;
+    if (err)
+        group->is_broken = true;
+    return err;
 }
 
 /* --- task ownership --- */
@@ -191,6 +220,8 @@ void membership_streams_member_free(struct group_streams *group,
         tasks_drop(group, member, &member->revoking, NULL, NULL);
     }
     map_remove(&group->members, member->id);
+    if (member->instance_id.data)
+        map_remove(&group->instances, member->instance_id);
     list_remove(&member->node);
     member_release(group, member);
 }

@@ -4,8 +4,9 @@
 // Keys and notation are as in consumer_record.c; a value begins with its version, 0.
 //   key 17: group           value: epoch i32, hash of the topics i64; tag 0: topology epoch i32,
 //                           once its topics exist; tag 1: settings of the last target
-//                           []{key, value string}: num.standby.replicas
-//   key 19: group, member   value: instance id string? (null), rack string?, client id string,
+//                           []{key, value string}: num.standby.replicas; tags 2 and 3: topology
+//                           epoch i32 whose description was stored, and could not be stored
+//   key 19: group, member   value: instance id string?, rack string?, client id string,
 //                           client host string, rebalance timeout i32, topology epoch i32, process
 //                           id string, endpoint {host string, port u16}?, tags []{key, value
 //                           string}
@@ -30,6 +31,7 @@
 #define ARENA_SIZE_MAX  ((size_t)64 << 20)
 #define TAG_VALIDATED   0
 #define TAG_SETTINGS    1
+#define TAG_DESCRIPTION 2 /* the first of two */
 #define SETTING_STANDBY "num.standby.replicas"
 
 /* --- writing --- */
@@ -38,7 +40,7 @@ void membership_streams_record_member(struct group_streams *group,
                                       const struct group_streams_member *member)
 {
     struct form_out w = membership_record_begin(&group->writer);
-    form_put_text(&w, SLICE_NULL);
+    form_put_text(&w, member->instance_id);
     form_put_text(&w, member->rack_id);
     form_put_text_not_null(&w, member->client_id);
     form_put_text_not_null(&w, member->client_host);
@@ -61,27 +63,35 @@ void membership_streams_record_topology(struct group_streams *group)
     membership_record_put(&group->writer, STREAMS_FACT_TOPOLOGY, SLICE_NULL, group->record);
 }
 
+/* Omits the default, -1. */
+static void put_epoch_tag(struct form_out *w, uint32_t tag, int32_t epoch)
+{
+    uint8_t bytes[4];
+    be32_put(bytes, (uint32_t)epoch);
+    if (epoch != -1)
+        form_put_tag(w, tag, bytes, sizeof(bytes));
+}
+
 void membership_streams_record_epoch(struct group_streams *group)
 {
     struct form_out w = membership_record_begin(&group->writer);
-    bool is_validated = group->validated_epoch != -1;
+    const int32_t *described = group->description_epochs;
     char count[16];
     snprintf(count, sizeof(count), "%" PRId32, group->standby_count);
     struct slice value = slice_text(count);
     form_put_i32(&w, group->epoch);
     form_put_i64(&w, (int64_t)group->hash);
-    form_put_count(&w, is_validated ? 2 : 1);
-    if (is_validated) {
-        uint8_t validated[4];
-        be32_put(validated, (uint32_t)group->validated_epoch);
-        form_put_tag(&w, TAG_VALIDATED, validated, sizeof(validated));
-    }
+    form_put_count(&w, 1u + (group->validated_epoch != -1) + (described[0] != -1) +
+                           (described[1] != -1));
+    put_epoch_tag(&w, TAG_VALIDATED, group->validated_epoch);
     form_put_count(&w, TAG_SETTINGS);
     form_put_count(&w, 1 + 1 + sizeof(SETTING_STANDBY) - 1 + 1 + value.size + 1);
     form_put_count(&w, 2);
     form_put_text(&w, SLICE_LITERAL(SETTING_STANDBY));
     form_put_text(&w, value);
     form_put_count(&w, 0);
+    put_epoch_tag(&w, TAG_DESCRIPTION, described[0]);
+    put_epoch_tag(&w, TAG_DESCRIPTION + 1, described[1]);
     membership_record_end(&group->writer, &w, STREAMS_FACT_EPOCH, SLICE_NULL);
 }
 
@@ -214,7 +224,9 @@ static enum err member_read(struct group_streams *group, struct slice id, struct
     struct budget *budget = group->env->budget;
     if (membership_streams_member_find(group, id))
         return ERR_CORRUPT; /* a member has only one such record */
-    form_take_text(r, true);
+    struct slice instance_id = form_take_text(r, true);
+    if (instance_id.data && map_get(&group->instances, instance_id))
+        return ERR_CORRUPT;
     struct slice rack_id = form_take_text(r, true);
     struct slice client_id = form_take_text(r, false);
     struct slice client_host = form_take_text(r, false);
@@ -235,7 +247,7 @@ static enum err member_read(struct group_streams *group, struct slice id, struct
     form_take_tags(r, 0, 0);
     if (r->err || count > 0 || tags.size == 0)
         return r->err ? r->err : ERR_CORRUPT;
-    struct group_streams_member *member = membership_streams_member_new(group, id);
+    struct group_streams_member *member = membership_streams_member_new(group, id, instance_id);
     enum err err =
         member ? membership_parts_text(budget, &member->rack_id, rack_id) : ERR_NO_MEMORY;
     if (!err)
@@ -400,6 +412,8 @@ static void epoch_read(struct group_streams *group, struct form_in *r)
         const uint8_t *at = form_take(r, size);
         if (at && tag == TAG_VALIDATED && size == 4)
             group->validated_epoch = (int32_t)be32_get(at);
+        if (at && (tag == TAG_DESCRIPTION || tag == TAG_DESCRIPTION + 1) && size == 4)
+            group->description_epochs[tag - TAG_DESCRIPTION] = (int32_t)be32_get(at);
         if (!at || tag != TAG_SETTINGS)
             continue;
         struct slice rest = slice_make(at, size);
@@ -453,7 +467,7 @@ void membership_streams_record_restored(struct group_streams *group,
     list_for_each (node, &group->order) {
         struct group_streams_member *member = LIST_ENTRY(node, struct group_streams_member, node);
         membership_streams_member_touch(group, member);
-        if (member->state != CONSUMER_UNREVOKED)
+        if (member->state != CONSUMER_UNREVOKED || member->epoch == STREAMS_EPOCH_LEAVE_STATIC)
             continue;
         member->rebalance_deadline_ms = group->env->now_ms + MAX(member->rebalance_timeout_ms, 0);
         group->deadline_ms = MIN(group->deadline_ms, member->rebalance_deadline_ms);

@@ -20,7 +20,8 @@ static const struct group_streams_config config = {
 struct client {
     char id[16];
     char process[16];
-    int32_t epoch; /* 0: not in the group */
+    char instance[16]; /* empty: not static */
+    int32_t epoch;     /* 0: not in the group */
     int32_t endpoint_epoch;
     struct group_part held[HELD_MAX];
     size_t held_count;
@@ -198,6 +199,8 @@ static enum err speak(struct model *model, struct client *client, int32_t epoch,
     int32_t indexes[HELD_MAX + 1];
     struct streams_heartbeat beat = {.group_id = SLICE_LITERAL("group"),
                                      .member_id = slice_text(client->id),
+                                     .instance_id = *client->instance ? slice_text(client->instance)
+                                                                      : SLICE_NULL,
                                      .client_id = SLICE_LITERAL("client"),
                                      .client_host = SLICE_LITERAL("/host"),
                                      .member_epoch = epoch,
@@ -327,6 +330,18 @@ static void client_step(struct model *model, struct client *client, bool is_lost
         client->held_count = 0;
 }
 
+/* A static member stops, and returns later with another id. */
+static void client_pause(struct model *model, struct client *client)
+{
+    int32_t epoch = model->streams.epoch;
+    if (!*client->instance || client->epoch == 0 ||
+        speak(model, client, STREAMS_EPOCH_LEAVE_STATIC, false) != ERR_OK)
+        return;
+    assert_int_equal(model->streams.epoch, epoch);
+    client->held_count = 0;
+    client->id[0] = (char)('a' + world_pick(&model->world, 3));
+}
+
 static void step(struct model *model)
 {
     struct world *world = &model->world;
@@ -351,6 +366,10 @@ static void step(struct model *model)
     case 4:
         client->epoch = 0; /* the client restarts with the same member id */
         break;
+    case 5:
+    case 6:
+        client_pause(model, client);
+        return;
     default:
         break;
     }
@@ -387,6 +406,8 @@ static void random_members(void **state)
     struct model model;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         model_init(&model, seed);
+        for (size_t i = 0; i < seed % CLIENTS; i++)
+            snprintf(model.clients[i].instance, sizeof(model.clients[i].instance), "static-%zu", i);
         for (unsigned i = 0; i < STEPS; i++) {
             step(&model);
             targets_hold(&model);
@@ -548,6 +569,23 @@ static void bytes_of_kafka(void **state)
     model_deinit(&model);
 }
 
+/* The group's record has the tags 2 and 3 of Kafka 4.4, which the next broker must find again. */
+static void epochs_of_descriptions_are_kept(void **state)
+{
+    static const char hex[] = "000000000004770b6a3cf8d650e704000400000000011902156e756d2e7374616e64"
+                              "62792e7265706c69636173023000020400000007030400000008";
+    uint8_t bytes[128];
+    struct model model;
+    model_init(&model, 1);
+    struct slice stored = hex_read(hex, bytes);
+    assert_int_equal(
+        membership_streams_record_restore(&model.streams, STREAMS_FACT_EPOCH, SLICE_NULL, stored),
+        ERR_OK);
+    membership_streams_record_epoch(&model.streams);
+    assert_true(slice_equal(model.world.facts[0].value, stored));
+    model_deinit(&model);
+}
+
 /* --- topics --- */
 
 static enum err plan_of(struct model *model, const struct application *app,
@@ -646,7 +684,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_members), cmocka_unit_test(two_instances),
         cmocka_unit_test(bytes_of_kafka), cmocka_unit_test(plans_follow_the_topics),
-        cmocka_unit_test(tasks_stay),
+        cmocka_unit_test(tasks_stay),     cmocka_unit_test(epochs_of_descriptions_are_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -161,6 +161,39 @@ bool membership_streams_view_endpoints(const struct group_streams *group,
     return is_good;
 }
 
+/* --- tags --- */
+
+static bool has_tag(struct slice tags, struct slice key)
+{
+    size_t count = membership_streams_record_tag_count(&tags);
+    struct streams_pair pair;
+    while (membership_streams_record_tag_next(&tags, &count, &pair))
+        if (slice_equal(pair.key, key))
+            return true;
+    return false;
+}
+
+bool membership_streams_view_missing_tags(const struct group_streams_member *member,
+                                          struct slice required, struct diag *out)
+{
+    struct diag keys = {""};
+    for (size_t at = 0, end = 0; at < required.size; at = ++end) {
+        while (end < required.size && required.data[end] != ',')
+            end++;
+        if (has_tag(member->tags, slice_make(required.data + at, end - at)))
+            continue;
+        const struct diag before = keys;
+        diag_set(&keys, "%s%s%.*s", before.text, before.text[0] ? ", " : "", (int)(end - at),
+                 (const char *)required.data + at);
+    }
+    if (keys.text[0])
+        diag_set(out,
+                 "Missing required client tags for rack-aware standby assignment: [%s]. Configure "
+                 "them via 'client.tag.<tagKey>' in your Streams config.",
+                 keys.text);
+    return keys.text[0] != 0;
+}
+
 /* --- the whole group --- */
 
 static enum err view_tags(struct arena *arena, struct slice tags, struct streams_member_view *out)
@@ -176,6 +209,22 @@ static enum err view_tags(struct arena *arena, struct slice tags, struct streams
     return err;
 }
 
+static enum err view_offsets(struct arena *arena, struct slice encoded, struct streams_offsets *out)
+{
+    struct form_in r = {.rest = encoded};
+    size_t count = encoded.data ? form_take_varint(&r) : 0;
+    out->items = arena_alloc_array(arena, count, sizeof(*out->items));
+    enum err err = out->items ? ERR_OK : ERR_NO_MEMORY;
+    while (!err && out->count < count) {
+        struct streams_offset *item = &out->items[out->count++];
+        item->subtopology = membership_parts_text_keep(arena, form_take_text(&r, false), &err);
+        item->partition = form_take_i32(&r);
+        item->offset = form_take_i64(&r);
+    }
+    CHECK(!r.err);
+    return err;
+}
+
 static enum err view_member(const struct group_streams *group,
                             const struct group_streams_member *member, struct arena *arena,
                             struct group_member_description *out)
@@ -185,6 +234,7 @@ static enum err view_member(const struct group_streams *group,
     if (!view)
         return ERR_NO_MEMORY;
     out->member_id = membership_parts_text_keep(arena, member->id, &err);
+    out->instance_id = membership_parts_text_keep(arena, member->instance_id, &err);
     out->rack_id = membership_parts_text_keep(arena, member->rack_id, &err);
     out->client_id = membership_parts_text_keep(arena, member->client_id, &err);
     out->client_host = membership_parts_text_keep(arena, member->client_host, &err);
@@ -200,6 +250,8 @@ static enum err view_member(const struct group_streams *group,
             !membership_streams_view_tasks(group, &member->target, (enum streams_role)role, arena,
                                            &view->target[role]))
             return ERR_NO_MEMORY;
+    for (unsigned kind = 0; kind < STREAMS_OFFSET_KINDS && !err; kind++)
+        err = view_offsets(arena, member->offsets[kind], &view->offsets[kind]);
     return err ? err : view_tags(arena, member->tags, view);
 }
 
