@@ -300,7 +300,8 @@ static void offset_send(struct producer *producer)
     void *partition = NEW(caller, kafka_txn_offset_commit_request_partition, 0,
                           producer->open - transactions, -1, SLICE_NULL);
     void *topic = NEW(caller, kafka_txn_offset_commit_request_topic,
-                      slice_text(caller->sim->ledger.logs[*topics].name), partition, 1);
+                      .name = slice_text(caller->sim->ledger.logs[*topics].name),
+                      .partitions = partition, .partitions_count = 1);
     void *request = NEW(caller, kafka_txn_offset_commit_request, id, id, producer->producer_id,
                         producer->epoch, -1, SLICE_LITERAL(""), SLICE_NULL, topic, 1);
     caller_call(caller, (struct call){ROUTE_GROUP, API(txn_offset_commit), producer->is_old ? 4 : 5,
