@@ -77,8 +77,8 @@ static struct jetstream_request *enqueue(struct jetstream_account *account,
 bool jetstream_api_receive(struct bus_service *service, struct bus_message *message)
 {
     struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, api);
-    if (message->is_forwarded && !account->limits.has_jetstream)
-        return false; /* the account uses another account's JetStream */
+    if (jetstream_account_declines(account, message))
+        return false;
     (void)enqueue(account, message);
     return true;
 }

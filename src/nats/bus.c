@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "lib/base/subject.h"
 #include "nats/client/client.h"
 #include "nats/client/creator.h"
 #include "nats/delivery/account_interest.h"
@@ -261,6 +262,10 @@ static bool account_next(struct bus *on, size_t *position, struct bus_account *o
     *out = account->jetstream;
     out->number = account->shared->number;
     out->name = account->name;
+    for (const struct nats_import_route *at = account->import_routes; at; at = at->next)
+        out->imports_api |=
+            at->is_service && subject_matches(SLICE_LITERAL("$JS.API.INFO"), at->from_filter);
+    out->imports_api &= !slice_equal(account->name, config->system_account);
     return true;
 }
 

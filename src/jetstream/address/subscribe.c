@@ -5,6 +5,7 @@
 #include "broker/authorizer.h"
 #include "jetstream/address/state.h"
 #include "jetstream/config/request.h"
+#include "jetstream/stream/account.h"
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/subject.h"
@@ -182,7 +183,7 @@ static bool receive_locally(const struct account_service *own, struct bus_messag
     if (jetstream_state_is_core_0(own->address))
         return local->receive(local, message);
     /* There are no local streams, and an account without JetStream may use that of another. */
-    if (!is_api || (message->is_forwarded && !account->limits.has_jetstream))
+    if (!is_api || jetstream_account_declines(account, message))
         return false;
     return jetstream_handoff_add(own->address, JETSTREAM_HANDOFF_LOCAL,
                                  &(struct jetstream_address_item){.message = *message});

@@ -258,7 +258,7 @@ static bool steer(struct jetstream_account *account, enum jetstream_frame_kind k
     if (from == 0)
         return is_api ? administer(account, message) : deliver_to_account(account, kind, message);
     /* An account without JetStream may use that of another, which then responds. */
-    if (!is_api || (message->is_forwarded && !account->limits.has_jetstream))
+    if (!is_api || jetstream_account_declines(account, message))
         return false;
     return pass(message, 0, ID_NONE, kind);
 }

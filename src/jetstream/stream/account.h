@@ -26,6 +26,13 @@ struct jetstream_account *jetstream_account_find(const struct jetstream *js, str
  * of the cluster, or NULL. */
 const struct jetstream_stream_config *
 jetstream_account_config(const struct jetstream_account *account, struct slice name);
+/* Whether the account leaves this API request to the JetStream of another account. With an import
+ * of INFO this holds for every request, so that a request without an import has no responder. */
+static inline bool jetstream_account_declines(const struct jetstream_account *account,
+                                              const struct bus_message *request)
+{
+    return !account->limits.has_jetstream && (request->is_forwarded || account->limits.imports_api);
+}
 
 /* Returns the limits for streams with this many replicas. has_jetstream is false for a tier that
  * the account lacks. */

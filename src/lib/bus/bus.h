@@ -170,6 +170,7 @@ struct bus_account {
     uint32_t number;
     struct slice name; /* valid during the turn */
     bool has_jetstream;
+    bool imports_api;                /* it imports $JS.API.INFO from another account */
     bool has_tiers;                  /* the limits come from tier R1 of the account's JWT */
     const struct bus_account *tiers; /* the limits of R1 to R5, or NULL; valid during the turn */
     /* In the following limits, -1 means unlimited. */
