@@ -9,6 +9,7 @@
 #include "jetstream/address/frame.h"
 #include "jetstream/api_call.h"
 #include "jetstream/config/request.h"
+#include "jetstream/delivery/dispatcher.h"
 #include "jetstream/gocompat/json.h"
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/listing.h"
@@ -133,6 +134,16 @@ void jetstream_api_relay(struct jetstream_question *question, const char *api)
 
 /* --- responses -------------------------------------------------------------------------------- */
 
+/* The consumer is found by name, because it may have been deleted meanwhile. */
+static void consumer_release(const struct jetstream_request *request)
+{
+    struct jetstream_stream *stream = jetstream_stream_find(request->account, request->created_in);
+    struct jetstream_dispatcher *dispatcher =
+        stream ? jetstream_dispatcher_find(stream, request->created) : NULL;
+    if (dispatcher)
+        jetstream_held_responded(dispatcher);
+}
+
 void jetstream_api_drop(struct jetstream_request *request)
 {
     struct jetstream_instance *instance = jetstream_state_instance(request->js);
@@ -140,6 +151,8 @@ void jetstream_api_drop(struct jetstream_request *request)
     instance->waiting_count--;
     if (request->restore)
         jetstream_restore_refused(request->restore);
+    if (request->created_in.data)
+        consumer_release(request);
     list_remove(&request->node);
     list_remove(&request->unanswered);
     if (request->stream)

@@ -198,6 +198,19 @@ static void update_consumer(struct jetstream_request *request,
     send_created(request, dispatcher);
 }
 
+/* The client's callbacks may use the subscription, which it has only after the response. */
+static void respond_first(struct jetstream_request *request,
+                          struct jetstream_dispatcher *dispatcher)
+{
+    if (!jetstream_consumer_config_of(dispatcher->consumer)->deliver_subject.data)
+        return;
+    request->created = arena_copy(&request->arena, dispatcher->name);
+    if (request->created.data)
+        request->created_in = arena_copy(&request->arena, dispatcher->stream->name);
+    if (request->created_in.data)
+        jetstream_held_await_response(dispatcher);
+}
+
 static void create_consumer(struct jetstream_request *request, struct jetstream_stream *stream,
                             struct jetstream_consumer_config *take_config)
 {
@@ -235,6 +248,7 @@ static void create_consumer(struct jetstream_request *request, struct jetstream_
     jetstream_advisory_consumer(dispatcher->stream, dispatcher->name, JETSTREAM_ADVISORY_CREATED);
     if (js->role == JETSTREAM_ROLE_HOME)
         jetstream_home_advise_consumer(dispatcher);
+    respond_first(request, dispatcher);
     send_created(request, dispatcher);
 }
 

@@ -6,8 +6,10 @@
 
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/stream/state_store.h"
+#include "lib/base/units.h"
 
-#define SIZE_FULL ((size_t)512 << 10)
+#define SIZE_FULL   ((size_t)512 << 10)
+#define RESPONSE_NS (5 * NS_PER_S) /* the usual timeout of clients */
 
 struct message {
     struct list node;
@@ -69,9 +71,26 @@ void jetstream_held_removed(struct jetstream_dispatcher *dispatcher, uint64_t se
         seq >= jetstream_consumer_next_seq(consumer) || jetstream_consumer_holds_up_to(consumer, 0);
 }
 
+void jetstream_held_await_response(struct jetstream_dispatcher *dispatcher)
+{
+    dispatcher->held.quiet_until_ns = core_now_ns(dispatcher->stream->js->core) + RESPONSE_NS;
+}
+
+void jetstream_held_responded(struct jetstream_dispatcher *dispatcher)
+{
+    if (dispatcher->held.quiet_until_ns > 0)
+        jetstream_dispatcher_wake(dispatcher);
+    dispatcher->held.quiet_until_ns = 0;
+}
+
 bool jetstream_held_begin(struct jetstream_dispatcher *dispatcher)
 {
     struct jetstream_held *held = &dispatcher->held;
+    struct core *core = dispatcher->stream->js->core;
+    if (held->quiet_until_ns > core_now_ns(core)) {
+        core_timer_set(core, &dispatcher->timer, held->quiet_until_ns);
+        return false;
+    }
     held->wants_run = held->is_waiting;
     held->is_collecting = held->has_skipped && !held->is_waiting;
     return !held->is_waiting;

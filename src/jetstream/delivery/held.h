@@ -16,7 +16,8 @@ struct jetstream_held {
     bool has_skipped;   /* since the last output was held */
     bool is_collecting; /* the current run holds its output */
     bool is_waiting;
-    bool wants_run; /* a run was put off while it was waiting */
+    bool wants_run;          /* a run was put off while it was waiting */
+    uint64_t quiet_until_ns; /* on the core's clock; 0 unless its creation awaits the response */
     struct list messages;
     struct budget_overhead size;
     struct jetstream_barrier_wait wait;
@@ -27,6 +28,10 @@ void jetstream_held_init(struct jetstream_dispatcher *dispatcher);
 void jetstream_held_deinit(struct jetstream_dispatcher *dispatcher);
 /* Messages up to seq have been removed. */
 void jetstream_held_removed(struct jetstream_dispatcher *dispatcher, uint64_t seq);
+/* Keeps a new consumer from running before the response to its creation, for a few seconds at most,
+ * since the request may also end without one. */
+void jetstream_held_await_response(struct jetstream_dispatcher *dispatcher);
+void jetstream_held_responded(struct jetstream_dispatcher *dispatcher);
 /* Call before a run. Returns false if the run must wait; the dispatcher is then woken. */
 NODISCARD bool jetstream_held_begin(struct jetstream_dispatcher *dispatcher);
 /* Like bus_ops.publish. A message that is held counts as taken. */

@@ -206,6 +206,7 @@ struct jetstream_request {
     struct jetstream_listing *listing;   /* a subject listing in progress */
     struct jetstream_question *question; /* of a joining node, which gets the response */
     struct slice created;                /* name of the consumer that it created */
+    struct slice created_in;             /* the stream of that consumer, if it waits for this */
     bool is_silent;                      /* do not send status 503 (no responders) */
     bool is_restored;                    /* STREAM.CREATE: only reports a restored stream */
     bool is_settled;                     /* jetstream_limits_settle() has finished, */
