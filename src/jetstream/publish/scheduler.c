@@ -10,6 +10,7 @@
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/schedules.h"
+#include "lib/base/date.h"
 #include "lib/base/subject.h"
 #include "lib/base/units.h"
 
@@ -168,6 +169,8 @@ static enum err publish(struct jetstream_stream *stream, struct jetstream_schedu
     text_init(&text);
     if (kind == JETSTREAM_CRON_ONCE)
         text_add_text(&next, "purge");
+    else if (next_ns % NS_PER_S_SIGNED != 0) /* an interval, which has no zone */
+        date_add_ns(&next, next_ns);
     else
         zone_write(parsed.clock, next_ns / NS_PER_S_SIGNED, &next);
     text_add(&text, parsed.target);
