@@ -12,6 +12,10 @@ void nats_route_report_varz(const struct nats *nats, struct json_writer *w);
 uint64_t nats_route_report_subscriptions(const struct nats *nats);
 struct nats_traffic nats_route_report_traffic(const struct nats *nats);
 
+/* leaf_report.c */
+/* Appends the "leaf" field of /varz. The remotes are listed only with shows_remotes. */
+void nats_leaf_report_varz(const struct nats *nats, bool shows_remotes, struct json_writer *w);
+
 /* mqtt_report.c */
 /* Appends the "mqtt" field of /varz. */
 void nats_mqtt_report(const struct nats *nats, struct json_writer *w);

@@ -167,6 +167,7 @@ void nats_report_varz(struct nats *nats, const struct nats_report_process *proce
     add_limits(w, nats->cores[0].config);
     nats_websocket_report(nats, w);
     nats_mqtt_report(nats, w);
+    nats_leaf_report_varz(nats, process->shows_claims, w);
     json_uint(w, "http_port", process->http_port);
     json_uint(w, "cores", nats->core_count);
     json_uint(w, "mem", process->memory_bytes);
