@@ -213,14 +213,43 @@ static int any_host_accept(int is_good, X509_STORE_CTX *store)
     return 1;
 }
 
+static bool knows_issuer(X509_STORE_CTX *store)
+{
+    STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(store);
+    X509 *issuer = NULL;
+    for (int i = 0; i < sk_X509_num(sent) && !issuer; i++)
+        (void)X509_STORE_CTX_get1_issuer(&issuer, store, sk_X509_value(sent, i));
+    X509_free(issuer);
+    return issuer;
+}
+
+/* Parsing the system's bundle takes about 100 ms, and most contexts never need it. The system's
+ * directory is read one certificate at a time, so the bundle is loaded only if that has no root.
+ * The store's extra data marks that this has been done. */
+static int verify_by_system(X509_STORE_CTX *store, void *arg)
+{
+    X509_STORE *trusted = X509_STORE_CTX_get0_store(store);
+    CHECK(X509_STORE_lock(trusted));
+    bool has_bundle = X509_STORE_get_ex_data(trusted, 0) != NULL;
+    CHECK(X509_STORE_unlock(trusted));
+    if (!has_bundle && !knows_issuer(store) && X509_STORE_set_default_paths(trusted)) {
+        CHECK(X509_STORE_lock(trusted));
+        (void)X509_STORE_set_ex_data(trusted, 0, trusted);
+        CHECK(X509_STORE_unlock(trusted));
+    }
+    return X509_verify_cert(store);
+}
+
 static enum err verify_servers(SSL_CTX *context, const struct security_tls_options *options,
                                struct diag *diag)
 {
     struct tls_keys trusted;
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER,
                        options->skips_host_check ? any_host_accept : NULL);
-    if (!options->trusted.certificates.data)
-        return SSL_CTX_set_default_verify_paths(context) ? ERR_OK : ERR_NO_MEMORY;
+    if (!options->trusted.certificates.data) {
+        SSL_CTX_set_cert_verify_callback(context, verify_by_system, NULL);
+        return SSL_CTX_set_default_verify_dir(context) ? ERR_OK : ERR_NO_MEMORY;
+    }
     enum err err = security_tls_keys_read(&options->trusted, false, &trusted, diag);
     if (!err)
         err = add_anchors(context, &trusted);
