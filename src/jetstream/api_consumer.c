@@ -233,6 +233,7 @@ static void create_consumer(struct jetstream_request *request, struct jetstream_
         .budget = js->budget,
         .account = stream->account->name,
         .domain = js->options.domain,
+        .ack_scope = stream->account->ack_scope,
         .has_interest = jetstream_dispatcher_has_interest,
         .interest_arg = stream,
         .random = core_random(js->core),

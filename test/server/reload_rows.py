@@ -219,6 +219,7 @@ NATS = within("plain", {
     "host": alone("127.0.0.2", "127.0.0.3", alias="listen"),
     "port": alone(*ports("NATS"), alias="listen"),
     "server_name": ("one", "two"), "server_tags": ("one", ["one", "two"]),
+    "feature_flags": ({"js_ack_fc_v2": True}, {"js_ack_fc_v2": False}),
     "server_metadata": elsewhere("nats/routes.py::test_tags_and_metadata_need_a_login"),
     "max_payload": Row(100, 200, probe=probes.limit(probes.payload)),
     "max_control_line": Row(200, 220, probe=probes.limit(probes.control_line)),

@@ -15,8 +15,9 @@ void jetstream_ack_subject_deinit(struct jetstream_ack_subject *ack)
     text_deinit(&ack->text);
 }
 
-void jetstream_ack_subject_reset(struct jetstream_ack_subject *ack)
+void jetstream_ack_subject_reset(struct jetstream_ack_subject *ack, struct slice scope)
 {
+    ack->scope = scope;
     ack->start = 0;
 }
 
@@ -24,6 +25,7 @@ static void begin(struct jetstream_ack_subject *ack, struct slice stream, struct
 {
     text_clear(&ack->text);
     text_add(&ack->text, SLICE_LITERAL("$JS.ACK."));
+    text_add(&ack->text, ack->scope);
     text_add(&ack->text, stream);
     text_add(&ack->text, SLICE_LITERAL("."));
     text_add(&ack->text, consumer);

@@ -9,6 +9,7 @@
  * messages reuse the parts that do not change. */
 struct jetstream_ack_subject {
     struct text text;
+    struct slice scope;
     size_t start; /* size of the prefix before the numbers; 0: the prefix must be rebuilt */
     int64_t time_ms;
     char time[DIGITS_MAX];              /* time_ms in nanoseconds, right-aligned */
@@ -22,8 +23,9 @@ struct jetstream_ack_subject {
 
 void jetstream_ack_subject_init(struct jetstream_ack_subject *ack);
 void jetstream_ack_subject_deinit(struct jetstream_ack_subject *ack);
-/* Discards the prefix. Call it before building subjects for another consumer. */
-void jetstream_ack_subject_reset(struct jetstream_ack_subject *ack);
+/* Discards the prefix. Call it before building subjects for another consumer. scope is borrowed,
+ * and precedes the stream's name: it is empty, or "<domain>.<account hash>.". */
+void jetstream_ack_subject_reset(struct jetstream_ack_subject *ack, struct slice scope);
 /* The result is valid until the next call. Returns a null slice if out of memory. */
 struct slice jetstream_ack_subject_format(struct jetstream_ack_subject *ack, struct slice stream,
                                           struct slice consumer,

@@ -92,6 +92,7 @@ struct jetstream_consumer *jetstream_consumer_new(const struct jetstream_consume
                                             .budget = options->budget,
                                             .account = options->account,
                                             .domain = options->domain,
+                                            .ack_scope = options->ack_scope,
                                             .has_interest = options->has_interest,
                                             .interest_arg = options->interest_arg,
                                             .random = options->random,
@@ -258,7 +259,7 @@ int64_t jetstream_consumer_size(const struct jetstream_consumer *consumer,
 {
     const struct jetstream_delivery *delivery = &next->delivery;
     complete(consumer, next);
-    size_t ack = strlen("$JS.ACK.......") + consumer->stream->name.size +
+    size_t ack = strlen("$JS.ACK.......") + consumer->ack_scope.size + consumer->stream->name.size +
                  consumer->config->name.size + digits_count(delivery->count) +
                  digits_count(delivery->stream_seq) + digits_count(delivery->consumer_seq) +
                  digits_count((uint64_t)delivery->time_ns) + digits_count(delivery->pending);

@@ -28,8 +28,9 @@ struct jetstream_consumer_options {
     const struct jetstream_stream_config *stream;
     struct jetstream_index *index; /* must outlive the consumer */
     struct budget *budget;
-    struct slice account; /* for advisories; may be null; outlives the consumer */
-    struct slice domain;  /* of JetStream; may be null; outlives the consumer */
+    struct slice account;   /* for advisories; may be null; outlives the consumer */
+    struct slice domain;    /* of JetStream; may be null; outlives the consumer */
+    struct slice ack_scope; /* see jetstream_ack_subject_reset(); outlives the consumer */
     jetstream_consumer_interest_fn has_interest; /* NULL: always true */
     void *interest_arg;
     uint64_t random; /* for pin ids and flow control subjects */

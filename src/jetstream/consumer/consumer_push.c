@@ -109,7 +109,9 @@ void jetstream_consumer_flow_subject(const struct jetstream_consumer *consumer, 
     text_add_text(out, "$JS.FC.");
     /* Many sites have the same names for their streams, and a copy of each gives its consumer the
      * same name. The domain keeps a response from acknowledging the messages of another site. */
-    if (consumer->config->is_sourcing && consumer->domain.size > 0) {
+    if (consumer->ack_scope.size > 0) {
+        text_add(out, consumer->ack_scope);
+    } else if (consumer->config->is_sourcing && consumer->domain.size > 0) {
         out->failed |= !jetstream_source_config_name_hash(consumer->account, hash);
         text_add_format(out, "%.*s.%.*s.", (int)consumer->domain.size,
                         (const char *)consumer->domain.data, (int)sizeof(hash), hash);

@@ -101,6 +101,7 @@ struct jetstream_consumer {
     struct budget *budget;
     struct slice account;
     struct slice domain;
+    struct slice ack_scope;
     jetstream_consumer_interest_fn has_interest;
     void *interest_arg;
     jetstream_consumer_read_fn read; /* NULL: every message can be sent */

@@ -45,6 +45,14 @@ static struct jetstream_dispatcher *dispatcher_of(const struct jetstream_account
     return dispatcher && dispatcher->stream->stage == JETSTREAM_STAGE_OPEN ? dispatcher : NULL;
 }
 
+/* Another domain or account may have a consumer of the same names. The subject must have the new
+ * format. */
+static bool is_in_scope(const struct jetstream_account *account, const struct slice *tokens)
+{
+    struct slice scope = slice_make(tokens[2].data, (size_t)(tokens[4].data - tokens[2].data));
+    return account->ack_scope.size == 0 || slice_equal(scope, account->ack_scope);
+}
+
 static bool read_numbers(const struct slice *tokens, struct jetstream_delivery *out)
 {
     return text_parse_u64(tokens[0], &out->count) && text_parse_u64(tokens[1], &out->stream_seq) &&
@@ -106,7 +114,7 @@ static struct jetstream_dispatcher *read_any(const struct jetstream_account *acc
     struct slice tokens[TOKENS_MAX];
     size_t count = split(subject, tokens);
     size_t at = count >= TOKENS_NEW ? 4 : 2;
-    if (count != TOKENS_OLD && count < TOKENS_NEW)
+    if (count != TOKENS_OLD && (count < TOKENS_NEW || !is_in_scope(account, tokens)))
         return NULL;
     struct jetstream_dispatcher *dispatcher = dispatcher_of(account, &tokens[at]);
     return dispatcher && read_numbers(&tokens[at + 2], out) ? dispatcher : NULL;
@@ -188,7 +196,7 @@ bool jetstream_acks_receive_flow(struct bus_service *service, struct bus_message
     struct slice tokens[TOKENS_MAX];
     size_t count = split(message->subject, tokens);
     struct slice domain = account->js->options.domain;
-    if ((count != 5 && count != 7) ||
+    if ((count != 5 && (count != 7 || !is_in_scope(account, tokens))) ||
         (count == 7 && domain.size > 0 && !slice_equal(tokens[2], domain)))
         return false;
     struct jetstream_dispatcher *dispatcher = dispatcher_of(account, &tokens[count - 3]);

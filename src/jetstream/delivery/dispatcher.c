@@ -406,7 +406,7 @@ static void dispatcher_run(struct core *core, struct core_task *task)
     jetstream_dispatcher_authorize(dispatcher);
     if (jetstream_consumer_config_of(dispatcher->consumer)->ack == JETSTREAM_ACK_FLOW_CONTROL)
         dispatcher->stream->events->copying(dispatcher);
-    jetstream_ack_subject_reset(&js->ack_subject);
+    jetstream_ack_subject_reset(&js->ack_subject, dispatcher->stream->account->ack_scope);
     dispatcher->is_stopped = false;
     size_t left = JETSTREAM_DELIVERY_RUN_ANY;
     for (unsigned i = 1;; i++) {

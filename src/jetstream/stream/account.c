@@ -4,6 +4,7 @@
 // broker/account.h defines the names of hidden topics.
 #include "jetstream/stream/account.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -35,10 +36,19 @@ struct jetstream_account *jetstream_account_find(const struct jetstream *js, str
 
 struct jetstream_account *jetstream_account_new(struct jetstream *js, struct slice name)
 {
-    struct jetstream_account *account = calloc(1, sizeof(*account) + name.size);
+    struct slice domain = js->options.domain.size > 0 ? js->options.domain : SLICE_LITERAL("_");
+    char hash[JETSTREAM_NAME_HASH_SIZE];
+    size_t scope_size = js->options.has_scoped_acks ? domain.size + sizeof(hash) + 2 : 0;
+    if (scope_size > 0 && !jetstream_source_config_name_hash(name, hash))
+        return NULL;
+    struct jetstream_account *account = calloc(1, sizeof(*account) + name.size + scope_size + 1);
     if (!account)
         return NULL;
-    memcpy(account->text, name.data, name.size);
+    char *scope = (char *)slice_put(account->text, name);
+    if (scope_size > 0)
+        (void)snprintf(scope, scope_size + 1, "%.*s.%.*s.", (int)domain.size,
+                       (const char *)domain.data, (int)sizeof(hash), hash);
+    account->ack_scope = slice_make(scope, scope_size);
     account->js = js;
     account->counted = account;
     account->name = slice_make(account->text, name.size);

@@ -25,6 +25,7 @@ struct jetstream_options {
     bool is_encrypted;           /* files cannot be mapped into memory */
     bool spreads_at_once;        /* local streams leave core 0 whatever the load */
     bool rotates;                /* they then keep moving from core to core */
+    bool has_scoped_acks;        /* acknowledgement subjects name the domain and the account */
     struct jetstream_server_limits limits;
     struct cluster *cluster;  /* NULL unless the node is a member of a cluster */
     const struct slice *tags; /* server_tags, for placement */

@@ -32,6 +32,7 @@ struct jetstream_account {
     struct bus_account limits; /* its number and name are not used; see the two fields below */
     uint32_t number;           /* UINT32_MAX if the account is not configured */
     struct slice name;
+    struct slice ack_scope;    /* "<domain>.<hash>." with has_scoped_acks; otherwise empty */
     struct tree streams;       /* struct jetstream_stream, by name */
     struct subject_set claims; /* their subjects: claims.h */
     size_t unclaimed_count;    /* streams that are missing there for lack of memory */
@@ -49,7 +50,7 @@ struct jetstream_account {
     int64_t used[BUS_TIER_COUNT * 2];
     _Atomic uint64_t request_count;
     _Atomic uint64_t error_count;
-    uint8_t text[]; /* storage for name */
+    uint8_t text[]; /* storage for name and ack_scope */
 };
 
 /* The cached authorization of a creator (creator.h). All zeros means that nothing is cached. */

@@ -6,11 +6,13 @@
 #include <stdlib.h>
 
 #include "lib/base/slice_prefix.h"
+#include "lib/base/subject.h"
 #include "lib/base/units.h"
 #include "lib/wire/nats_headers.h"
 #include "nats/leaf/state.h"
 
 #define PREFIX_TOKENS 4
+#define SCOPED_TOKENS 11 /* of an acknowledgement with two more tokens: domain and account */
 /* Ephemeral consumers come and go. Beyond this many, a filter is withdrawn when it is idle. */
 #define KEPT_COUNT 1024
 #define IDLE_NS    (600 * NS_PER_S)
@@ -74,9 +76,10 @@ void nats_leaf_acks_note(struct nats_leaf *leaf, const struct nats_message *mess
 {
     struct slice subject = message->leaf == 0 ? answer_of(message) : SLICE_NULL;
     size_t size = 0, dots = 0;
-    while (size < subject.size && dots < PREFIX_TOKENS)
+    size_t tokens = PREFIX_TOKENS + (subject_token_count(subject) >= SCOPED_TOKENS ? 2 : 0);
+    while (size < subject.size && dots < tokens)
         dots += subject.data[size++] == '.';
-    if (dots < PREFIX_TOKENS)
+    if (dots < tokens)
         return;
     uint64_t now_ns = core_now_ns(leaf->client.conn.home->core);
     struct filter *filter = map_get(&leaf->acks, slice_make(subject.data, size));

@@ -177,6 +177,7 @@ struct server_settings {
         struct slice *tags; /* server_tags */
         size_t tag_count;
         struct slice unique_tag;
+        bool has_scoped_acks; /* js_ack_fc_v2 */
     } jetstream;
     struct {
         struct server_key_source key;

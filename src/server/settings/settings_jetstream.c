@@ -314,6 +314,15 @@ enum err server_settings_jetstream_account(const struct conf_value *value, struc
     return err;
 }
 
+enum err server_settings_jetstream_flags(struct server_settings *settings,
+                                         const struct conf_value *value)
+{
+    const struct conf_value *flag =
+        value->type == CONF_MAP ? conf_get(value, "js_ack_fc_v2") : NULL;
+    settings->jetstream.has_scoped_acks = flag && flag->type == CONF_BOOL && flag->boolean;
+    return ERR_OK;
+}
+
 void server_settings_jetstream_options(const struct server_settings *settings, struct os *os,
                                        struct jetstream_options *options)
 {
@@ -330,6 +339,7 @@ void server_settings_jetstream_options(const struct server_settings *settings, s
     options->memory_size_max = settings->jetstream.memory_size_max;
     options->spreads_at_once = settings->placement != SERVER_PLACEMENT_LOAD;
     options->rotates = settings->placement == SERVER_PLACEMENT_ROTATE;
+    options->has_scoped_acks = settings->jetstream.has_scoped_acks;
     options->limits = settings->jetstream.limits;
     options->tags = settings->jetstream.tags;
     options->tag_count = settings->jetstream.tag_count;

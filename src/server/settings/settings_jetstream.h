@@ -8,6 +8,9 @@
 /* Reads `jetstream: enabled`, `jetstream: false` or `jetstream { ... }`. */
 NODISCARD enum err server_settings_jetstream(struct server_settings *settings,
                                              const struct conf_value *value, struct diag *diag);
+/* Reads feature_flags. It accepts any value, as earlier releases did. */
+NODISCARD enum err server_settings_jetstream_flags(struct server_settings *settings,
+                                                   const struct conf_value *value);
 /* Reads server_tags, which is a string or an array of strings. */
 NODISCARD enum err server_settings_jetstream_tags(struct server_settings *settings,
                                                   const struct conf_value *value,

@@ -443,6 +443,8 @@ enum err server_settings_nats_apply(struct server_settings *settings, const stru
         return server_settings_jetstream(settings, value, diag);
     if (is_key(pair, "server_tags", NULL))
         return apply_tags(settings, value, diag);
+    if (is_key(pair, "feature_flags", NULL))
+        return server_settings_jetstream_flags(settings, value);
     if (is_key(pair, "server_metadata", NULL))
         return apply_metadata(settings, pair);
     if (is_key(pair, "store_dir", "storedir"))
