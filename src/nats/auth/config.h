@@ -208,6 +208,7 @@ struct nats_config_route {
 /* The block `cluster`. */
 struct nats_config_cluster {
     bool is_on;
+    bool is_unnamed; /* name is the default, which the server gives up for that of a peer */
     struct slice name;
     struct slice advertise_host; /* of the route listener; null: the address that peers see */
     uint16_t advertise_port;     /* 0: that of the listener */

@@ -6,6 +6,7 @@
 #include "nats/client/callout.h"
 #include "nats/client/client.h"
 #include "nats/delivery/describe.h"
+#include "nats/delivery/peers.h"
 
 #define AUDIENCE        "nats-authorization-request"
 #define TOKEN_ARENA_MAX ((size_t)16 << 20)
@@ -25,7 +26,9 @@ static void add_server(const struct nats_conn *conn, const struct nats_callout *
         json_string_nonempty(w, "xkey", slice_text(nats->xkey));
     json_text(w, "version", NATS_VERSION);
     json_string(w, "id", id);
-    json_string_nonempty(w, "cluster", config->cluster.name);
+    json_string_nonempty(w, "cluster",
+                         conn->home->peers ? conn->home->peers->bus.cluster_name
+                                           : config->cluster.name);
     nats_describe_tags(nats, w);
     json_end(w);
 }

@@ -51,6 +51,7 @@ struct nats_link {
     struct slice client_urls;
     struct slice websocket_urls;
     struct slice leaf_urls;
+    struct slice cluster_name; /* this server's; it outlives the link */
     bool has_headers;
     bool reads_lmsg;
     bool traces;

@@ -6,6 +6,7 @@
 
 #include "lib/websocket/websocket.h"
 #include "nats/delivery/describe.h"
+#include "nats/delivery/peers.h"
 #include "nats/leaf/state.h"
 
 /* --- records ---------------------------------------------------------------------------------- */
@@ -253,10 +254,24 @@ void nats_leaf_reload(struct nats_core *home)
         nats_leaf_remote_sync(home->nats->leaves);
 }
 
+/* The hub must learn the name that an unnamed server has taken, to recognize the cluster. */
+static bool has_old_name(const struct nats_leaf *leaf)
+{
+    const struct nats_peers *peers = leaf->client.conn.home->peers;
+    return leaf->spec && peers && !slice_equal(leaf->own_cluster, peers->bus.cluster_name);
+}
+
 void nats_leaf_update_urls(struct nats_core *home)
 {
     if (core_id(home->core) >= home->nats->leaf_core_count)
         return;
-    list_for_each (node, &nats_state_leaf_core(home)->links)
-        nats_leaf_accept_update_urls(LIST_ENTRY(node, struct nats_leaf, node));
+    list_for_each_safe (node, following, &nats_state_leaf_core(home)->links) {
+        struct nats_leaf *leaf = LIST_ENTRY(node, struct nats_leaf, node);
+        if (has_old_name(leaf)) {
+            diag_set(&leaf->why, "the cluster has a name now");
+            nats_conn_end(&leaf->client.conn, NATS_REASON_CLIENT_CLOSED);
+        } else {
+            nats_leaf_accept_update_urls(leaf);
+        }
+    }
 }

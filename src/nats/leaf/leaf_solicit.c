@@ -99,7 +99,8 @@ static void write_connect(const struct nats_leaf *leaf, struct json_writer *w)
     json_string_nonempty(w, "domain", nats->options.domain);
     json_string(w, "name", name);
     json_flag(w, "is_hub", spec->is_hub);
-    json_string(w, "cluster", conn->home->peers ? conn->home->peers->bus.cluster_name : name);
+    leaf->own_cluster = conn->home->peers ? conn->home->peers->bus.cluster_name : name;
+    json_string(w, "cluster", leaf->own_cluster);
     json_flag(w, "headers", !conn->config->no_headers);
     json_flag(w, "jetstream", conn->config->has_jetstream);
     nats_leaf_rules_write_list(w, "deny_pub", &spec->denials.subscribe_deny);

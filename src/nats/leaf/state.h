@@ -114,8 +114,9 @@ struct nats_leaf {
     /* The queue group in which the nodes of a spoke announce what any of them can take; null unless
      * this is a spoke with routes. */
     struct slice shared_group;
-    struct text groups; /* chosen for the message that is being delivered */
-    bool has_plain;     /* the same message has matched a subscription outside groups */
+    struct slice own_cluster; /* the name in the CONNECT that this server has sent */
+    struct text groups;       /* chosen for the message that is being delivered */
+    bool has_plain;           /* the same message has matched a subscription outside groups */
 
     struct map acks; /* leaf_acks.c */
     struct list acks_by_use;

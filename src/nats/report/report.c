@@ -695,7 +695,7 @@ void nats_report_identity(const struct nats *nats, struct nats_report_identity *
         .host = slice_text(nats->host),
         .id = slice_make(nats->id, NATS_ID_SIZE),
         .domain = nats->options.domain,
-        .cluster = nats->routes ? nats->routes->first_config->cluster.name : SLICE_NULL,
+        .cluster = nats->routes ? nats->routes->cluster_name : SLICE_NULL,
         .tags = nats->options.config->tags,
         .tag_count = nats->options.config->tag_count,
     };

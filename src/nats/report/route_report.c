@@ -171,7 +171,7 @@ void nats_route_report_varz(const struct nats *nats, struct json_writer *w)
                         routes->local_host[0] ? routes->local_host : nats->host, &client_urls);
     add_words(w, "connect_urls", &client_urls);
     json_object(w, "cluster");
-    json_string(w, "name", cluster->name);
+    json_string(w, "name", routes->cluster_name);
     json_text(w, "addr", routes->host);
     json_uint(w, "cluster_port", routes->self.port);
     JSON_FORMAT(w, "auth_timeout", "%g", cluster->auth_timeout_ms / 1000.0);

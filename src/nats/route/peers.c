@@ -146,7 +146,10 @@ static void link_arrives(struct core *core, struct core_message *message)
         peers->is_first &= !each->precedes;
         peers->has_short |= each->is_short;
     }
-    if ((home->nats->leaves && link->leaf_urls.size > 0) ||
+    bool is_renamed = !slice_equal(peers->bus.cluster_name, link->cluster_name);
+    if (is_renamed)
+        peers->bus.cluster_name = link->cluster_name;
+    if (is_renamed || (home->nats->leaves && link->leaf_urls.size > 0) ||
         !slice_equal(urls_of(before, NATS_KIND_STANDARD), urls_of(link, NATS_KIND_STANDARD)) ||
         !slice_equal(urls_of(before, NATS_KIND_WEBSOCKET), urls_of(link, NATS_KIND_WEBSOCKET))) {
         peers->urls_serial++;
@@ -169,6 +172,7 @@ static struct nats_link *link_new(const struct nats_route *route, enum bus_peer_
         .client_urls = info->client_urls,
         .websocket_urls = info->websocket_urls,
         .leaf_urls = info->leaf_urls,
+        .cluster_name = route->routes->cluster_name,
         .has_headers = info->has_headers,
         .reads_lmsg = info->reads_lmsg,
         .traces = info->traces,

@@ -342,6 +342,7 @@ static void route_free(struct nats_route *route)
     nats_route_resolve_deinit(route);
     arena_deinit(&route->info.arena);
     text_deinit(&route->subject);
+    text_deinit(&route->offered_name);
     nats_config_unref(route->joined_config);
     free(route->io.posts);
     free(route);
@@ -629,6 +630,7 @@ enum err nats_route_open(struct nats *nats)
     routes->home = home;
     routes->first_config = nats_config_ref(config);
     routes->config = nats_config_ref(config);
+    routes->cluster_name = config->cluster.name;
     routes->output.pending_size_max = config->pending_size_max;
     routes->self = (struct bus_peer){.name = config->server_name.data ? config->server_name : id,
                                      .id = id,

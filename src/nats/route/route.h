@@ -133,6 +133,7 @@ struct nats_route {
     struct security_tls *tls;         /* held during the handshake */
     struct security_tls_pin pin;      /* of its certificate, like subject */
     struct text subject;
+    struct text offered_name; /* of its cluster, which an unnamed server takes after the login */
     struct core_timer timer; /* the deadline of the handshake, then pings */
     uint64_t id;
     uint32_t place; /* the peer's number among the cores and peers; 0 until it is a peer */
@@ -167,6 +168,8 @@ struct nats_routes {
     struct nats_core *home;           /* core 0 */
     struct nats_config *config;       /* a reference to the latest one with this cluster's block */
     struct nats_config *first_config; /* a reference; it has the names, which do not change */
+    struct slice cluster_name;        /* an unnamed server changes it once, to adopted_name */
+    char adopted_name[NATS_ROUTE_HOST_SIZE_MAX];
     struct list all;                  /* struct nats_route, until they are freed */
     struct list seeds;
     struct nats_route *places[INTEREST_CORES_MAX];

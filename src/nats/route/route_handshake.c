@@ -61,7 +61,7 @@ static void send_connect(struct nats_route *route)
     json_bool(w, "tls_required", routes->tls[1] != NULL);
     json_bool(w, "headers", true);
     json_string(w, "name", routes->self.id);
-    json_string(w, "cluster", routes->config->cluster.name);
+    json_string(w, "cluster", routes->cluster_name);
     json_bool(w, "lnoc", true);
     json_bool(w, "ln", true);
     json_end(w);
@@ -85,9 +85,40 @@ void nats_route_handshake_begin(struct nats_route *route)
         nats_route_info_send(route);
 }
 
+/* Whether this server has no cluster name yet, and can take this one. */
+static bool may_take_name(const struct nats_routes *routes, struct slice name)
+{
+    for (size_t i = 0; i < name.size; i++)
+        if (name.data[i] <= ' ')
+            return false;
+    return routes->first_config->cluster.is_unnamed && name.size > 0 &&
+           name.size <= sizeof(routes->adopted_name) && !slice_equal(name, routes->cluster_name) &&
+           slice_equal(routes->cluster_name, routes->first_config->cluster.name);
+}
+
+/* The name changes only once, so that the server never joins two clusters. Its other peers take the
+ * name when they connect again, and its other cores with their next link. */
+static void take_name(struct nats_route *route, struct slice name)
+{
+    struct nats_routes *routes = route->routes;
+    if (!may_take_name(routes, name))
+        return;
+    memcpy(routes->adopted_name, name.data, name.size);
+    routes->cluster_name = slice_make(routes->adopted_name, name.size);
+    log_info(routes->home->nats->options.logger, "nats", "Cluster name updated to %.*s",
+             (int)name.size, routes->adopted_name);
+    list_for_each (node, &routes->all) {
+        struct nats_route *other = LIST_ENTRY(node, struct nats_route, node);
+        if (other != route && !other->is_closing)
+            nats_route_end(other, "the cluster has a name now");
+    }
+}
+
 static void decide(struct nats_route *route, bool is_good)
 {
     route->is_authenticated = is_good;
+    if (is_good)
+        take_name(route, text_slice(&route->offered_name));
     if (is_good)
         set_deadline(route, NATS_ROUTE_HANDSHAKE_MS);
     else
@@ -196,7 +227,7 @@ static void refuse_cluster(struct nats_route *route, struct slice name)
     char theirs[NATS_ROUTE_HOST_SIZE_MAX + 1], ours[NATS_ROUTE_HOST_SIZE_MAX + 1], error[640];
     (void)snprintf(error, sizeof(error),
                    "Rejecting connection, cluster name \"%s\" does not match \"%s\"",
-                   printable(name, theirs), printable(route->routes->config->cluster.name, ours));
+                   printable(name, theirs), printable(route->routes->cluster_name, ours));
     nats_route_fail(route, error);
 }
 
@@ -207,6 +238,19 @@ static void refuse_gateway(struct nats_route *route, struct slice name)
                    "Rejecting connection from gateway \"%s\" on the Route port",
                    printable(name, theirs));
     nats_route_fail(route, error);
+}
+
+/* Returns false if the CONNECT is that of another cluster. */
+static bool accepts_cluster(struct nats_route *route, const struct json_node *connect)
+{
+    struct slice name = json_get_string(connect, "cluster");
+    if (slice_equal(name, route->routes->cluster_name) ||
+        json_is(json_get(connect, "cluster_dynamic"), JSON_TRUE))
+        return true;
+    text_clear(&route->offered_name);
+    if (may_take_name(route->routes, name))
+        text_add(&route->offered_name, name);
+    return route->offered_name.size > 0;
 }
 
 void nats_route_handshake_connect(struct nats_route *route, struct slice json)
@@ -222,8 +266,7 @@ void nats_route_handshake_connect(struct nats_route *route, struct slice json)
         nats_route_fail(route, "attempted to connect to route port");
     else if (json_get_string(root, "gateway").size > 0)
         refuse_gateway(route, json_get_string(root, "gateway"));
-    else if (!slice_equal(json_get_string(root, "cluster"), route->routes->config->cluster.name) &&
-             !json_is(json_get(root, "cluster_dynamic"), JSON_TRUE))
+    else if (!accepts_cluster(route, root))
         refuse_cluster(route, json_get_string(root, "cluster"));
     else
         log_in(route, json_get_string(root, "user"), json_get_string(root, "pass"));
@@ -237,9 +280,11 @@ static bool check(struct nats_route *route)
 {
     const struct nats_routes *routes = route->routes;
     const struct nats_route_info *info = &route->info;
+    if (!info->is_for_clients && !info->has_gateways)
+        take_name(route, info->cluster);
     if (info->is_for_clients)
         nats_route_end(route, "the port is not that of a cluster block");
-    else if (info->cluster.size > 0 && !slice_equal(info->cluster, routes->config->cluster.name))
+    else if (info->cluster.size > 0 && !slice_equal(info->cluster, routes->cluster_name))
         refuse_cluster(route, info->cluster);
     else if (info->has_gateways)
         nats_route_end(route, "it has gateways, which Leat does not support");

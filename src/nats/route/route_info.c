@@ -182,7 +182,7 @@ void nats_route_info_send(struct nats_route *route)
     json_flag(w, "tls_verify", routes->tls[0] != NULL);
     json_uint(w, "max_payload", config->payload_size_max);
     json_flag(w, "jetstream", routes->self.has_jetstream);
-    json_string(w, "cluster", config->cluster.name);
+    json_string(w, "cluster", routes->cluster_name);
     json_string_nonnull(w, "domain", nats->options.domain);
     add_url(w, "connect_urls", routes, NATS_KIND_STANDARD);
     add_url(w, "ws_connect_urls", routes, NATS_KIND_WEBSOCKET);
@@ -213,7 +213,7 @@ void nats_route_info_gossip(const struct nats_route *route)
     struct json_writer *w = JSON_WRITER(&json, JSON_PLAIN);
     add_server(w, &route->info.peer, true);
     json_flag(w, "auth_required", route->info.needs_login);
-    json_string(w, "cluster", route->routes->config->cluster.name);
+    json_string(w, "cluster", route->routes->cluster_name);
     json_end(w);
     list_for_each (node, &route->routes->all) {
         struct nats_route *other = LIST_ENTRY(node, struct nats_route, node);

@@ -253,7 +253,6 @@ struct server_settings {
         struct conf_place place;
         bool is_by_option;     /* the command line names the address */
         bool is_seed;          /* `seed: true` opens the port without routes */
-        bool is_unnamed;       /* the cluster has the default name */
         const char *mistake;   /* in a block without routes; NULL: none */
         const char *objection; /* why such a block has no effect; NULL: none */
     } nats_route;              /* the rest of the block `cluster` is in nats */

@@ -520,8 +520,8 @@ enum err server_settings_nats_cluster_finish(struct server_settings *settings, s
                              "}, or the options --cluster_name and --cluster",
                              cluster->route_count > 0 ? "routes" : "a seed");
     /* nats-server makes up a name, and gives it up for that of any peer. */
-    settings->nats_route.is_unnamed = must_open && cluster->name.size == 0;
-    if (settings->nats_route.is_unnamed)
+    cluster->is_unnamed = must_open && cluster->name.size == 0;
+    if (cluster->is_unnamed)
         cluster->name = SLICE_LITERAL(DEFAULT_NAME);
     const char *why = settings->nats_route.mistake     ? settings->nats_route.mistake
                       : !settings->nats_route.has_port ? "it has no port"

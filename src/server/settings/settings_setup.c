@@ -251,7 +251,7 @@ enum err server_settings_setup_finish(struct server_settings *settings,
         return ERR_OK;
     cluster->place = settings->nats_route.place;
     server_diagnostics_origin(&settings->report, "leat.cluster.member", &cluster->place);
-    if (settings->nats_route.is_unnamed)
+    if (settings->nats->cluster.is_unnamed)
         return conf_complain(diag, &cluster->place,
                              "jetstream cluster requires `cluster.name` to be set");
     if (cluster->in_sync_min == 0)
