@@ -115,7 +115,7 @@ void conn_secure(struct conn *conn, struct ssl_ctx_st *take_context, unsigned ti
 /* The TLS session: cipher and peer certificate; NULL: no TLS, or handshake incomplete. */
 struct ssl_st *conn_tls(const struct conn *conn);
 
-/* Judges the clients of all listeners between their handshake and on_secure. Called on the
+/* Verifies the other side of each connection between its handshake and on_secure. Called on the
  * connection's core. */
 struct conn_verifier {
     /* Returns the vetting under way, which ends with conn_admit() or conn_reject(), later than

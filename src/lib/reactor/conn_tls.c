@@ -359,7 +359,7 @@ static void verify_peer(struct conn_tls *tls)
 {
     struct conn *conn = tls->conn;
     const struct conn_verifier *verifier = conn->core->reactor->conns.verifier;
-    if (verifier && SSL_is_server(tls->ssl))
+    if (verifier)
         tls->verification = verifier->begin(verifier->arg, conn);
     if (!tls->verification) {
         notify_secure(conn);

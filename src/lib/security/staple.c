@@ -8,18 +8,28 @@
 #define STATUS_REQUEST 5 /* the TLS extension that must-staple requires */
 #define SKEW_SECONDS   300
 
-bool security_staple_is_required(struct security_tls *tls)
+static bool must_staple(const X509 *certificate)
 {
-    SSL_CTX *context = security_tls_context(tls);
-    const X509 *certificate = SSL_CTX_get0_certificate(context);
     TLS_FEATURE *features =
         certificate ? X509_get_ext_d2i(certificate, NID_tlsfeature, NULL, NULL) : NULL;
     bool is_must = false;
     for (int i = 0; i < sk_ASN1_INTEGER_num(features) && !is_must; i++)
         is_must = ASN1_INTEGER_get(sk_ASN1_INTEGER_value(features, i)) == STATUS_REQUEST;
     TLS_FEATURE_free(features);
+    return is_must;
+}
+
+bool security_staple_is_required(struct security_tls *tls)
+{
+    SSL_CTX *context = security_tls_context(tls);
+    bool is_must = must_staple(SSL_CTX_get0_certificate(context));
     SSL_CTX_free(context);
     return is_must;
+}
+
+bool security_staple_is_required_of_peer(const struct ssl_st *ssl)
+{
+    return must_staple(SSL_get0_peer_certificate(ssl));
 }
 
 /* Finds the certificate's issuer in its chain or among the trusted client CAs. Returns a new

@@ -9,6 +9,7 @@ struct ssl_ctx_st;
 
 /* Returns whether the certificate has the must-staple extension (RFC 7633). */
 bool security_staple_is_required(struct security_tls *tls);
+bool security_staple_is_required_of_peer(const struct ssl_st *ssl);
 /* security_ocsp_url() and security_ocsp_read() for the server's own certificate. */
 NODISCARD enum err security_staple_url(struct security_tls *tls, struct slice responder,
                                        struct text *out, struct text *out_content,

@@ -357,7 +357,8 @@ static enum err set_ciphers(SSL_CTX *context, const struct security_tls_options 
 static enum err context_set(struct security_tls *tls, SSL_CTX *context, size_t index,
                             const struct security_tls_options *options, struct diag *diag)
 {
-    SSL_CTX_set_app_data(context, tls);
+    /* Without a policy, an outgoing handshake may outlive tls. */
+    SSL_CTX_set_app_data(context, options->is_outgoing && !tls->peer.is_on ? NULL : tls);
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                      SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
@@ -372,7 +373,7 @@ static enum err context_set(struct security_tls *tls, SSL_CTX *context, size_t i
         !SSL_CTX_set_num_tickets(context, tls->peer.is_on ? 0 : 1) ||
         !SSL_CTX_set_session_id_context(context, SESSION_ID, 4))
         return ERR_NO_MEMORY;
-    if (tls->peer.is_on)
+    if (tls->peer.is_on && !options->is_outgoing)
         security_tls_alert_prepare(context);
     if (options->curves && !SSL_CTX_set1_groups_list(context, options->curves)) {
         diag_set(diag, "OpenSSL does not have all of these curves: %.200s", options->curves);
@@ -511,8 +512,9 @@ enum err security_tls_user(struct security_tls *tls, const struct ssl_st *ssl, s
 
 const struct security_tls_peer *security_tls_peer(const struct ssl_st *ssl)
 {
+    static const struct security_tls_peer off = {.is_on = false};
     const struct security_tls *tls = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
-    return &tls->peer;
+    return tls ? &tls->peer : &off;
 }
 
 enum err security_tls_check_replacement(const struct security_tls *before,

@@ -21,12 +21,14 @@ enum security_tls_clients {
     SECURITY_TLS_CLIENTS_REQUIRED,
 };
 
-/* The policy for OCSP checks of client certificates. */
+/* The policy for OCSP checks of the other side's certificate. */
 struct security_tls_peer {
     bool is_on;
     bool only_warns;         /* log failures but reject no client */
     bool allows_unknown;     /* accept the status "unknown" */
     bool allows_unreachable; /* accept if the responder is unreachable, unless known revoked */
+    bool allows_invalid;     /* an invalid response counts as none */
+    bool only_must_staple;   /* check only certificates with the must-staple extension */
     unsigned timeout_ms;     /* per OCSP request */
     unsigned skew_s;         /* allowed clock skew */
     unsigned life_s;         /* lifetime of a response without nextUpdate */
@@ -83,7 +85,7 @@ bool security_tls_has_pins(const struct security_tls *tls);
  * handshake must be complete, and may have used another context. */
 bool security_tls_is_pinned(const struct security_tls *tls, const struct ssl_st *ssl);
 
-/* Returns the OCSP policy of an accepted connection, valid as long as its context. */
+/* Returns the OCSP policy of a connection, valid as long as its context. */
 const struct security_tls_peer *security_tls_peer(const struct ssl_st *ssl);
 
 /* The ways in which a replacement certificate may differ from the old one. */

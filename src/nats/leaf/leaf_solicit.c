@@ -80,7 +80,7 @@ static void write_signature(const struct nats_leaf *leaf, struct json_writer *w)
     json_string(w, "sig", slice_make(encoded, size));
 }
 
-static void write_connect(const struct nats_leaf *leaf, struct json_writer *w)
+static void write_connect(struct nats_leaf *leaf, struct json_writer *w)
 {
     const struct nats_conn *conn = &leaf->client.conn;
     const struct nats *nats = conn->home->nats;

@@ -51,6 +51,7 @@ struct nats_seed {
     } kind;
     int32_t node_id; /* of a registered address */
     struct dial *dial;
+    struct security_tls *tls; /* a reference, for the last dial; may be NULL */
     struct nats_route *route;
     struct core_timer timer;
     unsigned failures; /* since the last route that lasted */
@@ -134,7 +135,7 @@ struct nats_route {
     struct security_tls_pin pin;      /* of its certificate, like subject */
     struct text subject;
     struct text offered_name; /* of its cluster, which an unnamed server takes after the login */
-    struct core_timer timer; /* the deadline of the handshake, then pings */
+    struct core_timer timer;  /* the deadline of the handshake, then pings */
     uint64_t id;
     uint32_t place; /* the peer's number among the cores and peers; 0 until it is a peer */
     bool is_peer;   /* false again once it is closing */
@@ -170,7 +171,7 @@ struct nats_routes {
     struct nats_config *first_config; /* a reference; it has the names, which do not change */
     struct slice cluster_name;        /* an unnamed server changes it once, to adopted_name */
     char adopted_name[NATS_ROUTE_HOST_SIZE_MAX];
-    struct list all;                  /* struct nats_route, until they are freed */
+    struct list all; /* struct nats_route, until they are freed */
     struct list seeds;
     struct nats_route *places[INTEREST_CORES_MAX];
     struct nats_peers_output output;

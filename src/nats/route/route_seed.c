@@ -70,6 +70,8 @@ static void timer_run(struct core *core, struct core_timer *timer)
     }
     if (is_over)
         return;
+    security_tls_unref(seed->tls);
+    seed->tls = routes->tls[1] ? security_tls_ref(routes->tls[1]) : NULL;
     struct dial_options options = {
         .host = seed->host,
         .address = seed->kind == NATS_SEED_ADDRESS ? seed->address : NULL,
@@ -114,6 +116,7 @@ void nats_route_seed_remove(struct nats_seed *seed)
     nats_route_name_deinit(seed);
     list_remove(&seed->node);
     text_deinit(&seed->id);
+    security_tls_unref(seed->tls);
     free(seed);
 }
 

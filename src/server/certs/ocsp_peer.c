@@ -6,6 +6,7 @@
 
 #include "lib/http/http.h"
 #include "lib/security/ocsp_chain.h"
+#include "lib/security/staple.h"
 #include "lib/security/tls_alert.h"
 
 #define GOOD    "good"
@@ -176,7 +177,7 @@ static void on_response(void *arg, const struct http_result *result)
     }
     if (security_ocsp_read(security_ocsp_chain_link(check->peer, check->at),
                            slice_or_empty(result->body), rules->skew_s, &status, &why)) {
-        apply_result(check, why.text);
+        (rules->allows_invalid ? apply_no_response : apply_result)(check, why.text);
         return;
     }
     int64_t until_ms =
@@ -235,7 +236,8 @@ static void *check_begin(void *arg, struct conn *conn)
 {
     struct server_ocsp_peers *peers = arg;
     const struct security_tls_peer *rules = security_tls_peer(conn_tls(conn));
-    if (!rules->is_on)
+    if (!rules->is_on ||
+        (rules->only_must_staple && !security_staple_is_required_of_peer(conn_tls(conn))))
         return NULL;
     CHECK(conn_core(conn) == peers->core);
     struct security_ocsp_chain *peer = security_ocsp_chain_new(conn_tls(conn));

@@ -98,7 +98,7 @@ static void fail(struct server_staple *staple, const char *why)
              "the status of the certificate of %s cannot be fetched (OCSP): %s url=%.100s",
              rules_of(staple)->name, why, staple->url.size > 0 ? staple->url.data : "none");
     end_request(staple);
-    if (is_missing && is_strict(staple)) {
+    if (is_missing && is_strict(staple) && !rules_of(staple)->is_staple_optional) {
         stop_waiting(staple, message.text);
         return;
     }
@@ -125,9 +125,11 @@ static void reject(struct server_staple *staple, const char *status)
 {
     struct diag message;
     diag_set(&message, "the certificate of %s is %s (OCSP)", rules_of(staple)->name, status);
-    if (staple->is_awaited && is_strict(staple))
+    bool is_fatal = is_strict(staple) &&
+                    (!rules_of(staple)->is_staple_optional || strcmp(status, "revoked") == 0);
+    if (staple->is_awaited && is_fatal)
         stop_waiting(staple, message.text);
-    else if (is_strict(staple))
+    else if (is_fatal)
         staple->all->done(staple->all->arg, message.text);
     else
         log_error(core_logger(staple->all->core), "server", "%s", message.text);

@@ -294,6 +294,7 @@ static enum err read_tls(struct server_settings_leaf_walk *walk, const struct bl
         &(struct server_settings_nats_tls_owner){"leafnodes", &settings->nats->leaf->access.tls,
                                                  &settings->leaf.tls},
         block->tls, walk->diag);
+    server_settings_nats_tls_offer_staples(settings, settings->leaf.tls);
     access->tls.is_on = true;
     access->tls.verifies = !err && settings->leaf.tls->clients == SECURITY_TLS_CLIENTS_REQUIRED;
     if (access->auth_timeout_ms == TIMEOUT_MS)

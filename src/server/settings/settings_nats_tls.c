@@ -634,6 +634,27 @@ static void take_staples(const struct server_settings *settings, struct server_t
     tls->responder_count = settings->staples.responder_count;
 }
 
+void server_settings_nats_tls_offer_staples(const struct server_settings *settings, struct server_tls *tls)
+{
+    take_staples(settings, tls);
+    if (tls)
+        tls->is_staple_optional = true;
+}
+
+/* OpenSSL cannot staple the certificate of the side that connects, so both sides of a route ask the
+ * responder. Only a revocation refuses a peer: an outage must not split the cluster. */
+static void check_routes(const struct server_settings *settings, struct server_tls *tls)
+{
+    enum server_tls_staples mode = settings->staples.staples;
+    if (!tls || mode == SERVER_TLS_STAPLES_NEVER)
+        return;
+    tls->peer = SERVER_TLS_PEER;
+    tls->peer.timeout_ms /= 2; /* within the time for a connection */
+    tls->peer.is_on = tls->peer.allows_unknown = true;
+    tls->peer.allows_unreachable = tls->peer.allows_invalid = true;
+    tls->peer.only_must_staple = mode != SERVER_TLS_STAPLES_ALWAYS;
+}
+
 enum err server_settings_nats_tls_finish(struct server_settings *settings, struct diag *diag)
 {
     struct server_tls *tls = settings->tls;
@@ -673,5 +694,8 @@ enum err server_settings_nats_tls_finish(struct server_settings *settings, struc
     take_staples(settings, tls);
     take_staples(settings, settings->websocket.tls);
     take_staples(settings, settings->mqtt.tls);
+    server_settings_nats_tls_offer_staples(settings, settings->nats_route.tls);
+    check_routes(settings, settings->nats_route.tls);
+    check_routes(settings, settings->nats_route.tls_outgoing);
     return ERR_OK;
 }

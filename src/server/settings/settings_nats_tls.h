@@ -43,6 +43,10 @@ NODISCARD enum err server_settings_nats_tls_staples(struct server_settings *sett
 /* Call after all settings are read. Rejects inconsistent combinations. */
 NODISCARD enum err server_settings_nats_tls_finish(struct server_settings *settings,
                                                    struct diag *diag);
+/* Applies the ocsp block to the listener for routes or leaf nodes, whose authority may have no
+ * responder. tls may be NULL. */
+void server_settings_nats_tls_offer_staples(const struct server_settings *settings,
+                                            struct server_tls *tls);
 /* The key ocsp_cache. It accepts any value, as earlier releases did. */
 enum err server_settings_nats_tls_cache(struct server_settings *settings,
                                         const struct conf_value *value);

@@ -107,14 +107,18 @@ static enum err tls_share(struct server_settings *settings, struct server_kafka_
     if (!route)
         return ERR_OK;
     struct server_tls *tls = arena_alloc(&settings->arena, sizeof(*tls));
-    if (!tls)
+    struct server_tls *outgoing = arena_alloc(&settings->arena, sizeof(*outgoing));
+    if (!tls || !outgoing)
         return ERR_NO_MEMORY;
     *tls = *route;
+    *outgoing = *settings->nats_route.tls_outgoing;
+    tls->peer.is_on = outgoing->peer.is_on = false; /* the ocsp block concerns only NATS */
+    tls->staples = SERVER_TLS_STAPLES_NEVER;
     tls->name = REPLICATION;
     tls->rules = SERVER_SETTINGS_SETUP_RULE;
     listener->tls = tls;
-    settings->cluster.controller_tls = settings->nats_route.tls_outgoing;
-    settings->cluster.between_tls = settings->nats_route.tls_outgoing;
+    settings->cluster.controller_tls = outgoing;
+    settings->cluster.between_tls = outgoing;
     return ERR_OK;
 }
 

@@ -43,6 +43,7 @@ struct server_tls {
     size_t pin_count;
     struct security_tls_peer peer;
     enum server_tls_staples staples;
+    bool is_staple_optional; /* whatever the mode, only a revocation stops the server */
     const char **responders; /* OCSP URLs; if empty, the certificate's own is used */
     size_t responder_count;
     struct slice staple;                 /* latest OCSP response, or null */
