@@ -37,6 +37,18 @@ class Details(jetstream.StreamCase):
             "stream_name": stream,
             "config": {"durable_name": name, "ack_policy": "explicit", **config}})
 
+    @unittest.skipIf(jetstream.IS_ORIGINAL, "nats-server usually responds first, but not always")
+    def test_a_push_consumer_delivers_after_the_response_to_its_creation(self):
+        self.stream("FIRST")
+        self.js.burst([("FIRST", b"backlog", ())] * 100)
+        for names in {"durable_name": "c"}, {"name": "e"}, {"name": "m", "mem_storage": True}:
+            name = names.get("name", "c")
+            deliveries = self.js.subscribe(f"first.{name}")
+            response = self.js.ask(f"$JS.API.CONSUMER.CREATE.FIRST.{name}", json.dumps({
+                "stream_name": "FIRST", "config": {"deliver_subject": f"first.{name}", **names}}))
+            self.assertEqual([self.js.read().sid for _ in range(101)],
+                             [response] + [deliveries] * 100, name)
+
     def test_a_push_consumer_waits_for_its_deliver_group(self):
         self.stream("GROUP")
         self.js.request("GROUP", "job")
@@ -469,6 +481,45 @@ class Domain(jetstream.StreamCase):
         client.publish("$JS.hub.API.STREAM.DELETE.S")
         self.assertIn(b'Permissions Violation for Publish to "$JS.API.STREAM.DELETE.S"',
                       client.flush())
+
+
+class ScopedAcks(jetstream.StreamCase):
+    nats_config = "jetstream { domain: hub }, feature_flags { js_ack_fc_v2: true, other: true }"
+    scope = "hub.szMpdrwD"  # the hash of $G
+
+    def test_acknowledgements_name_the_domain_and_the_account(self):
+        client = self.client()
+        client.must("STREAM.CREATE.S", {"name": "S"})
+        client.burst([("S", b"x", ())] * 150)
+        client.must("CONSUMER.CREATE.S.c", {
+            "stream_name": "S", "config": {"durable_name": "c", "ack_policy": "explicit"}})
+        messages, _ = client.pull("S", "c", 150, jetstream.TIMEOUT_S)
+        for seq, message in enumerate(messages, 1):
+            self.assertRegex(message.reply,
+                             rf"^\$JS\.ACK\.{self.scope}\.S\.c\.1\.{seq}\.{seq}\.\d+\.{150 - seq}$")
+        for scope, status in ("edge.szMpdrwD.", "503"), ("hub.other.", "503"), ("", ""):
+            subject = messages[0].reply.replace(f"{self.scope}.", scope)
+            self.assertEqual(client.request(subject, "+ACK").status, status, subject)
+        self.assertEqual(client.request(messages[1].reply, "+ACK").status, "")
+        self.assertEqual(client.must("CONSUMER.INFO.S.c")["num_ack_pending"], 148)
+
+    def test_flow_control_does_too(self):
+        client = self.client()
+        client.must("STREAM.CREATE.F", {"name": "F"})
+        client.burst([("F", bytes(500_000), ())] * 20)
+        sid = client.subscribe("flow")
+        client.must("CONSUMER.CREATE.F.c", {"stream_name": "F", "config": {
+            "name": "c", "deliver_subject": "flow", "flow_control": True, "ack_policy": "none",
+            "idle_heartbeat": 3600 * 10**9}})
+        count = requests = 0
+        while count < 20:
+            message = client.next(sid)
+            count += not message.status
+            if message.status:
+                self.assertRegex(message.reply, rf"^\$JS\.FC\.{self.scope}\.F\.c\.[^.]+$")
+                client.publish(message.reply)
+                requests += 1
+        self.assertGreater(requests, 0)
 
 
 @unittest.skipIf(jetstream.IS_ORIGINAL, "requests do not wait for reads in nats-server")

@@ -31,6 +31,8 @@ ACCOUNTS = """
         OWN { jetstream: enabled, users: [ { user: own, password: own } ]
               imports: [ { service: { account: A,
                                       subject: "$JS.API.CONSUMER.MSG.NEXT.SHARED.c" } } ] }
+        GUEST { users: [ { user: guest, password: guest } ]
+                imports: [ { service: { account: A, subject: "$JS.API.INFO" } } ] }
         STRANGER { users: [ { user: stranger, password: stranger } ] }
         SYS { exports: [ { stream: "$SYS.ACCOUNT.*.CONNECT" } ] }
     }
@@ -71,6 +73,13 @@ class Imports(jetstream.StreamCase):
         sid = client.subscribe(subject)
         client.settle()
         return sid
+
+    def test_with_an_import_of_info_other_requests_have_no_responder(self):
+        guest = self.user("guest")
+        self.assertIn("limits", guest.must("INFO"))
+        for name in "CONSUMER.INFO.S.c", "STREAM.NAMES":
+            self.assertEqual(guest.request(f"$JS.API.{name}").status, "503")
+            self.assertEqual(self.user("stranger").api(name)["error"]["err_code"], 10039)
 
     def test_pull_and_acknowledge(self):
         clients = [self.user("b") for _ in range(6)]

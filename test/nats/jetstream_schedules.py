@@ -75,6 +75,10 @@ class Schedules(jetstream.StreamCase):
             self.assertEqual(values, sorted(set(values)))
         self.assertEqual(self.subjects(), {"s.1": 1, "s.2": 1})
 
+    def test_the_next_time_keeps_the_fraction_of_an_interval(self):
+        self.plan("s.1", "", ("Nats-Schedule", "@every 1250ms"), ("Nats-Schedule-Target", "s.t.1"))
+        self.assertRegex(self.next()[1][-1], r"^Nats-Schedule-Next: [-\d]+T[:\d]+\.25Z$")
+
     def test_other_messages_end_a_schedule(self):
         for subject in ("s.1", "s.2", "s.3"):
             self.plan(subject, subject, ("Nats-Schedule", at(SECOND)),

@@ -2,9 +2,12 @@
 """Leaf nodes with Leat or nats-server on each side, alone and in clusters."""
 # SPDX-License-Identifier: Apache-2.0
 import json
+import os
+import shutil
 import signal
 import tempfile
 import unittest
+import unittest.mock
 
 from lib import leatd
 from lib import leaves
@@ -359,9 +362,36 @@ class LeatToLeat(Pair, leaves.Case):
         one.write(config=ACCOUNTS.replace("password: a", "password: c"), listens=True).reload()
         spoke.wait_log("Authorization Violation")
 
+    def test_varz_has_the_port_and_shows_remotes_only_to_the_system_account(self):
+        hub = self.node().write("listen: 127.0.0.1:-1").start()
+        hub.leaf_port = hub.get("/varz")["leaf"]["port"]
+        spoke = self.spoke(hub.remote("u:secret@", "deny_exports: x"), config="""no_auth_user: a
+            accounts { $SYS { users: [{user: s, password: s}] } }
+            authorization { users: [{user: a, password: a}] }""")
+        hub.wait_links(1)
+        self.assertEqual(spoke.get("/varz")["leaf"], {})
+        self.assertEqual(api(self.client(spoke, "s"), "$SYS.REQ.SERVER.PING.VARZ")["data"]["leaf"], {
+            "remotes": [{"local_account": "$G", "tls_timeout": 2, "deny": {"exports": ["x"]},
+                         "urls": [f"127.0.0.1:{hub.leaf_port}"]}]})
+
+    def test_the_start_does_not_read_the_authorities_of_the_system(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        authority.sign("hub")
+        hub, bundle = self.node(), authority.folder / "bundle.crt"
+        with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=str(bundle)):
+            self.spoke(hub.remote())
+        shutil.copy(authority.certificate, bundle)
+        hub.write(authority.block("hub"), listens=True).start().wait_links(1)
+        self.spoke(hub.remote()).wait_log("certificate")
+        self.assertEqual(len(hub.links()), 1)
+
     def test_sites_with_the_same_names_do_not_acknowledge_for_each_other(self):
-        hub = self.hub(config=domain("hub"))
-        spoke = self.spoke(hub.remote(), config=domain("a"))
+        self.check_same_names("")
+        self.check_same_names("feature_flags { js_ack_fc_v2: true }")
+
+    def check_same_names(self, flags):
+        hub = self.hub(config=domain("hub") + flags)
+        spoke = self.spoke(hub.remote(), config=domain("a") + flags)
         clients = [self.client(hub), self.client(spoke)]
         received = meet(*clients)
         acks = []
@@ -376,6 +406,12 @@ class LeatToLeat(Pair, leaves.Case):
         self.assertEqual(received(), [])
         self.assertEqual([api(client, "$JS.API.CONSUMER.INFO.S.c")["num_ack_pending"]
                           for client in clients], [0, 1])
+        api(clients[0], "own.0")
+        ack = ask(clients[1], "$JS.hub.API.CONSUMER.MSG.NEXT.S.c", b"1")[1]
+        if flags:  # the spoke's own consumer has the same names
+            self.assertEqual(ask(clients[1], ack, b"+ACK")[2], b"")
+            self.assertEqual([api(client, "$JS.API.CONSUMER.INFO.S.c")["num_ack_pending"]
+                              for client in clients], [0, 1])
 
 
 class LeatAsHub(Pair, leaves.Case):

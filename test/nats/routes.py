@@ -11,6 +11,7 @@ import os
 import signal
 import socket
 import ssl
+import subprocess
 import tempfile
 import time
 import unittest
@@ -20,6 +21,7 @@ import callout
 
 from lib import jetstream
 from lib import leatd
+from lib import ocsp
 from lib import pki
 from lib import routes
 from lib import websocket
@@ -386,6 +388,65 @@ class Membership(routes.Case):
         meet(self.client(seed, "a"), self.client(other, "a"))
         self.assertEqual([node.get("/varz")["subscriptions"] for node in (seed, other)], [1, 1])
         self.assertNotIn("export", seed.get("/routez"))
+
+    def start_named(self, node, name, seeds, **options):
+        node.configure(seeds, **options)
+        path = node.folder / "nats.conf"
+        path.write_text(path.read_text().replace("name: K\n", name and f"name: {name}\n"))
+        return node.start()
+
+    def test_a_server_without_a_name_takes_that_of_a_peer_once(self):
+        for is_leat in True, False:
+            with self.subTest(named_is_leat=is_leat):
+                named, first, second = self.node(is_leat=is_leat), self.node(), self.node()
+                self.start_named(first, "", [], cluster="seed: true")
+                self.start_named(second, "", [first])
+                routes.wait_mesh([first, second])
+                self.start_named(named, "shop", [first])
+                routes.wait_mesh([named, first, second])
+                meet(self.client(named), self.client(second))
+                self.assertEqual([self.client(node).info["cluster"] for node in (first, second)] +
+                                 [first.get("/varz")["cluster"]["name"]], ["shop"] * 3)
+        self.start_named(self.node(), "other", [first])
+        until(lambda: '"other" does not match "shop"' in first.log(), "no refusal")
+
+    def test_a_name_is_taken_only_after_the_login(self):
+        seed = self.start_named(self.node(), "", [],
+                                cluster="seed: true, authorization { user: r, password: r }")
+        self.start_named(self.node(), "shop", [seed], login="r:wrong@")
+        until(lambda: "Authorization Violation" in seed.log(), "no refusal")
+        self.assertEqual(seed.get("/varz")["cluster"]["name"], "unnamed")
+
+    def test_a_revoked_certificate_opens_and_accepts_no_route(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        responder = ocsp.Responder(authority.folder)
+        self.addCleanup(responder.close)
+        for name in "good", "bad":
+            authority.sign(name, extensions=(responder.extension, "tlsfeature=status_request"))
+            responder.add(name)
+        responder.statuses["bad"] = ocsp.REVOKED
+
+        def start(name, *seeds, config=""):
+            node = self.node()
+            node.configure(seeds or [node], config, authority.block(name, "timeout: 60"))
+            return node.start()
+        seed, bad_seed = start("good"), start("bad", config="ocsp: false")
+        routes.wait_mesh([seed, start("good", seed)])
+        start("bad", seed, config="ocsp: false")
+        for node, count in (seed, 1), (start("good", bad_seed), 0):
+            until(lambda node=node: "refused (OCSP): revoked" in node.log(), "no refusal")
+            self.assertEqual(len(node.peers()), count)
+        until(lambda: b"Cert Status: good" in subprocess.run(
+            ["openssl", "s_client", "-connect", f"127.0.0.1:{seed.route_port}", "-status", "-cert",
+             "good.pem"], cwd=authority.folder, stdin=subprocess.DEVNULL, capture_output=True,
+            check=False).stdout, "no staple")
+
+    def test_routes_open_while_the_responder_is_away(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        authority.sign("node", extensions=(
+            f"authorityInfoAccess=OCSP;URI:http://127.0.0.1:{leatd.free_port()}",))
+        nodes = self.cluster("LL", "ocsp { mode: always }", cluster=authority.block("node"))
+        self.assertIn("is not known (OCSP)", nodes[0].log())
 
     def test_tags_and_metadata_need_a_login(self):
         config = """server_tags: west, no_auth_user: a, server_metadata { rack: %s }
