@@ -374,6 +374,14 @@ class LeatToLeat(Pair, leaves.Case):
             "remotes": [{"local_account": "$G", "tls_timeout": 2, "deny": {"exports": ["x"]},
                          "urls": [f"127.0.0.1:{hub.leaf_port}"]}]})
 
+    def test_an_imported_api_is_reached_by_the_domain(self):
+        hub = self.hub(config=domain("hub") + """accounts {
+            A { jetstream: enabled, exports: [{service: "$JS.API.>"}] }
+            B { users: [{user: b, password: b}]
+                imports: [{service: {account: A, subject: "$JS.API.STREAM.>"}}] } }""")
+        client = self.client(self.spoke(hub.remote("b:b@")))
+        self.assertTrue(api(client, "$JS.hub.API.STREAM.CREATE.S", {"name": "S"})["did_create"])
+
     def test_the_start_does_not_read_the_authorities_of_the_system(self):
         authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
         authority.sign("hub")
