@@ -382,6 +382,23 @@ class LeatToLeat(Pair, leaves.Case):
         client = self.client(self.spoke(hub.remote("b:b@")))
         self.assertTrue(api(client, "$JS.hub.API.STREAM.CREATE.S", {"name": "S"})["did_create"])
 
+    def test_health_can_require_the_remotes(self):
+        hub, other = self.node(), self.node()
+        spoke = self.spoke(hub.remote(), other.remote(more="account: A"), config="""
+            accounts { A {}, $SYS { users: [{user: s, password: s}] } }""")
+        client, wanted = self.client(spoke, "s"), {"leaf-remotes-connected": True, "details": True}
+
+        def missing():
+            health = api(client, "$SYS.REQ.SERVER.PING.HEALTHZ", wanted)["data"]
+            return [each["error"].split('"')[1] for each in health.get("errors", ())]
+        self.assertEqual(missing(), ["$G", "A"])
+        self.assertEqual(spoke.get("/healthz"), {"status": "ok"})
+        hub.write(listens=True).start()
+        until(lambda: missing() == ["A"], "the link is not seen")
+        self.assertIsNone(spoke.get("/healthz?leaf-remotes-connected=true"))
+        other.write(listens=True).start()
+        until(lambda: spoke.get("/healthz?leaf-remotes-connected=true"), "it stays unhealthy")
+
     def test_the_start_does_not_read_the_authorities_of_the_system(self):
         authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
         authority.sign("hub")

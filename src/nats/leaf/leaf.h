@@ -26,6 +26,8 @@ void nats_leaf_update_urls(struct nats_core *home);
 /* Implements nats_ops.leaf_interest_changed. */
 void nats_leaf_interest_change(struct nats_core *home, const struct nats_leaves_change *change);
 
+/* Core 0. Describes the remote with this index among those without a link, or returns false. */
+bool nats_leaf_find_unconnected(const struct nats *nats, size_t index, struct diag *out);
 /* Core 0. Calls fn with /leafz, or with a null slice if out of memory; possibly synchronously.
  * account selects the links of one account, unless it is null. */
 void nats_leaf_report(struct nats *nats, struct slice account, bool has_subscriptions,

@@ -5,6 +5,7 @@
 
 #include "lib/base/units.h"
 #include "lib/websocket/dial.h"
+#include "nats/leaf/leaf.h"
 #include "nats/leaf/state.h"
 #include "nats/resolver/resolver.h"
 
@@ -334,4 +335,20 @@ void nats_leaf_remote_close_all(struct nats_leaves *leaves)
 {
     list_for_each_safe (node, following, &leaves->remotes)
         remote_close(LIST_ENTRY(node, struct nats_leaf_remote, node));
+}
+
+bool nats_leaf_find_unconnected(const struct nats *nats, size_t index, struct diag *out)
+{
+    if (!nats || !nats->leaves)
+        return false;
+    list_for_each (node, &nats->leaves->remotes) {
+        const struct nats_leaf_remote *remote = LIST_ENTRY(node, struct nats_leaf_remote, node);
+        struct slice account = remote->spec->account;
+        if (remote->record || index-- > 0)
+            continue;
+        diag_set(out, "leafnode remote for account \"%.*s\" is not connected", (int)account.size,
+                 (const char *)account.data);
+        return true;
+    }
+    return false;
 }

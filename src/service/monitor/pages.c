@@ -475,6 +475,35 @@ static void healthz_continue(void *arg, int status, struct slice why)
     free(wait);
 }
 
+/* Returns false, without an answer, if every leaf remote has a link. */
+static bool answer_unconnected(const struct monitor_pages *pages, struct slice query,
+                               struct admin_call *call)
+{
+    struct diag why;
+    if (!nats_leaf_find_unconnected(pages->options.nats, 0, &why))
+        return false;
+    if (!read_flag(query, "details")) {
+        answer_health(pages, 503, why.text, call);
+        return true;
+    }
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
+    json_object(w, NULL);
+    json_text(w, "status", "error");
+    json_array(w, "errors");
+    for (size_t i = 0; nats_leaf_find_unconnected(pages->options.nats, i, &why); i++) {
+        json_object(w, NULL);
+        json_text(w, "type", "CONNECTION");
+        json_text(w, "error", why.text);
+        json_end(w);
+    }
+    json_end(w);
+    json_end(w);
+    admin_answer(call, 503, text_slice(&text));
+    text_deinit(&text);
+    return true;
+}
+
 /* The query may ask about parts of JetStream, as with nats-server. */
 static void healthz(void *arg, struct slice query, struct admin_call *call)
 {
@@ -496,6 +525,8 @@ static void healthz(void *arg, struct slice query, struct admin_call *call)
         answer_health(arg, 503, words, call);
         return;
     }
+    if (read_flag(query, "leaf-remotes-connected") && answer_unconnected(arg, query, call))
+        return;
     for (size_t i = 0; i < COUNT_OF(health_names); i++)
         if (admin_http_query(query, health_names[i], values[i]) &&
             !admin_http_decode(*values[i], memory[i], values[i])) {
