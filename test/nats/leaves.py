@@ -399,6 +399,17 @@ class LeatToLeat(Pair, leaves.Case):
         other.write(listens=True).start()
         until(lambda: spoke.get("/healthz?leaf-remotes-connected=true"), "it stays unhealthy")
 
+    def test_without_logins_a_spoke_joins_the_account_of_the_block(self):
+        block = "authorization { account: A }"
+        hub = self.hub(block, "accounts { A {} }")
+        self.spoke(hub.remote())
+        hub.wait_links(1)
+        hub.reload()
+        self.assertEqual([(link["account"], link["id"]) for link in hub.links()], [("A", 1)])
+        hub.write(block, ACCOUNTS, listens=True).reload()
+        hub.wait_links(0)
+        self.assertIn(b"Authorization Violation", self.leaf(hub, name="x").answer)
+
     def test_the_start_does_not_read_the_authorities_of_the_system(self):
         authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
         authority.sign("hub")

@@ -47,6 +47,7 @@ struct nats_config_leaf {
     struct nats_config_access access; /* only its tls and timeout are set */
     struct nats_user *users;          /* of `authorization`; none: those of the server */
     size_t user_count;
+    struct slice account;   /* that spokes join if no login is needed; null: $G */
     struct slice advertise; /* "host" or "host:port"; null: the listener's */
     bool no_advertise;
     bool is_isolated;

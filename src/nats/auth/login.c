@@ -4,6 +4,7 @@
 
 #include "lib/security/password.h"
 #include "nats/auth/callout_policy.h"
+#include "nats/auth/config_leaf.h"
 #include "nats/auth/operator.h"
 
 static void release_config(void *config)
@@ -99,11 +100,18 @@ static bool needs_certificate(struct nats_config *config, const struct nats_user
     return false;
 }
 
+static const struct security_principal *admit_anonymous(struct nats_config *config)
+{
+    return nats_config_is_leaf(config->kind) && config->leaf->account.data
+               ? nats_login_local(config, config->leaf->account, SLICE_NULL)
+               : &security_principal_anonymous;
+}
+
 const struct security_principal *nats_login_authenticate(struct nats_config *config,
                                                          const struct nats_credentials *given)
 {
     if (!nats_config_needs_login(config))
-        return &security_principal_anonymous;
+        return admit_anonymous(config);
     if (config->has_operator)
         return nats_operator_authenticate(config, given, false).principal;
     if (has_no_credentials(given) && config->no_auth_user)
@@ -243,7 +251,7 @@ const struct security_principal *nats_login_renew(const struct security_principa
                                                   struct nats_config *config)
 {
     if (!nats_config_needs_login(config))
-        return &security_principal_anonymous;
+        return admit_anonymous(config);
     if (config->token.data)
         return old->token.data && slice_equal(old->token, config->token) ? admit_token(config)
                                                                          : NULL;

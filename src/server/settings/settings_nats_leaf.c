@@ -135,6 +135,17 @@ static const struct server_settings_leaf_field login_fields[] = {
 };
 #define USER_FIELDS (login_fields + 3)
 
+static enum err check_account(struct server_settings_leaf_walk *walk, struct slice name,
+                              const struct conf_place *place)
+{
+    if (nats_config_account(walk->settings->nats, name) ||
+        slice_equal_text(name, SECURITY_ACCOUNT_GLOBAL))
+        return ERR_OK;
+    return conf_complain(walk->diag, place,
+                         "cannot find local account \"%s\" specified in leafnode authorization",
+                         (const char *)name.data);
+}
+
 static enum err add_user(struct server_settings_leaf_walk *walk, struct login *login,
                          const struct conf_place *place)
 {
@@ -154,11 +165,9 @@ static enum err add_user(struct server_settings_leaf_walk *walk, struct login *l
     if (!security_principal_name_is_valid(user->name))
         return conf_complain(walk->diag, place,
                              "the authorization of leafnodes needs a user or an nkey");
-    if (login->account.data && !user->account &&
-        !slice_equal_text(login->account, SECURITY_ACCOUNT_GLOBAL))
-        return conf_complain(walk->diag, place,
-                             "cannot find local account \"%s\" specified in leafnode authorization",
-                             (const char *)login->account.data);
+    enum err err = login->account.data ? check_account(walk, login->account, place) : ERR_OK;
+    if (err)
+        return err;
     for (size_t i = 0; i < config->leaf->user_count; i++)
         if (slice_equal(config->leaf->users[i].name, user->name))
             return conf_complain(walk->diag, place,
@@ -190,9 +199,12 @@ static enum err read_login(struct server_settings_leaf_walk walk, const struct c
     leaf->users = arena_alloc_array(&walk.settings->nats->arena, count, sizeof(*leaf->users));
     if (!leaf->users)
         return ERR_NO_MEMORY;
-    if (has_one || (!first && login.account.data && !walk.settings->nats->has_operator &&
-                    !slice_equal_text(login.account, SECURITY_ACCOUNT_GLOBAL)))
+    if (has_one)
         return add_user(&walk, &login, &value->place);
+    if (!first && login.account.data && !walk.settings->nats->has_operator) {
+        leaf->account = login.account;
+        return check_account(&walk, login.account, &value->place);
+    }
     walk.name = "users";
     for (const struct conf_item *item = first; item && !err; item = item->next) {
         login = (struct login){0};
