@@ -410,6 +410,19 @@ class LeatToLeat(Pair, leaves.Case):
         hub.wait_links(0)
         self.assertIn(b"Authorization Violation", self.leaf(hub, name="x").answer)
 
+    def test_a_name_for_certificates_over_websocket_is_no_login(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        authority.sign("hub")
+        for tls, answer in (("no_tls: true", b"PONG"), (authority.block("hub", "verify: true"),
+                                                        b"-ERR 'Authorization Violation'")):
+            hub = self.hub(authority.block("hub", "verify_and_map: true"), f"""
+                websocket {{ listen: 127.0.0.1:{leatd.free_port()}\n{tls} }}
+                authorization {{ users: [
+                    {{user: site, allowed_connection_types: [STANDARD, LEAFNODE_WS]}}] }}""")
+            with routes.Client(hub.port, routes.TIMEOUT_S, user="site") as client:
+                client.send(b"PING\r\n")
+                self.assertEqual(client.spoken(), answer)
+
     def test_the_start_does_not_read_the_authorities_of_the_system(self):
         authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
         authority.sign("hub")

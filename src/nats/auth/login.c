@@ -81,6 +81,16 @@ static bool has_signed(const struct nats_user *user, const struct nats_credentia
            security_nkey_verify(user->nkey, given->nonce, signature);
 }
 
+/* nats-server applies the mapping of the MQTT or leaf listener to their WebSocket clients too. */
+static bool is_for_certificates(const struct nats_config *view)
+{
+    const struct nats_config *direct =
+        view->kind == NATS_KIND_MQTT_WS   ? nats_config_view(view->base, NATS_KIND_MQTT)
+        : view->kind == NATS_KIND_LEAF_WS ? nats_config_view(view->base, NATS_KIND_LEAF)
+                                          : NULL;
+    return view->tls.maps || (view->tls.verifies && direct && direct->tls.maps);
+}
+
 /* A user without a password exists for a certificate if any listener can map one to it. The name
  * alone must then open no other listener. */
 static bool needs_certificate(struct nats_config *config, const struct nats_user *user)
@@ -94,7 +104,8 @@ static bool needs_certificate(struct nats_config *config, const struct nats_user
     for (unsigned i = 0; i < NATS_KIND_COUNT; i++) {
         const struct nats_config *view =
             nats_config_view(config->base ? config->base : config, 1U << i);
-        if (view && view->tls.maps && !view->has_own_users && !(user->kept_out & view->kind))
+        if (view && view != config && is_for_certificates(view) && !view->has_own_users &&
+            !(user->kept_out & view->kind))
             return true;
     }
     return false;
@@ -240,6 +251,10 @@ bool nats_login_has_moved(const struct security_principal *principal,
         return false;
     if (!config->has_operator && nats_callout_policy_select(config, principal, principal->name))
         return true;
+    if (nats_config_is_leaf(config->kind) && !nats_config_needs_login(config))
+        return !slice_equal(principal->account, config->leaf->account.data
+                                                    ? config->leaf->account
+                                                    : SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL));
     const struct nats_user *user = nats_config_user(config, principal->name);
     struct slice account =
         user && user->account ? user->account->name : SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
