@@ -12,6 +12,7 @@ import unittest.mock
 from lib import leatd
 from lib import leaves
 from lib import nkey
+from lib import ocsp
 from lib import pki
 from lib import routes
 from lib import sites
@@ -370,7 +371,8 @@ class LeatToLeat(Pair, leaves.Case):
             authorization { users: [{user: a, password: a}] }""")
         hub.wait_links(1)
         self.assertEqual(spoke.get("/varz")["leaf"], {})
-        self.assertEqual(api(self.client(spoke, "s"), "$SYS.REQ.SERVER.PING.VARZ")["data"]["leaf"], {
+        varz = api(self.client(spoke, "s"), "$SYS.REQ.SERVER.PING.VARZ")["data"]
+        self.assertEqual(varz["leaf"], {
             "remotes": [{"local_account": "$G", "tls_timeout": 2, "deny": {"exports": ["x"]},
                          "urls": [f"127.0.0.1:{hub.leaf_port}"]}]})
 
@@ -404,8 +406,12 @@ class LeatToLeat(Pair, leaves.Case):
         hub = self.hub(block, "accounts { A {} }")
         self.spoke(hub.remote())
         hub.wait_links(1)
+        before = hub.links()[0]["id"]
         hub.reload()
-        self.assertEqual([(link["account"], link["id"]) for link in hub.links()], [("A", 1)])
+        self.assertEqual([(link["account"], link["id"]) for link in hub.links()], [("A", before)])
+        hub.write("authorization { account: B }", "accounts { A {}, B {} }", listens=True).reload()
+        until(lambda: [link["account"] for link in hub.links() if link["id"] != before] == ["B"],
+              "no new link")
         hub.write(block, ACCOUNTS, listens=True).reload()
         hub.wait_links(0)
         self.assertIn(b"Authorization Violation", self.leaf(hub, name="x").answer)
@@ -422,6 +428,19 @@ class LeatToLeat(Pair, leaves.Case):
             with routes.Client(hub.port, routes.TIMEOUT_S, user="site") as client:
                 client.send(b"PING\r\n")
                 self.assertEqual(client.spoken(), answer)
+
+    def test_a_spoke_can_refuse_a_revoked_hub(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        responder = ocsp.Responder(authority.folder)
+        self.addCleanup(responder.close)
+        authority.sign("hub", extensions=(responder.extension,))
+        responder.add("hub")
+        hub = self.hub(authority.block("hub"))
+        remote = hub.remote(more=f'tls {{ ca_file: "{authority.certificate}", ocsp_peer: true }}')
+        meet(self.client(self.spoke(remote)), self.client(hub))
+        responder.statuses["hub"] = ocsp.REVOKED
+        self.spoke(remote).wait_log("refused (OCSP): revoked")
+        self.assertEqual(len(hub.links()), 1)
 
     def test_the_start_does_not_read_the_authorities_of_the_system(self):
         authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
@@ -455,9 +474,10 @@ class LeatToLeat(Pair, leaves.Case):
         self.assertEqual(received(), [])
         self.assertEqual([api(client, "$JS.API.CONSUMER.INFO.S.c")["num_ack_pending"]
                           for client in clients], [0, 1])
-        api(clients[0], "own.0")
-        ack = ask(clients[1], "$JS.hub.API.CONSUMER.MSG.NEXT.S.c", b"1")[1]
-        if flags:  # the spoke's own consumer has the same names
+        if flags:  # the spoke can then use the hub's consumer too
+            api(clients[0], "own.0")
+            ack = ask(clients[1], "$JS.hub.API.CONSUMER.MSG.NEXT.S.c", b"1")[1]
+            clients[1].publish(acks[0], b"+ACK")
             self.assertEqual(ask(clients[1], ack, b"+ACK")[2], b"")
             self.assertEqual([api(client, "$JS.API.CONSUMER.INFO.S.c")["num_ack_pending"]
                               for client in clients], [0, 1])

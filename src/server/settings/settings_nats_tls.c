@@ -300,10 +300,9 @@ static enum err apply_peer_field(struct walk *walk, const struct conf_pair *pair
 static enum err apply_peer(struct walk *walk, const struct conf_value *value)
 {
     enum err err = ERR_OK;
-    if (walk->tls->is_outgoing)
+    if (strcmp(walk->tls->name, "resolver_tls") == 0)
         return conf_complain(walk->diag, &value->place,
-                             "'ocsp_peer' applies to client certificates: put it in the "
-                             "top-level tls block, or in that of websocket or mqtt");
+                             "'ocsp_peer' is not implemented for resolver_tls: remove it");
     walk->tls->peer = SERVER_TLS_PEER;
     if (value->type != CONF_MAP)
         return read_bool(walk, value, &walk->tls->peer.is_on);
@@ -634,7 +633,8 @@ static void take_staples(const struct server_settings *settings, struct server_t
     tls->responder_count = settings->staples.responder_count;
 }
 
-void server_settings_nats_tls_offer_staples(const struct server_settings *settings, struct server_tls *tls)
+void server_settings_nats_tls_offer_staples(const struct server_settings *settings,
+                                            struct server_tls *tls)
 {
     take_staples(settings, tls);
     if (tls)
