@@ -190,3 +190,7 @@ message RegisterControllerRecord versions=0 flexible=0
 # type 28
 message ClearElrRecord versions=0 flexible=0
   topic_name  string
+
+# type 29
+message UnregisterControllerRecord versions=0 flexible=0
+  controller_id  int32

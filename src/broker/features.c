@@ -14,6 +14,7 @@ static const struct {
     [BROKER_FEATURE_SHARE_GROUPS] = {"share.version", NULL, 1},
     [BROKER_FEATURE_STREAMS_GROUPS] = {"streams.version", "streams", 1},
     [BROKER_FEATURE_DEAD_LETTERS] = {"share.version", NULL, 2},
+    [BROKER_FEATURE_CONTROLLER_REMOVAL] = {"metadata.version", NULL, 33},
 };
 
 bool broker_features_has(const struct core *core, enum broker_feature feature)

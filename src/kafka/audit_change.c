@@ -30,6 +30,7 @@
 #include "lib/wire/kafka_remove_raft_voter.h"
 #include "lib/wire/kafka_renew_delegation_token.h"
 #include "lib/wire/kafka_unregister_broker.h"
+#include "lib/wire/kafka_unregister_controller.h"
 #include "lib/wire/kafka_update_features.h"
 #include "lib/wire/kafka_write_txn_markers.h"
 #include "state/audit/audit.h"
@@ -555,6 +556,7 @@ static void report_update_features(struct reporter *reporter)
         change_end(reporter);                                                                      \
     }
 REPORT_NODE(unregister_broker, "broker", broker_id)
+REPORT_NODE(unregister_controller, "controller", controller_id)
 REPORT_NODE(add_raft_voter, "voter", voter_id)
 REPORT_NODE(remove_raft_voter, "voter", voter_id)
 

@@ -29,6 +29,7 @@
 #include "lib/wire/kafka_remove_raft_voter.h"
 #include "lib/wire/kafka_streams_group_heartbeat.h"
 #include "lib/wire/kafka_unregister_broker.h"
+#include "lib/wire/kafka_unregister_controller.h"
 #include "lib/wire/kafka_update_features.h"
 #include "lib/wire/kafka_write_share_group_state.h"
 #include "lib/wire/kafka_write_txn_markers.h"

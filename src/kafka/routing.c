@@ -296,6 +296,15 @@ static void route_forward(struct kafka_request *request, int16_t code)
     cluster_call_forward(cluster_of(request), request->core, &route->call);
 }
 
+/* A controller of Kafka 4.3 could not even decode the request. */
+static void route_controllers(struct kafka_request *request, int16_t code)
+{
+    if (broker_features_has(request->core, BROKER_FEATURE_CONTROLLER_REMOVAL))
+        route_forward(request, code);
+    else
+        route_refuse(request, KAFKA_UNSUPPORTED_VERSION);
+}
+
 static void route_moves(struct kafka_request *request, int16_t code)
 {
     struct route *route = route_decode(request);
@@ -535,6 +544,7 @@ static void route_new_acls(struct kafka_request *request, int16_t code)
 #define route_TOKENS       route_tokens
 #define route_USERS        route_users
 #define route_MOVES        route_moves
+#define route_CONTROLLERS  route_controllers
 #define route_TOPICS       route_topics
 #define route_SETTINGS     route_settings
 

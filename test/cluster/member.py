@@ -16,7 +16,7 @@ from lib import leatd
 from lib import pki
 from lib import raw
 
-LEADER = {"metadata.version": 30, "kraft.version": 1, "streams.version": 1,
+LEADER = {"metadata.version": 33, "kraft.version": 1, "streams.version": 1,
           "eligible.leader.replicas.version": 1}
 
 

@@ -260,6 +260,7 @@ ROWS = [
         "topics": [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]}),
     Row("UpdateFeatures", (cluster(ALTER),), lambda w: {"validate_only": True}),
     Row("UnregisterBroker", (cluster(ALTER),), lambda w: {"broker_id": 99}),
+    Row("UnregisterController", (cluster(ALTER),), lambda w: {"controller_id": 99}),
     Row("AddRaftVoter", (cluster(ALTER),)),
     Row("RemoveRaftVoter", (cluster(ALTER),)),
     # --- ACLs, quotas and credentials

@@ -103,6 +103,13 @@ static enum err unregister_broker(struct cluster_image *image, struct cluster_re
     return remove_found(image);
 }
 
+static enum err unregister_controller(struct cluster_image *image, struct cluster_record *record,
+                                      struct diag *diag)
+{
+    key_i32(image, CLUSTER_RECORD_REGISTER_CONTROLLER, record->unregister_controller.controller_id);
+    return remove_found(image);
+}
+
 /* Finds the registration that a change refers to, and sets image->key to its key. */
 static enum err broker_find(struct cluster_image *image, int32_t id, int64_t epoch,
                             struct cluster_record *out, struct diag *diag)

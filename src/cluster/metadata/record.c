@@ -3,7 +3,7 @@
 #include "cluster/metadata/record.h"
 
 #define FRAME_VERSION 1
-#define TYPE_COUNT    29 /* one more than the highest type */
+#define TYPE_COUNT    30 /* one more than the highest type */
 
 struct kind {
     const struct kafka_codec *codec;
@@ -36,7 +36,7 @@ enum err cluster_record_decode(struct slice value, struct arena *arena, struct c
     const struct kafka_codec *codec = type < TYPE_COUNT ? kinds[type].codec : NULL;
     if (r.error == ERR_OK && (!codec || version > (uint32_t)codec->version_max)) {
         diag_set(diag,
-                 "a metadata record has type %u (%s), version %u, which Kafka 4.3 does not know",
+                 "a metadata record has type %u (%s), version %u, which this node does not know",
                  type, codec ? kinds[type].name : "unknown", version);
         return ERR_UNSUPPORTED;
     }

@@ -24,7 +24,7 @@ struct cluster_record {
 };
 
 /* Slices point into value; arrays are allocated in the arena. Errors: ERR_UNSUPPORTED (a type or
- * version that Kafka 4.3 does not write) and ERR_CORRUPT (truncated, malformed or with trailing
+ * version that Kafka 4.4 does not write) and ERR_CORRUPT (truncated, malformed or with trailing
  * bytes), both with a message; ERR_NO_MEMORY. */
 NODISCARD enum err cluster_record_decode(struct slice value, struct arena *arena,
                                          struct cluster_record *out, struct diag *diag);

@@ -123,13 +123,13 @@ static void test_what_kafka_does_not_write_is_named(void **state)
         const char *why;
     } cases[] = {
         {{1, 6, 0, 0},
-         "a metadata record has type 6 (unknown), version 0, which Kafka 4.3 does not "
+         "a metadata record has type 6 (unknown), version 0, which this node does not "
          "know"},
         {{1, 99, 0, 0},
-         "a metadata record has type 99 (unknown), version 0, which Kafka 4.3 does "
+         "a metadata record has type 99 (unknown), version 0, which this node does "
          "not know"},
         {{1, 20, 1, 0},
-         "a metadata record has type 20 (NO_OP), version 1, which Kafka 4.3 does not "
+         "a metadata record has type 20 (NO_OP), version 1, which this node does not "
          "know"},
         {{2, 20, 0, 0}, "a metadata record has frame version 2"},
     };
