@@ -187,7 +187,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
 static bool must_fence(const struct cluster *cluster)
 {
     bool is_idle = cluster->is_assigned && !cluster->can_lead;
-    return cluster->has_stopped || cluster->has_failed || cluster->lacks_acls || is_idle;
+    return cluster->halt.text[0] || cluster->has_failed || cluster->lacks_acls || is_idle;
 }
 
 static void fence(struct cluster *cluster)
@@ -350,10 +350,13 @@ static void on_change(void *arg)
 static void on_stop(void *arg, const char *why)
 {
     struct cluster *cluster = arg;
-    diag_set(&cluster->why, "%s", why);
-    log_error(logger_of(cluster), "cluster", "stopped reading the cluster's metadata: %s", why);
-    cluster->has_stopped = true;
+    diag_set(&cluster->halt,
+             "this node has stopped reading the cluster's metadata, and refuses all clients: %s",
+             why);
+    log_error(logger_of(cluster), "cluster", "%s", cluster->halt.text);
     fence(cluster);
+    if (cluster->on_halt)
+        cluster->on_halt(cluster->halt_arg, cluster->halt.text);
 }
 
 /* Records, before the first side log is created, that the directory may have some. */

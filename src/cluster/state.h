@@ -60,6 +60,9 @@ struct cluster {
     void (*done)(void *arg);
     void *done_arg;
     struct diag why;
+    struct diag halt; /* why the observer has stopped reading the metadata; otherwise empty */
+    void (*on_halt)(void *arg, const char *why); /* cluster/verdict.h; may be NULL */
+    void *halt_arg;
     unsigned errors_logged; /* bit set of the errors already logged */
     bool can_lead;          /* the node is configured to lead partitions, and has not left */
     bool is_observing;
@@ -67,7 +70,6 @@ struct cluster {
     bool is_cordon_logged; /* the warning that the controllers ignore the cordon was logged */
     bool is_leaving;
     bool is_closed;   /* the reactor has stopped, so pending requests get no result */
-    bool has_stopped; /* the observer has stopped reading the metadata */
     bool lacks_acls;  /* the cluster's newest ACLs have not been applied */
     bool has_failed;  /* a log that this node led has failed */
     bool is_fencing;  /* the lifecycle has been told that the node must be fenced */

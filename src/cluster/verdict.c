@@ -37,6 +37,18 @@ const char *cluster_verdict_waiting(const struct cluster *cluster)
     return cluster->why.text[0] && !cluster_state_image(cluster) ? cluster->why.text : NULL;
 }
 
+const char *cluster_verdict_halt(const struct cluster *cluster)
+{
+    return cluster->halt.text[0] ? cluster->halt.text : NULL;
+}
+
+void cluster_verdict_on_halt(struct cluster *cluster, void (*fn)(void *arg, const char *why),
+                             void *arg)
+{
+    cluster->on_halt = fn;
+    cluster->halt_arg = arg;
+}
+
 bool cluster_verdict_is_unfenced(const struct cluster *cluster)
 {
     const struct cluster_image *image = cluster_state_image(cluster);

@@ -24,7 +24,6 @@
 #include "server/modules.h"
 #include "server/mqtt.h"
 #include "server/nats.h"
-#include "server/notify.h"
 #include "server/ready.h"
 #include "server/reload.h"
 #include "server/secure.h"
@@ -328,6 +327,7 @@ static enum err open_cluster(struct server *server, struct diag *diag)
         return err;
     server_in_sync_open(&server->in_sync, &server->options, server->cluster);
     server_bucket_announce(server);
+    server_stop_clients_on_halt(server);
     return ERR_OK;
 }
 

@@ -4,6 +4,8 @@
 
 #include <signal.h>
 
+#include "cluster/verdict.h"
+#include "lib/reactor/conn_bar.h"
 #include "nats/leaf/leaf.h"
 #include "server/cluster.h"
 #include "server/notify.h"
@@ -66,6 +68,29 @@ void server_stop_listeners(struct server *server)
     close_one(&server->routes.listener);
     server_http_stop(&server->http);
     server_backup_stop_listening(&server->backup);
+}
+
+/* The process keeps running for its controller, its monitoring pages and its routes. */
+static void clients_refuse(void *arg, const char *why)
+{
+    struct server *server = arg;
+    struct listener *const others[] = {
+        server->nats_listener, server->websocket_listener,     server->mqtt_listener,
+        server->leaf_listener, server->http.postgres_listener, server->http.registry.listener,
+    };
+    struct listener *all[COUNT_OF(others) + COUNT_OF(server->listeners)];
+    memcpy(all, others, sizeof(others));
+    memcpy(all + COUNT_OF(others), server->listeners, sizeof(server->listeners));
+    conn_bar_listeners(server->reactor, all, COUNT_OF(others) + server->listener_count);
+    nats_leaf_disconnect(server->nats);
+    if (server->http.admin)
+        admin_refuse_all(server->http.admin, why);
+}
+
+void server_stop_clients_on_halt(struct server *server)
+{
+    if (server->cluster)
+        cluster_verdict_on_halt(server->cluster, clients_refuse, server);
 }
 
 /* Runs when the cluster no longer directs brokers or clients to this node. */

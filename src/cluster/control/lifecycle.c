@@ -113,31 +113,9 @@ static void left(struct cluster_lifecycle *lifecycle)
 
 /* --- registration ----------------------------------------------------------------------------- */
 
-/* Returns a feature whose finalized level this node does not support. Returns NULL if there is none
- * or the metadata is not loaded. */
-static const char *feature_missing(const struct cluster_lifecycle *lifecycle)
-{
-    static const struct {
-        const char *name;
-        int16_t min, max;
-    } features[] = {
-#define CLUSTER_FEATURE(text, low, high) {text, low, high},
-#include "cluster/metadata/features.def"
-#undef CLUSTER_FEATURE
-    };
-    const struct cluster_image *image = cluster_observer_image(lifecycle->options.observer);
-    for (size_t i = 0; image && i < COUNT_OF(features); i++) {
-        int16_t level = cluster_image_feature(image, features[i].name);
-        if (level > features[i].max || (level > 0 && level < features[i].min))
-            return features[i].name;
-    }
-    return NULL;
-}
-
 static void refusal_explain(struct cluster_lifecycle *lifecycle, int16_t code)
 {
     struct diag *why = &lifecycle->why;
-    const char *feature = feature_missing(lifecycle);
     switch (code) {
     case KAFKA_DUPLICATE_BROKER_REGISTRATION:
         diag_set(
@@ -147,8 +125,7 @@ static void refusal_explain(struct cluster_lifecycle *lifecycle, int16_t code)
             lifecycle->options.node_id);
         break;
     case KAFKA_UNSUPPORTED_VERSION:
-        diag_set(why, "the cluster uses a level of %s that this node does not support",
-                 feature ? feature : "a feature");
+        diag_set(why, "the cluster uses a level of a feature that this node does not support");
         break;
     case KAFKA_INCONSISTENT_CLUSTER_ID:
         diag_set(why, "the controllers belong to a cluster other than %.*s",

@@ -105,9 +105,12 @@ static void fetch_later(struct cluster_observer *observer)
                    core_now_ns(observer->options.core) + wait_ms * NS_PER_MS);
 }
 
-static void stop(struct cluster_observer *observer)
+static void stop(struct cluster_observer *observer, enum err err)
 {
-    struct diag why = observer->why;
+    struct diag why;
+    diag_set(&why, "%s; %s", observer->why.text,
+             err == ERR_UNSUPPORTED ? "upgrade Leat on this node"
+                                    : "correct the cause, and restart this node");
     observer->is_stopped = true;
     observer->options.on_stop(observer->options.arg, why.text);
 }
@@ -210,7 +213,7 @@ static enum err committed_apply(struct cluster_observer *observer)
 static void read_failed(struct cluster_observer *observer, enum err err)
 {
     if (err != ERR_NO_MEMORY) {
-        stop(observer);
+        stop(observer, err);
         return;
     }
     log_warn(core_logger(observer->options.core), "cluster",
@@ -219,7 +222,7 @@ static void read_failed(struct cluster_observer *observer, enum err err)
     cluster_image_loader_deinit(&observer->loader);
     if (loader_init(observer, &observer->loader, false) != ERR_OK) {
         diag_set(&observer->why, "%s", err_text(ERR_NO_MEMORY));
-        stop(observer);
+        stop(observer, ERR_NO_MEMORY);
         return;
     }
     observer->has_image = false;
@@ -249,13 +252,15 @@ static void partition_take(struct cluster_observer *observer,
         if (!err)
             err = batches_take(observer, partition->records.bytes);
     }
+    /* A controller that was just elected does not know the high watermark yet. */
+    bool is_current = partition->diverging_epoch.epoch < 0 && partition->high_watermark > 0 &&
+                      observer->loader.offset_next >= observer->high_watermark;
+    if (!err && (is_current || observer->has_image))
+        err = cluster_image_loader_check(&observer->loader, &observer->why);
     if (err) {
         read_failed(observer, err);
         return;
     }
-    /* A controller that was just elected does not know the high watermark yet. */
-    bool is_current = partition->diverging_epoch.epoch < 0 && partition->high_watermark > 0 &&
-                      observer->loader.offset_next >= observer->high_watermark;
     bool is_first = is_current && !observer->has_image;
     if (is_current)
         observer->fresh_ns = observer->sent_ns;
@@ -455,6 +460,8 @@ static enum err snapshot_end(struct cluster_observer *observer)
     struct snapshot *snapshot = &observer->snapshot;
     enum err err = cluster_image_loader_end(&snapshot->loader, snapshot->offset, snapshot->epoch,
                                             &observer->why);
+    if (!err && observer->has_image)
+        err = cluster_image_loader_check(&snapshot->loader, &observer->why);
     if (err)
         return err;
     CHECK(list_empty(&snapshot->loader.waiting)); /* invariant 1: its transactions have ended */

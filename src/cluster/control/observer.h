@@ -16,8 +16,8 @@ struct cluster_observer_options {
     /* The callbacks run from the event loop and must not free the observer. */
     void (*on_change)(void *arg); /* the image has changed; only at batch boundaries */
     void (*on_fresh)(void *arg);  /* it has not, but is known to be current; may be NULL */
-    /* The log contains something that this node cannot apply. The image keeps its previous state,
-     * and reading stops for good. */
+    /* The log has a record or a level that this node cannot apply, and reading stops for good. The
+     * message includes the remedy. */
     void (*on_stop)(void *arg, const char *why);
     void *arg;
 };

@@ -44,6 +44,47 @@ void cluster_image_loader_deinit(struct cluster_image_loader *loader)
     codec_output_deinit(&loader->scratch);
 }
 
+/* --- levels ----------------------------------------------------------------------------------- */
+
+static enum err level_check(const struct kafka_feature_level_record *feature, struct diag *diag)
+{
+    static const struct {
+        const char *name;
+        int16_t min, max;
+    } ranges[] = {
+#define CLUSTER_FEATURE(text, low, high) {text, low, high},
+#include "cluster/metadata/features.def"
+#undef CLUSTER_FEATURE
+    };
+    int min = 0, max = 0;
+    for (size_t i = 0; i < COUNT_OF(ranges); i++) {
+        if (slice_equal_text(feature->name, ranges[i].name)) {
+            min = ranges[i].min;
+            max = ranges[i].max;
+        }
+    }
+    if (feature->feature_level >= min && feature->feature_level <= max)
+        return ERR_OK;
+    diag_set(diag, "the cluster has %.*s at level %d, but this node supports the levels %d to %d",
+             (int)MIN(feature->name.size, (size_t)80), (const char *)feature->name.data,
+             feature->feature_level, min, max);
+    return ERR_UNSUPPORTED;
+}
+
+enum err cluster_image_loader_check(const struct cluster_image_loader *loader, struct diag *diag)
+{
+    enum err err = ERR_OK;
+    for (const struct cluster_entry *entry =
+             cluster_image_first(loader->image, CLUSTER_RECORD_FEATURE_LEVEL);
+         entry && !err; entry = cluster_image_next(entry)) {
+        struct cluster_record record;
+        err = cluster_record_decode(entry->value, NULL, &record, diag);
+        if (!err)
+            err = level_check(&record.feature_level, diag);
+    }
+    return err;
+}
+
 /* --- transactions ----------------------------------------------------------------------------- */
 
 static enum err waiting_add(struct cluster_image_loader *loader, struct slice value)
@@ -142,6 +183,9 @@ enum err cluster_image_loader_batch(struct cluster_image_loader *loader, struct 
         err = header.attributes & BATCH_CONTROL ? control_take(loader, &record)
                                                 : record_take(loader, record.value, diag);
         if (err && err != ERR_NO_MEMORY) {
+            /* An unknown level is the likely cause. */
+            if (cluster_image_loader_check(loader, diag) != ERR_OK)
+                return ERR_UNSUPPORTED;
             struct diag why = *diag;
             diag_set(diag, "at offset %lld: %s", (long long)offset, why.text);
             return err;

@@ -3,6 +3,7 @@
 #include <sys/epoll.h>
 
 #include "lib/base/units.h"
+#include "lib/reactor/conn_bar.h"
 #include "lib/reactor/conn_carry.h"
 #include "lib/reactor/conn_tls.h"
 
@@ -64,6 +65,11 @@ void conn_go(struct conn *conn)
         conn->wish = wish;
 }
 
+static bool conn_is_barred(const struct conn *conn)
+{
+    return conn->listener && atomic_load(&conn->listener->is_barred);
+}
+
 static void conn_arrive(struct core *core, struct core_message *message)
 {
     struct conn *conn = CONTAINER_OF(message, struct conn, message);
@@ -82,7 +88,7 @@ static void conn_arrive(struct core *core, struct core_message *message)
         conn_arm_timer(conn);
     if (attached && (conn->in || conn_has_input(conn)))
         core_task_post(core, &conn->task); /* it may have been late */
-    if (atomic_load(&conns->aborting))
+    if (atomic_load(&conns->aborting) || conn_is_barred(conn))
         conn_abort(conn, CONN_CLOSED_SHUTDOWN);
     else if (atomic_load(&conns->draining))
         conn_drain(conn);
@@ -135,6 +141,28 @@ void conn_follow_wish(struct conn *conn)
         conn->wish = conn->bound;
     else if (conn->ops->on_wish && conn->phase == CONN_OPEN && to != conn->core->id)
         conn->ops->on_wish(conn, to);
+}
+
+static void bar_run(struct core *core, struct core_message *message)
+{
+    list_for_each (node, &core->conns.all) {
+        struct conn *conn = LIST_ENTRY(node, struct conn, node);
+        if (conn_is_barred(conn))
+            conn_abort(conn, CONN_CLOSED_SHUTDOWN);
+    }
+}
+
+void conn_bar_listeners(struct reactor *reactor, struct listener *const *listeners, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (listeners[i])
+            atomic_store(&listeners[i]->is_barred, true);
+    for (unsigned i = 0; i < reactor->options.core_count; i++) {
+        struct core_message *message = &reactor->cores[i]->conns.bar_message;
+        CHECK(!message->run);
+        message->run = bar_run;
+        core_send(reactor->cores[0], i, message);
+    }
 }
 
 static void shutdown_drain(struct core *core, struct core_message *message)

@@ -77,6 +77,7 @@ struct listener {
     size_t count; /* of this listener's connections */
     int spare_fd;
     bool is_closed;
+    _Atomic bool is_barred; /* conn_bar.h; read on all cores */
 };
 
 struct conn_tls;

@@ -77,6 +77,7 @@ struct core_conns {
     struct bio_method_st *tls_method; /* OpenSSL's read and write functions; NULL: not used yet */
     struct core_message drain_message;
     struct core_message abort_message;
+    struct core_message bar_message;
 };
 
 /* A helper thread of one core, started on first use. */

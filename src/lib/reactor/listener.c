@@ -297,7 +297,7 @@ static void listener_take(struct listener *listener, int fd, const struct sockad
         listener->options.limits_now(listener->options.arg, &listener->options.limits);
     unsigned count_max = listener->options.limits.connections_max;
     bool draining = atomic_load(&core->reactor->conns.draining);
-    if (draining)
+    if (draining || atomic_load(&listener->is_barred))
         metric_add(&core->metrics.refused_drain, 1);
     else if (count_max > 0 && listener->crowd->count >= count_max && !has_made_room(listener))
         metric_add(&core->metrics.refused_limit, 1);

@@ -231,7 +231,7 @@ void nats_leaf_set_tls(struct nats *nats, struct security_tls *tls)
 
 void nats_leaf_start(struct nats *nats)
 {
-    if (!nats->leaves)
+    if (!nats->leaves || nats->leaves->is_disconnected)
         return;
     nats->leaves->is_started = true;
     nats_leaf_remote_sync(nats->leaves);
@@ -243,6 +243,16 @@ void nats_leaf_stop(struct nats *nats)
         return;
     nats->leaves->is_started = false;
     nats_leaf_remote_close_all(nats->leaves);
+}
+
+void nats_leaf_disconnect(struct nats *nats)
+{
+    if (!nats->leaves)
+        return;
+    nats->leaves->is_disconnected = true;
+    nats_leaf_stop(nats);
+    list_for_each (node, &nats->leaves->records)
+        nats_leaf_condemn(LIST_ENTRY(node, struct nats_leaf_record, node), NATS_LEAF_REFUSED);
 }
 
 void nats_leaf_reload(struct nats_core *home)

@@ -19,6 +19,8 @@ void nats_leaf_set_tls(struct nats *nats, struct security_tls *tls);
 void nats_leaf_start(struct nats *nats);
 /* Core 0. Connects to no remote from now on. The open links stay. */
 void nats_leaf_stop(struct nats *nats);
+/* Core 0. Also closes all links, and makes nats_leaf_start() do nothing. */
+void nats_leaf_disconnect(struct nats *nats);
 /* Any core, after its connections have taken a new configuration. */
 void nats_leaf_reload(struct nats_core *home);
 /* Any core. Tells its links of changes in the addresses of the cluster's listeners. */

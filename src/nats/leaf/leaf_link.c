@@ -63,8 +63,11 @@ void nats_leaf_link_review(struct nats_leaf *leaf)
     if (verdict == NATS_LEAF_REPLACED) {
         nats_leaf_link_fail(leaf, NATS_REASON_DUPLICATE_LEAF, "%s",
                             nats_error_reason_text(NATS_REASON_DUPLICATE_LEAF));
-    } else if (verdict == NATS_LEAF_REMOVED && nats_conn_is_open(&leaf->client.conn)) {
-        diag_set(&leaf->why, "a reload has changed or removed its remote");
+    } else if ((verdict == NATS_LEAF_REMOVED || verdict == NATS_LEAF_REFUSED) &&
+               nats_conn_is_open(&leaf->client.conn)) {
+        diag_set(&leaf->why, verdict == NATS_LEAF_REMOVED
+                                 ? "a reload has changed or removed its remote"
+                                 : "this node refuses all clients");
         nats_conn_end(&leaf->client.conn, NATS_REASON_CLIENT_CLOSED);
     }
 }

@@ -29,7 +29,12 @@ struct nats_leaf_table;
 struct nats_leaf_entry;
 
 /* Why core 0 wants a link closed. */
-enum nats_leaf_verdict { NATS_LEAF_STAYS, NATS_LEAF_REPLACED, NATS_LEAF_REMOVED };
+enum nats_leaf_verdict {
+    NATS_LEAF_STAYS,
+    NATS_LEAF_REPLACED,
+    NATS_LEAF_REMOVED,
+    NATS_LEAF_REFUSED
+};
 
 /* Core 0's record of a link that has completed its handshake. */
 struct nats_leaf_record {
@@ -60,6 +65,7 @@ struct nats_leaves {
     struct security_tls *tls;  /* of the listener; NULL: none */
     struct conn_limits limits; /* of outgoing connections */
     bool is_started;
+    bool is_disconnected; /* see nats_leaf_disconnect() */
     struct nats_leaf_core cores[];
 };
 

@@ -343,6 +343,16 @@ void admin_review(struct admin *admin,
     }
 }
 
+void admin_refuse_all(struct admin *admin, const char *why)
+{
+    admin->refusal = why;
+    list_for_each (node, &admin->conns) {
+        const struct admin_conn *conn = LIST_ENTRY(node, struct admin_conn, node);
+        if (conn->call && !conn->call->is_logging_in && (conn->call->page->rules & ADMIN_LOCAL))
+            conn_abort(conn->conn, CONN_CLOSED_BY_US);
+    }
+}
+
 void admin_secure(struct admin *admin, struct security_tls *tls)
 {
     security_tls_unref(admin->tls);

@@ -101,6 +101,10 @@ void admin_secure(struct admin *admin, struct security_tls *tls);
 void admin_review(struct admin *admin,
                   bool (*counts)(void *arg, const struct security_principal *principal), void *arg);
 
+/* Core 0. From now on, the pages with ADMIN_LOCAL respond with status 503 and this text, which must
+ * outlive the reactor. Their requests in flight are aborted. */
+void admin_refuse_all(struct admin *admin, const char *why);
+
 /* A question to a page without a connection. */
 struct admin_question {
     const char *path;

@@ -101,6 +101,10 @@ void admin_admit(struct admin_call *call, const struct security_principal *take_
         call_free(call);
         return;
     }
+    if ((call->page->rules & ADMIN_LOCAL) && call->admin->refusal) {
+        admin_answer(call, 503, slice_text(call->admin->refusal));
+        return;
+    }
     if ((call->page->rules & ADMIN_LOCAL) &&
         broker_staleness_refuses(reactor_core(call->admin->options.reactor, 0), take_principal)) {
         admin_answer(call, 503, SLICE_LITERAL(BROKER_STALENESS_REASON "\n"));

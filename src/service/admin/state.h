@@ -15,6 +15,7 @@ struct admin {
     struct list session_list;
     size_t uploads_size;      /* admin_upload.total_size */
     struct security_tls *tls; /* NULL without TLS */
+    const char *refusal;      /* see admin_refuse_all(); NULL before it */
     unsigned warned_rules;    /* the rules for which a refused origin has been logged */
 };
 
