@@ -14,6 +14,7 @@
 #include "lib/wire/kafka_create_acls.h"
 #include "lib/wire/kafka_delete_acls.h"
 #include "lib/wire/kafka_describe_acls.h"
+#include "lib/wire/kafka_error.h"
 
 /* Values that are valid only in filters. */
 #define ANY   1
@@ -253,7 +254,10 @@ static enum cli_exit create(struct cli *cli, enum security_acl_permission permis
     }
     result = cli_cluster_call(cli, &call);
     for (size_t i = 0; !result && i < response.results_count; i++)
-        if (response.results[i].error_code)
+        if (response.results[i].error_code == KAFKA_UNSUPPORTED_VERSION)
+            result = cli_fail(cli, CLI_FAILED, "leat cluster upgrade raises the cluster's levels",
+                              "ACLs: %s", cli_string(cli, response.results[i].error_message));
+        else if (response.results[i].error_code)
             result = cli_error_say(cli, "ACLs", response.results[i].error_code,
                                    response.results[i].error_message);
     if (!result)

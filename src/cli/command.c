@@ -38,6 +38,7 @@
 #include "cli/topic.h"
 #include "cli/txn.h"
 #include "cli/unregister.h"
+#include "cli/upgrade.h"
 #include "cli/user.h"
 #include "lib/base/nearest.h"
 

@@ -1,4 +1,4 @@
-// Sends DescribeQuorum and RemoveRaftVoter to the active controller (KIP-853).
+// Describes and removes the voters (KIP-853), and the registrations of former ones (KIP-1312).
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/voters.h"
 
@@ -6,11 +6,14 @@
 
 #include "cluster/state.h"
 #include "lib/base/units.h"
+#include "lib/wire/kafka_controller_registration.h"
 #include "lib/wire/kafka_describe_quorum.h"
 #include "lib/wire/kafka_remove_raft_voter.h"
+#include "lib/wire/kafka_unregister_controller.h"
 
-#define DESCRIBE_VERSION 2 /* the first with directories and addresses */
-#define REPORT_SESSIONS  2 /* an older report says nothing about the present */
+#define DESCRIBE_VERSION 2  /* the first with directories and addresses */
+#define UNREGISTER_LEVEL 33 /* of metadata.version */
+#define REPORT_SESSIONS  2  /* an older report says nothing about the present */
 
 static int voter_compare(const void *a, const void *b)
 {
@@ -139,6 +142,143 @@ void cluster_voters_remove(struct cluster_voters *voters, const struct cluster_v
                                      slice_text(voters->cluster->identity.cluster_id), voter->id,
                                      voter->directory));
 }
+
+/* --- former voters ---------------------------------------------------------------------------- */
+
+static bool is_listed(const struct cluster_voters *voters, int32_t id)
+{
+    for (size_t i = 0; i < voters->count; i++)
+        if (voters->list[i].id == id)
+            return true;
+    return false;
+}
+
+static bool is_former(const struct cluster_voters *voters, int32_t id, bool runs_controller)
+{
+    if (id < CLUSTER_VOTERS_ID_BASE || is_listed(voters, id))
+        return false;
+    int32_t node_id = id - CLUSTER_VOTERS_ID_BASE;
+    if (node_id == voters->cluster->options.node_id)
+        return !runs_controller;
+    return cluster_voters_broker_state(voters, node_id) == CLUSTER_VOTERS_BROKER_UNREGISTERED;
+}
+
+/* Returns the highest metadata.version that a controller supports. */
+static int16_t level_max(const struct kafka_register_controller_record *controller)
+{
+    for (size_t i = 0; i < controller->features_count; i++)
+        if (slice_equal_text(controller->features[i].name, "metadata.version"))
+            return controller->features[i].max_supported_version;
+    return 0;
+}
+
+static void unregister_done(struct cluster_rpc *rpc, const void *message)
+{
+    struct cluster_voters *voters = CONTAINER_OF(rpc, struct cluster_voters, rpc);
+    const struct kafka_unregister_controller_response *response = message;
+    voters->is_asking = false;
+    if (response && response->error_code == KAFKA_NONE)
+        log_info(core_logger(voters->cluster->core), "cluster",
+                 "unregistered controller %d, which is no longer a voter", voters->removed_id);
+}
+
+static void unregister_send(struct cluster_voters *voters, int32_t id)
+{
+    static const struct cluster_rpc_api api = {CLUSTER_RPC_CODECS(unregister_controller)};
+    struct cluster_rpc *rpc = &voters->rpc;
+    voters->is_asking = true;
+    voters->removed_id = id;
+    cluster_rpc_init(rpc, voters->cluster, &api, unregister_done);
+    cluster_rpc_send(rpc, cluster_routing_to_controller(),
+                     CLUSTER_RPC_NEW(rpc, kafka_unregister_controller_request, id));
+}
+
+static void renew_done(struct cluster_rpc *rpc, const void *message)
+{
+    struct cluster_voters *voters = CONTAINER_OF(rpc, struct cluster_voters, rpc);
+    const struct kafka_controller_registration_response *response = message;
+    voters->is_asking = false;
+    if (response && response->error_code == KAFKA_NONE)
+        log_info(core_logger(voters->cluster->core), "cluster",
+                 "the former voter %d no longer prevents higher feature levels",
+                 voters->removed_id);
+}
+
+/* The image may change while the request waits. */
+static struct slice text_copy(struct cluster_rpc *rpc, struct slice text)
+{
+    return text.size == 0 ? text
+                          : slice_make(cluster_rpc_copy(rpc, text.data, text.size), text.size);
+}
+
+/* Kafka raises a level only if every registered controller supports it, and cannot remove a
+ * registration below UNREGISTER_LEVEL. The former voter is therefore registered again with the
+ * levels of another. If it runs after all, the new incarnation id makes it restore its own. */
+static void renew_send(struct cluster_voters *voters,
+                       const struct kafka_register_controller_record *former,
+                       const struct kafka_register_controller_record *newest)
+{
+    static const struct cluster_rpc_api api = {CLUSTER_RPC_CODECS(controller_registration)};
+    struct cluster_rpc *rpc = &voters->rpc;
+    struct os *os = core_os(voters->cluster->core);
+    uint8_t random[sizeof(former->incarnation_id.bytes)];
+    os->ops->random(os, random, sizeof(random));
+    voters->is_asking = true;
+    voters->removed_id = former->controller_id;
+    cluster_rpc_init(rpc, voters->cluster, &api, renew_done);
+    struct kafka_controller_registration_request request = {
+        .controller_id = former->controller_id,
+        .incarnation_id = uuid_from_random(random),
+        .listeners =
+            cluster_rpc_alloc(rpc, former->end_points_count + 1, sizeof(*request.listeners)),
+        .listeners_count = former->end_points_count,
+        .features = cluster_rpc_alloc(rpc, newest->features_count, sizeof(*request.features)),
+        .features_count = newest->features_count};
+    for (size_t i = 0; request.listeners && i < request.listeners_count; i++)
+        request.listeners[i] = (struct kafka_controller_registration_request_listener){
+            .name = text_copy(rpc, former->end_points[i].name),
+            .host = text_copy(rpc, former->end_points[i].host),
+            .port = former->end_points[i].port,
+            .security_protocol = former->end_points[i].security_protocol};
+    for (size_t i = 0; request.features && i < request.features_count; i++)
+        request.features[i] = (struct kafka_controller_registration_request_feature){
+            .name = text_copy(rpc, newest->features[i].name),
+            .min_supported_version = newest->features[i].min_supported_version,
+            .max_supported_version = newest->features[i].max_supported_version};
+    cluster_rpc_send(rpc, cluster_routing_to_controller(),
+                     cluster_rpc_copy(rpc, &request, sizeof(request)));
+}
+
+void cluster_voters_forget(struct cluster_voters *voters, bool runs_controller)
+{
+    if (!may_ask(voters))
+        return;
+    const struct cluster_image *image = cluster_state_image(voters->cluster);
+    struct kafka_register_controller_record former = {0}, newest = {0};
+    struct arena arena;
+    arena_init(&arena, 0);
+    for (const struct cluster_entry *entry =
+             cluster_image_first(image, CLUSTER_RECORD_REGISTER_CONTROLLER);
+         entry; entry = cluster_image_next(entry)) {
+        struct cluster_record record;
+        const struct kafka_register_controller_record *one = &record.register_controller;
+        if (cluster_record_decode(entry->value, &arena, &record, NULL) != ERR_OK)
+            continue;
+        if (is_listed(voters, one->controller_id) && level_max(one) > level_max(&newest))
+            newest = *one;
+        if (is_former(voters, one->controller_id, runs_controller) &&
+            (former.controller_id == 0 || level_max(one) < level_max(&former)))
+            former = *one;
+    }
+    bool can_unregister = cluster_image_feature(image, "metadata.version") >= UNREGISTER_LEVEL;
+    if (former.controller_id != 0 && can_unregister)
+        unregister_send(voters, former.controller_id);
+    else if (former.controller_id != 0 && level_max(&former) < level_max(&newest))
+        renew_send(voters, &former, &newest);
+    arena_deinit(&arena);
+}
+
+/* --- the state of the voters and their nodes -------------------------------------------------- */
 
 void cluster_voters_doubt(struct cluster_voters *voters, bool is_doubtful)
 {

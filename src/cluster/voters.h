@@ -51,6 +51,9 @@ void cluster_voters_describe(struct cluster_voters *voters);
 /* Asks the active controller to remove a voter, under the same conditions, unless the remaining
  * voters would have no current majority. */
 void cluster_voters_remove(struct cluster_voters *voters, const struct cluster_voter *voter);
+/* Makes one former voter's registration stop blocking a higher metadata.version, under the same
+ * conditions. It acts for unregistered nodes, and for this one unless it runs its controller. */
+void cluster_voters_forget(struct cluster_voters *voters, bool runs_controller);
 /* Sets whether most voters are on nodes that this one cannot reach, which shortens its shutdown. */
 void cluster_voters_doubt(struct cluster_voters *voters, bool is_doubtful);
 

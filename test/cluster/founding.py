@@ -452,7 +452,8 @@ class SettingsTest(FakeJavaCase):
 class Quorum(kraft.Controller):
     """A mock controller that reports its voters, and removes them on request."""
     VERSIONS = {**kraft.Controller.VERSIONS, "DescribeQuorum": (0, 2), "RemoveRaftVoter": (0, 0),
-                "SaslHandshake": (1, 1), "SaslAuthenticate": (0, 2)}
+                "SaslHandshake": (1, 1), "SaslAuthenticate": (0, 2),
+                "ControllerRegistration": (0, 0), "UnregisterController": (0, 0)}
     voters, behind, reports, has_leader = (), (), 0, True
 
     def on_saslhandshake(self, _):
@@ -477,6 +478,17 @@ class Quorum(kraft.Controller):
     def on_removeraftvoter(self, request):
         assert request["voter_directory_id"] == request["voter_id"].to_bytes(16), request
         self.voters = kraft.without(self.voters, [request["voter_id"]])
+        return {}
+
+    def on_controllerregistration(self, request):
+        self.append(controller.record(
+            27, "register_controller", 0, controller_id=request["controller_id"],
+            incarnation_id=request["incarnation_id"], end_points=request["listeners"],
+            features=request["features"]))
+        return {}
+
+    def on_unregistercontroller(self, request):
+        self.append(controller.record(29, "unregister_controller", 0, **request))
         return {}
 
 
@@ -580,6 +592,51 @@ class VotersTest(FakeJavaCase):
         quorum.on_brokerheartbeat = lambda _: {"error_code": NOT_CONTROLLER}
         self.assertEqual(last.stop(), 0)
         self.assertIn("most voters are unreachable, so broker 3 stops without", last.tail())
+
+    def test_former_voters_do_not_block_higher_levels_and_are_then_unregistered(self):
+        def registration(node, level):
+            return {"controller_id": ID_BASE + node, "incarnation_id": b"\1" * 16, "listeners": [
+                {"name": "CONTROLLER", "host": f"n{node}", "port": 1, "security_protocol": 0}],
+                "features": [{"name": "metadata.version", "min_supported_version": 7,
+                              "max_supported_version": level}]}
+
+        def sent(name):
+            """Returns the requests by node, once the nodes have had time to send more."""
+            with quorum.changed:
+                quorum.commit()
+            self.until(lambda: all(each.report()["metadata_offset"] == quorum.end for each in live))
+            enough = quorum.reports + 4 * 5
+            self.until(lambda: quorum.reports >= enough)
+            return {request["controller_id"] - ID_BASE: request
+                    for api_name, request in list(quorum.requests) if api_name == name}
+        quorum, live = self.members(4, kafka='listen: "KAFKA_ADDRESS"')
+        # Node 4 runs no controller, 8 is down, and 9 is not registered.
+        quorum.add_foreign_broker(8)
+        quorum.fence(8)
+        with quorum.changed:
+            for node in (1, 2, 3, 4, 8, 9):
+                quorum.on_controllerregistration(registration(node, 30))
+        self.assertEqual(sent("ControllerRegistration"), {})
+
+        with quorum.changed:
+            quorum.on_controllerregistration(registration(2, 33))
+        self.until(lambda: sent("ControllerRegistration").keys() >= {4, 9})
+        renewed = sent("ControllerRegistration")
+        self.assertEqual(renewed.keys(), {4, 9})
+        for node, request in renewed.items():
+            for field in "listeners", "features":
+                self.assertEqual(request[field], registration(node, 33)[field])
+            self.assertNotEqual(request["incarnation_id"], b"\1" * 16)
+        self.assertEqual(sent("UnregisterController"), {})
+
+        self.assertEqual(command.run(f"127.0.0.1:{live[0].port}", "cluster", "upgrade",
+                                     "--yes").code, command.OK)
+        self.until(lambda: sent("UnregisterController").keys() == {4, 9})
+        self.assertEqual(command.run(f"127.0.0.1:{live[0].port}", "cluster", "unregister", "8",
+                                     "--yes").code, command.OK)
+        self.until(lambda: sent("UnregisterController").keys() == {4, 8, 9})
+        # The nodes apply the records, and so stop asking.
+        self.until(lambda: quorum.requests.clear() or not sent("UnregisterController"))
 
     def test_five_nodes_get_five_voters(self):
         _, nodes = self.members(6)

@@ -47,7 +47,8 @@ class Controller(Metadata):
                 "AlterConfigs": (0, 2), "IncrementalAlterConfigs": (0, 1), "ElectLeaders": (0, 2),
                 "AlterPartitionReassignments": (0, 1), "ListPartitionReassignments": (0, 0),
                 "UnregisterBroker": (0, 0), "CreateAcls": (1, 3), "DeleteAcls": (1, 3),
-                "AlterUserScramCredentials": (0, 0), "AlterClientQuotas": (0, 1)}
+                "AlterUserScramCredentials": (0, 0), "AlterClientQuotas": (0, 1),
+                "UpdateFeatures": (0, 2)}
 
     def __init__(self, port=0, session_ms=None):
         self.session_ms = session_ms
@@ -247,6 +248,13 @@ class Controller(Metadata):
         self.append(record(1, "unregister_broker", 0, broker_id=broker.id,
                            broker_epoch=broker.epoch))
         del self.brokers[broker.id]
+        return {}
+
+    def on_updatefeatures(self, request):
+        """Does not check whether the nodes support the levels."""
+        for each in () if request.get("validate_only") else request["feature_updates"]:
+            self.append(record(12, "feature_level", 0, name=each["feature"],
+                               feature_level=each["max_version_level"]))
         return {}
 
     def on_allocateproducerids(self, request):

@@ -45,7 +45,7 @@ COMMANDS = names("""topic create, topic delete, topic grow, topic trim, topic co
     acl deny, acl delete, mqtt delete, mask create, mask allow, mask revoke, mask delete,
     quota set, quota unset, bucket release""")
 CLUSTER_COMMANDS = names("""cluster join, cluster move, cluster leave, cluster unregister,
-    cluster elect, cluster balance""")
+    cluster upgrade, cluster elect, cluster balance""")
 EXEMPT_COMMANDS = (
     # They produce or consume records.
     names("produce, consume, topic produce, topic consume, demo")
@@ -423,6 +423,7 @@ class ClusterTest(Steps, unittest.TestCase):
         self.expect("balance.start")
         self.leat("cluster balance --cancel", "balance.cancel")
         self.route("cluster/balance", "", "balance.cancel", method="DELETE")
+        self.leat("cluster upgrade --yes", "feature.alter", "metadata.version")
         # This comes last, because a stopped node that has got a replica prevents a balancing.
         last = self.cluster.add()
         self.cluster.stop(last)

@@ -124,7 +124,7 @@ cluster join later --yes
 """.strip().splitlines()
 # These print records, a file for another program, or only a confirmation.
 WITHOUT_CSV = {"consume", "topic consume", "generate dashboard", "generate alerts", "completion",
-               "cluster unregister"}
+               "cluster unregister", "cluster upgrade"}
 
 
 class Site(contextlib.ExitStack):

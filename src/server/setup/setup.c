@@ -476,6 +476,7 @@ static void voters_described(struct cluster_voters *voters)
     }
     next.voter_count = voters->count;
     bool is_voter = succession_apply(setup, is_listed(&next));
+    cluster_voters_forget(voters, is_voter || setup->is_voter);
     if (!is_same || is_voter != setup->is_voter || setup->has_failed)
         change_start(setup, SERVER_FOUNDING_WAIT, &next, is_voter);
 }
