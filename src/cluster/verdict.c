@@ -39,7 +39,7 @@ const char *cluster_verdict_waiting(const struct cluster *cluster)
 
 const char *cluster_verdict_halt(const struct cluster *cluster)
 {
-    return cluster->halt.text[0] ? cluster->halt.text : NULL;
+    return cluster && cluster->halt.text[0] ? cluster->halt.text : NULL;
 }
 
 void cluster_verdict_on_halt(struct cluster *cluster, void (*fn)(void *arg, const char *why),

@@ -22,7 +22,8 @@ enum cluster_verdict cluster_verdict_stop(const struct cluster *cluster,
 /* Returns the known reason why the node does not have the cluster's metadata yet, or NULL. */
 const char *cluster_verdict_waiting(const struct cluster *cluster);
 /* Returns why the node has stopped reading the metadata for good, with the remedy, or NULL. It
- * would miss a revoked right, so it must serve no client. The text lives as long as the cluster. */
+ * would miss a revoked right, so it must serve no client. The text lives as long as the cluster,
+ * which is NULL on a standalone server. */
 const char *cluster_verdict_halt(const struct cluster *cluster);
 /* Has fn called with that text, at most once. Call it before the reactor runs. */
 void cluster_verdict_on_halt(struct cluster *cluster, void (*fn)(void *arg, const char *why),

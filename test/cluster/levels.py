@@ -21,7 +21,7 @@ UNSUPPORTED_VERSION, INVALID_REQUEST, INVALID_UPDATE, NOT_REGISTERED = 35, 42, 9
 LEVEL_34 = "the cluster has metadata.version at level 34, but this node supports the levels 7 to 33"
 REMEDY = "upgrade Leat on this node"
 UNKNOWN_RECORD = bytes((1, 99, 0, 0))
-# What a client sends so that its session begins, and the server responds.
+# The first bytes of a client, to which the server responds.
 GREETINGS = {
     "mqtt": b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01c",
     "postgres": postgres.startup(user="guest"),

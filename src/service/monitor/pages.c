@@ -353,8 +353,9 @@ static const char *complaint(const struct monitor_pages *pages)
     struct core *core = reactor_core(pages->options.reactor, 0);
     if (*pages->options.draining)
         return "the server is draining";
-    if (pages->options.cluster && cluster_verdict_halt(pages->options.cluster))
-        return cluster_verdict_halt(pages->options.cluster);
+    const char *halt = cluster_verdict_halt(pages->options.cluster);
+    if (halt)
+        return halt;
     if (*pages->options.starting)
         return "the server is starting: creating the topics of the configuration";
     if (store_lacks_space(pages->options.store))
