@@ -17,9 +17,28 @@ NATS_TOOLS = os.environ.get("LEAT_NATS_TOOLS")
 KAFKA_JARS = os.environ.get("KAFKA_JARS")
 KAFKA_SCRIPTS = {"kafka-server-start.sh": "kafka.Kafka",
                  "kafka-storage.sh": "kafka.tools.StorageTool",
+                 "connect-mirror-maker.sh": "org.apache.kafka.connect.mirror.MirrorMaker",
                  "connect-distributed.sh": "org.apache.kafka.connect.cli.ConnectDistributed"}
 # The suite does not run `npm install`; it provides the modules of its own lock files.
 NODE_MODULES = ("kafka/js/node_modules/kafkajs", "nats/js/node_modules/@nats-io")
+ABORTED = """```python file=abort.py
+import confluent_kafka
+producer = confluent_kafka.Producer({
+    "bootstrap.servers": "localhost:19093", "security.protocol": "sasl_ssl",
+    "ssl.ca.location": "kafka/ca.crt", "sasl.mechanism": "PLAIN", "sasl.username": "admin",
+    "sasl.password": "admin-secret", "transactional.id": "aborted"})
+producer.init_transactions()
+producer.begin_transaction()
+for partition in range(3):
+    producer.produce("payments", b"aborted", partition=partition)
+producer.flush()
+producer.abort_transaction()
+```
+```console
+$ python3 abort.py 2>abort.log && old consume payments --uncommitted -e -q | grep -c aborted
+3
+```
+"""
 
 
 def install_programs(folder):
@@ -135,6 +154,29 @@ class MigrationTest(Case):
         self.follow("migrate-nats-cluster.md", "cluster-monitoring.md", LEAT_KAFKA_JARS=KAFKA_JARS)
 
 
+@mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # several JVMs must start
+class MirrorMakerTest(Case):
+    """Only ./dev docs-test runs these, because they need Kafka."""
+
+    def edited(self, page, old, new):
+        text = (ROOT / "docs" / page).read_text(encoding="utf-8")
+        self.assertEqual(text.count(old), 1, old)
+        (self.folder / page).write_text(text.replace(old, new), encoding="utf-8")
+        return self.folder / page
+
+    def migration(self):
+        """Returns the page with an aborted transaction, which also shifts the offsets."""
+        heading = "## 2. Start the copy\n"
+        return self.edited("mirror-kafka.md", heading, ABORTED + heading)
+
+    def test_to_a_server_and_back(self):
+        self.follow("secure-server.md", self.migration())
+
+    def test_to_a_cluster_and_back(self):
+        running = self.edited("secure-cluster.md", "kill $(jobs -p); wait", "true")
+        self.follow(running, self.migration(), LEAT_KAFKA_JARS=KAFKA_JARS)
+
+
 class ToolsTest(Case):
     """Only ./dev docs-test runs these, because they need the nats tool or Kafka's controller."""
 
@@ -185,5 +227,6 @@ class RunnerTest(Case):
 
 
 if __name__ == "__main__":
-    OTHERS = ["MigrationTest", "ToolsTest", "ConnectorsTest"] if NATS_TOOLS else ["RunnerTest"]
+    OTHERS = (["MigrationTest", "MirrorMakerTest", "ToolsTest", "ConnectorsTest"] if NATS_TOOLS
+              else ["RunnerTest"])
     unittest.main(defaultTest=["PagesTest", *OTHERS])
