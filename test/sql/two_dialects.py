@@ -381,6 +381,23 @@ class MeaningTest(DialectCase):
         self.rejects(f"SELECT doc || doc FROM {early}", "json_patch")
         self.rejects(f"SELECT doc - 'a' FROM {early}", "json_remove")
 
+    def test_a_json_scalar_is_encoded_once(self):
+        topic = self.source("(doc JSONB, word JSONB)",
+                            {"doc": {"s": "a", "n": 1, "z": None}, "word": "true"})
+        terms = {"doc -> 's'": '"a"', "doc -> 'n'": "1", "doc -> 'z'": "null", "word": '"true"',
+                 "'true'::jsonb": "true", "coalesce(doc -> 'n', '2'::jsonb)": "1",
+                 "CASE WHEN word IS NOT NULL THEN doc -> 'n' END": "1", "(SELECT doc -> 'n')": "1"}
+        for term, wanted in terms.items():
+            for form in ("SELECT {} AS x FROM {}",
+                         "SELECT x FROM (SELECT DISTINCT {} AS x FROM {}) t ORDER BY 1"):
+                self.assertEqual(self.psql(form.format(term, topic),
+                                           options="options='-c dialect=postgres'"),
+                                 f"x\n{wanted}\n(1 row)\n", form.format(term, topic))
+
+    def test_lag_by_null_rows_is_null(self):
+        select = "SELECT lag(0, n, 7) OVER (ORDER BY n) FROM (SELECT 1 AS n UNION SELECT NULL) t"
+        self.assertEqual(self.ask(select), [[7], [None]])
+
     def test_operators_of_json_and_arrays(self):
         topic = self.source("(doc JSONB, list INT[])", {"doc": {"a": [1, 2]}, "list": [1, 2]})
         for term, advice in (("ARRAY[1] || ARRAY[2]", "json_insert"), ("0 || list", "json_insert"),

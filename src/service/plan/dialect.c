@@ -394,6 +394,22 @@ static void make_field_exact(struct binder *binder, struct syntax_expr *call)
         call->type = plan_type_decimal(FIELD_DIGITS - scale, scale);
 }
 
+/* SQLite returns the default if the offset is NULL. */
+static void guard_offset(struct binder *binder, struct syntax_expr *call)
+{
+    const struct syntax_expr *offset = call->operands->next;
+    struct syntax_data_type type = call->type;
+    if (!offset || !offset->next || plan_node_number(binder, offset).data)
+        return;
+    struct syntax_expr *value = plan_node_copy(binder, call);
+    plan_node_replace(call, plan_node_copy(binder, offset));
+    plan_node_operate(binder, call, "IS NOT", "NULL");
+    plan_node_call(binder, call, "iif");
+    plan_node_append(call, value);
+    plan_node_append(call, plan_node_literal(binder, SLICE_LITERAL("NULL")));
+    call->type = type;
+}
+
 /* The results are whole, but a division of them is not that of integers. */
 void plan_dialect_result(struct binder *binder, struct syntax_expr *call)
 {
@@ -404,6 +420,8 @@ void plan_dialect_result(struct binder *binder, struct syntax_expr *call)
         make_field_exact(binder, call);
     else if (plan_node_is(call->text, "sum abs") && call->operands->type.kind == SYNTAX_SPAN)
         call->type = call->operands->type;
+    else if (plan_node_is(call->text, "lag lead"))
+        guard_offset(binder, call);
     else if (plan_node_is(call->text, "leat_decimal_sign"))
         plan_cast_to(binder, call, plan_type_decimal(1, 0), false);
     else if (is_whole && plan_node_is(call->text, "ceil ceiling floor trunc sign"))

@@ -18,6 +18,7 @@
 struct query_postgres_column {
     struct wire_postgres_column wire;
     struct syntax_data_type type; /* gives the meaning of the values inside SQLite */
+    bool is_encoded;              /* a JSON string still has its quotes */
 };
 
 /* One value on its way to the output. */
@@ -100,11 +101,12 @@ static bool add_text(const struct cell *cell)
     return true;
 }
 
-/* A JSON string has lost its quotes inside SQLite. */
+/* The JSON string of a field has lost its quotes inside SQLite. */
 static bool add_json(const struct cell *cell)
 {
     const struct query_value *value = &cell->value;
-    if (is_text(value) && query_postgres_types_is_json(value->bytes))
+    bool is_encoded = cell->column->is_encoded || value->mark == QUERY_VALUE_JSON;
+    if (is_text(value) && query_postgres_types_is_json(value->bytes, is_encoded))
         text_add(cell->out, value->bytes);
     else if (value->type == SQLITE_INTEGER && value->mark == QUERY_VALUE_BOOL)
         return add_text(cell);
@@ -384,6 +386,7 @@ static enum err find_columns(struct query_call *call)
         column->wire = query_postgres_types_column(engine, call->statement, i);
         column->wire.name = arena_copy(&engine->arena, column->wire.name);
         column->type = engine->types ? engine->types[i] : (struct syntax_data_type){0};
+        column->is_encoded = query_postgres_types_is_encoded(engine, i);
         if (!column->wire.name.data)
             call->columns = NULL;
     }

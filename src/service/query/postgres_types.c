@@ -228,6 +228,30 @@ struct wire_postgres_column query_postgres_types_column(const struct query_engin
     return out;
 }
 
+/* The first alternative decides for all. The parser bounds the depth of this recursion. */
+static bool is_encoded(const struct syntax_expr *expr)
+{
+    const struct syntax_query *query = expr->from ? expr->from->query : expr->query;
+    size_t column = expr->from ? expr->column : 0;
+    const struct syntax_expr *first = expr->operands;
+    if (query)
+        return column < query->cores->columns.count && query->cores->columns.list[column].expr &&
+               is_encoded(query->cores->columns.list[column].expr);
+    if (expr->kind == SYNTAX_EXPR_CASE)
+        return is_encoded(expr->has_base ? first->next->next : first->next);
+    if (first && is_one_of(expr, "coalesce ifnull nullif min max lag lead first_value last_value "
+                                 "nth_value arg_min arg_max any_value"))
+        return is_encoded(first);
+    return first && expr->type.kind == SYNTAX_JSON &&
+           !is_one_of(expr, "leat_member leat_subscript");
+}
+
+bool query_postgres_types_is_encoded(const struct query_engine *engine, int column)
+{
+    struct syntax_from result = {.query = engine->plan.tree.query};
+    return is_encoded(&(struct syntax_expr){.from = &result, .column = (size_t)column});
+}
+
 /* --- parameters ------------------------------------------------------------------------------- */
 
 static void visit_query(struct search *search, const struct syntax_query *query);
@@ -326,11 +350,11 @@ struct slice query_postgres_types_quoted(const struct query_engine *engine)
 
 /* --- strings ---------------------------------------------------------------------------------- */
 
-bool query_postgres_types_is_json(struct slice text)
+bool query_postgres_types_is_json(struct slice text, bool may_be_scalar)
 {
     struct json_reader reader;
     struct json_token token;
-    if (text.size == 0 || (text.data[0] != '{' && text.data[0] != '['))
+    if (text.size == 0 || (!may_be_scalar && text.data[0] != '{' && text.data[0] != '['))
         return false;
     json_reader_init(&reader, text);
     while (json_next(&reader, &token))

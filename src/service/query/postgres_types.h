@@ -21,7 +21,9 @@ void query_postgres_types_parameters(const struct query_engine *engine, uint32_t
 /* Returns a string literal that is compared, as text, with a number or a boolean, or null. */
 struct slice query_postgres_types_quoted(const struct query_engine *engine);
 
-/* Returns true if the text is a JSON object or array. */
-bool query_postgres_types_is_json(struct slice text);
+/* Returns true if the column is computed as the text of JSON, unlike a field of that type. */
+bool query_postgres_types_is_encoded(const struct query_engine *engine, int column);
+/* Returns true if the text is a JSON object or array, or with may_be_scalar any JSON value. */
+bool query_postgres_types_is_json(struct slice text, bool may_be_scalar);
 /* Parses an interval without months, such as "90 minutes" or "1 day 02:00:00.5". */
 NODISCARD bool query_postgres_types_parse_interval(struct slice text, int64_t *out_ms);
