@@ -275,6 +275,7 @@ static void open_core(struct broker *broker, unsigned id)
     list_init(&here->moves);
     list_init(&here->dying);
     list_init(&here->leaders);
+    list_init(&here->followed);
     list_init(&here->recodes);
     map_init(&here->recode_queues, core_random(core));
     broker_append_core_init(here);
@@ -393,6 +394,7 @@ void broker_close(struct broker *broker)
         broker_table_close(broker);
     for (unsigned i = 0; core && i < broker->core_count; i++) {
         broker_stream_close(broker->cores[i].core);
+        broker_followed_close(broker->cores[i].core);
         broker_leader_close(broker->cores[i].core);
         broker_cluster_settings_close(&broker->cores[i].replica_defaults);
     }

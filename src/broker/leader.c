@@ -328,6 +328,9 @@ static void leader_changed(void *holder)
     /* The partition epoch grows with each change of the leader or of the replicas. */
     leader->replication.version += leader->partition_epoch != leader->replica->isr->partition_epoch;
     leader->partition_epoch = leader->replica->isr->partition_epoch;
+    /* Consumers on the followers wait for a new high watermark. */
+    leader->replication.version += partition->broker->has_selector && !partition->is_stream &&
+                                   leader->replica->isr->high_watermark > partition->high_watermark;
     /* Invariant 28 of replication: consumers have read up to the old high watermark. */
     CHECK(leader->replica->isr->high_watermark >= partition->high_watermark);
     broker_partition_high_watermark_set(partition, leader->replica->isr->high_watermark);

@@ -77,6 +77,11 @@ void broker_rounds_fail(struct broker_leader *leader, enum err err);
 /* Lends a follower's log to a partition that only reads and deletes. Returns NULL if out of
  * memory. broker_partition_close() gives it back. */
 struct broker_partition *broker_followed_open(struct core *core, struct cluster_replica *replica);
+/* Returns a reference to the partition through which consumers read the follower's log, or NULL if
+ * they cannot now. */
+struct broker_partition *broker_followed_share(struct core *core, struct cluster_replica *replica);
+/* Closes those partitions. Call after the reactor has stopped. */
+void broker_followed_close(struct core *core);
 /* Like broker_leader_return(). */
 void broker_followed_return(struct broker_partition *partition, bool is_stopped);
 

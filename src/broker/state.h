@@ -384,6 +384,7 @@ struct broker_core {
     enum { CLUSTER_TOPICS_AWAITED, CLUSTER_TOPICS_KNOWN, CLUSTER_TOPICS_GONE } cluster_topics;
     struct broker_streams streams;
     struct list leaders;                      /* of broker_leader.node */
+    struct list followed;                     /* followed.c: the logs that consumers read */
     struct cluster_defaults replica_defaults; /* from this core's excerpt of the metadata */
     struct settings_version *settings;
     struct broker_table *tables[BROKER_TABLE_COUNT]; /* NULL: no entries */
@@ -436,6 +437,8 @@ struct broker {
     struct broker_damage *damage; /* core 0: damage.c */
     struct cluster *cluster;      /* cluster.c; NULL: no partitions of a cluster are here */
     const struct cluster_ops *cluster_ops;
+    bool has_selector;                        /* selector.c */
+    struct slice rack;                        /* with has_selector: this node's */
     struct cluster_changes cluster_changes;   /* core 0: cluster.c */
     struct cluster_defaults cluster_defaults; /* core 0 */
     struct tree led;                          /* core 0: of broker_led.node */

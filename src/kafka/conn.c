@@ -10,6 +10,7 @@
 #include "kafka/handlers.h"
 #include "kafka/internal.h"
 #include "kafka/quota.h"
+#include "kafka/redirects.h"
 #include "kafka/routing.h"
 #include "kafka/share.h"
 #include "kafka/state.h"
@@ -48,6 +49,7 @@ struct kafka_conn {
     struct kafka_software software;
     struct share_gone *share; /* NULL: no share session was ever begun */
     struct kafka_usage usage;
+    struct kafka_redirects redirects;
 };
 
 const struct kafka_listener *kafka_conn_listener(const struct kafka_conn *conn)
@@ -68,6 +70,11 @@ struct conn *kafka_conn_conn(const struct kafka_conn *conn)
 struct kafka_usage *kafka_conn_usage(struct kafka_conn *conn)
 {
     return &conn->usage;
+}
+
+struct kafka_redirects *kafka_conn_redirects(struct kafka_conn *conn)
+{
+    return &conn->redirects;
 }
 
 uint64_t kafka_conn_id(const struct kafka_conn *conn)
@@ -450,6 +457,7 @@ static void kafka_conn_closed(struct conn *conn, enum conn_close_reason reason)
     kafka_usage_close(&state->usage);
     core_timer_cancel(conn_core(conn), &state->timer);
     quota_client_deinit(conn_core(conn), &state->quota);
+    kafka_redirects_clear(&state->redirects, conn_core(conn));
     if (state->share)
         kafka_share_gone(conn_core(conn), state->share);
     struct list orphans;

@@ -42,6 +42,10 @@ uint64_t kafka_conn_began_ns(const struct kafka_conn *conn);
 /* Runs a part of a request's handler, measured when somebody has a quota of time. */
 void kafka_conn_run(struct kafka_request *request, void (*run)(struct kafka_request *request));
 
+/* The followers to which its consumers were sent. */
+struct kafka_redirects;
+struct kafka_redirects *kafka_conn_redirects(struct kafka_conn *conn);
+
 /* What it has carried. */
 struct kafka_usage *kafka_conn_usage(struct kafka_conn *conn);
 

@@ -17,6 +17,7 @@
 #include "kafka/usage.h"
 #include "kafka/users.h"
 
+#define FETCH_RACK_VERSION   11 /* a consumer may read from a follower */
 #define FETCH_BY_ID_VERSION  13
 #define FETCH_LEADER_VERSION 16 /* the answer names the leader that the client looks for */
 
@@ -80,6 +81,9 @@ static void part_answer(const struct fetch *fetch, struct fetch_part *part,
     out->last_stable_offset = part->read.last_stable;
     out->log_start_offset = part->read.log_start;
     out->diverging_epoch = part->diverging;
+    out->preferred_read_replica = part->preferred;
+    if (part->preferred >= 0)
+        kafka_redirects_add(fetch->request, kafka_fetch_position(part));
     if (!part_answer_aborted(fetch, part, out)) {
         out->error_code = kafka_error_of_fetch(ERR_NO_MEMORY);
         return;
@@ -112,7 +116,7 @@ static bool part_is_included(const struct fetch *fetch, const struct fetch_part 
                       part->read.store.offset_next == part->read.high_watermark);
     if (!news.error && is_at_end && (fetch->replica || fetch->incremental))
         (void)kafka_session_rest(fetch->session, part->cached, part->partition, &part->read);
-    return is_news || !fetch->incremental;
+    return is_news || part->preferred >= 0 || !fetch->incremental;
 }
 
 static bool same_topic(const struct kafka_session_want *a, const struct kafka_session_want *b)
@@ -393,11 +397,22 @@ static bool parts_from_session(struct fetch *fetch)
     return true;
 }
 
+/* Another node's own reads, as for a query, must have the latest records. */
+static bool may_follow(const struct fetch *fetch, const struct broker_topic *topic, int32_t index)
+{
+    const struct kafka_request *request = fetch->request;
+    return !fetch->replica && request->version >= FETCH_RACK_VERSION &&
+           (!request->is_of_node || fetch->asked.rack_id.size > 0) &&
+           broker_cluster_is_on(request->core) && broker_topic_has(topic, index) &&
+           !topic->stream_config;
+}
+
 static void part_resolve(struct fetch *fetch, struct fetch_part *part,
                          const struct broker_topic *topic)
 {
     part->request = fetch->request;
     part->topic = topic;
+    part->preferred = -1;
     part->diverging = (struct kafka_fetch_response_epoch_end_offset){-1, -1};
     struct broker_partition *partition = NULL;
     if (topic)
@@ -408,6 +423,8 @@ static void part_resolve(struct fetch *fetch, struct fetch_part *part,
         part->error = refused;
     else if (!partition && fetch->replica && broker_cluster_is_on(fetch->request->core))
         part->error = KAFKA_NOT_LEADER_OR_FOLLOWER; /* the follower may have newer metadata */
+    else if (!partition && may_follow(fetch, topic, part->want.index))
+        part->is_followed = true;
     else if (!partition)
         part->error =
             kafka_topic_absence(fetch->request, topic, part->want.index,
@@ -440,6 +457,7 @@ void kafka_fetch_refill(struct fetch *fetch)
     session_guard(fetch);
     if (!fetch->session->has_woken && !fetch->has_resting)
         return;
+    kafka_fetch_read_release(fetch);
     for (size_t i = 0; i < fetch->topic_count; i++)
         broker_topic_unref(fetch->topics[i]);
     fetch->part_count = fetch->topic_count = 0;
@@ -610,6 +628,8 @@ void kafka_fetch_handle(struct kafka_request *request)
     replica_take(fetch);
     if (kafka_routing_fetch_reject(request, fetch->replica != NULL))
         return;
+    if (!fetch->replica && broker_selector_applies(request->core, fetch->asked.rack_id))
+        fetch->listener = kafka_conn_listener(request->conn)->name;
     fetch->size_max = (size_t)MAX(
         MIN(fetch->asked.max_bytes, broker_settings_now(request->core)->fetch_max_bytes), 0);
     if (!fetch->replica)

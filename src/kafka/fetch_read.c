@@ -1,10 +1,12 @@
 // Reads the partitions of a fetch within its limits, and waits for records when there are too few.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/mask.h"
+#include "broker/staleness.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/fetch_state.h"
 #include "kafka/state.h"
+#include "lib/base/point.h"
 
 #define HURRIED_WAIT_NS UINT64_C(20000000)
 
@@ -17,7 +19,19 @@ static struct fetch *fetch_of(const struct fetch_part *part)
 
 static bool part_is_readable(const struct fetch_part *part)
 {
-    return part->partition && !part->error;
+    return (part->partition || part->is_followed) && !part->error;
+}
+
+static void part_leave(struct fetch_part *part)
+{
+    if (part->is_followed)
+        broker_selector_release(part->partition);
+    part->partition = NULL;
+}
+
+static int32_t part_epoch(const struct fetch_part *part)
+{
+    return part->want.leader_epoch < 0 ? BROKER_EPOCH_ANY : part->want.leader_epoch;
 }
 
 /* Where this reader stops. */
@@ -35,9 +49,10 @@ static int16_t fetch_code(const struct fetch_part *part, enum err err)
                                                               : kafka_error_of_fetch(err);
 }
 
+/* Only the leader may report an offset as out of range, because the consumer then gives it up. */
 static void part_fail(struct fetch *fetch, struct fetch_part *part, enum err err)
 {
-    part->error = fetch_code(part, err);
+    part->error = fetch_code(part, part->is_followed && err == ERR_OUT_OF_RANGE ? ERR_MOVED : err);
     fetch->cut_short = true;
 }
 
@@ -66,6 +81,13 @@ static bool part_has_new_start(const struct fetch *fetch, const struct fetch_par
 {
     return fetch->replica && part->cached && part->cached->log_start >= 0 &&
            part->cached->log_start != part->read.log_start;
+}
+
+/* The consumers of a follower see a record only when the follower knows that it is committed. */
+static bool part_has_new_commit(const struct fetch *fetch, const struct fetch_part *part)
+{
+    return fetch->replica && part->cached && broker_selector_is_enabled(fetch->request->core) &&
+           !part->topic->stream_config && part->cached->high_watermark != part->read.high_watermark;
 }
 
 /* Whether a mask has omitted every record that was read, and there is time to read further. Some
@@ -116,7 +138,9 @@ static void part_done(struct broker_call *call)
         part->chunks = (struct kafka_chunks){part->read.store.chunks, part->read.store.chunk_count};
         fetch->size += part->read.store.size;
         fetch->counted += part_counted(fetch, part);
-        fetch->cut_short |= part_has_new_start(fetch, part) || kafka_fetch_has_round(part);
+        fetch->cut_short |= part_has_new_start(fetch, part) || part_has_new_commit(fetch, part) ||
+                            kafka_fetch_has_round(part);
+        SOMETIMES("fetch: a follower serves records", part->is_followed && part->chunks.count > 0);
     }
     if (fetch->reading == 0)
         fetch_step(fetch);
@@ -145,7 +169,7 @@ static void part_read_at(struct fetch *fetch, struct fetch_part *part, int64_t o
     kafka_fetch_read_clear(read);
     read->call.done = part_done;
     read->offset = offset;
-    read->epoch = part->want.leader_epoch < 0 ? BROKER_EPOCH_ANY : part->want.leader_epoch;
+    read->epoch = part_epoch(part);
     read->size_max = size_max;
     read->want_one = want_one;
     read->read_committed = fetch->asked.isolation_level == 1;
@@ -172,13 +196,16 @@ static void part_epoch_done(struct broker_call *call)
 {
     struct fetch_part *part = CONTAINER_OF(call, struct fetch_part, epoch.call);
     struct fetch *fetch = fetch_of(part);
+    bool diverges =
+        part->epoch.out_epoch < part->want.last_epoch || part->epoch.out_end < part->want.offset;
     fetch->reading--;
     if (call->err) {
         part_fail(fetch, part, call->err);
     } else if (part->want.last_epoch > broker_partition_epoch(part->partition)) {
         part_fail(fetch, part, ERR_OUT_OF_RANGE); /* nothing is known of an epoch to come */
-    } else if (part->epoch.out_epoch < part->want.last_epoch ||
-               part->epoch.out_end < part->want.offset) {
+    } else if (diverges && part->is_followed) {
+        part_fail(fetch, part, ERR_MOVED); /* this log may only be behind */
+    } else if (diverges) {
         part->diverging.epoch = part->epoch.out_epoch;
         part->diverging.end_offset = part->epoch.out_end;
         fetch->cut_short = true;
@@ -193,7 +220,7 @@ static void part_epoch_done(struct broker_call *call)
         fetch_step(fetch);
 }
 
-static void part_start(struct fetch *fetch, struct fetch_part *part, bool want_one)
+static void part_read(struct fetch *fetch, struct fetch_part *part, bool want_one)
 {
     if (part->want.last_epoch < 0 || part->diverging.epoch >= 0) {
         size_t left = fetch->size_max > fetch->size ? fetch->size_max - fetch->size : 0;
@@ -202,11 +229,74 @@ static void part_start(struct fetch *fetch, struct fetch_part *part, bool want_o
     }
     part->epoch = (struct broker_epoch_end){
         .call.done = part_epoch_done,
-        .current_epoch = part->want.leader_epoch < 0 ? BROKER_EPOCH_ANY : part->want.leader_epoch,
+        .current_epoch = part_epoch(part),
         .epoch = part->want.last_epoch,
     };
     fetch->reading++;
     broker_epoch_end(fetch->request->core, part->partition, &part->epoch);
+}
+
+/* --- the replica that serves a consumer (KIP-392) --------------------------------------------- */
+
+static void part_chosen(struct broker_call *call)
+{
+    struct fetch_part *part = CONTAINER_OF(call, struct fetch_part, choice.call);
+    struct fetch *fetch = fetch_of(part);
+    fetch->reading--;
+    if (part->choice.replica < 0) {
+        part_read(fetch, part, part->wants_one);
+        return;
+    }
+    kafka_fetch_read_clear(&part->read);
+    part->preferred = part->choice.replica;
+    part->read.high_watermark = part->choice.high_watermark;
+    part->read.last_stable = part->choice.last_stable;
+    part->read.log_start = part->choice.log_start;
+    fetch->cut_short = true;
+    if (fetch->reading == 0)
+        fetch_step(fetch);
+}
+
+/* A follower without the controllers still receives new records, but no revocation of a right. */
+static void part_followed(struct broker_call *call)
+{
+    struct fetch_part *part = CONTAINER_OF(call, struct fetch_part, follower.call);
+    struct fetch *fetch = fetch_of(part);
+    fetch->reading--;
+    part->partition = part->follower.partition;
+    if (!call->err &&
+        !broker_staleness_refuses(fetch->request->core, fetch->request->caller.principal)) {
+        part_read(fetch, part, part->wants_one);
+        return;
+    }
+    part_fail(fetch, part, ERR_MOVED);
+    if (fetch->reading == 0)
+        fetch_step(fetch);
+}
+
+static void part_start(struct fetch *fetch, struct fetch_part *part, bool want_one)
+{
+    struct core *core = fetch->request->core;
+    part->wants_one = want_one;
+    if (part->is_followed) {
+        part_leave(part);
+        part->follower = (struct broker_selector_follower){.call.done = part_followed,
+                                                           .offset = part->want.offset};
+        fetch->reading++;
+        broker_selector_follow(core, part->topic, part->want.index, &part->follower);
+    } else if (fetch->listener && !part->topic->stream_config &&
+               kafka_redirects_allow(fetch->request, kafka_fetch_position(part))) {
+        part->choice = (struct broker_selector_choice){.call.done = part_chosen,
+                                                       .offset = part->want.offset,
+                                                       .epoch = part_epoch(part),
+                                                       .rack = fetch->asked.rack_id,
+                                                       .listener = fetch->listener,
+                                                       .is_masked = part_mask(fetch, part) != 0};
+        fetch->reading++;
+        broker_selector_choose(core, part->partition, &part->choice);
+    } else {
+        part_read(fetch, part, want_one);
+    }
 }
 
 /* --- all reads -------------------------------------------------------------------------------- */
@@ -343,7 +433,8 @@ static bool parts_rest(struct fetch *fetch)
         struct fetch_part *part = &fetch->parts[i];
         if (part_is_readable(part) && part_may_rest(fetch, part) &&
             kafka_session_rest(fetch->session, part->cached, part->partition, &part->read)) {
-            part->partition = NULL;
+            part_leave(part);
+            part->is_followed = false;
             fetch->has_resting = true;
         }
         has_others |= part_is_readable(part);
@@ -422,6 +513,8 @@ void kafka_fetch_read_expire(struct fetch *fetch)
 
 void kafka_fetch_read_release(struct fetch *fetch)
 {
-    for (size_t i = 0; i < fetch->part_count; i++)
+    for (size_t i = 0; i < fetch->part_count; i++) {
         kafka_fetch_read_drop(&fetch->parts[i]);
+        part_leave(&fetch->parts[i]);
+    }
 }

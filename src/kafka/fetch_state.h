@@ -4,6 +4,8 @@
 
 #include "lib/wire/kafka_fetch.h"
 
+#include "broker/selector.h"
+#include "kafka/redirects.h"
 #include "kafka/request.h"
 #include "kafka/session.h"
 
@@ -18,13 +20,25 @@ struct fetch_part {
     uint64_t mask;                          /* at the fetch's guard_generation */
     struct kafka_request *request;
     int16_t error;
+    int32_t preferred; /* the follower to which the consumer is sent, or -1 */
+    bool is_followed;  /* another node leads; each read finds partition, which is a reference */
+    bool wants_one;    /* while the replica is being found: for the read that follows */
     bool watched;
     bool is_current; /* its watch has seen no change, so a read would find the same again */
     struct kafka_fetch_response_epoch_end_offset diverging; /* epoch -1: none */
     struct kafka_chunks chunks;
     struct broker_read read;
-    struct broker_epoch_end epoch; /* undefined until it is used */
+    union { /* the calls before a read; undefined until they are used */
+        struct broker_selector_choice choice;
+        struct broker_selector_follower follower;
+        struct broker_epoch_end epoch;
+    };
 };
+
+static inline struct kafka_redirects_position kafka_fetch_position(const struct fetch_part *part)
+{
+    return (struct kafka_redirects_position){&part->topic->id, part->want.index, part->want.offset};
+}
 
 /* Zeroes a read, except the room for its error message, which is most of its memory. */
 static inline void kafka_fetch_read_clear(struct broker_read *read)
@@ -59,6 +73,7 @@ struct fetch {
     const struct broker_replica *replica; /* of a cluster, that copies; NULL: a client */
     struct kafka_session *session;        /* held; NULL: none */
     bool incremental;
+    const char *listener;      /* set if a leader may send this consumer to a follower */
     uint64_t guard_generation; /* of the ACLs by which the partitions were admitted */
     struct fetch_part *parts;
     size_t part_count;
@@ -88,7 +103,7 @@ struct fetch {
 /* Whether the reader has everything of a partition that was read. */
 static inline bool kafka_fetch_is_idle(const struct fetch *fetch, const struct fetch_part *part)
 {
-    if (part->error || part->read.call.err || part->chunks.count > 0 ||
+    if (part->error || part->read.call.err || part->chunks.count > 0 || part->preferred >= 0 ||
         part->diverging.epoch >= 0 || part->read.offset != part->want.offset)
         return false;
     return fetch->replica ? part->read.is_idle : part->want.offset == part->read.high_watermark;
@@ -104,5 +119,5 @@ void kafka_fetch_read_start(struct fetch *fetch);
 void kafka_fetch_read_expire(struct fetch *fetch);
 /* Releases the records that were read from one partition. */
 void kafka_fetch_read_drop(struct fetch_part *part);
-/* Gives back what was read. */
+/* Gives back what was read, and the partitions of followers. */
 void kafka_fetch_read_release(struct fetch *fetch);

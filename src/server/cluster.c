@@ -12,6 +12,7 @@
 #include "broker/registry/local.h"
 #include "broker/registry/node.h"
 #include "broker/registry/registry.h"
+#include "broker/selector.h"
 #include "cluster/create.h"
 #include "cluster/leaving.h"
 #include "cluster/names.h"
@@ -42,6 +43,8 @@ static void broker_prepare(struct broker *broker, const struct server_settings *
          note = note->next)
         broker_settings_written(broker, note->name);
     broker_features_limit(broker, settings->cluster.group_protocols);
+    if (settings->cluster.selector && settings->cluster.holds_partitions)
+        broker_selector_enable(broker, settings->cluster.rack);
 }
 
 /* The controllers of a founded cluster have the replication factor of their nodes. */

@@ -198,6 +198,7 @@ KAFKA_CLUSTER = within("member", {
     "leat.cluster.member": ("live", "fenced"), "leat.cluster.id": ("A" * 22, "B" * 21 + "A"),
     "process.roles": ("broker", "broker"), "controller.quorum.bootstrap.servers": addresses(),
     "broker.rack": ("one", "two"), "cordoned.log.dirs": ("*", "@DIR@/data"),
+    "replica.selector.class": ("org.apache.kafka.common.replica.RackAwareReplicaSelector",) * 2,
     "inter.broker.listener.name": ("PLAINTEXT", "plaintext"),
     "sasl.mechanism.inter.broker.protocol": ("PLAIN", "SCRAM-SHA-256"),
     "sasl.mechanism.controller.protocol": ("PLAIN", "SCRAM-SHA-256"),

@@ -242,6 +242,8 @@ static void part_request(struct cluster_fetch_session *session, struct fetch_par
     session->session_count += !part->is_in_session;
     part->is_in_session = true;
     part->is_outdated = false;
+    session->is_urgent |= part->purpose == FETCH_REPLICATE && !replica->partner &&
+                          replica->confirmed_epoch != replica->leader_epoch;
     struct kafka_fetch_request_topic *topic = &request->topics[request->topics_count++];
     kafka_fetch_request_topic_init(topic);
     topic->topic_id = part->key.topic;
@@ -291,6 +293,7 @@ static bool fetch_fill(struct cluster_fetch_session *session, size_t count, uint
 {
     struct kafka_fetch_request *request = &session->fetch;
     kafka_fetch_request_init(request);
+    session->is_urgent = false;
     request->topics = arena_alloc_array(&session->arena, count + 1, sizeof(*request->topics));
     request->forgotten_topics_data =
         arena_alloc_array(&session->arena, count + 1, sizeof(*request->forgotten_topics_data));
@@ -355,7 +358,8 @@ static bool fetch_request(struct cluster_fetch_session *session, size_t count,
     request->session_epoch = session->session_epoch;
     if (retry_ns < UINT64_MAX) /* return in time for another replica's retry */
         wait_ms = MIN(wait_ms, (retry_ns - MIN(retry_ns, now_ns)) / NS_PER_MS + 1);
-    request->max_wait_ms = (int32_t)wait_ms;
+    /* The leader sends consumers here as soon as it has the request. */
+    request->max_wait_ms = session->is_urgent ? 0 : (int32_t)wait_ms;
     request->min_bytes = 1;
     request->max_bytes = FETCH_SIZE_MAX;
     outgoing->request = &kafka_fetch_request_codec;

@@ -436,6 +436,40 @@ static bool is_current(const struct cluster_fetch_session *session,
     return replica->repair.step == CLUSTER_REPAIR_NONE && store_log_end(replica->log) == part->end;
 }
 
+static void confirmed_set(struct cluster_replica *replica, int32_t epoch)
+{
+    if (replica->partner || replica->confirmed_epoch == epoch)
+        return;
+    replica->confirmed_epoch = epoch;
+    cluster_replicas_stream_changed(replica);
+}
+
+/* A response omits a partition of the request if the leader has no objection and no news. */
+static void requested_confirm(struct cluster_fetch_session *session)
+{
+    for (size_t i = 0; session->is_urgent && i < session->fetch.topics_count; i++) {
+        const struct fetch_partition *part =
+            CONTAINER_OF(session->fetch.topics[i].partitions, struct fetch_partition, sent);
+        struct cluster_replica *replica =
+            cluster_replicas_find(session->all->options.home->replicas, &part->key);
+        if (replica && part->purpose == FETCH_REPLICATE && is_current(session, part, replica))
+            confirmed_set(replica, replica->leader_epoch);
+    }
+}
+
+/* The replicas no longer learn what is committed, so their consumers must ask the leader. */
+static void all_unconfirm(struct cluster_fetch_session *session)
+{
+    const struct fetch_partition *part;
+    size_t position = 0;
+    while ((part = map_next(&session->parts, &position))) {
+        struct cluster_replica *replica =
+            cluster_replicas_find(session->all->options.home->replicas, &part->key);
+        if (cluster_fetcher_owns(session, replica))
+            confirmed_set(replica, -1);
+    }
+}
+
 static void partition_take(struct cluster_fetch_session *session, struct fetch_partition *part,
                            const struct kafka_fetch_response_partition *partition)
 {
@@ -446,6 +480,9 @@ static void partition_take(struct cluster_fetch_session *session, struct fetch_p
     part->is_outdated = !replica || !is_current(session, part, replica);
     if (part->is_outdated)
         return;
+    bool is_accepted = part->purpose == FETCH_REPLICATE && partition->error_code == KAFKA_NONE &&
+                       partition->diverging_epoch.epoch < 0;
+    confirmed_set(replica, is_accepted ? replica->leader_epoch : -1);
     if (partition->read_round != 0)
         replica->round = partition->read_round;
     if (part->purpose == FETCH_PROBE) {
@@ -523,6 +560,7 @@ void cluster_fetcher_fetched(void *arg, const void *message, const char *why)
     }
     if (!response || response->error_code != KAFKA_NONE) {
         cluster_fetcher_session_end(session);
+        all_unconfirm(session);
         if (!session->is_failing)
             log_warn(logger, "cluster", "cannot fetch from broker %d: %s error=%d", session->leader,
                      response ? "it rejected the request" : why,
@@ -534,6 +572,7 @@ void cluster_fetcher_fetched(void *arg, const void *message, const char *why)
     if (session->is_failing)
         log_info(logger, "cluster", "resumed fetching from broker %d", session->leader);
     session->is_failing = false;
+    requested_confirm(session);
     for (size_t i = 0; i < response->responses_count; i++) {
         const struct kafka_fetch_response_topic *topic = &response->responses[i];
         for (size_t j = 0; j < topic->partitions_count; j++) {
@@ -565,7 +604,7 @@ void cluster_fetcher_listed(void *arg, const void *message, const char *why)
                    response->topics[0].partitions[0].error_code == KAFKA_NONE;
     bool is_wanted = is_fine && cluster_fetcher_owns(session, replica) && !replica->isr &&
                      replica->repair.step == CLUSTER_REPAIR_NONE;
-    if (is_wanted && replica->is_behind_disk && replica->in_flight == 0)
+    if (is_wanted && replica->is_behind_disk && replica->in_flight == 0 && !replica->is_read)
         copy_found(session, replica, &response->topics[0].partitions[0]);
     else if (is_wanted && !replica->is_behind_disk)
         start_found(session, replica, response->topics[0].partitions[0].offset);

@@ -49,6 +49,7 @@ struct cluster_fetch_session {
     size_t rounds;
     uint64_t sent_ns; /* of the last request */
     bool is_overdue;  /* that request lacks a replica whose leader has just been elected */
+    bool is_urgent;   /* that request has a replica which its leader has not confirmed yet */
     bool is_busy;     /* a request is in flight or being processed */
     bool is_ahead;    /* a replica in the last response lags and fetches ahead */
     bool is_failing;  /* a fetch failure has been logged */

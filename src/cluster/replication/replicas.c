@@ -128,6 +128,7 @@ static struct cluster_replica *replica_new(struct cluster_replicas *replicas,
     replica->leader = -1;
     replica->leader_end = -1;
     replica->ahead_epoch = -1;
+    replica->confirmed_epoch = -1;
     replica->config = config_unknown;
     cluster_marks_init(&replica->mark);
     key_write(key, replica->bytes);
@@ -375,6 +376,14 @@ bool cluster_replicas_is_readable(const struct cluster_replica *replica, int32_t
            damage.next <= damage.first;
 }
 
+bool cluster_replicas_may_serve(const struct cluster_replica *replica)
+{
+    return replica->log && replica->is_assigned && !replica->must_go && !replica->isr &&
+           !replica->partner && replica->is_in_sync && !replica->truncation.done &&
+           replica->confirmed_epoch == replica->leader_epoch && !replica->mark.is_truncated &&
+           store_log_state(replica->log) == ERR_OK;
+}
+
 void cluster_replicas_release(struct cluster_replica *replica)
 {
     CHECK(replica->is_read && !replica->isr); /* invariant 9: it was not served meanwhile */
@@ -425,6 +434,8 @@ void cluster_replicas_watch_streams(struct cluster_replicas *replicas, cluster_s
 
 void cluster_replicas_stream_changed(const struct cluster_replica *replica)
 {
+    if (replica->reader)
+        core_task_post(replica->set->core, replica->reader);
     if (replica->set->on_stream && (replica->partner || cluster_replicas_is_side(replica)))
         replica->set->on_stream(replica->set->stream_arg, &replica->key.topic);
 }
@@ -558,7 +569,11 @@ static void partition_take(struct cluster_replicas *replicas, const struct clust
         replica->refusals = 0;
         replica->refusal = 0;
         replica->round = 0;
+        replica->confirmed_epoch = -1;
     }
+    replica->is_in_sync = false;
+    for (size_t i = 0; i < partition->isr_count; i++)
+        replica->is_in_sync |= partition->isr[i] == replicas->home->node_id;
     replica->leader = partition->leader;
     replica->leader_epoch = partition->leader_epoch;
     if (replica->log && !replica->may_spread && may_spread(image, &key.topic)) {

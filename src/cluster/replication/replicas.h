@@ -64,6 +64,8 @@ struct cluster_replica {
     struct cluster_repair repair;
     struct cluster_truncation truncation;
     bool is_read; /* a follower's log is lent to a reader, until cluster_replicas_release() */
+    struct core_task *reader; /* with is_read, unless a stream reads: is posted after each change */
+    bool is_in_sync;          /* the metadata has this node in the ISR */
     /* cluster/replication/throttle.c: NULL unless the topic lists this replica for that role */
     struct cluster_throttle *leader_throttle;
     struct cluster_throttle *follower_throttle;
@@ -81,6 +83,9 @@ struct cluster_replica {
     int64_t round;         /* the last read round that the leader has announced in this epoch */
     uint64_t caught_up_ns; /* when the replica was last caught up; 0 if never */
     enum err err;          /* result of the last attempt */
+    /* The epoch whose leader has found no divergence, or -1 after a failed Fetch. Not of streams.
+     */
+    int32_t confirmed_epoch;
     /* cluster/replication/tails.c */
     struct cluster_span tail_copied; /* the records that the next truncation may remove */
     enum err tail_err;               /* of the last copy */
@@ -166,7 +171,7 @@ void cluster_replicas_drop(struct cluster_replica *replica);
 void cluster_replicas_truncate(struct cluster_replica *replica, int64_t offset, bool is_restart,
                                store_done_fn done);
 
-/* The same for store_remote_resume(). Streams are never tiered, so the replica has no reader. */
+/* The same for store_remote_resume(). The replica must have no reader. */
 void cluster_replicas_resume(struct cluster_replica *replica, store_done_fn done);
 
 /* --- Streams --- */
@@ -180,9 +185,12 @@ void cluster_replicas_unclaim(struct cluster_replicas *replicas, const struct uu
 typedef void (*cluster_stream_fn)(void *arg, const struct uuid *topic);
 void cluster_replicas_watch_streams(struct cluster_replicas *replicas, cluster_stream_fn fn,
                                     void *arg);
-/* Calls that callback if the replica belongs to a stream. */
+/* Calls that callback if the replica belongs to a stream, and posts the task of any other reader.
+ */
 void cluster_replicas_stream_changed(const struct cluster_replica *replica);
 /* Whether the log of a follower may have a reader, who sets is_read. When that changes, the reader
  * must call cluster_replicas_release() soon, because other work waits for it. */
 bool cluster_replicas_is_readable(const struct cluster_replica *replica, int32_t node_id);
+/* The same for a reader that serves Kafka's consumers, below the high watermark (invariant 31). */
+bool cluster_replicas_may_serve(const struct cluster_replica *replica);
 void cluster_replicas_release(struct cluster_replica *replica);

@@ -96,6 +96,7 @@ struct server_settings_cluster {
     const char *between_protocol; /* names that listener, if nothing else does; NULL: not given */
     const char *group_protocols;  /* group.coordinator.rebalance.protocols; NULL: all */
     const char *cordoned;         /* not NULL: replicas do not come here by themselves */
+    const char *selector;         /* replica.selector.class, if it is the one for racks */
     /* Of Kafka's own topics when this node makes them; 0: Kafka's defaults. */
     int offsets_replicas;
     int transactions_replicas;

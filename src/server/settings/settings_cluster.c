@@ -15,7 +15,9 @@
 #include "server/settings/settings_security.h"
 #include "server/settings/settings_unsupported.h"
 
-#define MEMBER "leat.cluster.member"
+#define MEMBER        "leat.cluster.member"
+#define SELECTOR      "replica.selector.class"
+#define RACK_SELECTOR "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
 static bool is_text(const struct conf_value *value)
 {
@@ -214,6 +216,18 @@ static enum err repair_apply(struct server_settings_cluster *cluster, const stru
     return err == ERR_INVALID ? conf_complain(diag, &pair->value.place, "%s", why.text) : err;
 }
 
+/* Returns ERR_NOT_FOUND for another class, which is then reported as ignored. */
+static enum err selector_apply(struct server_settings *settings, const struct conf_pair *pair)
+{
+    struct slice text = is_text(&pair->value) ? pair->value.text : SLICE_NULL;
+    bool is_known = slice_equal_text(server_settings_listeners_trim(text), RACK_SELECTOR);
+    settings->cluster.selector = is_known ? RACK_SELECTOR : NULL;
+    if (!is_known)
+        return ERR_NOT_FOUND;
+    server_diagnostics_origin(&settings->report, SELECTOR, &pair->place);
+    return ERR_OK;
+}
+
 enum err server_settings_cluster_apply(struct server_settings *settings,
                                        const struct conf_pair *pair, struct diag *diag)
 {
@@ -235,6 +249,8 @@ enum err server_settings_cluster_apply(struct server_settings *settings,
         return controllers_apply(settings, &pair->value, diag);
     if (conf_key_equal(pair->key, "broker.rack"))
         return text_apply(&cluster->rack, pair, diag);
+    if (conf_key_equal(pair->key, SELECTOR))
+        return selector_apply(settings, pair);
     if (conf_key_equal(pair->key, "cordoned.log.dirs"))
         return text_apply(&cluster->cordoned, pair, diag);
     if (conf_key_equal(pair->key, "group.coordinator.rebalance.protocols") && is_text(&pair->value))

@@ -148,6 +148,9 @@ static void add_member(struct walk *walk)
     }
     if (cluster->rack)
         add_text(walk, "broker.rack", cluster->rack)->source = CONFIG_SOURCE_BROKER_STATIC;
+    if (cluster->selector)
+        add_text(walk, "replica.selector.class", cluster->selector)->source =
+            CONFIG_SOURCE_BROKER_STATIC;
     if (cluster->cordoned)
         add_text(walk, "cordoned.log.dirs", cluster->cordoned)->type = CONFIG_TYPE_LIST;
     add_text(walk, "inter.broker.listener.name", cluster->between ? cluster->between : "PLAINTEXT");
