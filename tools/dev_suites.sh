@@ -117,7 +117,7 @@ provide_nats_tool() {
 run_cluster_test() {
     provide_cluster cluster-test
     [ $# -gt 0 ] || set -- cluster replicas rolling shares subjects joined moves continuous \
-        repaired founded configured agreed upgraded procedures credentials
+        repaired founded configured agreed upgraded procedures credentials near
     case " $* " in *" upgraded "* | *" upgraded."[!S]*) # SamplesTest needs no release
         previous=${LEAT_PREVIOUS_COMMIT:-1ba827e1}
         [ -n "${LEAT_PREVIOUS:-}" ] || build_release "$previous"

@@ -109,9 +109,9 @@ class Controller(Metadata):
         with self.changed:
             return copy.deepcopy(dict(enumerate(self.partitions.get(topic, ()))).get(index))
 
-    def add_foreign_broker(self, node, port=None, rack=None):
+    def add_foreign_broker(self, node, port=None, rack=None, listener="INTERNAL"):
         """Registers a live broker without Leat's features. Without a port, it has no listener."""
-        listeners = [{"name": "INTERNAL", "host": "127.0.0.1", "port": port}] if port else []
+        listeners = [{"name": listener, "host": "127.0.0.1", "port": port}] if port else []
         with self.changed:
             self.on_brokerregistration({
                 "broker_id": node, "cluster_id": controller.CLUSTER_ID, "rack": rack,

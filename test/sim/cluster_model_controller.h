@@ -248,6 +248,7 @@ static inline void on_broker_registration(struct controller *c,
     (void)snprintf(broker->host, sizeof(broker->host), "%.*s", (int)listener->host.size,
                    (const char *)listener->host.data);
     broker->port = listener->port;
+    broker->rack = request->rack.size > 0 ? name_keep(c, request->rack) : NULL;
     broker->folder = request->log_dirs[0];
     broker->feature_count = request->features_count;
     ENSURE(c->host.world, broker->feature_count <= FEATURES_MAX);

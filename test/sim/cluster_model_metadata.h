@@ -47,6 +47,7 @@ struct model_broker {
     int64_t seen;         /* last metadata offset that it reported */
     int64_t leave_offset; /* metadata offset at which it leads no partition; 0: not draining */
     char host[16];
+    const char *rack; /* NULL: none */
     uint16_t port;
     struct kafka_register_broker_record_broker_feature features[FEATURES_MAX];
     size_t feature_count;
@@ -216,6 +217,7 @@ static inline void broker_add(struct controller *c, int32_t id)
     record.register_broker.end_points_count = 1;
     record.register_broker.features = broker->features;
     record.register_broker.features_count = broker->feature_count;
+    record.register_broker.rack = broker->rack ? slice_text(broker->rack) : SLICE_NULL;
     record.register_broker.fenced = broker->is_fenced;
     record.register_broker.in_controlled_shutdown = broker->is_leaving;
     record.register_broker.log_dirs = &folder;

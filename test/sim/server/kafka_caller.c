@@ -260,6 +260,9 @@ static int16_t fetched(struct caller *caller, const void *message)
                    slice_make(bytes.data + BATCH_HEADER_SIZE, header.size - BATCH_HEADER_SIZE));
         bytes = slice_make(bytes.data + header.size, bytes.size - header.size);
     }
+    if (partition->preferred_read_replica >= 0) /* until the next error */
+        racks_address(caller->sim, partition->preferred_read_replica,
+                      &caller->routes[caller->call.route].address);
     return partition->error_code;
 }
 
@@ -274,6 +277,8 @@ void caller_fetch(struct caller *caller, struct cursor *cursor)
     request->max_wait_ms = (int32_t)sim_dice(caller->sim, 200);
     request->min_bytes = 1;
     request->isolation_level = READ_COMMITTED;
+    if (caller->sim->has_racks)
+        request->rack_id = racks_name(sim_hub(caller->sim)->id);
     request->topics = NEW(caller, kafka_fetch_request_topic, .topic = slice_text(log->name),
                           .partitions = partition, 1);
     request->topics_count = 1;

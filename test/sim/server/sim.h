@@ -23,6 +23,7 @@ struct sim {
     struct log *archive;     /* a topic outside the ledger, or NULL */
     unsigned stall_ms;       /* for which a workload may be held up, beside PATIENCE_MS */
     bool needs_durability;   /* a workload cannot check asynchronous logs */
+    bool has_racks;          /* the leaders send consumers to a follower in their rack */
     bool is_short_of_memory;
     bool is_ending; /* clients only complete what they have begun */
     bool is_calm;   /* writers begin nothing until the next fault, which strikes servers at rest */
@@ -92,6 +93,11 @@ bool sim_writer_rests(struct sim *sim, uint64_t served_at);
 
 void logs_configure(struct sim *sim);
 void logs_create(struct sim *sim);
+
+/* --- racks.c ---------------------------------------------------------------------------------- */
+
+struct slice racks_name(int32_t id); /* of that node's rack */
+void racks_address(const struct sim *sim, int32_t id, struct cluster_address *out);
 
 /* --- reports.c -------------------------------------------------------------------------------- */
 
