@@ -394,6 +394,14 @@ class MeaningTest(DialectCase):
                                            options="options='-c dialect=postgres'"),
                                  f"x\n{wanted}\n(1 row)\n", form.format(term, topic))
 
+    def test_constants_with_a_meaning_of_their_own_are_refused(self):
+        for call, words in (("string_to_array('a', '')", "an empty string"),
+                            ("string_to_array('a', NULL)", "NULL"),
+                            ("array_position(ARRAY[1], NULL)", "NULL"),
+                            ("array_to_string(ARRAY[1], ',', NULL)", "NULL"),
+                            ("json_object('{a}', '{1}')", "not arrays")):
+            self.rejects(f"SELECT {call}", words)
+
     def test_lag_by_null_rows_is_null(self):
         select = "SELECT lag(0, n, 7) OVER (ORDER BY n) FROM (SELECT 1 AS n UNION SELECT NULL) t"
         self.assertEqual(self.ask(select), [[7], [None]])
@@ -419,7 +427,8 @@ class MeaningTest(DialectCase):
             self.assertEqual(self.ask(f"SELECT INTERVAL {literal} = INTERVAL '{wanted}'"), [[1]],
                              literal)
         for literal in ("'1 2' DAY TO HOUR", "'1' DAY TO HOUR", "'1 2:03' HOUR TO MINUTE",
-                        "'1 2:03:04' DAY TO MINUTE", "'1 2' DAY", "'1' YEAR TO MONTH"):
+                        "'1 2:03:04' DAY TO MINUTE", "'1 2' DAY", "'1' YEAR TO MONTH",
+                        "'2:03.5'"):
             self.rejects(f"SELECT INTERVAL {literal}", "its unit")
         self.make_topic(name="late")
         self.refused("CREATE SOURCE late (t TIMESTAMP, WATERMARK FOR t AS t - INTERVAL '1 2' DAY "

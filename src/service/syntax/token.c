@@ -457,15 +457,20 @@ bool syntax_token_is_misread(const struct syntax_token *token)
     struct syntax_token to = syntax_token_next(&rest), last = syntax_token_next(&rest);
     struct slice text = syntax_token_inner(&count);
     const uint8_t *blank = memchr(text.data, ' ', text.size);
-    bool has_clock = memchr(text.data, ':', text.size);
+    const uint8_t *clock = memchr(text.data, ':', text.size);
+    bool has_clock = clock != NULL;
     bool has_days = blank && blank > text.data && blank + 1 < text.data + text.size;
+    size_t colon_count = 0;
+    for (size_t i = 0; i < text.size; i++)
+        colon_count += text.data[i] == ':';
+    /* PostgreSQL reads 2:03.5 as minutes and seconds. */
+    if (has_clock && colon_count == 1 &&
+        memchr(clock, '.', (size_t)(text.data + text.size - clock)))
+        return true;
     if (!to.kind)
         return unit.kind && has_days && !(has_clock && syntax_token_is(&unit, "DAY DAYS"));
     if (syntax_token_is(&unit, "YEAR YEARS"))
         return !memchr(text.data, '-', text.size);
-    size_t colon_count = 0;
-    for (size_t i = 0; i < text.size; i++)
-        colon_count += text.data[i] == ':';
     return !has_clock || (has_days && !syntax_token_is(&unit, "DAY DAYS")) ||
            syntax_token_is(&last, colon_count > 1 ? "HOUR HOURS MINUTE MINUTES" : "HOUR HOURS");
 }
