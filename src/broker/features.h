@@ -10,7 +10,7 @@ enum broker_feature {
     BROKER_FEATURE_CONSUMER_GROUPS,
     BROKER_FEATURE_SHARE_GROUPS,
     BROKER_FEATURE_STREAMS_GROUPS,
-    BROKER_FEATURE_DEAD_LETTERS, /* of share groups */
+    BROKER_FEATURE_DEAD_LETTERS,       /* of share groups */
     BROKER_FEATURE_CONTROLLER_REMOVAL, /* UnregisterController */
 };
 
