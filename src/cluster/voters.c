@@ -13,7 +13,7 @@
 
 #define DESCRIBE_VERSION 2  /* the first with directories and addresses */
 #define UNREGISTER_LEVEL 33 /* of metadata.version */
-#define REPORT_SESSIONS  2  /* an older report says nothing about the present */
+#define REPORT_SESSIONS  2  /* a report older than this many sessions is outdated */
 
 static int voter_compare(const void *a, const void *b)
 {

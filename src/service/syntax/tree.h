@@ -224,7 +224,7 @@ struct syntax_tree {
 NODISCARD enum err syntax_tree_parse(struct syntax_tree *tree);
 /* The same for a single expression. */
 NODISCARD enum err syntax_tree_parse_expr(struct syntax_tree *tree, struct syntax_expr **out);
-/* Returns true for a binary operator that is among the words, such as "+ -". */
+/* Returns true if expr is one of the listed binary operators. Spaces separate them: "+ -". */
 bool syntax_tree_is_operator(const struct syntax_expr *expr, const char *words);
 
 struct syntax_printer {
