@@ -117,11 +117,19 @@ provide_nats_tool() {
 run_cluster_test() {
     provide_cluster cluster-test
     [ $# -gt 0 ] || set -- cluster replicas rolling shares subjects joined moves continuous \
-        repaired founded configured agreed upgraded procedures credentials near
-    case " $* " in *" upgraded "* | *" upgraded."[!S]*) # SamplesTest needs no release
+        repaired founded configured agreed upgraded finalized procedures credentials near
+    case " $* " in *" upgraded "* | *" upgraded."[!S]* | *" finalized"*) # SamplesTest needs none
         previous=${LEAT_PREVIOUS_COMMIT:-1ba827e1}
         [ -n "${LEAT_PREVIOUS:-}" ] || build_release "$previous"
         export LEAT_PREVIOUS="${LEAT_PREVIOUS:-$root/build/$previous/build/leatd}"
+        ;;
+    esac
+    case " $* " in *" finalized"*)
+        mkdir -p "$root/build/1ba827e1"
+        git -C "$root" archive 1ba827e1 tools/controller_jars etc | tar -x -C "$root/build/1ba827e1"
+        LEAT_PREVIOUS_JARS=$("$root/build/1ba827e1/tools/controller_jars" "$root/build/1ba827e1")
+        KAFKA_NEXT_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.4.0)
+        export LEAT_PREVIOUS_JARS KAFKA_NEXT_JARS
         ;;
     esac
     case " $* " in *" procedures"*) provide_nats_tool ;; esac

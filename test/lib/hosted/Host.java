@@ -28,9 +28,8 @@ import kafka.tools.StorageTool;
 import org.apache.kafka.common.message.BrokerRegistrationRequestData;
 import org.apache.kafka.common.message.CreatePartitionsRequestData.CreatePartitionsTopic;
 import org.apache.kafka.common.message.CreateTopicsRequestData;
-import org.apache.kafka.common.utils.Exit;
-import org.apache.kafka.common.utils.Time;
-import org.apache.kafka.common.utils.Utils;
+import org.apache.kafka.common.utils.*;
+import org.apache.kafka.common.utils.internals.*; // has Exit from Kafka 4.4 on
 import org.apache.kafka.controller.BrokerIdAndEpoch;
 import org.apache.kafka.controller.Controller;
 import org.apache.kafka.metadata.placement.PartitionAssignment;
