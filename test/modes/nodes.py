@@ -432,10 +432,10 @@ def make_template(config, folder):
     cluster = Cluster(server.folder, is_template=True)
     with contextlib.closing(server), contextlib.closing(cluster):
         server.start_process(cluster.spawn(server.command()))
+        cluster.settle()
         # A single server has every feature, and a new cluster has only those of Kafka 4.3.
         case.eventually(lambda: commands.run(server.address, "cluster", "upgrade", "--yes").code
                         == commands.OK, TIMEOUT_S, 0.1, cluster.logs)
-        cluster.settle()
         if code := server.stop():
             raise leatd.ServerError(f"a node left with {code}:\n{server.tail()}{cluster.logs()}")
         with contextlib.ExitStack() as stack:
