@@ -386,7 +386,9 @@ class MeaningTest(DialectCase):
                             {"doc": {"s": "a", "n": 1, "z": None}, "word": "true"})
         terms = {"doc -> 's'": '"a"', "doc -> 'n'": "1", "doc -> 'z'": "null", "word": '"true"',
                  "'true'::jsonb": "true", "coalesce(doc -> 'n', '2'::jsonb)": "1",
-                 "CASE WHEN word IS NOT NULL THEN doc -> 'n' END": "1", "(SELECT doc -> 'n')": "1"}
+                 "CASE WHEN word IS NOT NULL THEN doc -> 'n' END": "1", "(SELECT doc -> 'n')": "1",
+                 "CASE WHEN word IS NULL THEN NULL ELSE doc -> 'n' END": "1",
+                 "coalesce(NULL, doc -> 'n')": "1"}
         for term, wanted in terms.items():
             for form in ("SELECT {} AS x FROM {}",
                          "SELECT x FROM (SELECT DISTINCT {} AS x FROM {}) t ORDER BY 1"):
@@ -394,13 +396,20 @@ class MeaningTest(DialectCase):
                                            options="options='-c dialect=postgres'"),
                                  f"x\n{wanted}\n(1 row)\n", form.format(term, topic))
 
-    def test_constants_with_a_meaning_of_their_own_are_refused(self):
-        for call, words in (("string_to_array('a', '')", "an empty string"),
-                            ("string_to_array('a', NULL)", "NULL"),
-                            ("array_position(ARRAY[1], NULL)", "NULL"),
-                            ("array_to_string(ARRAY[1], ',', NULL)", "NULL"),
-                            ("json_object('{a}', '{1}')", "not arrays")):
-            self.rejects(f"SELECT {call}", words)
+    def test_null_and_empty_arguments_of_array_functions(self):
+        topic = self.source("(missing TEXT, blank TEXT, list TEXT[])",
+                            {"blank": "", "list": ["a", None, "b"]})
+        for call, wanted in (("string_to_array('ab', blank)", '["ab"]'),
+                             ("string_to_array('ab', missing)", '["a","b"]'),
+                             ("string_to_array(blank, ',')", "[]"),
+                             ("string_to_array(missing, ',')", None),
+                             ("array_position(list, missing)", 2),
+                             ("array_position(string_to_array(missing, ','), 'a')", None),
+                             ("array_to_string(list, ',', missing)", "a,b"),
+                             ("array_to_string(list, missing)", None),
+                             ("array_to_string(string_to_array(missing, ','), ',')", None)):
+            self.assertEqual(self.ask(f"SELECT {call} FROM {topic}"), [[wanted]], call)
+        self.rejects("SELECT json_object('{a}', '{1}')", "not arrays")
 
     def test_lag_by_null_rows_is_null(self):
         select = "SELECT lag(0, n, 7) OVER (ORDER BY n) FROM (SELECT 1 AS n UNION SELECT NULL) t"

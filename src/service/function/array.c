@@ -292,6 +292,8 @@ static int64_t position_of(struct function_call *call)
     for (; walk.kind == JSON_ARRAY && !is_found && walk_next(&walk); position++) {
         if (type == SQLITE_INTEGER || type == SQLITE_FLOAT)
             is_found = walk_number(&walk, &number, &is_integer) && number == wanted_number;
+        else if (type == SQLITE_NULL)
+            is_found = walk.value.kind == JSON_NULL;
         else
             is_found = walk.value.kind != JSON_NULL &&
                        slice_equal(walk_text(&walk, &walk.value), function_call_text(call, 1));
@@ -320,7 +322,7 @@ void function_array_join(struct function_call *call)
 {
     struct walk walk;
     walk_init(&walk, call);
-    if (walk.kind != JSON_ARRAY)
+    if (walk.kind != JSON_ARRAY || function_call_type(call, 1) == SQLITE_NULL)
         return;
     sqlite3_str *out = function_call_begin(call);
     struct slice before = SLICE_NULL;

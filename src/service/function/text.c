@@ -123,11 +123,9 @@ void function_text_split_index(struct function_call *call)
             call, part_at(function_call_text(call, 0), function_call_text(call, 1), index));
 }
 
-void function_text_split(struct function_call *call)
+static void give_parts(struct function_call *call, struct slice rest, struct slice separator)
 {
-    struct slice rest = function_call_text(call, 0), separator = function_call_text(call, 1);
     sqlite3_str *out = function_call_begin(call);
-    rest = rest.size == 0 && separator.size == 0 ? SLICE_NULL : rest;
     sqlite3_str_appendall(out, "[");
     for (const char *before = ""; rest.data && function_call_spend(call, 64); before = ",") {
         sqlite3_str_appendall(out, before);
@@ -135,6 +133,22 @@ void function_text_split(struct function_call *call)
     }
     sqlite3_str_appendall(out, "]");
     function_call_end(call, out);
+}
+
+void function_text_split(struct function_call *call)
+{
+    struct slice text = function_call_text(call, 0), separator = function_call_text(call, 1);
+    give_parts(call, text.size == 0 && separator.size == 0 ? SLICE_NULL : text, separator);
+}
+
+/* In PostgreSQL, only a NULL separator splits into characters, and empty text has no parts. */
+void function_text_split_fields(struct function_call *call)
+{
+    struct slice text = function_call_text(call, 0), separator = function_call_text(call, 1);
+    if (separator.data && separator.size == 0) /* no text contains this byte */
+        separator = SLICE_LITERAL("\xff");
+    if (text.data)
+        give_parts(call, text.size == 0 ? SLICE_NULL : text, separator);
 }
 
 void function_text_str_to_map(struct function_call *call)

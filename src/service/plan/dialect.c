@@ -331,22 +331,11 @@ static void check_format(struct binder *binder, const struct syntax_expr *patter
                          "%%Q quotes a string.");
 }
 
-/* PostgreSQL gives these constant arguments a meaning of their own. */
-static void check_constants(struct binder *binder, const struct syntax_expr *call)
+static void check_object(struct binder *binder, const struct syntax_expr *first)
 {
-    const struct syntax_expr *last = call->operands;
-    while (last->next)
-        last = last->next;
-    struct slice text = plan_node_string(binder, last),
-                 first = plan_node_string(binder, call->operands);
-    if (plan_node_is(call->text, "string_to_array array_position array_to_string") &&
-        (plan_node_is_null(last) ||
-         (plan_node_is(call->text, "string_to_array") && text.data && text.size == 0)))
-        plan_node_refuse(binder, last->range, "The function %.*s() does not take %s here.",
-                         (int)call->text.size, (const char *)call->text.data,
-                         text.data ? "an empty string" : "NULL");
-    if (plan_node_is(call->text, "json_object") && first.size > 0 && first.data[0] == '{')
-        plan_node_refuse(binder, call->operands->range,
+    struct slice text = plan_node_string(binder, first);
+    if (text.size > 0 && text.data[0] == '{')
+        plan_node_refuse(binder, first->range,
                          "The function json_object() takes names and values in turn, not arrays.");
 }
 
@@ -360,6 +349,9 @@ bool plan_dialect_call(struct binder *binder, struct syntax_expr *call)
                                               {"pow power", "leat_power"},
                                               {"sqrt", "leat_sqrt"},
                                               {"ascii", "leat_ascii"},
+                                              {"array_position", "leat_array_position"},
+                                              {"array_to_string", "leat_array_to_string"},
+                                              {"string_to_array", "leat_string_to_array"},
                                               {"replace", "leat_replace"},
                                               {"split_part", "leat_split_part"},
                                               {"substr substring", "leat_substr"}};
@@ -374,7 +366,8 @@ bool plan_dialect_call(struct binder *binder, struct syntax_expr *call)
         plan_arithmetic_bind(binder, call);
         return true;
     }
-    check_constants(binder, call);
+    if (plan_node_is(call->text, "json_object"))
+        check_object(binder, first);
     if (plan_node_is(call->text, "format"))
         check_format(binder, first);
     if (plan_node_is(call->text, "date_bin time_bucket"))
