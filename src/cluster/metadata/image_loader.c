@@ -9,7 +9,7 @@
 
 #define BATCH_SIZE_MAX ((size_t)256 << 20) /* decompressed size; Kafka's own limit is 8 MiB */
 
-enum control { CONTROL_SNAPSHOT_HEADER = 3, CONTROL_SNAPSHOT_FOOTER = 4 };
+enum control { CONTROL_SNAPSHOT_HEADER = 3, CONTROL_SNAPSHOT_FOOTER = 4, CONTROL_RAFT_VERSION = 5 };
 
 struct waiting {
     struct list node;
@@ -155,14 +155,34 @@ static enum err record_take(struct cluster_image_loader *loader, struct slice va
 
 /* --- batches ---------------------------------------------------------------------------------- */
 
-static enum err control_take(struct cluster_image_loader *loader, const struct record *record)
+/* Kafka reports this level as a feature, but stores it in a control record, after a version. Such
+ * a record is never part of a metadata transaction. */
+static enum err raft_version_take(struct cluster_image_loader *loader, struct slice value,
+                                  struct diag *diag)
+{
+    if (value.size < 2 * sizeof(uint16_t))
+        return ERR_CORRUPT;
+    struct cluster_record record = {
+        .type = CLUSTER_RECORD_FEATURE_LEVEL,
+        .feature_level = {.name = SLICE_LITERAL("kraft.version"),
+                          .feature_level = (int16_t)be16_get(value.data + sizeof(uint16_t))}};
+    struct text stored = {0};
+    cluster_record_store(&record, &stored);
+    enum err err = stored.failed ? ERR_NO_MEMORY
+                                 : cluster_image_apply(loader->image, text_slice(&stored), diag);
+    text_deinit(&stored);
+    return err;
+}
+
+static enum err control_take(struct cluster_image_loader *loader, const struct record *record,
+                             struct diag *diag)
 {
     if (record->key.size < 2 * sizeof(uint16_t))
         return ERR_CORRUPT;
     uint16_t type = be16_get(record->key.data + sizeof(uint16_t));
     loader->has_header |= type == CONTROL_SNAPSHOT_HEADER;
     loader->has_footer |= type == CONTROL_SNAPSHOT_FOOTER;
-    return ERR_OK;
+    return type == CONTROL_RAFT_VERSION ? raft_version_take(loader, record->value, diag) : ERR_OK;
 }
 
 enum err cluster_image_loader_batch(struct cluster_image_loader *loader, struct slice batch,
@@ -180,7 +200,7 @@ enum err cluster_image_loader_batch(struct cluster_image_loader *loader, struct 
         int64_t offset = header.base_offset + record.offset_delta;
         if (!loader->is_snapshot && offset < loader->offset_next)
             continue;
-        err = header.attributes & BATCH_CONTROL ? control_take(loader, &record)
+        err = header.attributes & BATCH_CONTROL ? control_take(loader, &record, diag)
                                                 : record_take(loader, record.value, diag);
         if (err && err != ERR_NO_MEMORY) {
             /* An unknown level is the likely cause. */

@@ -99,6 +99,7 @@ static void test_log_and_snapshot_give_the_same_image(void **state)
                      ERR_OK);
     assert_int_equal(snapshot.offset_next, SAMPLE_END);
     assert_same(fixture->loader.image, snapshot.image);
+    assert_int_equal(cluster_image_feature(snapshot.image, "kraft.version"), 1);
     cluster_image_loader_deinit(&snapshot);
 }
 
