@@ -100,6 +100,15 @@ class KeepTest(ReplacingCase):
         self.becomes("SELECT k, x FROM most", [("a", 3)])
         self.becomes("SELECT k, n FROM visits", [("a", 201)])
 
+    def test_a_changed_source_without_columns_is_not_taken_for_a_sample(self):
+        self.make_topic(name="rekeyed")
+        self.append("rekeyed", 0, [{"a": 1, "b": 2}])
+        self.rows("CREATE SOURCE rekeyed (PRIMARY KEY (a))")
+        select = "SELECT count(*) AS n FROM rekeyed"
+        self.define("keys", select)
+        self.rows("CREATE OR REPLACE SOURCE rekeyed (PRIMARY KEY (b))")
+        self.refused(self.statement("keys", select), 400, "rebuild = true")
+
     def test_a_rank_writes_the_places_that_differ(self):
         self.make_topic(name="scores")
         self.append("scores", 0, [{"v": n} for n in (5, 30, 20, 10)])

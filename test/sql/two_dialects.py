@@ -411,6 +411,9 @@ class MeaningTest(DialectCase):
             self.assertEqual(self.ask(f"SELECT {call} FROM {topic}"), [[wanted]], call)
         self.rejects("SELECT json_object('{a}', '{1}')", "not arrays")
 
+    def test_json_each_has_a_key_and_a_value(self):
+        self.assertEqual(self.ask("""SELECT * FROM json_each('{"a": 1}') t"""), [["a", 1]])
+
     def test_lag_by_null_rows_is_null(self):
         select = "SELECT lag(0, n, 7) OVER (ORDER BY n) FROM (SELECT 1 AS n UNION SELECT NULL) t"
         self.assertEqual(self.ask(select), [[7], [None]])

@@ -192,6 +192,30 @@ static struct slice options_and_select(const struct syntax_statement *statement)
                       statement->text.size - statement->options_offset);
 }
 
+static bool is_same_option(const char *a, const char *b)
+{
+    return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
+/* A source without columns still declares its key, its time and its envelope. */
+static bool differs_only_by_sample(const struct operator_source *source,
+                                   const struct operator_source *earlier)
+{
+    const struct query_fields *own = &source->fields, *other = &earlier->fields;
+    bool is_same = !own->is_declared && !other->is_declared && own->envelope == other->envelope &&
+                   own->key_count == other->key_count && source->delay_ms == earlier->delay_ms &&
+                   slice_equal(source->declared_time, earlier->declared_time) &&
+                   is_same_option(own->time_zone, other->time_zone) &&
+                   is_same_option(own->placeholder, other->placeholder);
+    for (size_t i = 0; i < own->count && is_same; i++) {
+        const struct query_field *field = &own->list[i];
+        const struct query_field *old =
+            field->key_place ? query_fields_find(other, slice_text(field->name)) : NULL;
+        is_same = field->key_place == (old ? old->key_place : 0);
+    }
+    return is_same;
+}
+
 /* A script that repeats its definitions must not fail because the samples have changed. */
 static void plan_retain(const struct operator_plan_request *request, struct operator_plan **plan)
 {
@@ -200,8 +224,7 @@ static void plan_retain(const struct operator_plan_request *request, struct oper
     struct syntax_error unused;
     bool is_sampled = earlier->summary.input_count == (*plan)->summary.input_count;
     for (size_t i = 0; i < earlier->summary.input_count && is_sampled; i++)
-        is_sampled =
-            !earlier->sources[i].fields.is_declared && !(*plan)->sources[i].fields.is_declared;
+        is_sampled = differs_only_by_sample(&(*plan)->sources[i], &earlier->sources[i]);
     if (!is_sampled || operator_plan_continues(*plan, earlier) ||
         !slice_equal(options_and_select(request->statement),
                      options_and_select(&earlier->statement)) ||

@@ -205,9 +205,11 @@ static void bind_function(struct binder *binder, struct syntax_from *from)
         from->columns.list[0].type = BINDER_TYPE(INTEGER);
     } else if (plan_node_is(from->name, "unnest json_each json_tree jsonb_each jsonb_tree")) {
         from->columns = columns_new(binder, COUNT_OF(each));
+        bool is_short =
+            plan_dialect_is_on(binder) && plan_node_is(from->name, "json_each jsonb_each");
         for (size_t i = 0; i < COUNT_OF(each); i++)
-            from->columns.list[i] = (struct syntax_result){.name = slice_text(each[i]),
-                                                           .is_hidden = i + 2 >= COUNT_OF(each)};
+            from->columns.list[i] = (struct syntax_result){
+                .name = slice_text(each[i]), .is_hidden = i >= (is_short ? 2 : COUNT_OF(each) - 2)};
     } else if (binder->request->is_ad_hoc) {
         from->columns = columns_new(binder, 0);
         from->columns.is_open = true;

@@ -109,14 +109,15 @@ static void bind_items(struct binder *binder, struct syntax_core *core)
         else
             bind_item(binder, item);
     }
-    /* SQLite's * leaves the columns of USING in their table, and has the columns of a record also
-     * where the caller hides them. */
+    /* SQLite's * leaves the columns of USING in their table, and has the columns of a record or of
+     * json_each also where the caller hides them. */
     bool must_expand =
         binder->scope->must_qualify || (binder->scope->places && binder->scope->turn > 0);
     for (const struct binder_item *item = binder->scope->items; item && has_star;
          item = item->next) {
         const struct syntax_results *columns = &item->from->columns;
-        size_t at = plan_name_find(binder, columns, SLICE_LITERAL("_topic"));
+        bool is_function = item->from->kind == SYNTAX_FROM_FUNCTION;
+        size_t at = plan_name_find(binder, columns, slice_text(is_function ? "fullkey" : "_topic"));
         must_expand |= at != SIZE_MAX && columns->list[at].is_hidden;
     }
     if (has_star && must_expand && count > 0 && !binder->needs_pass)
