@@ -87,7 +87,9 @@ class JoinedTest(unittest.TestCase):
                          UNSUPPORTED_VERSION)
         for node in cluster.controller, cluster.brokers[2], cluster.brokers[3]:
             self.goes_on()
-            self.assertIn("only supports versions", upgrade(own.port).err)
+            # Records are acknowledged without a controller too, so it may still be starting.
+            case.eventually(lambda: "only supports versions" in upgrade(own.port).err, START_S, 0.5,
+                            lambda: upgrade(own.port).err)
             self.assertEqual(levels(own.port)[0]["metadata.version"], 30)
             node.stop()
             cluster.upgraded.add(node.name)
