@@ -172,7 +172,7 @@ static bool changes_private(const struct kafka_settings_resource *one)
 
 int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *settings)
 {
-    bool is_allowed = true, changes_mask = false;
+    bool changes_mask = false;
     for (size_t i = 0; i < settings->count; i++)
         for (size_t j = 0; j < settings->ones[i].alter.change_count; j++)
             changes_mask |=
@@ -180,11 +180,14 @@ int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *setti
     /* A mask grants access, so it needs the right to change ACLs. The controller does not know. */
     if (changes_mask && !kafka_authorizer_allows_cluster(settings->request, SECURITY_ACL_ALTER))
         return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-    for (size_t i = 0; i < settings->count; i++)
-        is_allowed &=
-            allows_resource(settings->request, settings->ones[i].type, settings->ones[i].name) &&
-            !changes_private(&settings->ones[i]);
-    return is_allowed ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct kafka_settings_resource *one = &settings->ones[i];
+        if (!allows_resource(settings->request, one->type, one->name) || changes_private(one))
+            return one->type == KAFKA_RESOURCE_TOPIC   ? KAFKA_TOPIC_AUTHORIZATION_FAILED
+                   : one->type == KAFKA_RESOURCE_GROUP ? KAFKA_GROUP_AUTHORIZATION_FAILED
+                                                       : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    }
+    return KAFKA_NONE;
 }
 
 /* --- tiered topics ---------------------------------------------------------------------------- */
