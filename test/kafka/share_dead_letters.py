@@ -154,7 +154,8 @@ class DeadLettersTest(case.ServerCase):
         self.server.restart()
         self.raw().delete_topic(rival)
         group.connect(self.connect())
-        group.wait_start(3)
+        # A node of a cluster loads the group's state at the first fetch.
+        case.eventually_equal(lambda: (group.poll(), group.start()), ([], 3), TIMEOUT_S)
         self.assertEqual(read(group.client, self.dead),
                          [group.letter(1, b"b", 2, EXHAUSTED), group.letter(2, b"c")])
 

@@ -26,7 +26,6 @@ import urllib.request
 from lib import api
 from lib import barrier
 from lib import case
-from lib import command as commands
 from lib import controllers
 from lib import founders
 from lib import leatd
@@ -425,6 +424,14 @@ def misplaced(report):
             or each["leader"] != (COORDINATOR if names[each["topic"]] in coordinated else LEADER)]
 
 
+def raise_levels(port):
+    """A single server has every feature, and a new cluster has only those of Kafka 4.3."""
+    with contextlib.closing(api.Client(port, TIMEOUT_S)) as client:
+        return not client.ask("UpdateFeatures", 2, feature_updates=[
+            {"feature": name, "max_version_level": level, "upgrade_type": 1}
+            for name, level in (("metadata.version", 33), ("share.version", 2))])["error_code"]
+
+
 def make_template(config, folder):
     """Founds a cluster and stops it, for templates.provide()."""
     server = leatd.Server(config=config)
@@ -433,9 +440,7 @@ def make_template(config, folder):
     with contextlib.closing(server), contextlib.closing(cluster):
         server.start_process(cluster.spawn(server.command()))
         cluster.settle()
-        # A single server has every feature, and a new cluster has only those of Kafka 4.3.
-        case.eventually(lambda: commands.run(server.address, "cluster", "upgrade", "--yes").code
-                        == commands.OK, TIMEOUT_S, 0.1, cluster.logs)
+        case.eventually(lambda: raise_levels(server.port), TIMEOUT_S, 0.1, cluster.logs)
         if code := server.stop():
             raise leatd.ServerError(f"a node left with {code}:\n{server.tail()}{cluster.logs()}")
         with contextlib.ExitStack() as stack:
