@@ -16,6 +16,8 @@ from lib import leatd
 
 GOOD, REVOKED, UNKNOWN = (ocsp.OCSPCertStatus.GOOD, ocsp.OCSPCertStatus.REVOKED,
                           ocsp.OCSPCertStatus.UNKNOWN)
+TRY_LATER = ocsp.OCSPResponseBuilder.build_unsuccessful(
+    ocsp.OCSPResponseStatus.TRY_LATER).public_bytes(serialization.Encoding.DER)
 
 
 class Responder(http.server.ThreadingHTTPServer):
@@ -50,6 +52,8 @@ class Responder(http.server.ThreadingHTTPServer):
         name, own, issuer, key = self.known[ocsp.load_der_ocsp_request(request).serial_number]
         now = datetime.datetime.now(datetime.UTC).replace(tzinfo=None)
         status = self.statuses.get(name, GOOD)
+        if isinstance(status, bytes):  # the whole response
+            return status
         return ocsp.OCSPResponseBuilder().add_response(
             cert=own, issuer=issuer, algorithm=hashes.SHA1(), cert_status=status,
             this_update=now, next_update=now + self.life,

@@ -441,6 +441,25 @@ class Membership(routes.Case):
              "good.pem"], cwd=authority.folder, stdin=subprocess.DEVNULL, capture_output=True,
             check=False).stdout, "no staple")
 
+    def test_only_an_outage_of_the_responder_excuses_a_missing_status(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        responder = ocsp.Responder(authority.folder)
+        self.addCleanup(responder.close)
+        for name in "seed", "peer":
+            authority.sign(name, extensions=(responder.extension, "tlsfeature=status_request"))
+            responder.add(name)
+        for status, words, count in ((b"garbage", "refused (OCSP): not a successful", 0),
+                                     (ocsp.UNKNOWN, "refused (OCSP): unknown", 0),
+                                     (ocsp.TRY_LATER, "is not known (OCSP)", 1)):
+            responder.statuses["peer"] = status
+            seed, peer = self.node(), self.node()
+            seed.configure([seed], "", authority.block("seed", "timeout: 60"))
+            peer.configure([seed], "ocsp: false", authority.block("peer", "timeout: 60"))
+            seed.start()
+            peer.start()
+            until(lambda seed=seed, words=words: words in seed.log(), words)
+            until(lambda seed=seed, count=count: len(seed.peers()) == count, "the routes")
+
     def test_routes_open_while_the_responder_is_away(self):
         authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
         authority.sign("node", extensions=(

@@ -79,6 +79,15 @@ static OCSP_BASICRESP *parse(struct slice der)
     return basic;
 }
 
+static bool is_outage(struct slice der)
+{
+    const uint8_t *at = der.data;
+    OCSP_RESPONSE *response = d2i_OCSP_RESPONSE(NULL, &at, (long)der.size);
+    int status = response ? OCSP_response_status(response) : -1;
+    OCSP_RESPONSE_free(response);
+    return status == OCSP_RESPONSE_STATUS_TRYLATER || status == OCSP_RESPONSE_STATUS_INTERNALERROR;
+}
+
 /* The signer must be the issuer or a responder that the issuer has delegated to. */
 static bool is_signed(OCSP_BASICRESP *basic, X509 *issuer)
 {
@@ -123,7 +132,7 @@ enum err security_ocsp_read(const struct security_ocsp *of, struct slice der, un
     OCSP_CERTID_free(id);
     if (error)
         diag_set(diag, "%s", error);
-    return error ? ERR_INVALID : ERR_OK;
+    return !error ? ERR_OK : is_outage(der) ? ERR_AGAIN : ERR_INVALID;
 }
 
 bool security_ocsp_matches(const struct security_ocsp *of, struct slice der)

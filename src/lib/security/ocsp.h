@@ -38,7 +38,8 @@ struct security_ocsp_status {
     int64_t since_ms; /* thisUpdate, wall clock */
     int64_t next_ms;  /* nextUpdate; 0 if absent */
 };
-/* Validates the signer, certificate and times of a response. Returns ERR_INVALID with a message. */
+/* Validates the signer, certificate and times of a response. Returns ERR_INVALID, or ERR_AGAIN if
+ * the responder reports a failure of its own, with a message. */
 NODISCARD enum err security_ocsp_read(const struct security_ocsp *of, struct slice der,
                                       unsigned skew_s, struct security_ocsp_status *out,
                                       struct diag *diag);

@@ -175,9 +175,12 @@ static void on_response(void *arg, const struct http_result *result)
         apply_no_response(check, result->why);
         return;
     }
-    if (security_ocsp_read(security_ocsp_chain_link(check->peer, check->at),
-                           slice_or_empty(result->body), rules->skew_s, &status, &why)) {
-        (rules->allows_invalid ? apply_no_response : apply_result)(check, why.text);
+    enum err err = security_ocsp_read(security_ocsp_chain_link(check->peer, check->at),
+                                      slice_or_empty(result->body), rules->skew_s, &status, &why);
+    if (err) {
+        /* Any other invalid response may stand for a revocation. */
+        bool is_outage = err == ERR_AGAIN && rules->allows_invalid;
+        (is_outage ? apply_no_response : apply_result)(check, why.text);
         return;
     }
     int64_t until_ms =

@@ -642,7 +642,7 @@ void server_settings_nats_tls_offer_staples(const struct server_settings *settin
 }
 
 /* OpenSSL cannot staple the certificate of the side that connects, so both sides of a route ask the
- * responder. Only a revocation refuses a peer: an outage must not split the cluster. */
+ * responder. Its outage refuses no peer, because that would split the cluster. */
 static void check_routes(const struct server_settings *settings, struct server_tls *tls)
 {
     enum server_tls_staples mode = settings->staples.staples;
@@ -650,7 +650,7 @@ static void check_routes(const struct server_settings *settings, struct server_t
         return;
     tls->peer = SERVER_TLS_PEER;
     tls->peer.timeout_ms /= 2; /* within the time for a connection */
-    tls->peer.is_on = tls->peer.allows_unknown = true;
+    tls->peer.is_on = true;
     tls->peer.allows_unreachable = tls->peer.allows_invalid = true;
     tls->peer.only_must_staple = mode != SERVER_TLS_STAPLES_ALWAYS;
 }
