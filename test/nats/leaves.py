@@ -384,6 +384,16 @@ class LeatToLeat(Pair, leaves.Case):
         client = self.client(self.spoke(hub.remote("b:b@")))
         self.assertTrue(api(client, "$JS.hub.API.STREAM.CREATE.S", {"name": "S"})["did_create"])
 
+    def test_the_system_account_manages_another_domain(self):
+        accounts = """accounts { A { jetstream: enabled }, S { users: [{user: s, password: s}] } }
+                      system_account: S"""
+        hub = self.hub(config=domain("hub") + accounts)
+        spoke = self.spoke(hub.remote("s:s@", "account: S"), config=domain("edge") + accounts)
+        for here, name in (spoke, "hub"), (hub, "edge"):
+            here.wait_interest(f"$JS.{name}.API.>")
+            answer = api(self.client(here, "s"), f"$JS.{name}.API.ACCOUNT.PURGE.A")
+            self.assertTrue(answer["initiated"])
+
     def test_health_can_require_the_remotes(self):
         hub, other = self.node(), self.node()
         spoke = self.spoke(hub.remote(), other.remote(more="account: A"), config="""

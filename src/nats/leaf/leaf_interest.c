@@ -503,10 +503,13 @@ static bool exports_service(const struct nats_config *config, const struct nats_
 }
 
 /* account is NULL for $G. */
-static bool has_api(const struct nats_leaf_table *table, const struct nats_account *account)
+static bool has_api(const struct nats_leaf_table *table, const struct nats_config *config,
+                    const struct nats_account *account)
 {
     if (!account)
         return table->account == 0;
+    if (slice_equal(account->name, config->system_account)) /* which manages the cluster */
+        return true;
     for (const struct nats_import_route *at = account->import_routes; at; at = at->next)
         if (at->is_service && slice_has_prefix_text(at->from_filter, "$JS.API."))
             return true;
@@ -526,7 +529,7 @@ static void count_config(struct nats_leaf_table *table, const struct nats_config
     uint8_t replies[NATS_ACCOUNT_REPLY_FILTER_SIZE];
     const struct nats_mapping *mapping = table->account == 0 ? config->mappings : NULL;
     count_own(table, nats_leaf_interest_loop(nats, table->account, loop), NATS_LEAVES_IMPORT, sign);
-    if (nats->options.domain.data && has_api(table, account))
+    if (nats->options.domain.data && has_api(table, config, account))
         count_joined(table, "$JS.%.API.>", nats->options.domain, NATS_LEAVES_SHARED_IMPORT, sign);
     if (table->account == 0 && nats->view_prefix.data)
         count_joined(table, "%.*", nats->view_prefix, NATS_LEAVES_VIEW, sign);
