@@ -263,6 +263,7 @@ static void write_jsz(struct jetstream *js, const struct jetstream_survey *surve
     json_uint(w, "consumers", sums.of[JETSTREAM_SUM_CONSUMERS]);
     json_uint(w, "messages", sums.of[JETSTREAM_SUM_MESSAGES]);
     json_uint(w, "bytes", size_of(&sums));
+    json_uint(w, "total", count);
     if (js->role == JETSTREAM_ROLE_FRONT)
         jetstream_group_write_meta(w, "meta_cluster", js);
     if (options->accounts || options->streams || options->consumers || options->account.data) {

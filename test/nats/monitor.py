@@ -228,6 +228,7 @@ class Monitor(case.ServerCase):
         self.ask(client, "pages", "a record")
         page = json.loads(self.get("/jsz?consumers=true"))
         self.assertEqual((page["streams"], page["consumers"], page["messages"]), (1, 1, 1))
+        self.assertEqual(page["total"], len(page["account_details"]))
         self.assertGreater(min(page["config"]["max_memory"], page["config"]["max_storage"]), 0)
         self.assertEqual(page["account_details"][0]["reserved_storage"], 2**64 - 1)
         stream = page["account_details"][0]["stream_detail"][0]
@@ -239,7 +240,7 @@ class Monitor(case.ServerCase):
         self.assertEqual(json.loads(self.get(asked + "&consumer=reader")), {"status": "ok"})
         self.assertEqual(json.loads(self.get(asked + "&consumer=none", 404))["error"],
                          'JetStream consumer "none" not found for stream "PAGES" on account "$G"')
-        self.get("/healthz?stream=PAGES", 400)
+        self.assertEqual(json.loads(self.get("/healthz?stream=PAGES", 400))["status"], "error")
         self.ask(client, "$JS.API.STREAM.CREATE.COPY",
                  {"name": "COPY", "mirror": {"name": "PAGES"}})
         self.addCleanup(self.ask, client, "$JS.API.STREAM.DELETE.COPY", {})

@@ -97,6 +97,26 @@ class TlsTest(unittest.TestCase):
         with self.assertRaises((ssl.SSLError, ConnectionError, AssertionError)):
             self.assert_served(self.secure(wire))
 
+    def test_connz_shows_certificates_after_a_login(self):
+        port = leatd.free_port()
+        server = self.serve(f'ca_file: "{self.folder}/ca.crt", verify: true',
+                            top=f"http: 127.0.0.1:{port}\n"
+                                "accounts { $SYS { users: [{user: s, password: s}] } }")
+        wire = self.dial(server)
+        self.info(wire)
+        client = self.secure(wire, "carol")
+        client.sendall(b'CONNECT {"verbose":false,"user":"s","pass":"s"}\r\nSUB r 1\r\n'
+                       b'PUB $SYS.REQ.SERVER.PING.CONNZ r 13\r\n{"auth":true}\r\n')
+        with client.makefile("rb") as lines:
+            answer = json.loads(next(line for line in lines if line.startswith(b"{")))
+        with open(f"{self.folder}/carol.crt", encoding="ascii") as file:
+            digest = hashlib.sha256(ssl.PEM_cert_to_DER_cert(file.read())).hexdigest()
+        self.assertEqual(answer["data"]["connections"][0]["tls_peer_certs"][0],
+                         {"subject": "CN=carol,OU=Dev,O=Leat,C=SE", "cert_sha256": digest,
+                          "spki_sha256": self.authority.pin("carol")})
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/connz?auth=1", timeout=60) as page:
+            self.assertNotIn("tls_peer_certs", json.load(page)["connections"][0])
+
     def test_optional_client_certificates(self):
         other = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
         other.sign("eve")

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "lib/json/json.h"
 #include "lib/security/certificate.h"
 #include "lib/security/mapping.h"
 #include "lib/security/staple.h"
@@ -58,6 +59,44 @@ bool security_tls_pin_is_listed(const struct security_tls *tls, const struct sec
         if (memcmp(tls->pins[i], pin->digest, SECURITY_TLS_PIN_SIZE) == 0)
             return true;
     return false;
+}
+
+static void add_digest(struct json_writer *w, const char *key,
+                       const uint8_t digest[SECURITY_TLS_PIN_SIZE])
+{
+    json_raw(w, key, SLICE_LITERAL("\""));
+    for (size_t i = 0; i < SECURITY_TLS_PIN_SIZE; i++)
+        text_add_format(w->out, "%02x", digest[i]);
+    text_add_text(w->out, "\"");
+}
+
+static void add_certificate(struct json_writer *w, X509 *certificate)
+{
+    struct security_tls_pin pin = pin_of(certificate);
+    uint8_t digest[EVP_MAX_MD_SIZE] = {0};
+    struct text subject = {0};
+    security_certificate_subject(certificate, &subject);
+    bool has_digest = X509_digest(certificate, EVP_sha256(), digest, NULL);
+    w->out->failed |= subject.failed || !pin.is_set || !has_digest;
+    json_object(w, NULL);
+    json_string_nonempty(w, "subject", text_slice(&subject));
+    add_digest(w, "spki_sha256", pin.digest);
+    add_digest(w, "cert_sha256", digest);
+    json_end(w);
+    text_deinit(&subject);
+}
+
+void security_tls_pin_describe(const struct ssl_st *ssl, const char *key, struct json_writer *w)
+{
+    X509 *first = SSL_get0_peer_certificate(ssl);
+    STACK_OF(X509) *others = SSL_get_peer_cert_chain(ssl); /* at a server, without the first */
+    if (!first)
+        return;
+    json_array(w, key);
+    add_certificate(w, first);
+    for (int i = 0; i < sk_X509_num(others); i++)
+        add_certificate(w, sk_X509_value(others, i));
+    json_end(w);
 }
 
 static bool is_pinned(const struct security_tls *tls, X509 *certificate)

@@ -9,6 +9,7 @@
 #include "lib/base/subject.h"
 #include "lib/base/units.h"
 #include "lib/security/ocsp.h"
+#include "lib/security/tls_pin.h"
 #include "nats/delivery/account_state.h"
 #include "nats/report/account_stats.h"
 #include "nats/report/closed.h"
@@ -319,6 +320,8 @@ static void add_conn(struct json_writer *w, const struct nats_conn_facts *facts,
         json_text(w, "tls_version", tls.version);
         json_text(w, "tls_cipher_suite", tls.cipher);
         json_flag(w, "tls_first", conn->is_tls_first);
+        if (options->certificates)
+            security_tls_pin_describe(ssl, "tls_peer_certs", w);
     }
     if ((conn || facts->subs) && (options->subscriptions || options->detail))
         add_subscriptions(w, facts, conn, options->detail);

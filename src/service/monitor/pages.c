@@ -336,6 +336,7 @@ static void connz(void *arg, struct slice query, struct admin_call *call)
                     read_owner(query, &options, memory);
     options.subscriptions = read_flag(query, "subs");
     options.auth = read_flag(query, "auth");
+    options.certificates = options.auth && has_logged_in(pages, call);
     options.detail = wants_detail(query);
     if (is_right)
         nats_report_connz(pages->options.nats, &options, report_is_there, call);
@@ -456,7 +457,8 @@ static void answer_health(const struct monitor_pages *pages, int status, const c
     json_object(w, NULL);
     struct slice query = admin_request(call)->query;
     bool has_details = read_flag(query, "details");
-    json_text(w, "status", !words ? "ok" : has_details ? "error" : "unavailable");
+    bool is_error = has_details || status == 400;
+    json_text(w, "status", !words ? "ok" : is_error ? "error" : "unavailable");
     if (words && has_details)
         add_health_errors(w, query, status, words);
     else if (words)
