@@ -69,6 +69,26 @@ class FailoverTest(Case):
         self.assertEqual(copies.info(client, "M")["mirror"]["lag"], 0)
         copies.wait_for(client, "Q", messages=0)
 
+    def test_a_copy_without_a_majority_warns_once_and_continues(self):
+        self.create("O", 1, subjects=["o"])
+        self.client().must("STREAM.CREATE.M",
+                           {"name": "M", "num_replicas": 2, "mirror": {"name": "O"}})
+        self.cluster.wait_in_sync()
+        replicas, leader = self.cluster.partition("M").replicas, self.cluster.leader("M")
+        (follower,) = set(replicas) - {leader.id}
+        self.cluster.lead(self.cluster.others(*replicas)[0], "O")
+        self.cluster.kill(follower)
+
+        def count(words="origin=O error=too few replicas"):
+            return pathlib.Path(leader.log).read_text(encoding="utf-8").count(words)
+        trio.until(lambda: count("are in sync account=$G stream=M"))
+        self.publish("o", ["first"])
+        trio.until(count)
+        self.publish("o", [str(number) for number in range(30)])
+        self.cluster.restart(follower)
+        copies.wait_for(self.client(), "M", messages=31)
+        self.assertLess(count(), 5)  # another error in between repeats it
+
     def test_an_origin_keeps_what_a_copy_has_not_committed(self):
         for retention in ("workqueue", "interest"):
             origin, copy = retention.upper(), f"{retention.upper()}_COPY"

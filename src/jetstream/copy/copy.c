@@ -284,13 +284,16 @@ static bool may_copy(const struct jetstream_source *source)
     return false;
 }
 
-/* The delay grows with each consecutive error. Only the first error is logged. */
+/* The delay grows with each consecutive error. Only the first error is logged. A successful poll
+ * of the origin restarts the count, also while the destination keeps refusing. */
 static void retry_later(struct jetstream_source *source, enum err err)
 {
     const struct jetstream_stream *stream = source->stream;
     struct core *core = stream->js->core;
     struct jetstream_api_error reason;
-    if (source->failures == 0 && err != ERR_ACCESS && err != ERR_NOT_FOUND && err != ERR_MOVED)
+    bool is_new = source->failures == 0 && err != source->logged;
+    if (is_new && err != ERR_ACCESS && err != ERR_NOT_FOUND && err != ERR_MOVED) {
+        source->logged = err;
         log_warn(core_logger(core), "jetstream",
                  "cannot copy messages from an origin stream, will retry stream=%.*s origin=%.*s "
                  "error=%s",
@@ -298,7 +301,9 @@ static void retry_later(struct jetstream_source *source, enum err err)
                  (int)source->config->name.size, (const char *)source->config->name.data,
                  jetstream_source_consumer_explain(source, &reason)
                      ? jetstream_api_error_description(&reason)
-                     : err_text(err));
+                 : err == ERR_LIMIT ? "too few replicas are in sync"
+                                    : err_text(err));
+    }
     uint64_t pause_ns = backoff_delay(RETRY_NS, RETRY_NS_MAX, source->failures);
     source->failures++;
     core_task_cancel(&source->task);
@@ -324,9 +329,12 @@ static void source_run(struct core *core, struct core_task *task)
             break;
         }
     }
+    bool has_batch = batch != NULL;
     enum err sent = send_batch(source, &batch);
     if (!err || err == ERR_AGAIN)
         err = sent;
+    if (has_batch && !err)
+        source->logged = ERR_OK;
     /* The error of a remote origin stays visible until the origin responds again. A creator whose
      * rights are back may first copy messages that were fetched earlier. */
     bool is_allowed_again = source->err == ERR_ACCESS && source->next_seq > first_seq;

@@ -65,6 +65,7 @@ struct jetstream_source {
     uint64_t missed_seq;       /* up to and including this sequence; 0 if none */
     unsigned failures;         /* consecutive runs that ended with an error */
     enum err err;              /* the last error */
+    enum err logged;           /* the last one in the log, until a message is copied */
 };
 
 /* A stream's place among mirrors and sources. */

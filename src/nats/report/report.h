@@ -37,7 +37,7 @@ struct nats_report_options {
     bool subscriptions; /* list them */
     bool detail;        /* with all details */
     bool auth;          /* include the user */
-    bool certificates;  /* include those of the client; only after a login */
+    bool certificates;  /* include the client's certificates, which needs a login */
     enum nats_report_sort sort;
     enum nats_report_state state;
     struct slice user;        /* only connections of this user; null: all */
