@@ -133,6 +133,18 @@ class SharesTest(WithCoordinator):
         reader = self.join("jobs", topic)
         self.assertEqual(reader.take(), [(1, 1, 2), (3, 3, 1)])
 
+    def test_an_added_partition_starts_at_its_first_record(self):
+        topic = self.lead("jobs")
+        self.lead("__consumer_offsets")
+        reader = self.join("jobs", topic)
+        self.controller.add(controller.record(
+            3, "partition", 2, partition_id=1, topic_id=topic.bytes, replicas=[7], isr=[7],
+            leader=7, leader_epoch=0, directories=[self.controller.folder]))
+        self.until(lambda: reader.heartbeat(0, ["jobs"])["assignment"],
+                   lambda assigned: assigned == {topic: [0, 1]})
+        self.assertEqual({index: state[0] for index, state in self.states((0, 1)).items()},
+                         {0: -1, 1: 0})
+
     def test_an_administrator_sets_the_start(self):
         topic = self.lead("jobs")
         self.lead("__consumer_offsets")

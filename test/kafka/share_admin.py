@@ -6,8 +6,10 @@ import time
 import unittest
 import uuid
 
+from lib import api
 from lib import batch
 from lib import case
+from lib import dead_letters
 from lib import flex
 from lib import raw
 from lib import share
@@ -269,6 +271,19 @@ class ShareAdminTest(case.ServerCase):
         self.group += "x"
         self.set("share.auto.offset.reset", "by_duration:PT1H")
         self.assertEqual(self.member().take(), [(0, 3, 1)])
+
+    def test_an_added_partition_is_read_from_its_first_record(self):
+        self.produce(4)
+        one = self.member()
+        with api.Client(self.server.port) as client:
+            client.ask("CreatePartitions", timeout_ms=30000,
+                       topics=[{"name": self.topic, "count": 2, "assignments": None}])
+            dead_letters.produce(client, self.topic, [b"a", b"b"], 1)
+        case.eventually_equal(lambda: one.heartbeat(0, [self.topic])["assignment"],
+                              {one.topic_id: [0, 1]}, DEADLINE_S)
+        self.server.restart(kill=True)
+        self.admin = self.connect()
+        self.assertEqual(self.member().take(partitions=(0, 1)), [(0, 1, 1)])
 
     def test_who_never_joined_reads_nothing(self):
         stranger = share.Member(self, self.group, "m", self.admin.topic_id(self.topic))

@@ -24,9 +24,10 @@ struct group_above {
     /* Deletes the share state of an existing share group, then the group itself, and answers the
      * call. */
     void (*erase)(struct core *core, struct group_delete *call);
-    /* For share groups in a cluster: initialises the share state of these partitions, then calls
-     * group_share_begun(). If it returns ERR_NO_MEMORY, group_share_begun() is not called. */
-    enum err (*begin)(struct core *core, struct slice group_id, int32_t epoch,
+    /* For share groups: initialises the share state of these partitions, then calls
+     * group_share_begun(), unless it returns ERR_NO_MEMORY, or ERR_UNSUPPORTED because the
+     * partitions need no state yet. */
+    enum err (*begin)(struct core *core, const struct group_share *group,
                       const struct group_part *parts, size_t count);
 };
 struct group_above *group_coordinator_above(struct core *core);

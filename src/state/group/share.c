@@ -4,7 +4,6 @@
 // A share group is stored in __consumer_offsets like any other group. state/membership/share.h is
 // its state machine, and responses wait until its records are durable (turn.c).
 #include "state/group/share.h"
-#include "broker/cluster.h"
 #include "state/group/coordinator.h"
 #include "state/group/settings.h"
 
@@ -87,9 +86,7 @@ enum err group_share_begin(struct consumer_env *env, void *owner, const struct g
     const struct group_entry *entry = owner;
     struct core *core = entry->partition->groups->core;
     const struct group_above *above = group_coordinator_above(core);
-    if (!broker_cluster_is_on(core))
-        return ERR_UNSUPPORTED;
-    return above->begin(core, entry->group.id, entry->share->epoch, parts, count);
+    return above->begin ? above->begin(core, entry->share, parts, count) : ERR_UNSUPPORTED;
 }
 
 void group_share_begun(struct core *core, struct slice group_id, const struct group_part *parts,

@@ -1,5 +1,9 @@
-// Initialises, through the share coordinators, the state of partitions that a group will read.
+// Initialises the state of partitions that a group will read.
 // SPDX-License-Identifier: Apache-2.0
+//
+// A partition that is added to a topic that the group already reads starts at offset 0, so that the
+// group misses none of its records. For the others, share.auto.offset.reset applies at the first
+// fetch. In a cluster, the share coordinators store the start; otherwise this node's cursors do.
 #include <stdlib.h>
 
 #include "state/group/share.h"
@@ -10,7 +14,8 @@
 struct init;
 
 struct init_part {
-    struct share_state_request request;
+    struct share_state_request request; /* sent only in a cluster */
+    struct share_wait wait;             /* otherwise: for the write of the cursor */
     struct init *init;
 };
 
@@ -18,6 +23,7 @@ struct init_part {
 struct init {
     struct list node; /* in shares.initializations */
     struct shares *shares;
+    struct broker_call call;  /* without a cluster: waits for the cursors */
     struct slice group_id;    /* its bytes follow the two arrays */
     size_t size;              /* charged to the budget */
     size_t count;             /* number of parts */
@@ -34,6 +40,15 @@ static void init_free(struct init *init)
     free(init);
 }
 
+static void init_end(struct init *init)
+{
+    list_remove(&init->node);
+    group_share_begun(init->shares->core, init->group_id, init->ready, init->ready_count);
+    init_free(init);
+}
+
+/* --- in a cluster --- */
+
 static void part_done(struct share_state_request *request)
 {
     struct init *init = CONTAINER_OF(request, struct init_part, request)->init;
@@ -46,11 +61,8 @@ static void part_done(struct share_state_request *request)
                  "cannot initialize share group state: %s group=%.*s partition=%d",
                  err_text(share->err), (int)MIN(share->group_id.size, (size_t)200),
                  (const char *)share->group_id.data, share->partition);
-    if (--init->pending > 0)
-        return;
-    list_remove(&init->node);
-    group_share_begun(core, init->group_id, init->ready, init->ready_count);
-    init_free(init);
+    if (--init->pending == 0)
+        init_end(init);
 }
 
 /* Stops the retries once another node coordinates the group; that node initialises the remaining
@@ -58,6 +70,71 @@ static void part_done(struct share_state_request *request)
 static bool is_wanted(const struct share_state_request *request)
 {
     return group_coordinator_find(request->shares->core, request->share.group_id) != NULL;
+}
+
+/* --- without a cluster --- */
+
+static void local_written(struct share_wait *wait, enum err err)
+{
+    struct init_part *part = CONTAINER_OF(wait, struct init_part, wait);
+    struct init *init = part->init;
+    const struct cluster_share *share = &part->request.share;
+    if (!err)
+        init->ready[init->ready_count++] = (struct group_part){share->topic_id, share->partition};
+    if (--init->pending == 0)
+        broker_call_finish(init->shares->core, &init->call, ERR_OK);
+}
+
+static void local_write(struct init *init, struct init_part *part)
+{
+    const struct cluster_share *share = &part->request.share;
+    if (share->start == NO_START) {
+        local_written(&part->wait, ERR_OK);
+        return;
+    }
+    struct share_group *group = share_coordinator_group(init->shares, init->group_id, true);
+    struct share_cursor *cursor =
+        group ? share_cursor_get(group, &share->topic_id, share->partition) : NULL;
+    if (group)
+        share_coordinator_tidy(group);
+    /* An administrator may have set the start in the meantime. */
+    if (!cursor || cursor->durable.size > 0 || cursor->is_writing) {
+        local_written(&part->wait, cursor ? ERR_OK : ERR_NO_MEMORY);
+        return;
+    }
+    part->wait.done = local_written;
+    share_cursor_reset(cursor, share->start);
+    share_cursor_write(cursor, &part->wait);
+}
+
+static void local_serve(struct core *core, struct broker_call *call)
+{
+    struct init *init = CONTAINER_OF(call, struct init, call);
+    if (!share_coordinator_enter(core, call))
+        return;
+    const struct group_entry *entry = group_coordinator_find(core, init->group_id);
+    /* The offsets of an empty group may be deleted at any time; its next member asks again. */
+    if (init->shares->is_member || !entry || !entry->share || entry->share->members.count == 0) {
+        broker_call_finish(core, call, ERR_OK);
+        return;
+    }
+    for (size_t i = 0; i < init->count; i++)
+        local_write(init, &init->parts[i]);
+}
+
+static void local_done(struct broker_call *call)
+{
+    struct init *init = CONTAINER_OF(call, struct init, call);
+    struct core *core = init->shares->core;
+    init_end(init);
+    broker_release(core);
+}
+
+/* --- the start --- */
+
+static int64_t start_of(const struct group_share *group, const struct group_part *part)
+{
+    return membership_share_has_topic(group, &part->topic) ? 0 : NO_START;
 }
 
 static struct init *init_new(struct shares *shares, struct slice group_id, size_t count)
@@ -81,10 +158,16 @@ static struct init *init_new(struct shares *shares, struct slice group_id, size_
     return init;
 }
 
-enum err share_initialize(struct core *core, struct slice group_id, int32_t epoch,
+enum err share_initialize(struct core *core, const struct group_share *group,
                           const struct group_part *parts, size_t count)
 {
     struct shares *shares = share_coordinator_get(core);
+    struct slice group_id = group->id;
+    bool is_member = broker_cluster_is_on(core), has_start = false;
+    for (size_t i = 0; i < count; i++)
+        has_start = has_start || start_of(group, &parts[i]) != NO_START;
+    if (!is_member && !has_start)
+        return ERR_UNSUPPORTED;
     list_for_each (node, &shares->initializations)
         if (slice_equal(LIST_ENTRY(node, struct init, node)->group_id, group_id))
             return ERR_OK;
@@ -94,15 +177,22 @@ enum err share_initialize(struct core *core, struct slice group_id, int32_t epoc
     for (size_t i = 0; i < count; i++) {
         struct init_part *part = &init->parts[i];
         part->init = init;
-        part->request = (struct share_state_request){.done = part_done,
-                                                     .is_wanted = is_wanted,
-                                                     .share = {.verb = CLUSTER_SHARE_INITIALIZE,
-                                                               .group_id = init->group_id,
-                                                               .topic_id = parts[i].topic,
-                                                               .partition = parts[i].index,
-                                                               .state_epoch = epoch,
-                                                               .start = NO_START}};
-        share_state_request_send(shares, &part->request);
+        part->request =
+            (struct share_state_request){.done = part_done,
+                                         .is_wanted = is_wanted,
+                                         .share = {.verb = CLUSTER_SHARE_INITIALIZE,
+                                                   .group_id = init->group_id,
+                                                   .topic_id = parts[i].topic,
+                                                   .partition = parts[i].index,
+                                                   .state_epoch = group->epoch,
+                                                   .start = start_of(group, &parts[i])}};
+        if (is_member)
+            share_state_request_send(shares, &part->request);
+    }
+    if (!is_member) {
+        init->call.done = local_done;
+        broker_hold(core);
+        broker_call_to_owner(core, &init->call, local_serve);
     }
     return ERR_OK;
 }
@@ -112,7 +202,7 @@ void share_initialize_close(struct shares *shares)
     struct list *node;
     while ((node = list_first(&shares->initializations))) {
         struct init *init = LIST_ENTRY(node, struct init, node);
-        for (size_t i = 0; i < init->count; i++)
+        for (size_t i = 0; i < init->count && !init->call.done; i++)
             share_state_request_cancel(&init->parts[i].request);
         init_free(init);
     }

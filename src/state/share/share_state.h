@@ -215,9 +215,9 @@ void share_state_request_send(struct shares *shares, struct share_state_request 
 /* Call after the reactor has stopped. */
 void share_state_request_cancel(struct share_state_request *request);
 
-/* --- initialize.c: for groups that this node coordinates in a cluster --- */
+/* --- initialize.c: for groups that this node coordinates --- */
 /* Implements group_above.begin. */
-enum err share_initialize(struct core *core, struct slice group_id, int32_t epoch,
+enum err share_initialize(struct core *core, const struct group_share *group,
                           const struct group_part *parts, size_t count);
 void share_initialize_close(struct shares *shares);
 
