@@ -282,6 +282,17 @@ class NextGroupsTest(case.ServerCase):
             answer = Member(client, topic, "new", [topic], instance=instance).join()
             self.assertEqual(answer["code"], code)
 
+    def test_another_assignor_of_the_majority_starts_a_rebalance(self):
+        client, topic = self.client(), self.make_topic()
+        epochs = [self.first(Member(client, topic, f"m{i}", [topic], instance=f"i{i}",
+                                    assignor="uniform").join)["epoch"] for i in range(3)]
+        again = []
+        for i in range(3):
+            client.heartbeat(topic, f"m{i}", -2, instance=f"i{i}")
+            again.append(Member(client, topic, f"new{i}", [topic], instance=f"i{i}",
+                                assignor="range").join()["epoch"] - epochs[-1])
+        self.assertEqual(again, [0, 1, 1])
+
     def test_range_cuts_in_order(self):
         client, topic, other = self.client(), self.make_topic(5), self.make_topic(5)
         members = [Member(client, topic, f"m{i}", [topic, other], assignor="range")

@@ -217,6 +217,67 @@ class StreamsTest(case.ServerCase):
         member, = self.described()["members"]
         self.assertEqual((member["task_offsets"], member["task_end_offsets"]), (reached, ends))
 
+    def test_a_repeated_tag_task_offset_or_subtopology_is_refused(self):
+        one = self.member("one")
+        offsets = [{"subtopology_id": sub, "partition": index, "offset": 7}
+                   for sub, index in (("1", 2), ("0", 2), ("1", 0))]
+        tags = [{"key": key, "value": "1"} for key in ("zone", "rack")]
+        for name, items in (("task_offsets", offsets), ("task_end_offsets", offsets),
+                            ("client_tags", tags)):
+            answer = one.ask(0, **{**one.joining(), name: items + items[:1]})
+            self.assertEqual(answer["error_code"], INVALID_REQUEST, name)
+            self.assertIn("duplicate", answer["error_message"])
+        topology = {"subtopologies": [{**sub, "subtopology_id": "0"}
+                                      for sub in one.topology["subtopologies"]]}
+        self.assertEqual(one.ask(0, **{**one.joining(), "topology": topology})["error_code"], 130)
+        one.beat()
+        one.beat(task_offsets=offsets, task_end_offsets=offsets, client_tags=tags)
+
+    def test_tasks_go_to_the_members_that_report_their_state(self):
+        setting = GROUP, self.group, "streams.num.standby.replicas"
+        self.assertEqual(self.client.alter_setting(*setting, "1")[0], 0)
+        states = {"a": {2: 90, 0: 5, 9: 1}, "b": {3: 90, 1: 5}, "c": {0: 80, 3: 5, 1: 70, 2: 6}}
+        source = f"{self.topic}-late"  # nothing is assigned before it exists
+        members = [Member(self, self.group, name, source, task_offsets=[
+            {"subtopology_id": sub, "partition": index, "offset": offset}
+            for index, offset in state.items() for sub in ("1", "unknown")])
+            for name, state in states.items()]
+        for member in members:
+            member.beat()
+        self.make_topic(name=source, partitions=4)
+        case.eventually(lambda: members[0].beat() and members[0].tasks, DEADLINE_S)
+        self.assertEqual({each["member_id"]: [ids(each["target_assignment"][role]).get("1")
+                                              for role in ("active_tasks", "standby_tasks")]
+                          for each in self.described()["members"]},
+                         {"a": [[2], [0]], "b": [[3], [1]], "c": [[0, 1], [2, 3]]})
+
+    def test_an_endpoint_lists_only_topics_of_which_it_has_partitions(self):
+        small = self.make_topic(partitions=1)
+        members = [self.member(name, user_endpoint={"host": name, "port": 1}) for name in "ab"]
+        for member in members:
+            member.topology = {"subtopologies": [
+                {"subtopology_id": "0", "source_topics": [self.topic, small]}]}
+            member.beat()
+        members[0].until({"0": [0, 1]})
+        members[0].beat()
+        members[1].until({"0": [2, 3]})
+        endpoints = members[1].beat(endpoint_information_epoch=0)["partitions_by_user_endpoint"]
+        self.assertEqual([{part["topic"]: part["partitions"] for part in each["active_partitions"]}
+                          for each in endpoints],
+                         [{self.topic: [0, 1], small: [0]}, {self.topic: [2, 3]}])
+
+    def test_an_empty_group_of_any_kind_has_no_pending_assignment(self):
+        reading = {"subscribed_topic_names": [self.topic]}
+        for kind, fields in (
+                ("Streams", self.member("one").joining()), ("Share", reading),
+                ("Consumer", {**reading, "rebalance_timeout_ms": 60000, "topic_partitions": []})):
+            sender = {"group_id": self.group + kind, "member_id": "one"}
+            self.client.ask(f"{kind}GroupHeartbeat", member_epoch=0, **sender, **fields)
+            self.client.ask(f"{kind}GroupHeartbeat", member_epoch=-1, **sender)
+            group, = self.client.ask(f"{kind}GroupDescribe", group_ids=[self.group + kind])["groups"]
+            self.assertEqual((group["group_state"], group["assignment_epoch"]),
+                             ("Empty", group["group_epoch"]), kind)
+
     def test_a_member_is_told_which_tags_it_lacks(self):
         setting = GROUP, self.group, "streams.rack.aware.assignment.tags"
         one = self.member("one", client_tags=[{"key": "rack", "value": "1"}])

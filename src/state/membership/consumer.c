@@ -167,6 +167,11 @@ void membership_consumer_bump(struct group_consumer *group)
     group->hash = hash;
     group->epoch++;
     membership_consumer_record_epoch(group);
+    if (group->members.count > 0)
+        return;
+    group->assignment_epoch = group->epoch;
+    group->target_ms = CONSUMER_NEVER_MS; /* the next member gets its partitions at once */
+    membership_record_target_epoch(&group->writer, group->epoch);
 }
 
 void membership_consumer_fence(struct group_consumer *group, struct consumer_member *member)
@@ -227,12 +232,26 @@ static enum err member_replace(struct group_consumer *group, struct consumer_mem
 
 /* --- what a member says of itself --- */
 
+/* Sets *out_bump if the member's choice gives the group another assignor. */
+static enum err assignor_update(struct group_consumer *group, struct consumer_member *member,
+                                struct slice name, bool *changed, bool *out_bump)
+{
+    bool is_other = !*out_bump && name.data && !slice_equal(member->assignor, name);
+    const char *before = is_other ? membership_consumer_target_assignor(group) : NULL;
+    enum err err =
+        membership_parts_text_update(group->env->budget, &member->assignor, name, changed);
+    if (before && strcmp(before, membership_consumer_target_assignor(group)) != 0)
+        *out_bump = true;
+    return err;
+}
+
 /* *out_bump: what it reads has changed. */
 static enum err member_update(struct group_consumer *group, struct consumer_member *member,
                               const struct group_beat *beat, bool *out_bump)
 {
     bool is_new = !member->client_id.data;
     bool changed = member->is_classic || is_new;
+    bool is_bumped = is_new;
     bool topics_changed = false;
     bool regex_changed = false;
     enum err err =
@@ -244,8 +263,7 @@ static enum err member_update(struct group_consumer *group, struct consumer_memb
         err = membership_parts_text_update(group->env->budget, &member->client_host,
                                            beat->client_host, &changed);
     if (!err)
-        err = membership_parts_text_update(group->env->budget, &member->assignor, beat->assignor,
-                                           &changed);
+        err = assignor_update(group, member, beat->assignor, &changed, &is_bumped);
     if (!err && beat->has_topics)
         err = membership_topics_put(&group->lists, &member->topics, beat->topics, beat->topic_count,
                                     &topics_changed);
@@ -265,7 +283,7 @@ static enum err member_update(struct group_consumer *group, struct consumer_memb
     member->join_deadline_ms = CONSUMER_NEVER_MS;
     member->sync_deadline_ms = CONSUMER_NEVER_MS;
     membership_parts_text_free(group->env->budget, &member->protocols);
-    *out_bump = is_new || topics_changed || regex_changed;
+    *out_bump = is_bumped || topics_changed || regex_changed;
     if (changed || *out_bump)
         membership_consumer_record_member(group, member);
     return ERR_OK;

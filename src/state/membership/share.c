@@ -238,6 +238,11 @@ static enum err bump(struct group_share *group)
     enum err err = membership_share_target_hash(group, &group->hash);
     group->epoch++;
     membership_share_record_epoch(group);
+    if (group->members.count > 0)
+        return err;
+    group->assignment_epoch = group->epoch;
+    group->target_ms = CONSUMER_NEVER_MS; /* the next member gets its partitions at once */
+    membership_record_target_epoch(&group->writer, group->epoch);
     return err;
 }
 

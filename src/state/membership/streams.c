@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "state/membership/streams.h"
 
-#include "lib/base/text_setting.h"
 #include "lib/record/form.h"
 
 /* The arguments of "%.*s" for an id in a message. */
@@ -63,71 +62,7 @@ void membership_streams_deinit(struct group_streams *group)
     codec_output_deinit(&group->writer.scratch);
 }
 
-/* --- request validation --- */
-
-static const char *join_error(const struct streams_heartbeat *beat)
-{
-    static const char *const errors[STREAMS_ROLES] = {
-        "ActiveTasks must be empty when (re-)joining.",
-        "StandbyTasks must be empty when (re-)joining.",
-        "WarmupTasks must be empty when (re-)joining."};
-    if (beat->rebalance_timeout_ms == -1)
-        return "RebalanceTimeoutMs must be provided in first request.";
-    for (unsigned role = 0; role < STREAMS_ROLES; role++)
-        if (!beat->owned[role].items || beat->owned[role].count > 0)
-            return errors[role];
-    return beat->topology ? NULL : "Topology must be non-null when (re-)joining.";
-}
-
-static const char *heartbeat_error(const struct streams_heartbeat *beat)
-{
-    const struct streams_parts_list *owned = beat->owned;
-    if (beat->has_regex)
-        return "Regular expressions for source topics are not supported yet.";
-    if (beat->member_id.size == 0)
-        return "MemberId can't be empty.";
-    if (beat->group_id.size == 0)
-        return "GroupId can't be empty.";
-    if (beat->instance_id.data && text_setting_trim(beat->instance_id).size == 0)
-        return "InstanceId can't be empty.";
-    if (beat->rack_id.data && beat->rack_id.size == 0)
-        return "RackId can't be empty.";
-    if (beat->member_epoch == STREAMS_EPOCH_LEAVE_STATIC && !beat->instance_id.data)
-        return "InstanceId can't be null.";
-    if (!owned[0].items != !owned[1].items || !owned[0].items != !owned[2].items)
-        return "If one task-type is non-null, all must be non-null.";
-    if (beat->member_epoch != 0 && beat->topology)
-        return "Topology can only be provided when (re-)joining.";
-    return beat->member_epoch == 0 ? join_error(beat) : NULL;
-}
-
-enum err membership_streams_check(struct streams_heartbeat *beat)
-{
-    struct diag *diag = &beat->call.diag;
-    const char *error = heartbeat_error(beat);
-    if (error || beat->member_epoch < STREAMS_EPOCH_LEAVE_STATIC) {
-        diag_set(diag, "MemberEpoch is %d, but must be greater than or equal to -2.",
-                 beat->member_epoch);
-        if (error)
-            diag_set(diag, "%s", error);
-        return ERR_INVALID;
-    }
-    for (size_t s = 0; beat->topology && s < beat->topology->count; s++) {
-        const struct streams_subtopology *sub = &beat->topology->items[s];
-        for (size_t i = 0; i < sub->changelog_count; i++) {
-            const struct streams_topic *topic = &sub->changelogs[i];
-            if (topic->partition_count == 0)
-                continue;
-            diag_set(diag,
-                     "Changelog topic %.*s must have an undefined partition count, but it is set "
-                     "to %d.",
-                     (int)MIN(topic->name.size, (size_t)250), (const char *)topic->name.data,
-                     topic->partition_count);
-            return ERR_TOPOLOGY;
-        }
-    }
-    return ERR_OK;
-}
+/* --- the sender --- */
 
 static enum err member_unknown(const struct group_streams *group, struct streams_heartbeat *beat)
 {
@@ -225,6 +160,11 @@ static void group_bump(struct group_streams *group, bool is_bumped)
     group->standby_count = group->config.standby_count;
     group->epoch++;
     membership_streams_record_epoch(group);
+    if (group->members.count > 0)
+        return;
+    group->assignment_epoch = group->epoch;
+    group->target_ms = CONSUMER_NEVER_MS; /* only the initial delay applies to the next member */
+    membership_record_target_epoch(&group->writer, group->epoch);
 }
 
 static void member_drop(struct group_streams *group, struct group_streams_member *member)

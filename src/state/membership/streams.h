@@ -99,12 +99,15 @@ struct group_streams {
     struct record_writer writer;
 };
 
+/* --- streams_check.c --- */
+/* Sorts the tags and the task offsets, and checks the fields against each other; ERR_INVALID or
+ * ERR_TOPOLOGY with a message. */
+NODISCARD enum err membership_streams_check(struct streams_heartbeat *beat);
+
 /* --- streams.c --- */
 void membership_streams_init(struct group_streams *group, struct consumer_env *env, struct slice id,
                              void *owner);
 void membership_streams_deinit(struct group_streams *group);
-/* Checks the fields against each other; ERR_INVALID or ERR_TOPOLOGY with a message. */
-NODISCARD enum err membership_streams_check(struct streams_heartbeat *beat);
 /* Applies a heartbeat. Errors: INVALID, TOPOLOGY, MEMBER_UNKNOWN, EPOCH_FENCED, FENCED,
  * INSTANCE_HELD and GROUP_FULL, each with a message; NO_MEMORY. */
 NODISCARD enum err membership_streams_heartbeat(struct group_streams *group,

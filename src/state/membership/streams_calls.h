@@ -129,7 +129,7 @@ struct streams_heartbeat {
     struct streams_offsets offsets[STREAMS_OFFSET_KINDS];
     struct streams_parts_list owned[STREAMS_ROLES];
     struct streams_endpoint endpoint;
-    const struct streams_pair *tags; /* NULL: unchanged */
+    struct streams_pair *tags; /* NULL: unchanged */
     size_t tag_count;
     bool shuts_down;                    /* requests a shutdown of the whole application */
     const struct broker_caller *caller; /* the identity used to create topics */

@@ -282,14 +282,6 @@ static void epochs_walk(struct group_streams *group, const struct group_part *ta
     }
 }
 
-static size_t subtopology_find(const struct group_streams *group, struct slice id)
-{
-    size_t at = 0;
-    while (at < group->topology.count && !slice_equal(group->topology.items[at].id, id))
-        at++;
-    return at;
-}
-
 /* Reads the tasks of all roles. Depending on walk, it counts them, stores them in out, or restores
  * their epochs. */
 static size_t tasks_walk(struct form_in *r, struct group_streams *group, enum walk walk,
@@ -299,7 +291,8 @@ static size_t tasks_walk(struct form_in *r, struct group_streams *group, enum wa
     for (unsigned role = 0; role < STREAMS_ROLES; role++) {
         size_t items = form_take_count(r, 3);
         for (size_t i = 0; i < items && !r->err; i++) {
-            size_t subtopology = subtopology_find(group, form_take_text(r, false));
+            size_t subtopology =
+                membership_streams_topology_find(&group->topology, form_take_text(r, false));
             size_t count = form_take_count(r, 4), first = out->count;
             if (!r->err && subtopology == group->topology.count)
                 r->err = ERR_CORRUPT;

@@ -3,10 +3,12 @@
 //
 // Each process gets active tasks in proportion to its threads, spread evenly over them. In order of
 // preference, a task stays with its member, stays in its process, goes to a member that had it as a
-// standby task, or goes to the next process round-robin. Standby tasks go to processes that do not
-// run the task, preferably to a process that had its state before.
+// standby task, goes to the member that reports the most state for it, or goes to the next process
+// round-robin. Standby tasks go to processes that do not run the task, preferably to a process that
+// had its state before.
 #include <stdlib.h>
 
+#include "lib/record/form.h"
 #include "state/membership/streams.h"
 
 #define NO_MEMBER UINT32_MAX
@@ -34,16 +36,26 @@ struct assign_task {
     uint32_t number; /* tasks are numbered in subtopology order */
 };
 
+/* State of a task that a member has reported, for example from its disk after a restart. */
+struct assign_state {
+    int64_t offset;
+    uint32_t number;
+    uint32_t assignee;
+    bool has_standbys;
+};
+
 struct assign {
     struct group_streams *group;
     size_t *firsts; /* first task number of each subtopology, then the total */
     size_t task_count;
-    size_t row_count;           /* 1 (active) plus the number of standby replicas */
-    struct assignee *assignees; /* sorted by process, then by join order */
-    struct process *processes;  /* capacity: one per member */
-    struct assign_task *tasks;  /* sorted by partition, to spread each subtopology */
-    uint32_t *before;           /* by task: previous active owner, or NO_MEMBER */
-    uint32_t *rows;             /* by row and task: new owner, or NO_MEMBER */
+    size_t row_count;            /* 1 (active) plus the number of standby replicas */
+    struct assignee *assignees;  /* sorted by process, then by join order */
+    struct process *processes;   /* capacity: one per member */
+    struct assign_task *tasks;   /* sorted by partition, to spread each subtopology */
+    uint32_t *before;            /* by task: previous active owner, or NO_MEMBER */
+    uint32_t *rows;              /* by row and task: new owner, or NO_MEMBER */
+    struct assign_state *states; /* the highest offset first */
+    size_t state_count;
     size_t assignee_count;
     size_t process_count;
     size_t turn; /* next process in the round-robin */
@@ -122,6 +134,46 @@ static void before_find(struct assign *a)
     }
 }
 
+/* Returns the number of reported task offsets, and leaves the reader at the first. */
+static size_t offsets_open(const struct group_streams_member *member, struct form_in *out)
+{
+    *out = (struct form_in){.rest = member->offsets[STREAMS_REACHED]};
+    size_t count = out->rest.data ? form_take_varint(out) : 0;
+    return MIN(count, STREAMS_TASKS_MAX);
+}
+
+static int state_order(const void *a, const void *b)
+{
+    const struct assign_state *x = a, *y = b;
+    if (x->offset != y->offset)
+        return x->offset > y->offset ? -1 : 1;
+    return x->assignee != y->assignee ? (x->assignee > y->assignee) - (x->assignee < y->assignee)
+                                      : (x->number > y->number) - (x->number < y->number);
+}
+
+static void states_find(struct assign *a)
+{
+    const struct streams_topology *topology = &a->group->topology;
+    for (size_t i = 0; i < a->assignee_count; i++) {
+        struct form_in r;
+        size_t s = topology->count;
+        for (size_t left = offsets_open(a->assignees[i].member, &r); left > 0; left--) {
+            struct slice id = form_take_text(&r, false);
+            size_t partition = (uint32_t)form_take_i32(&r);
+            int64_t offset = form_take_i64(&r);
+            if (s == topology->count || !slice_equal(topology->items[s].id, id))
+                s = membership_streams_topology_find(topology, id);
+            if (s < topology->count && partition < a->firsts[s + 1] - a->firsts[s])
+                a->states[a->state_count++] =
+                    (struct assign_state){offset, (uint32_t)(a->firsts[s] + partition), (uint32_t)i,
+                                          topology->items[s].changelog_count > 0};
+        }
+        CHECK(!r.err);
+    }
+    if (a->state_count > 1)
+        qsort(a->states, a->state_count, sizeof(*a->states), state_order);
+}
+
 /* Quotas are proportional to the thread count. The remainder goes first to processes that had more
  * tasks before. */
 static void quotas_set(struct assign *a)
@@ -195,23 +247,31 @@ static void active_keep(struct assign *a)
     }
 }
 
-/* Assigns active tasks to the members that had them as standby tasks. */
+/* Gives a free task to the member or to another one of its process, if either has room. */
+static void active_offer(struct assign *a, uint32_t number, uint32_t assignee)
+{
+    if (a->rows[number] != NO_MEMBER)
+        return;
+    if (!has_room(a, &a->assignees[assignee]))
+        assignee = process_pick(a, a->assignees[assignee].process);
+    if (assignee != NO_MEMBER)
+        active_give(a, number, assignee);
+}
+
+/* Assigns active tasks to the members that had them as standby tasks, or report their state. */
 static void active_follow(struct assign *a)
 {
     for (size_t i = 0; i < a->assignee_count; i++) {
         const struct group_parts *target = &a->assignees[i].member->target;
         for (size_t j = 0; j < target->count; j++) {
             uint32_t number = task_number(a, &target->items[j]);
-            if (membership_streams_task_role(&target->items[j]) == STREAMS_ACTIVE ||
-                number == NO_MEMBER || a->rows[number] != NO_MEMBER)
-                continue;
-            uint32_t assignee = has_room(a, &a->assignees[i])
-                                    ? (uint32_t)i
-                                    : process_pick(a, a->assignees[i].process);
-            if (assignee != NO_MEMBER)
-                active_give(a, number, assignee);
+            if (membership_streams_task_role(&target->items[j]) != STREAMS_ACTIVE &&
+                number != NO_MEMBER)
+                active_offer(a, number, (uint32_t)i);
         }
     }
+    for (size_t i = 0; i < a->state_count; i++)
+        active_offer(a, a->states[i].number, a->states[i].assignee);
 }
 
 static void active_spread(struct assign *a)
@@ -253,7 +313,7 @@ static void standby_give(struct assign *a, uint32_t number, uint32_t assignee)
     a->assignees[assignee].load++;
 }
 
-/* Prefers members that had the task in any role, because they have its state. */
+/* Prefers members that had the task in any role, or report its state. */
 static void standbys_keep(struct assign *a, size_t load_max)
 {
     for (unsigned role = 0; role < STREAMS_ROLES; role++)
@@ -268,6 +328,9 @@ static void standbys_keep(struct assign *a, size_t load_max)
                     standby_give(a, number, (uint32_t)i);
             }
         }
+    for (size_t i = 0; i < a->state_count; i++)
+        if (a->states[i].has_standbys && a->assignees[a->states[i].assignee].load < load_max)
+            standby_give(a, a->states[i].number, a->states[i].assignee);
 }
 
 /* Picks the next process with spare capacity, round-robin, or else the least loaded member. */
@@ -367,7 +430,11 @@ static size_t place(size_t *size, size_t count, size_t item_size)
 static enum err tasks_assign(struct assign *a, size_t members)
 {
     struct budget *budget = a->group->env->budget;
-    size_t size = 0, tasks = a->task_count;
+    size_t size = 0, tasks = a->task_count, reported = 0;
+    struct form_in unused;
+    list_for_each (node, &a->group->order)
+        reported += offsets_open(LIST_ENTRY(node, struct group_streams_member, node), &unused);
+    size_t states = place(&size, reported, sizeof(*a->states));
     size_t assignees = place(&size, members, sizeof(*a->assignees));
     size_t processes = place(&size, members, sizeof(*a->processes));
     size_t order = place(&size, tasks, sizeof(*a->tasks));
@@ -381,9 +448,11 @@ static enum err tasks_assign(struct assign *a, size_t members)
     a->tasks = (void *)(block + order);
     a->before = (void *)(block + before);
     a->rows = (void *)(block + rows);
+    a->states = (void *)(block + states);
     assignees_init(a);
     tasks_init(a);
     before_find(a);
+    states_find(a);
     quotas_set(a);
     active_keep(a);
     active_follow(a);

@@ -74,6 +74,14 @@ static size_t topic_count(const struct streams_topology *topology)
     return count;
 }
 
+static bool has_id_twice(const struct streams_topology *topology)
+{
+    for (size_t i = 0; i < topology->count; i++)
+        if (membership_streams_topology_find(topology, topology->items[i].id) < i)
+            return true;
+    return false;
+}
+
 enum err membership_streams_topology_write(const struct streams_topology *topology,
                                            struct codec_output *out, struct diag *diag)
 {
@@ -81,6 +89,10 @@ enum err membership_streams_topology_write(const struct streams_topology *topolo
     if (topology->count > STREAMS_SUBTOPOLOGIES_MAX || topic_count(topology) > STREAMS_TOPICS_MAX) {
         diag_set(diag, "A topology may have at most %d subtopologies and %d topics.",
                  STREAMS_SUBTOPOLOGIES_MAX, STREAMS_TOPICS_MAX);
+        return ERR_TOPOLOGY;
+    }
+    if (has_id_twice(topology)) {
+        diag_set(diag, "Two subtopologies have the same id.");
         return ERR_TOPOLOGY;
     }
     struct form_out w = {.out = out};
@@ -190,4 +202,12 @@ enum err membership_streams_topology_read(struct slice bytes, struct arena *aren
     if (!r.in.err)
         *out = topology;
     return r.in.err;
+}
+
+size_t membership_streams_topology_find(const struct streams_topology *topology, struct slice id)
+{
+    size_t at = 0;
+    while (at < topology->count && !slice_equal(topology->items[at].id, id))
+        at++;
+    return at;
 }

@@ -43,3 +43,5 @@ NODISCARD enum err membership_streams_topology_plan(struct consumer_env *env,
                                                     const struct streams_topology *topology,
                                                     struct streams_plan *out, struct diag *diag);
 void membership_streams_topology_plan_free(struct budget *budget, struct streams_plan *plan);
+/* Returns the index of a subtopology, or the number of subtopologies if there is none. */
+size_t membership_streams_topology_find(const struct streams_topology *topology, struct slice id);

@@ -40,12 +40,13 @@ bool membership_streams_view_tasks(const struct group_streams *group,
 
 /* --- endpoints --- */
 
-/* Adds the partitions of one topic that the tasks read, limited to its partition count. */
+/* Adds the partitions of one topic that the sorted tasks read, if there are any. */
 static bool topic_add(const struct group_streams *group, struct arena *arena, struct slice name,
                       const struct group_parts *tasks, struct streams_parts_list *out)
 {
     struct consumer_topic topic;
-    if (!group->env->topic_named(group->env, name, &topic))
+    if (!group->env->topic_named(group->env, name, &topic) ||
+        (uint32_t)tasks->items[0].index >= topic.partition_count)
         return true;
     struct streams_parts *parts = &out->items[out->count++];
     parts->name = arena_copy(arena, name);
