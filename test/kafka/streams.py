@@ -274,7 +274,8 @@ class StreamsTest(case.ServerCase):
             sender = {"group_id": self.group + kind, "member_id": "one"}
             self.client.ask(f"{kind}GroupHeartbeat", member_epoch=0, **sender, **fields)
             self.client.ask(f"{kind}GroupHeartbeat", member_epoch=-1, **sender)
-            group, = self.client.ask(f"{kind}GroupDescribe", group_ids=[self.group + kind])["groups"]
+            group, = self.client.ask(f"{kind}GroupDescribe",
+                                     group_ids=[self.group + kind])["groups"]
             self.assertEqual((group["group_state"], group["assignment_epoch"]),
                              ("Empty", group["group_epoch"]), kind)
 

@@ -54,7 +54,7 @@ static int offset_order(const void *left, const void *right)
     return order ? order : (a->partition > b->partition) - (a->partition < b->partition);
 }
 
-/* Sorts the items. Returns one that occurs twice, or NULL. */
+/* Sorts the items. Returns an item that occurs twice, or NULL. */
 static const void *duplicate_find(void *items, size_t count, size_t size,
                                   int (*order)(const void *, const void *))
 {

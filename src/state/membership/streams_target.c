@@ -247,7 +247,7 @@ static void active_keep(struct assign *a)
     }
 }
 
-/* Gives a free task to the member or to another one of its process, if either has room. */
+/* Gives a free task to the member if it has room, or else to a member of the same process. */
 static void active_offer(struct assign *a, uint32_t number, uint32_t assignee)
 {
     if (a->rows[number] != NO_MEMBER)

@@ -114,7 +114,7 @@ static void local_serve(struct core *core, struct broker_call *call)
         return;
     const struct group_entry *entry = group_coordinator_find(core, init->group_id);
     /* The offsets of an empty group may be deleted at any time; its next member asks again. */
-    if (init->shares->is_member || !entry || !entry->share || entry->share->members.count == 0) {
+    if (!entry || !entry->share || entry->share->members.count == 0) {
         broker_call_finish(core, call, ERR_OK);
         return;
     }
