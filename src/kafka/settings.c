@@ -69,11 +69,13 @@ static void changes_check(struct kafka_settings_resource *one)
     for (size_t i = 0; i < one->alter.change_count && !one->code; i++) {
         const struct broker_setting_change *change = &one->alter.changes[i];
         void *before = NULL;
-        if (change->op != BROKER_SETTING_DELETE && !change->value.data)
-            kafka_settings_refuse(one, KAFKA_INVALID_REQUEST,
-                                  "Null value not supported for this operation");
-        else if (!map_put(&seen, change->name, &seen, &before) || before)
+        if (change->op != BROKER_SETTING_DELETE && !change->value.data) {
+            diag_set(&one->alter.call.diag, "Null value not supported for : %.*s",
+                     (int)MIN(change->name.size, (size_t)100), (const char *)change->name.data);
+            kafka_settings_refuse(one, KAFKA_INVALID_REQUEST, one->alter.call.diag.text);
+        } else if (!map_put(&seen, change->name, &seen, &before) || before) {
             kafka_settings_refuse(one, KAFKA_INVALID_REQUEST, "Error due to duplicate config keys");
+        }
     }
     map_deinit(&seen);
 }

@@ -127,6 +127,8 @@ class GroupSettingsTest(case.ServerCase):
             self.assertEqual(self.put(group, key, value), INVALID_CONFIG, key)
         self.assertEqual(self.put("", "consumer.session.timeout.ms", "1000"), INVALID_REQUEST)
         self.assertEqual(self.described(""), INVALID_REQUEST)
+        self.assertEqual(self.client.alter_setting(GROUP, group, "share.isolation.level", None),
+                         (INVALID_REQUEST, "Null value not supported for : share.isolation.level"))
         self.assertEqual(self.put(group, "no.such", None, DELETE), NONE)
         self.assertEqual(self.listed(), [name for name in self.listed() if name != group])
 
