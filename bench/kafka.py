@@ -55,8 +55,8 @@ def kafka(bench, settings, fresh=True, **ready):
     file = bench.folder / "kafka.properties"
     if fresh:
         data = bench.fresh_data()
-        file.write_text(settings + SETTINGS.format(port=bench.port, data=data,
-                                                   controller=bench.nats_port))
+        file.write_text(SETTINGS.format(port=bench.port, data=data, controller=bench.nats_port)
+                        + settings)
         bench.run_tool(["java", "-cp", jars, "kafka.tools.StorageTool", "format", "--cluster-id",
                         "4L6g3nShT-eMCtK--X86sw", "--config", file])
     return bench.start([*JAVA, "-cp", jars, "kafka.Kafka", file], pinned=False, wait_s=120,

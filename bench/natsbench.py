@@ -17,6 +17,7 @@ import subprocess
 import time
 from typing import Any
 
+import disturbed
 import jetstream
 import nats
 import usage
@@ -377,6 +378,10 @@ ROWS = {
     "natsbench-async-subjects": ("js pub async, 100,000 subjects", Publish(
         f"{ASYNC} --multisubject --multisubjectmax {SUBJECTS}", 500_000, SUBJECTS)),
     "natsbench-async-dedup": ("js pub async --dedup", Publish(f"{ASYNC} --dedup", 500_000)),
+    "natsbench-async-slow-sync": ("js pub async, sync of 1 ms",
+                                  disturbed.SlowSync(Publish(ASYNC, 500_000))),
+    "natsbench-async-neighbour": ("js pub async, busy neighbour",
+                                  disturbed.Neighbour(Publish(ASYNC, 500_000))),
     "natsbench-sync-1": ("js pub sync, 1 client", Publish(SYNC, 10_000, has_sync=True)),
     "natsbench-sync-32": ("js pub sync, 32 clients", Publish(f"{SYNC} --clients 32", 100_000)),
     "natsbench-sync-1-unsynced": ("js pub sync, 1 client, persist_mode async",

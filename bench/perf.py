@@ -1,9 +1,10 @@
 """Benchmarks driven by ProducerPerformance and ConsumerPerformance, on one node and on three."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# The three loads of a row run in order on the same brokers, each after its own warm-up. Every round
+# The loads of a row run in order on the same brokers, each after its own warm-up. Every round
 # starts the tool again, so the rate that it reports includes the warm-up of the client's JVM. CPU
 # is that of the brokers, from the tool's start to its exit, without their JIT compilers.
+import concurrent.futures
 import functools
 import re
 import subprocess
@@ -14,13 +15,18 @@ from collections.abc import Sequence
 from typing import Any
 
 import cluster
+import disturbed
 import kafka
 import usage
 import warm
 
+Load = Callable[[], warm.Measurement]
+
 TIMEOUT_S = 600
 READY_S = 120
 RECORD_BYTES = 100
+TRANSACTION_RECORDS = 1000
+TOOLS = "org.apache.kafka.tools"
 WARM_LIMITS = 4  # the warm-ups of a row together may take this many times --warm-limit
 METRICS = (("records_s", "records/s", 0), ("cpu_s_m", "CPU us/record", 3), usage.OWN_CPU,
            *usage.MEMORY)
@@ -38,6 +44,8 @@ class Brokers:
         self.client = cluster.Cluster.client()
         self.contacts = {"bootstrap.servers": self.address, "log_level": 0}
         self.group_count = 0
+        self.connection = f"--bootstrap-server {self.address}"  # the tools' options
+        self.payload, self.record_bytes = f"--record-size {RECORD_BYTES}", RECORD_BYTES
 
     def create(self, topic: str, partitions: int) -> None:
         """Creates a topic with a replica on each broker, and waits until all are in sync."""
@@ -73,46 +81,87 @@ class Brokers:
     def meter(self) -> usage.Meter:
         return usage.Meter(self.side, self.servers, self.controllers)
 
-    def run(self, tool: str, arguments: str) -> tuple[str, usage.Meter]:
-        """Returns the tool's output, and what the brokers used meanwhile."""
-        command = [*JAVA, "-cp", f"{kafka.jars_path(self.bench.arguments.build)}/*",
-                   f"org.apache.kafka.tools.{tool}", "--bootstrap-server", self.address,
-                   *arguments.split()]
+    def run(self, tool: str, *each_arguments: str) -> tuple[list[str], usage.Meter]:
+        """Runs a process of the tool for each list of arguments, all at once. Returns their output,
+        and what the brokers used meanwhile."""
+        def run_one(arguments: str) -> str:
+            command = [*JAVA, "-cp", f"{kafka.jars_path(self.bench.arguments.build)}/*", tool,
+                       *self.connection.split(), *arguments.split()]
+            try:
+                done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S,
+                                      check=False)
+            except subprocess.TimeoutExpired as error:
+                raise self.bench.failed(f"{tool} timed out") from error
+            if done.returncode != 0:
+                raise self.bench.failed(f"{tool}: {(done.stdout + done.stderr).strip()[-300:]}")
+            return done.stdout
+
         meter = self.meter()
-        try:
-            done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S,
-                                  check=False)
-        except subprocess.TimeoutExpired as error:
-            raise self.bench.failed(f"{tool} timed out") from error
-        if done.returncode != 0:
-            raise self.bench.failed(f"{tool}: {(done.stdout + done.stderr).strip()[-300:]}")
-        return done.stdout, meter.stop()
+        with concurrent.futures.ThreadPoolExecutor(len(each_arguments)) as pool:
+            outputs = list(pool.map(run_one, each_arguments))
+        return outputs, meter.stop()
+
+    def new_group(self) -> str:
+        self.group_count += 1
+        return f"bench-{self.group_count}"
 
     def produce(self, topic: str, partitions: int, count: int,
                 properties: str = "") -> warm.Measurement:
         """The high watermarks must advance by exactly `count`."""
         before = self.stored(topic, partitions)
-        out, meter = self.run("ProducerPerformance", f"--topic {topic} --num-records {count} "
-                              f"--record-size {RECORD_BYTES} --throughput -1 "
-                              f"--command-property acks=all {properties}")
+        (out,), meter = self.run(f"{TOOLS}.ProducerPerformance",
+                                 f"--topic {topic} --num-records {count} {self.payload} "
+                                 f"--throughput -1 --command-property acks=all {properties}")
         total = re.search(rf"^{count} records sent, ([\d.]+) records/sec.*99\.9th", out, re.M)
         stored = self.stored(topic, partitions) - before
         if not total or stored != count:
             raise self.bench.failed(f"{stored} of {count} records were stored: {out[-300:]}")
         return {"records_s": float(total[1]), **meter.figures(count)}
 
-    def consume(self, topic: str, count: int, options: str = "") -> warm.Measurement:
-        """A new group must receive `count` records. The rate excludes the time to join it."""
-        self.group_count += 1
-        out, meter = self.run("ConsumerPerformance", f"--topic {topic} --num-records {count} "
-                              f"--group bench-{self.group_count} --timeout 60000 {options}")
-        lines = [line.split(", ") for line in out.splitlines() if line.count(", ") > 5]
-        found = dict(zip(*lines)) if len(lines) == 2 else {}
-        received = int(found.get("data.consumed.in.nMsg", 0))
-        size = float(found.get("data.consumed.in.MB", 0)) * kafka.MIB
-        if received < count or abs(size - received * RECORD_BYTES) > kafka.KIB:
-            raise self.bench.failed(f"{received} of {count} records were received: {out[-300:]}")
-        return {"records_s": float(found["fetch.nMsg.sec"]), **meter.figures(received)}
+    def consume(self, topic: str, count: int, options: str = "",
+                group_count: int = 1) -> warm.Measurement:
+        """Each new group must receive `count` records. The rate is the sum of theirs, without the
+        time to join."""
+        outputs, meter = self.run(f"{TOOLS}.ConsumerPerformance", *(
+            f"--topic {topic} --num-records {count} --group {self.new_group()} --timeout 60000 "
+            f"{options}" for _ in range(group_count)))
+        total, rate = 0, 0.0
+        for out in outputs:
+            lines = [line.split(", ") for line in out.splitlines() if line.count(", ") > 5]
+            found = dict(zip(*lines)) if len(lines) == 2 else {}
+            received = int(found.get("data.consumed.in.nMsg", 0))
+            size = float(found.get("data.consumed.in.MB", 0)) * kafka.MIB
+            if received < count or abs(size - received * self.record_bytes) > kafka.KIB:
+                raise self.bench.failed(f"{received} of {count} records arrived: {out[-300:]}")
+            total, rate = total + received, rate + float(found["fetch.nMsg.sec"])
+        return {"records_s": rate, **meter.figures(total)}
+
+    def copy(self, source: str, target: str, count: int) -> warm.Measurement:
+        """Copies records and their offsets in transactions. The target must grow by the records and
+        a marker for each transaction. The rate includes the start of the tool."""
+        before, began_s, group = self.stored(target, 1), time.monotonic(), self.new_group()
+        (out,), meter = self.run(
+            f"{TOOLS}.TransactionalMessageCopier",
+            f"--input-topic {source} --input-partition 0 --output-topic {target} "
+            f"--consumer-group {group} --transactional-id {group} --max-messages {count} "
+            f"--transaction-size {TRANSACTION_RECORDS}")
+        took_s, stored = time.monotonic() - began_s, self.stored(target, 1) - before
+        if stored <= count:
+            raise self.bench.failed(f"{stored} of {count} records were copied: {out[-300:]}")
+        return {"records_s": count / took_s, **meter.figures(count)}
+
+    def measure(self, loads: dict[str, Load], primes: dict[str, Load]
+                ) -> dict[str, warm.Measurement]:
+        """Warms up and measures the chosen loads in order. See warm.up() for the primes."""
+        out, bench = {}, self.bench
+        until_s = time.monotonic() + WARM_LIMITS * bench.arguments.warm_limit
+        parts = list(filter(bench.has_part, loads))
+        for index, part in enumerate(parts):
+            print(f"bench: {self.side}: {part}", file=sys.stderr)
+            facts = warm.up(bench, self.side, self.servers, loads[part], primes.get(part),
+                            until_s=warm.share_of(until_s, len(parts) - index))
+            out[f"{self.side}/{part}"] = {**loads[part](), **facts}
+        return out
 
 
 def start(bench: Any, side: str, is_cluster: bool) -> Brokers:
@@ -147,9 +196,11 @@ class Perf:
     def __init__(self, is_cluster: bool, count: int) -> None:
         self.is_cluster, self.count = is_cluster, count
 
+    def scaled(self, bench: Any) -> int:
+        return max(round(self.count * bench.arguments.scale), 1000)
+
     def loads(self, bench: Any, side: str) -> dict[str, warm.Measurement]:
-        out = {}
-        count = max(round(self.count * bench.arguments.scale), 1000)
+        count = self.scaled(bench)
         brokers = start(bench, side, self.is_cluster)
         brokers.create("one", 1)
         brokers.create("many", 48)
@@ -159,22 +210,40 @@ class Perf:
         primes = {"produce, 48 partitions": functools.partial(brokers.produce, "many", 48, count,
                                                               "max.request.size=16384"),
                   "consume": functools.partial(brokers.consume, "one", count, "--fetch-size 16384")}
-        until_s = time.monotonic() + WARM_LIMITS * bench.arguments.warm_limit
-        parts = list(filter(bench.has_part, loads))
-        if "consume" in parts and "produce, 1 partition" not in parts:
+        if bench.has_part("consume") and not bench.has_part("produce, 1 partition"):
             brokers.produce("one", 1, 2 * count)
-        for index, part in enumerate(parts):
-            print(f"bench: {side}: {part}", file=sys.stderr)
-            facts = warm.up(bench, side, brokers.servers, loads[part], primes.get(part),
-                            until_s=warm.share_of(until_s, len(parts) - index))
-            out[f"{side}/{part}"] = {**loads[part](), **facts}
-        return out
+        return brokers.measure(loads, primes)
 
     def measure(self, bench: Any) -> dict[str, warm.Measurement]:
         return each_side(bench, self.loads)
 
 
+class Produce(Perf):
+    def loads(self, bench: Any, side: str) -> dict[str, warm.Measurement]:
+        brokers = start(bench, side, self.is_cluster)
+        brokers.create("one", 1)
+        load = functools.partial(brokers.produce, "one", 1, self.scaled(bench))
+        return brokers.measure({"produce, 1 partition": load}, {})
+
+
+class Copy(Perf):
+    def loads(self, bench: Any, side: str) -> dict[str, warm.Measurement]:
+        count = self.scaled(bench)
+        brokers = start(bench, side, self.is_cluster)
+        brokers.create("source", 1)
+        brokers.create("target", 1)
+        brokers.produce("source", 1, count)
+        brokers.connection = f"--broker-list {brokers.address}"
+        load = functools.partial(brokers.copy, "source", "target", count)
+        return brokers.measure({"transactional copy": load}, {})
+
+
 ROWS = {
+    "perf-copy": ("Kafka's tools, 1 node", Copy(False, 1_000_000)),
+    "perf-slow-sync": ("Kafka's tools, sync of 1 ms",
+                       disturbed.SlowSync(Produce(False, 3_000_000))),
+    "perf-neighbour": ("Kafka's tools, busy neighbour",
+                       disturbed.Neighbour(Produce(False, 3_000_000))),
     "perf-1-node": ("Kafka's tools, 1 node", Perf(False, 3_000_000)),
     "perf-3-nodes": ("Kafka's tools, 3 nodes", Perf(True, 2_000_000)),
 }

@@ -110,7 +110,10 @@ def is_loss(pair: Pair, key: str) -> bool:
 def ratio_cell(pair: Pair, key: str) -> str:
     if pair.ratio(key) is None:
         return "-"
-    return f"**{pair.ratio(key):.2f}**" if is_loss(pair, key) else f"{pair.ratio(key):.2f}"
+    ratios = pair.ratios(key)
+    span = f" [{min(ratios):.2f}, {max(ratios):.2f}]" if len(ratios) > 1 else ""
+    mark = "**" if is_loss(pair, key) else ""
+    return f"{mark}{pair.ratio(key):.2f}{mark}{span}"
 
 
 def cells(pair: Pair, key: str) -> list[str]:
@@ -155,7 +158,8 @@ def conditions(runs: Sequence[Run]) -> list[str]:
         warnings = dict.fromkeys(warning for run in own for warning in run["warnings"])
         lines.append(" ".join([
             f"Commit `{commit}`, measured on {own[-1]['date']}: {machine}.",
-            f"Repetitions: {repeats}. Versions: {', '.join(versions) or 'no peers'}.", *warnings]))
+            f"Repetitions: {repeats}. Versions: {', '.join(versions) or 'no peers'}.",
+            *results.steal_notes(own), *warnings]))
     return lines
 
 

@@ -1,5 +1,7 @@
 """Tests the report tool and the warm-up criterion, and that the published figures are current."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
+import io
 import json
 import pathlib
 import re
@@ -13,6 +15,7 @@ from xml.etree import ElementTree
 sys.dont_write_bytecode = True
 import report
 import results
+import rounds
 import warm
 
 METRICS = [["records_s", "messages/s", 0], ["cpu_s_m", "CPU us/message", 2]]
@@ -63,8 +66,8 @@ class ReportTest(unittest.TestCase):
     def test_table_and_chart_show_the_medians(self) -> None:
         self.publish(run_of("natsbench-async", sides(100, 9), sides(500, 2), sides(600, 1)))
         content = self.readme.read_text()
-        self.assertIn(" a <load> | nats-server | 500 | 1,000 | **0.50** | 2.00 | 10.0 | 0.20 |",
-                      content)
+        self.assertIn(" a <load> | nats-server | 500 | 1,000 | **0.50** [0.10, 0.60] | 2.00 | "
+                      "10.0 | 0.20 [0.10, 0.90] |", content)
         self.assertIn("- nats bench a <load>: 0.50 times the rate of nats-server.", content)
         self.assertEqual([content.count(f"{word}\n") for word in ("before", "old", "after")],
                          [2, 0, 2])
@@ -78,6 +81,20 @@ class ReportTest(unittest.TestCase):
         self.assertIn("| nats-server (not stable) |", self.readme.read_text())
         self.assertIn("BUSY", self.readme.read_text())
         self.assertIn("not stable", (self.root / "bench/chart.svg").read_text())
+
+    def test_only_steal_time_discards_a_round(self) -> None:
+        run = run_of("a")
+        row = run["rows"]["a"] = {**run["rows"]["a"], "repetitions": [], "steal": [],
+                                  "discarded": []}
+        rates = iter(range(1, 10))
+        ticks = iter([each for stolen in (6, 5, 30, 20, 10) for each in ((0, 0), (stolen, 100))])
+        with contextlib.redirect_stderr(io.StringIO()):
+            for _ in range(2):
+                rounds.repetition(lambda: sides(next(rates), 1), row, lambda: next(ticks))
+        self.assertEqual([each["leatd"]["records_s"] for each in row["repetitions"]], [2, 5])
+        self.publish(run)
+        self.assertIn("Steal time: at most 10.0%. Discarded rounds: 3 of a.",
+                      self.readme.read_text())
 
     def test_check_finds_an_edit_in_each_file(self) -> None:
         self.publish(run_of("natsbench-async", sides(500, 2)))

@@ -3,7 +3,8 @@
 #
 # A run is a dictionary that can be saved as JSON: the conditions, "failures", and "rows". A row has
 # a "text", its "metrics" as (key, unit, digits), and "repetitions". Each repetition maps "side" or
-# "side/part" to a measurement.
+# "side/part" to a measurement. "steal" has the steal time of each repetition, and "discarded" the
+# rounds that had too much of it; older runs lack both.
 import dataclasses
 import os
 import pathlib
@@ -11,6 +12,7 @@ import statistics
 import subprocess
 import time
 from collections.abc import Iterator
+from collections.abc import Sequence
 from typing import Any
 
 Run = dict[str, Any]
@@ -46,6 +48,11 @@ class Pair:
         mine, other = self.medians(key)
         is_comparable = all(one.get("is_comparable", True) for one in self.other)
         return mine / other if mine is not None and other and is_comparable else None
+
+    def ratios(self, key: str) -> list[float]:
+        """Returns the ratio of each repetition."""
+        return [mine[key] / other[key] for mine, other in zip(self.mine, self.other)
+                if key in mine and other.get(key)]
 
     @property
     def is_stable(self) -> bool:
@@ -119,6 +126,15 @@ def conditions(bench: Any, versions: list[str]) -> Run:
         "seconds": arguments.seconds, "warnings": warnings}
 
 
+def steal_notes(runs: Sequence[Run]) -> list[str]:
+    """Returns a sentence about the steal time, if the runs have recorded it."""
+    rows = [(name, row) for run in runs for name, row in run["rows"].items() if row.get("steal")]
+    discarded = ", ".join(f"{len(row['discarded'])} of {name}"
+                          for name, row in rows if row["discarded"])
+    return [f"Steal time: at most {max(max(row['steal']) for _, row in rows):.1%}. "
+            f"Discarded rounds: {discarded or 'none'}."] if rows else []
+
+
 def number(value: float | None, digits: int) -> str:
     return "-" if value is None else f"{value:,.{digits}f}"
 
@@ -153,7 +169,7 @@ def aligned(lines: list[list[str]]) -> list[str]:
 def print_run(run: Run, is_markdown: bool) -> None:
     notes = ["; ".join([run["machine"], f"TCP: {run['tcp']}", *run["versions"],
                         f"{run['repeat']} x {run['seconds']} s", f"commit {run['commit']}"]),
-             *run["warnings"],
+             *run["warnings"], *steal_notes([run]),
              *(f"NOT STABLE: {pair.side} in {pair.name} {pair.part}".strip()
                + ": the warm-up reached its limit, so the JVM's cost may be overstated."
                for pair in pairs(run["rows"]) if not pair.is_stable),

@@ -4,6 +4,7 @@
 # A load is compared with the same load without TLS, plus the CPU time that `openssl speed` needs to
 # encrypt as many bytes. Its MB/s are those of bench_tlslink, which encrypts for the generator. The
 # aims are 1.25 times that CPU, 20 KB per idle connection, and 0.9 times the handshakes of s_server.
+import pathlib
 import re
 import socket
 import ssl
@@ -15,16 +16,22 @@ BATCHES = {"record_bytes": 100, "batch_bytes": 16 << 10}
 HELLO = bytes.fromhex("0000000a0012000000000001ffff")  # ApiVersions
 
 
+def make_certificate(folder: pathlib.Path) -> None:
+    """Writes key.pem and the self-signed cert.pem."""
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                    "ec_paramgen_curve:P-256", "-nodes", "-days", "2", "-subj", "/CN=localhost",
+                    "-addext", "subjectAltName=DNS:localhost,IP:127.0.0.1",
+                    "-keyout", "key.pem", "-out", "cert.pem"], cwd=folder, check=True,
+                   capture_output=True)
+
+
 class Secured:
     """leatd with a plaintext port, a TLS port and a self-signed certificate."""
 
     def serve(self, bench):
         bench.fresh_data()
         self.folder, self.port = bench.folder, bench.nats_port
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                        "ec_paramgen_curve:P-256", "-nodes", "-days", "2", "-subj", "/CN=localhost",
-                        "-keyout", "key.pem", "-out", "cert.pem"], cwd=self.folder, check=True,
-                       capture_output=True)
+        make_certificate(self.folder)
         config = self.folder / "tls.conf"
         config.write_text(f"""listen: none\nhttp: none
             kafka {{ listeners: "PLAINTEXT://127.0.0.1:{bench.port},SSL://127.0.0.1:{self.port}" }}
