@@ -159,10 +159,26 @@ class DeadLettersTest(case.ServerCase):
         self.assertEqual(read(group.client, self.dead),
                          [group.letter(1, b"b", 2, EXHAUSTED), group.letter(2, b"c")])
 
+    def test_a_compacted_topic_loses_only_the_letters_without_a_key(self):
+        create(self.client, self.dead, {**ENABLED, "cleanup.policy": "compact"})
+        for key in None, b"key", None, b"key", None:
+            produce(self.client, self.topic, [b"a"], key=key)
+        group = self.group({COPY: "true"})
+        self.assertEqual(group.take(), [(0, 4, 1)])
+        group.acknowledge((0, 3, REJECT))
+        group.wait_start(4)
+        group.acknowledge((4, 4, REJECT))
+        group.wait_start(5)
+        self.assertEqual(read(self.client, self.dead),
+                         [group.letter(1, b"a"), group.letter(3, b"a")])
+
     def test_settings(self):
         for name in ("__consumer_offsets", "__stream.SHOP.dlq", "a b", "x" * 250):
             self.assertEqual(configure(self.client, "g", {TOPIC: name})[0], INVALID_CONFIG, name)
         self.assertEqual(configure(self.client, "g", {COPY: "maybe"})[0], INVALID_CONFIG)
+        for value, code in ("false", 0), ("true", INVALID_CONFIG):
+            self.assertEqual(
+                configure(self.client, "g", {"share.assignor.offload.enable": value})[0], code)
         self.assertEqual(configure(self.client, "", {PREFIX: "a b"}, BROKER)[0], INVALID_CONFIG)
         self.set(self.topic, {TOPIC: "d" * 249})
         shown = self.raw().describe_settings(dead_letters.GROUP, self.topic, [TOPIC, COPY])

@@ -30,8 +30,8 @@ def create(client, name, settings=None, partitions=1):
     assert answer["topics"][0]["error_code"] == 0, answer
 
 
-def produce(client, topic, values, partition=0, is_compressed=False):
-    body = b"".join(batch.record(i, b"key", value, [(b"own", b"header")])
+def produce(client, topic, values, partition=0, is_compressed=False, key=b"key"):
+    body = b"".join(batch.record(i, key, value, [(b"own", b"header")])
                     for i, value in enumerate(values))
     data = batch.wrap(gzip.compress(body) if is_compressed else body, len(values),
                       int(time.time() * 1000), attributes=int(is_compressed))

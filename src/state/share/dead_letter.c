@@ -166,6 +166,17 @@ static void attempt_timer(struct core *core, struct core_timer *timer)
 
 /* --- the batch -------------------------------------------------------------------------------- */
 
+static void batch_end(struct share_letters *letters)
+{
+    if (letters->batch.bare_count > 0)
+        letters_warn(letters, "wrote dead letters without key and value",
+                     "the records are deleted, unreadable or too large", letters->batch.next);
+    if (letters->batch.keyless_count > 0)
+        letters_warn(letters, "skipped records without dead letters",
+                     "a compacted topic takes only the letters with a key", letters->batch.next);
+    letters_end(letters, letters->batch.next);
+}
+
 static void append_done(struct broker_call *call)
 {
     struct share_letters *letters = CONTAINER_OF(call, struct share_letters, append.call);
@@ -175,10 +186,7 @@ static void append_done(struct broker_call *call)
     } else if (call->err) {
         attempt_fail(letters, call->err, call->diag.text);
     } else {
-        if (letters->batch.bare_count > 0)
-            letters_warn(letters, "wrote dead letters without key and value",
-                         "the records are deleted, unreadable or too large", letters->batch.next);
-        letters_end(letters, letters->batch.next);
+        batch_end(letters);
     }
 }
 
@@ -213,12 +221,15 @@ static void build_done(struct core *core, struct core_work *work)
     struct share_letters *letters = CONTAINER_OF(work, struct share_letters, work);
     if (letters->batch.records)
         broker_read_release(&letters->read);
-    enum err err = letters->build_err ? letters->build_err : append_start(letters);
+    bool is_empty = letters->batch.build.records.size == 0;
+    enum err err = letters->build_err || is_empty ? letters->build_err : append_start(letters);
     build_deinit(&letters->batch.build);
     if (err == ERR_TOO_LARGE)
         letters_drop(letters, "the headers exceed max.message.bytes of the dead-letter topic");
     else if (err)
         attempt_fail(letters, err, NULL);
+    else if (is_empty)
+        batch_end(letters);
     broker_release(core);
 }
 
@@ -230,6 +241,7 @@ static void build_start(struct share_letters *letters, const struct store_read *
     letters->batch.limit = limit;
     letters->batch.timestamp_ms = core_wall_ms(core_of(letters));
     letters->batch.size_max = (size_t)letters->target->config->max_message_bytes;
+    letters->batch.needs_key = strstr(letters->target->config->cleanup_policy, "compact") != NULL;
     letters->work = (struct core_work){.run = build_run, .done = build_done};
     core_work_submit(core_of(letters), CORE_LANE_BULK, &letters->work);
 }

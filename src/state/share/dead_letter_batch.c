@@ -80,6 +80,10 @@ static enum err letter_add(struct share_letter_batch *batch, const struct share_
                            int64_t offset, const struct record *record)
 {
     char partition[16], position[24], count[8];
+    if (batch->needs_key && !(record && record->key.data)) {
+        batch->keyless_count++;
+        return ERR_OK;
+    }
     (void)snprintf(partition, sizeof(partition), "%" PRId32, batch->partition);
     (void)snprintf(position, sizeof(position), "%" PRId64, offset);
     (void)snprintf(count, sizeof(count), "%d", run->count);
@@ -114,7 +118,7 @@ static enum err offset_add(struct share_letter_batch *batch, struct source *sour
         err = letter_add(batch, run, offset, &record);
     if (err == ERR_NOT_FOUND || (err == ERR_TOO_LARGE && is_first)) {
         err = letter_add(batch, run, offset, NULL);
-        batch->bare_count += !err && batch->records;
+        batch->bare_count += !err && batch->records && !batch->needs_key;
     }
     if (!err)
         batch->next = offset + 1;
@@ -126,7 +130,7 @@ enum err share_dead_letter_batch_build(struct share_letter_batch *batch)
     struct source source;
     build_init(&batch->build, batch->size_max);
     batch->next = batch->runs[0].first;
-    batch->bare_count = 0;
+    batch->bare_count = batch->keyless_count = 0;
     enum err err = source_open(&source, batch->records);
     for (size_t i = 0; i < batch->run_count && !err; i++)
         for (int64_t offset = batch->runs[i].first; offset < batch->runs[i].next && !err; offset++)

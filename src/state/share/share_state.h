@@ -308,10 +308,12 @@ struct share_letter_batch {
     size_t run_count;
     const struct store_read *records; /* the records to copy, in memory; may be NULL */
     int64_t limit;                    /* the batch ends before it; above the first offset */
+    bool needs_key;                   /* the topic would refuse a whole batch for one without */
     /* out */
-    struct build build; /* the caller frees it */
-    int64_t next;       /* the batch has the offsets of the runs before it */
-    int64_t bare_count; /* of letters that lack their record although records was given */
+    struct build build;    /* the caller frees it; empty if all letters lack their key */
+    int64_t keyless_count; /* of letters that are omitted for needs_key */
+    int64_t next;          /* the batch has the offsets of the runs before it */
+    int64_t bare_count;    /* of letters that lack their record although records was given */
 };
 /* Builds a batch with the first dead letters. Any thread. Errors: ERR_NO_MEMORY, and ERR_TOO_LARGE
  * if not even the headers of one fit. */
