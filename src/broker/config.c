@@ -293,6 +293,10 @@ enum err broker_config_parse(const struct config_rule *rule, struct slice text, 
                      (int)MIN(text.size, 64), (const char *)text.data);
             return ERR_INVALID;
         }
+        if (truth > rule->max) {
+            diag_set(diag, "%s: only false is supported", rule->name);
+            return ERR_INVALID;
+        }
         *(bool *)field = truth;
         return ERR_OK;
     case CONFIG_TYPE_INT:
