@@ -68,7 +68,9 @@ enum cli_exit cli_upgrade_run(struct cli *cli)
     kafka_update_features_request_init(&request);
     const char *changes = updates_add(cli, &request);
     if (request.feature_updates_count == 0) {
-        cli_note(cli, "All enabled features have the highest level that %s supports.",
+        cli_note(cli,
+                 "All enabled features have the highest level that %s supports. Higher levels need "
+                 "a newer version on every node.",
                  cli->cluster->bootstrap_name);
         return CLI_OK;
     }
