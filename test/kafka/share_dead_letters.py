@@ -172,6 +172,16 @@ class DeadLettersTest(case.ServerCase):
         self.assertEqual(read(self.client, self.dead),
                          [group.letter(1, b"a"), group.letter(3, b"a")])
 
+    def test_a_raised_delivery_limit_applies_to_the_records_in_flight(self):
+        produce(self.client, self.topic, [b"a"])
+        group = self.group()
+        group.take()
+        group.acknowledge((0, 0, RELEASE))
+        self.assertEqual(group.take(), [(0, 0, 2)])
+        self.set(group.name, {"share.delivery.count.limit": "5"})
+        group.acknowledge((0, 0, RELEASE))
+        self.assertEqual(group.poll(), [(0, 0, 3)])
+
     def test_settings(self):
         for name in ("__consumer_offsets", "__stream.SHOP.dlq", "a b", "x" * 250):
             self.assertEqual(configure(self.client, "g", {TOPIC: name})[0], INVALID_CONFIG, name)

@@ -62,6 +62,7 @@ void share_dead_letter_refresh(struct share_cursor *cursor)
     struct core *core = cursor->group->shares->core;
     struct group_settings settings;
     group_settings_get(core, cursor->group->id, &settings);
+    cursor->cursor.count_max = (int16_t)settings.share_delivery_count_limit;
     cursor->cursor.has_dead_letters = share_dead_letter_is_on(core, &settings);
 }
 

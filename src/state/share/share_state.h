@@ -281,7 +281,7 @@ void share_acknowledge_apply(struct share_call *call, struct share_group *group,
 /* --- dead_letter.c --- */
 /* Whether a group with these settings has dead letters. */
 bool share_dead_letter_is_on(const struct core *core, const struct group_settings *settings);
-/* Updates cursor.has_dead_letters from the group's settings. */
+/* Updates cursor.count_max and cursor.has_dead_letters, before the cursor can give up a record. */
 void share_dead_letter_refresh(struct share_cursor *cursor);
 /* Whether the cursor has dead letters that only a write of its state will start. */
 bool share_dead_letter_is_due(const struct share_cursor *cursor);
