@@ -573,10 +573,10 @@ static void check_voters(struct checkup *c)
     size_t findings = c->problems + c->warnings;
     c->has_voters = true;
     c->lacks_quorum = voters->count == 0;
+    const char *cause = cli_string(cli, json_get_string(node, "why"));
     if (voters->count == 0)
         report(c, CLI_ADVICE_PROBLEM,
-               cli_words(cli, "the node has no controllers: %s",
-                         cli_string(cli, json_get_string(node, "why"))),
+               cli_words(cli, "the node has no controllers: %s", *cause ? cause : "it is starting"),
                "see the node's log, and controller/controller.log in the voters' data directories");
     else if (json_is(json_get(node, "has_quorum"), JSON_FALSE))
         report_no_quorum(c);

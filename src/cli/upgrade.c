@@ -8,7 +8,8 @@
 #include "lib/wire/kafka_error.h"
 #include "lib/wire/kafka_update_features.h"
 
-#define UPGRADE 1 /* upgrade_type */
+#define UPGRADE   1  /* upgrade_type */
+#define LEVEL_4_4 33 /* of metadata.version */
 #define REMEDY                                                                                     \
     "upgrade that node, or remove it with leat cluster unregister; if Leat runs the controllers, " \
     "a controller's id is that of its node plus 1000000"
@@ -39,6 +40,15 @@ static const char *updates_add(struct cli *cli, struct kafka_update_features_req
     return words;
 }
 
+static bool is_outdated(struct cli *cli)
+{
+    const struct kafka_api_versions_response *versions = cli_ask_versions(cli->cluster->bootstrap);
+    for (size_t i = 0; i < versions->supported_features_count; i++)
+        if (slice_equal_text(versions->supported_features[i].name, "metadata.version"))
+            return versions->supported_features[i].max_version < LEVEL_4_4;
+    return false;
+}
+
 static enum cli_exit updates_send(struct cli *cli,
                                   const struct kafka_update_features_request *request)
 {
@@ -67,10 +77,12 @@ enum cli_exit cli_upgrade_run(struct cli *cli)
         return result;
     kafka_update_features_request_init(&request);
     const char *changes = updates_add(cli, &request);
+    if (request.feature_updates_count == 0 && is_outdated(cli))
+        return cli_fail(cli, CLI_FAILED, "upgrade that node first",
+                        "%s does not support the levels of Kafka 4.4",
+                        cli->cluster->bootstrap_name);
     if (request.feature_updates_count == 0) {
-        cli_note(cli,
-                 "All enabled features have the highest level that %s supports. Higher levels need "
-                 "a newer version on every node.",
+        cli_note(cli, "All enabled features have the highest level that %s supports.",
                  cli->cluster->bootstrap_name);
         return CLI_OK;
     }

@@ -221,6 +221,7 @@ class RaiseTest(FoundedCase):
             return leat(port, "acl", "allow", "ann", "read", "t", "--host", "10.0.0.0/8")
         former = self.replace_voter("n4", is_previous=True)
         port = self.nodes[0].port
+        self.assertIn("does not support the levels", upgrade(port).err)
         for node in self.nodes[:-1]:
             self.install(node)
             self.assertIn("only supports versions", upgrade(port).err)
