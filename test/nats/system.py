@@ -119,7 +119,7 @@ kafka { anonymous: true }
 
     def test_health_in_detail(self):
         self.assertEqual(self.ask("PING.HEALTHZ", '{"stream":"T"}')["data"]["status"],
-                         "unavailable")
+                         "error")
         found = self.ask("PING.HEALTHZ", '{"account":"APP","stream":"T","details":true}')["data"]
         self.assertEqual(found, {"status": "error", "status_code": 404, "errors": [{
             "type": "STREAM", "account": "APP", "stream": "T",
