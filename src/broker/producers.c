@@ -20,7 +20,7 @@ static void producers_serve(struct core *core, struct broker_call *base)
     struct broker_producers *call = CONTAINER_OF(base, struct broker_producers, call);
     const struct broker_partition *partition = base->partition;
     if (broker_partition_is_gone(partition)) {
-        broker_call_finish(core, base, ERR_NOT_FOUND);
+        broker_call_finish(core, base, broker_partition_absence(partition));
         return;
     }
     size_t count = 0;

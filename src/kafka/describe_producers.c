@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/wire/kafka_describe_producers.h"
 
+#include "broker/selector.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
@@ -9,6 +10,7 @@
 
 struct producers_part {
     struct broker_producers describe;
+    struct broker_selector_follower follower;
     struct kafka_request *request;
     struct kafka_describe_producers_response_partition *out;
 };
@@ -52,20 +54,42 @@ static void part_done(struct broker_call *call)
     kafka_request_call_end(part->request);
 }
 
+static void part_followed(struct broker_call *call)
+{
+    struct producers_part *part = CONTAINER_OF(call, struct producers_part, follower.call);
+    if (call->err) {
+        part->out->error_code = kafka_error_of_read(call->err);
+        kafka_request_call_end(part->request);
+        return;
+    }
+    broker_producers_describe(part->request->core, part->follower.partition, &part->describe);
+    broker_selector_release(part->follower.partition);
+}
+
+/* A follower that may serve consumers describes its own log. */
 static void part_start(struct kafka_request *request, struct slice name,
                        struct producers_part *part)
 {
-    struct broker_partition *partition =
-        kafka_topic_partition(request, name, part->out->partition_index);
-    if (!partition) {
-        part->out->error_code = kafka_topic_name_fault(name) ? KAFKA_INVALID_TOPIC_EXCEPTION
-                                                             : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    int32_t index = part->out->partition_index;
+    const struct broker_topic *topic = kafka_topic_find(request, name);
+    struct broker_partition *partition = topic ? broker_partition_at(topic, index) : NULL;
+    int16_t code = kafka_topic_absence(request, topic, index, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    bool may_follow = code == KAFKA_NOT_LEADER_OR_FOLLOWER && broker_topic_has(topic, index) &&
+                      !topic->stream_config;
+    if (!partition && !may_follow) {
+        if (kafka_topic_name_fault(name))
+            code = KAFKA_INVALID_TOPIC_EXCEPTION;
+        part->out->error_code = code;
         return;
     }
     part->request = request;
     part->describe.call.done = part_done;
+    part->follower.call.done = part_followed;
     kafka_request_call_begin(request);
-    broker_producers_describe(request->core, partition, &part->describe);
+    if (partition)
+        broker_producers_describe(request->core, partition, &part->describe);
+    else
+        broker_selector_follow(request->core, topic, index, &part->follower);
 }
 
 void kafka_describe_producers_handle(struct kafka_request *request)

@@ -81,6 +81,10 @@ class Case(unittest.TestCase):
             return racks.fetch(client, racks.topics(self.topic, offset, **partition or {}),
                                **fields)
 
+    def producers(self, node):
+        return self.connect(node).ask("DescribeProducers", topics=[
+            {"name": self.topic, "partition_indexes": [0]}])["topics"][0]["partitions"][0]
+
     def wait_read(self, node, wanted, offset=0, **fields):
         case.eventually_equal(lambda: racks.values(self.fetch(node, offset, **fields)), wanted,
                               trio.WAIT_S)
@@ -142,6 +146,7 @@ class ReadsTest(Case):
                 "deleted": self.fetch(2, 0), "too high": self.fetch(2, 3),
                 "diverging": self.fetch(2, 3, {"last_fetched_epoch": 0}),
                 "old version": self.fetch(2, 1, version=10), "no replica": self.fetch(3, 1),
+                "producers without a replica": self.producers(3),
                 "of a node": racks.fetch(self.connect(2, client_id="3"),
                                          racks.topics(self.topic, 1))}.items():
             self.assertEqual(part["error_code"], NOT_LEADER, name)
@@ -186,6 +191,9 @@ class ReadsTest(Case):
         self.wait_read(2, [b"a", b"b"])
         part = self.fetch(2, isolation_level=1)
         self.assertEqual((racks.values(part), part["last_stable_offset"]), ([b"a"], 1))
+        self.assertEqual([(each["producer_id"], each["current_txn_start_offset"])
+                          for each in self.producers(2)["active_producers"]],
+                         [(ids["producer_id"], 1)])
         insist("EndTxn", transactional_id="x", committed=False, **ids)
         part = self.fetch(2, 1, isolation_level=1, **FOREVER)
         self.assertEqual(part["aborted_transactions"],
