@@ -492,6 +492,37 @@ class ClusterTest(Requests, unittest.TestCase):
     def barrier(self):
         self.cluster.barrier()
 
+    def test_a_topic_and_a_group_show_the_settings_of_the_node(self):
+        def described(kind, key, source):
+            """The controller's value is 1, from the given source."""
+            config = {"name": key, "value": "1", "config_source": source,
+                      "synonyms": [{"name": key, "value": "1", "source": source}]}
+
+            def describe(request):
+                asked = request["resources"][0]
+                return None if asked["resource_name"] != "layers" else {"results": [
+                    {"resource_type": kind, "resource_name": "layers", "configs": [config]}]}
+            with mock.patch.dict(self.cluster.controller.before, DescribeConfigs=describe):
+                found, = self.ask("root", "DescribeConfigs", include_synonyms=True, resources=[
+                    {"resource_type": kind, "resource_name": "layers"}])["results"][0]["configs"]
+            return found["value"], [(each["value"], each["source"]) for each in found["synonyms"]]
+
+        def change(name, value):
+            found = self.ask("root", "IncrementalAlterConfigs", resources=[{
+                "resource_type": raw.BROKER, "resource_name": str(self.nodes[-1].id), "configs": [
+                    {"name": name, "config_operation": int(value is None), "value": value}]}])
+            self.assertEqual(found["responses"][0]["error_code"], 0)
+        self.create("root", new_topic("layers"))
+        for kind, own, key, name in (
+                (TOPIC, 1, "max.message.bytes", "message.max.bytes"),
+                (32, 8, "share.assignment.interval.ms", "group.share.assignment.interval.ms")):
+            change(name, "9000")
+            try:
+                self.assertEqual(described(kind, key, DEFAULT), ("9000", [("9000", 2), ("1", 5)]))
+                self.assertEqual(described(kind, key, own), ("1", [("1", own), ("9000", 2)]))
+            finally:
+                change(name, None)
+
     def set_feature(self, name, level):
         with self.cluster.controller.changed:
             self.cluster.controller.append(kraft_state.record(12, "feature_level", 0, name=name,
