@@ -121,6 +121,7 @@ static void core_close(struct nats_core *home)
     /* Services of the server have unsubscribed after the cores' last turn. */
     core_task_cancel(&home->announce_task);
     nats_view_live_core_free(home->view);
+    core_slot_set(home->core, CORE_SLOT_NATS, NULL);
 }
 
 enum err nats_open(const struct nats_options *options, struct nats **out)

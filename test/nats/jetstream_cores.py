@@ -65,6 +65,19 @@ class CoresCase(jetstream.StreamCase):
         return self.talk.must(f"STREAM.INFO.{name}")["state"]
 
 
+class Stop(CoresCase):
+    settings = 'core_placement: rotate\nleafnodes { listen: "127.0.0.1:-1" }'
+
+    def test_many_subjects_are_withdrawn_after_the_cores_have_stopped(self) -> None:
+        """Their announcements for leaf nodes fill several pieces."""
+        for _ in range(2 * self.cores):
+            self.client().must("INFO")
+        for stream in range(20):
+            self.make(f"S{stream}", subjects=[f"{stream}.{n}.{'x' * 100}" for n in range(30)])
+        self.assertEqual(self.server.stop(), 0)
+        self.server.start()
+
+
 class Rotation(CoresCase):
     """Streams and connections keep moving through all three cores."""
 

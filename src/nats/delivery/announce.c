@@ -110,6 +110,10 @@ static void announcement_arrives(struct core *core, struct core_message *message
 {
     struct nats_announcement *got = CONTAINER_OF(message, struct nats_announcement, message);
     struct nats_core *home = nats_state_of(core);
+    if (!home) { /* a full piece, which services have sent while the server was closing */
+        free(got);
+        return;
+    }
     announcement_apply(home, got);
     if (got->size >= ANNOUNCEMENT_SIZE_MIN)
         core_message_rest(core);
