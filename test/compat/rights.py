@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -59,7 +60,8 @@ class KafkaTools(unittest.TestCase):
 
     def test_users_and_acls(self):
         users = ("--entity-type", "users", "--entity-name", "carol")
-        config = "kafka.admin.ConfigCommand"
+        is_moved = not re.search(r"-4\.[0-3]\.\d+$", os.environ["KAFKA_JARS"])  # in Kafka 4.4
+        config = "ConfigCommand" if is_moved else "kafka.admin.ConfigCommand"
         self.assertIn("Created topic orders.", self.tool("TopicCommand", "--create", "--topic",
                                                          "orders"))
         said = self.tool(config, "--alter", *users, "--add-config",
