@@ -21,6 +21,8 @@ Suites, which test/SUITES assigns to CI or to the rotation:
                            write, and state ten times larger than memory
   leaf-soak [FAULTS]       mirrors and sources across a leaf connection: 24 faults unless told, for
                            each of five pairs of leatd, clusters and nats-server, which Go builds
+  churn [MINUTES]          objects of all protocols come and go on three nodes, for an hour unless
+                           told; memory, descriptors, disk use and latency must stay flat
   soak [FAULTS] [PART]     random faults, 24 unless told, for three nodes under load; the parts are
                            kafka and streams, whose clients Go builds with nats.go
   both-modes [NAMES]       the tests of a single server against a founded cluster of three nodes;
@@ -168,6 +170,11 @@ run_soak() {
     export LEAT_STREAMS_CLIENT="$root/build/compat/streams"
     go build -C "$root/test/compat/streams" -buildvcs=false -o "$LEAT_STREAMS_CLIENT"
     "$python" "$root/test/compat/soak_streams.py" "${1:-24}"
+}
+
+run_churn() {
+    provide_cluster churn
+    "$python" "$root/test/compat/churn.py" "${1:-60}"
 }
 
 run_model() {
@@ -398,6 +405,7 @@ run_suite() {
     cluster-test) run_cluster_test "$@" ;;
     both-modes) run_both_modes "$@" ;;
     soak) run_soak "$@" ;;
+    churn) run_churn "$@" ;;
     model) run_model "$@" ;;
     simulate) run_simulate "$@" ;;
     planted) run_planted "$@" ;;
