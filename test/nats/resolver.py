@@ -270,6 +270,22 @@ class Full(unittest.TestCase):
             found = self.admin.request(f"$SYS.REQ.ACCOUNT.{key.public}.CLAIMS.LOOKUP")
             self.assertEqual((found.status, found.data.decode()), ("", token))
 
+    def test_a_stricter_scope_applies_to_an_open_connection(self):
+        def scoped(step, **template):
+            return pushes.account(SHOP, step, signing_keys=[{
+                "kind": "user_scope", "key": BANK.public, "role": "r",
+                "template": {"subs": -1, "payload": -1, **template}}])
+        self.start()
+        self.assertEqual(self.push(scoped(1)), "jwt updated")
+        client = self.enterContext(nats.Client(self.program.port, 30 * SLOWER, connect=False))
+        client.connect(jwt=BANK.token(USER, "user", {"issuer_account": SHOP.public}),
+                       sig=USER.sign(client.info["nonce"]))
+        client.send(b"PUB secret 0\r\n\r\n")
+        self.assertEqual(client.flush(), b"")
+        self.assertEqual(self.push(scoped(2, pub={"deny": ["secret"]})), "jwt updated")
+        client.send(b"PUB secret 0\r\n\r\n")
+        self.assertIn(b"Permissions Violation", client.flush())
+
     def test_refused_changes_leave_the_account(self):
         self.start("type: full, limit: 1")
         token = pushes.account(SHOP, 5)

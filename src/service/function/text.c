@@ -145,7 +145,7 @@ void function_text_split(struct function_call *call)
 void function_text_split_fields(struct function_call *call)
 {
     struct slice text = function_call_text(call, 0), separator = function_call_text(call, 1);
-    if (separator.data && separator.size == 0) /* no text contains this byte */
+    if (separator.data && separator.size == 0) /* this byte is invalid in UTF-8 */
         separator = SLICE_LITERAL("\xff");
     if (text.data)
         give_parts(call, text.size == 0 ? SLICE_NULL : text, separator);

@@ -228,7 +228,7 @@ struct wire_postgres_column query_postgres_types_column(const struct query_engin
     return out;
 }
 
-/* Returns the first of the alternatives that is not NULL. Those of CASE follow their conditions. */
+/* Returns the first of the alternatives that is not NULL. In CASE, each follows a condition. */
 static const struct syntax_expr *alternative_of(const struct syntax_expr *list, bool is_case)
 {
     for (;; list = list->next) {
