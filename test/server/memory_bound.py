@@ -145,6 +145,9 @@ class MemoryBound(unittest.TestCase):
                                     b'{"sql": "SELECT count(*) FROM sys.groups"}',
                                     timeout=TIMEOUT_S) as answer:
             self.assertEqual(json.load(answer), {"count(*)": accepted})
+        self.check_resident()
+        # A start holds the stored records until it has restored all consumers.
+        self.measure = "VmRSS"
         self.check(self.state("consumer_count"), accepted)
 
     def test_streams(self):

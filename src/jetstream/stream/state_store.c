@@ -2,11 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/stream/state_store.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define RECORD_VERSION 1
 #define VALUE_SIZE_MIN (1 + 4 + 8 + 4)
+#define TRIM_SIZE      ((size_t)4 << 20)
 
 /* The records of one stream. */
 struct jetstream_state_records {
@@ -150,9 +152,15 @@ void jetstream_state_store_drop(struct jetstream_stream *stream,
 {
     struct jetstream_state_records *records = map_get(&stream->js->loaded, topic_key(stream));
     const struct jetstream_state_entry *loaded;
-    for (size_t at = 0; records && (loaded = map_next(&records->records, &at));)
-        if (is_spent(stream, loaded->name))
-            free(map_remove(&records->records, loaded->name));
+    size_t freed_size = 0;
+    for (size_t at = 0; records && (loaded = map_next(&records->records, &at));) {
+        if (!is_spent(stream, loaded->name))
+            continue;
+        freed_size += loaded->value.size;
+        free(map_remove(&records->records, loaded->name));
+    }
+    if (freed_size >= TRIM_SIZE) /* free() would keep these small blocks resident */
+        (void)malloc_trim(0);
     if (records && records->records.count == 0)
         jetstream_state_store_forget(stream);
 }
