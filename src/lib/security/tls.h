@@ -27,7 +27,7 @@ struct security_tls_peer {
     bool only_warns;         /* log failures but reject no client */
     bool allows_unknown;     /* accept the status "unknown" */
     bool allows_unreachable; /* accept if the responder is unreachable, unless known revoked */
-    bool allows_invalid;     /* an invalid response counts as none */
+    bool allows_invalid;     /* a responder that reports its own failure counts as unreachable */
     bool only_must_staple;   /* check only certificates with the must-staple extension */
     unsigned timeout_ms;     /* per OCSP request */
     unsigned skew_s;         /* allowed clock skew */
