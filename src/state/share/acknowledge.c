@@ -68,8 +68,7 @@ void share_acknowledge_apply(struct share_call *call, struct share_group *group,
         part->ack_err = acks_check(call, part);
     if (part->ack_err)
         return;
-    part->cursor->cursor.count_max = (int16_t)call->settings.share_delivery_count_limit;
-    part->cursor->cursor.has_dead_letters = share_dead_letter_is_on(shares->core, &call->settings);
+    share_dead_letter_apply(part->cursor, &call->settings);
     int64_t start = part->cursor->cursor.start;
     int64_t deadline_ms = share_coordinator_now_ms(shares) + call->lock_ms;
     part->ack_err =

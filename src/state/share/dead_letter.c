@@ -52,18 +52,19 @@ static int64_t runs_next(const struct share_letters *letters)
     return letters->runs[letters->batch.run_count - 1].next;
 }
 
-bool share_dead_letter_is_on(const struct core *core, const struct group_settings *settings)
+void share_dead_letter_apply(struct share_cursor *cursor, const struct group_settings *settings)
 {
-    return settings->dead_letter_topic[0] && broker_features_has(core, BROKER_FEATURE_DEAD_LETTERS);
+    const struct core *core = cursor->group->shares->core;
+    cursor->cursor.count_max = (int16_t)settings->share_delivery_count_limit;
+    cursor->cursor.has_dead_letters =
+        settings->dead_letter_topic[0] && broker_features_has(core, BROKER_FEATURE_DEAD_LETTERS);
 }
 
 void share_dead_letter_refresh(struct share_cursor *cursor)
 {
-    struct core *core = cursor->group->shares->core;
     struct group_settings settings;
-    group_settings_get(core, cursor->group->id, &settings);
-    cursor->cursor.count_max = (int16_t)settings.share_delivery_count_limit;
-    cursor->cursor.has_dead_letters = share_dead_letter_is_on(core, &settings);
+    group_settings_get(cursor->group->shares->core, cursor->group->id, &settings);
+    share_dead_letter_apply(cursor, &settings);
 }
 
 /* Returns the cursor's topic, or NULL unless this node serves the cursor. */

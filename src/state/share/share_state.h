@@ -279,9 +279,9 @@ void share_acknowledge_apply(struct share_call *call, struct share_group *group,
                              struct share_call_part *part);
 
 /* --- dead_letter.c --- */
-/* Whether a group with these settings has dead letters. */
-bool share_dead_letter_is_on(const struct core *core, const struct group_settings *settings);
 /* Updates cursor.count_max and cursor.has_dead_letters, before the cursor can give up a record. */
+void share_dead_letter_apply(struct share_cursor *cursor, const struct group_settings *settings);
+/* The same with the group's current settings. */
 void share_dead_letter_refresh(struct share_cursor *cursor);
 /* Whether the cursor has dead letters that only a write of its state will start. */
 bool share_dead_letter_is_due(const struct share_cursor *cursor);
