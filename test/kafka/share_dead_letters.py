@@ -182,13 +182,15 @@ class DeadLettersTest(case.ServerCase):
         group.acknowledge((0, 0, RELEASE))
         self.assertEqual(group.poll(), [(0, 0, 3)])
 
+    def test_assignments_cannot_be_offloaded(self):
+        for value, code in ("false", 0), ("true", INVALID_CONFIG):
+            self.assertEqual(
+                configure(self.client, "g", {"share.assignor.offload.enable": value})[0], code)
+
     def test_settings(self):
         for name in ("__consumer_offsets", "__stream.SHOP.dlq", "a b", "x" * 250):
             self.assertEqual(configure(self.client, "g", {TOPIC: name})[0], INVALID_CONFIG, name)
         self.assertEqual(configure(self.client, "g", {COPY: "maybe"})[0], INVALID_CONFIG)
-        for value, code in ("false", 0), ("true", INVALID_CONFIG):
-            self.assertEqual(
-                configure(self.client, "g", {"share.assignor.offload.enable": value})[0], code)
         self.assertEqual(configure(self.client, "", {PREFIX: "a b"}, BROKER)[0], INVALID_CONFIG)
         self.set(self.topic, {TOPIC: "d" * 249})
         shown = self.raw().describe_settings(dead_letters.GROUP, self.topic, [TOPIC, COPY])
