@@ -19,7 +19,7 @@ static int sync_slowly(long call, int fd)
     until.tv_sec += (until.tv_nsec + SYNC_NS) / NS_PER_S;
     until.tv_nsec = (until.tv_nsec + SYNC_NS) % NS_PER_S;
     long result = syscall(call, fd);
-    /* It returns its error, so errno is still that of the sync. */
+    /* clock_nanosleep() does not set errno, which therefore still describes the sync. */
     while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL) == EINTR)
         continue;
     return (int)result;

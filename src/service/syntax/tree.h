@@ -224,7 +224,8 @@ struct syntax_tree {
 NODISCARD enum err syntax_tree_parse(struct syntax_tree *tree);
 /* The same for a single expression. */
 NODISCARD enum err syntax_tree_parse_expr(struct syntax_tree *tree, struct syntax_expr **out);
-/* Returns true if expr is one of the listed binary operators. Spaces separate them: "+ -". */
+/* Returns true if expr is a binary operator from the given list, whose entries are separated by
+ * spaces. */
 bool syntax_tree_is_operator(const struct syntax_expr *expr, const char *words);
 
 struct syntax_printer {
