@@ -226,7 +226,7 @@ class NodesTest(ProcedureCase):
             return all(each["leader"] == each["replicas"][0]
                        for each in self.nodes[0].report("?topics=1")["partitions"])
         self.found()
-        restart, doctor = manual.inline(CLUSTER, "Rolling upgrade")
+        restart, doctor, _ = manual.inline(CLUSTER, "Rolling upgrade")
         for node in self.nodes:
             self.until(lambda node=node: node.report()["stop"]["safe"], node.report)
             node.run(restart)
@@ -343,7 +343,7 @@ class BackupsTest(ProcedureCase):
         self.acknowledges()
         self.load_stop()
 
-        stop, start = manual.inline(RECOVERY, WHOLE)
+        stop, start, *_ = manual.inline(RECOVERY, WHOLE)
         voters = {each["id"] - ID_BASE for each in first.stored()["voters"]}
         self.copy_metadata(first, self.nodes)
         for node in self.nodes:
