@@ -1,7 +1,7 @@
 # One static library a room; tests and fuzz targets are found beside the code.
 #   x.c -> the library leat_<room>; x_test.c -> the test <room>_x_test; x_fuzz.c -> <room>_x_fuzz.
-# The library of src/a/b is leat_a_b. The first argument of leat_room() is the prefix of the room's
-# public names, with which the names of its tests begin too.
+# The library of src/a/b is leat_a_b. The first argument of leat_room() begins the names of the
+# room's tests and corpora. As a rule, it is the prefix of the room's public names.
 
 function(leat_room prefix)
   file(RELATIVE_PATH room ${CMAKE_SOURCE_DIR}/src ${CMAKE_CURRENT_SOURCE_DIR})
@@ -95,9 +95,11 @@ endfunction()
 
 function(leat_add_rooms file)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
-  file(STRINGS ${file} lines REGEX "^[a-z0-9/]+:")
+  file(READ ${file} text)
+  string(REGEX REPLACE "\n +" " " text "${text}")
+  string(REGEX MATCHALL "\n[a-z0-9/]+:[^\n]*" lines "${text}")
   foreach(line ${lines})
-    string(REGEX MATCH "^([a-z0-9/]+): *(.*)$" matched "${line}")
+    string(REGEX MATCH "^\n([a-z0-9/]+): *(.*)$" matched "${line}")
     set(folder ${CMAKE_MATCH_1})
     string(REPLACE "/" "_" uses "${CMAKE_MATCH_2}")
     string(REPLACE "/" "_" room ${folder})

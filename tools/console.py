@@ -13,7 +13,7 @@ TYPES = {".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=u
          ".css": "text/css; charset=utf-8"}
 HEAD = """// The files of the console, made by tools/console.py.
 // SPDX-License-Identifier: Apache-2.0
-#include "service/console/assets.h"
+#include "http/console/assets.h"
 
 """
 BYTES = """__asm__(".pushsection .rodata\\n{name}: .incbin \\"{file}\\"\\n{name}_end:\\n"

@@ -216,7 +216,7 @@ run_leaf_soak() {
 run_query_soak() {
     provide build unit_tests talk
     build dev leatd continuous_power_test
-    LEAT_CUT_STRIDE=1 "$root/build/dev/src/service/continuous/continuous_power_test"
+    LEAT_CUT_STRIDE=1 "$root/build/dev/src/sql/continuous/continuous_power_test"
     export LEATD="$root/build/dev/leatd" PYTHONPATH="$root/test" PYTHONDONTWRITEBYTECODE=1
     LEAT_KILLS="${1:-100}" "$python" "$root/test/sql/generated.py" -v
     LEAT_LARGE=1 "$python" "$root/test/sql/large.py" -v

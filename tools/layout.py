@@ -95,18 +95,18 @@ PREFIXES_ALLOWED = {
     ("src/lib/os/fake_torture", "__wrap"): "the linker's --wrap demands it",
     ("src/cluster/control/client_test", "__wrap"): "the linker's --wrap demands it",
     ("src/cluster/rpc_test", "__wrap"): "the linker's --wrap demands it",
-    ("src/service/continuous/power_test", "os"): "replaces the queues of threads",
+    ("src/sql/continuous/power_test", "os"): "replaces the queues of threads",
     ("src/lib/record/batch", "record"): "a batch's file walks its records too",
     ("src/broker/store_fixture", "store"): "stands in for the room below",
-    ("src/service/monitor/history_fixture", "store"): "stands in for the room below",
-    ("src/service/monitor/pages_fixture", "store"): "stands in for the room below",
-    ("src/service/monitor/pages_fixture", "admin"): "stands in for the room below",
-    ("src/service/monitor/pages_fixture", "nats"): "replaces the room below",
-    ("src/service/monitor/pages_fixture", "repair"): "replaces the room below",
-    ("src/service/monitor/pages_fixture", "mqtt"): "replaces the room below",
-    ("src/service/monitor/pages_fixture", "postgres"): "replaces the room below",
-    ("src/service/monitor/pages_fixture", "jetstream"): "stands in for the room below",
-    ("src/service/monitor/pages_fixture", "bucket"): "replaces the room below",
+    ("src/ops/monitor/history_fixture", "store"): "stands in for the room below",
+    ("src/ops/monitor/pages_fixture", "store"): "stands in for the room below",
+    ("src/ops/monitor/pages_fixture", "admin"): "stands in for the room below",
+    ("src/ops/monitor/pages_fixture", "nats"): "replaces the room below",
+    ("src/ops/monitor/pages_fixture", "repair"): "replaces the room below",
+    ("src/ops/monitor/pages_fixture", "mqtt"): "replaces the room below",
+    ("src/ops/monitor/pages_fixture", "postgres"): "replaces the room below",
+    ("src/ops/monitor/pages_fixture", "jetstream"): "stands in for the room below",
+    ("src/ops/monitor/pages_fixture", "bucket"): "replaces the room below",
     ("src/store/tier/tier_test", "s3"): "replaces the room below",
     ("src/store/tier/state", "tier_state"): "the structures that the room's files share",
     ("src/kafka/state", "kafka_core"): "the room's own state on a core",
@@ -116,9 +116,9 @@ PREFIXES_ALLOWED = {
 }
 PARAMETERS_ALLOWED = {
     "src/lib/os/": "the table follows the kernel's own calls, plus the os",
-    "src/service/query/": "SQLite says what its callbacks are given",
-    "src/service/function/series.c": "SQLite says what its callbacks are given",
-    "src/service/operator/": "SQLite says what its callbacks are given",
+    "src/sql/query/": "SQLite says what its callbacks are given",
+    "src/sql/function/series.c": "SQLite says what its callbacks are given",
+    "src/sql/operator/": "SQLite says what its callbacks are given",
 }
 GLOBALS_ALLOWED: dict[str, str] = {
     "query_allocator": "SQLite's allocator is global and has no context argument.",
@@ -160,7 +160,7 @@ class Tree:
     def _read_rooms(self) -> dict[str, set[str]]:
         rooms = {}
         path = self.root / "src/ROOMS"
-        for line in path.read_text().splitlines() if path.exists() else []:
+        for line in re.sub(r"\n +", " ", path.read_text()).splitlines() if path.exists() else []:
             if match := re.fullmatch(r"([a-z0-9/]+):\s*(.*)", line):  # rooms, and single headers
                 rooms[match[1]] = set(match[2].split()) | {match[1]}
         return rooms
@@ -613,7 +613,7 @@ def check_wording(tree: Tree) -> Iterator[Finding]:
 def mode_questions(tree: Tree, directory: str) -> list[str]:
     return [f"{path}:{number}" for path in tree.c_files()
             if path.is_relative_to(directory) and not tree.is_test(path)
-            for number in layout_modes.questions(strip(tree.text(path)))]
+            for number in layout_modes.questions(strip(tree.text(path)), directory)]
 
 
 def check_modes(tree: Tree) -> Iterator[Finding]:

@@ -5,7 +5,8 @@ import re
 from collections.abc import Iterator
 
 LIMITS = pathlib.Path("test/layout/modes.txt")
-DIRECTORIES = ("src/service", "src/state", "src/jetstream")
+DIRECTORIES = tuple(f"src/{wing}" for wing in (
+    "state", "kafka", "nats", "mqtt", "jetstream", "schema", "sql", "http", "ops", "server"))
 
 # Functions and flags with the answer. Every use counts.
 ANSWERS = (r"broker_cluster_is_on|broker_topic_is_in_cluster|statelog_is_shared"
@@ -25,14 +26,24 @@ QUESTION = re.compile("|".join((
     rf"(?:!|&&\s*|\|\|\s*|\b(?:if|while) \(){PATH}(?!\s*[=!]=)",
     rf"\b{PATH}\s*(?:&&|\|\||\?|[=!]= NULL)",
 )))
+# Names that mean something else in one wing. In kafka, `replica` is the follower that sends a
+# Fetch, and `cluster` in a call is the kind of its resource. In nats and the settings, `is_shared`
+# describes an import or a host name.
+OTHER_MEANINGS = {
+    "src/kafka": re.compile(r"\breplica\b|\b(?:alter|data)\.cluster\b"),
+    "src/nats": re.compile(r"\bis_shared\b"),
+    "src/server": re.compile(r"\bis_shared\b"),
+}
 ASSERTION = re.compile(r"\bD?CHECK\(.*?\);", re.DOTALL)
 
 
-def questions(code: str) -> Iterator[int]:
+def questions(code: str, directory: str = "") -> Iterator[int]:
     """Yields the line of each question in C code without comments. Assertions ask nothing."""
     code = ASSERTION.sub(lambda match: "\n" * match[0].count("\n"), code)
+    other = OTHER_MEANINGS.get(directory)
     for match in QUESTION.finditer(code):
-        yield code.count("\n", 0, match.end()) + 1
+        if not (other and other.search(match[0])):
+            yield code.count("\n", 0, match.end()) + 1
 
 
 def limits(root: pathlib.Path) -> dict[str, int]:

@@ -66,6 +66,10 @@ class Rules(unittest.TestCase):
         self.fires("wall", rooms | {"src/kafka/x.c": HEAD + '#include "store/store.h"\n'})
         self.fires("room-order", {"src/ROOMS": "base:\nkafka: base store\nstore: base\n"})
 
+    def test_an_indented_line_continues_a_room(self):
+        self.silent({"src/ROOMS": "base:\nstore: base\nkafka: base\n    store\n",
+                     "src/kafka/x.c": HEAD + '#include "store/log.h"\n'})
+
     def test_the_face_of_a_room_may_lie_in_any_of_its_files(self):
         go = HEAD + "int kafka_go(void)\n{\n    return 0;\n}\n"
         self.fires("name", {"src/kafka/log.c": go})
@@ -159,6 +163,11 @@ class Rules(unittest.TestCase):
                 2: ("if (js->node && js->role != JETSTREAM_ROLE_HOME)",)}.items():
             for line in lines:
                 self.assertEqual(len(list(layout_modes.questions(line))), count, line)
+
+    def test_a_name_may_have_another_meaning_in_one_wing(self):
+        code = "if (fetch->replica)\n    x = import->is_shared;\nif (kafka->cluster)\n"
+        for wing, lines in ("jetstream", [1, 2, 3]), ("kafka", [2, 3]), ("nats", [1, 3]):
+            self.assertEqual(list(layout_modes.questions(code, f"src/{wing}")), lines)
 
     def test_seams(self):
         def page(cell, target="x.py#test_it"):

@@ -9,7 +9,7 @@
 //                           name size u8, name, settings
 //   key "quota/" entity     see state/quota/facts.c
 //   key "client-metrics/" name   see state/telemetry/facts.c
-//   key "tier/" id   see service/bucket/topics.c
+//   key "tier/" id   see ops/bucket/topics.c
 //   key "group/" name   settings
 //   key "replica/" id, partition   see cluster/replication/replicas.c,
 //   cluster/replication/joining.c key "user-scram/" hash, name   see state/users/scram_record.c

@@ -1,7 +1,7 @@
 if(NOT TARGET leat_cli_term)
   return()
 endif()
-leat_room(cli LIBS leat_state_membership leat_service_schemas leat_service_mask leat_store_crypt)
+leat_room(cli LIBS leat_state_membership leat_schema_schemas leat_schema_mask leat_store_crypt)
 add_executable(leat main.c)
 target_link_libraries(leat PRIVATE leat_cli)
 set_target_properties(leat PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

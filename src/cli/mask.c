@@ -6,7 +6,7 @@
 
 #include "cli/term/doc.h"
 #include "lib/json/json.h"
-#include "service/mask/definition.h"
+#include "schema/mask/definition.h"
 
 #define USER "User:"
 

@@ -8,8 +8,8 @@
 #include "cli/sql.h"
 #include "cli/term/doc.h"
 #include "lib/base/map.h"
-#include "service/mask/rules.h"
-#include "service/schemas/json.h"
+#include "schema/mask/rules.h"
+#include "schema/schemas/json.h"
 
 /* A rule that shows more characters than this does not count as hiding its field. */
 #define LAST_COUNT_MAX 8

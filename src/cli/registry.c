@@ -5,7 +5,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 
-#include "service/schemas/decode.h"
+#include "schema/schemas/decode.h"
 
 /* Limits on the references of a schema, as in the server's registry. */
 #define IMPORTS_MAX       1000

@@ -6,7 +6,7 @@
 #include "cli/term/template.h"
 #include "lib/base/map.h"
 #include "lib/json/json.h"
-#include "service/schemas/parsed.h"
+#include "schema/schemas/parsed.h"
 
 struct cli_registry {
     struct cli_http http;

@@ -1,4 +1,4 @@
-// Passes the server's settings to service/bucket.
+// Passes the server's settings to ops/bucket.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/bucket.h"
 

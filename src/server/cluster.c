@@ -18,9 +18,9 @@
 #include "cluster/names.h"
 #include "kafka/kafka.h"
 #include "lib/base/data_format.h"
+#include "schema/mask/mask.h"
 #include "server/cluster_quotas.h"
 #include "server/settings/settings_cluster.h"
-#include "service/mask/mask.h"
 #include "state/telemetry/telemetry.h"
 #include "state/users/cluster.h"
 

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "http/console/console.h"
 #include "kafka/kafka.h"
 #include "nats/nats.h"
-#include "service/console/console.h"
 
 struct server_disconnect {
     struct nats *nats;

@@ -5,10 +5,10 @@
 #include "cluster/describe.h"
 #include "kafka/internal.h"
 #include "nats/client/internal.h"
+#include "ops/bucket/bucket.h"
 #include "server/settings/address.h"
 #include "server/settings/sasl.h"
-#include "service/bucket/bucket.h"
-#include "service/query/tables.h"
+#include "sql/query/tables.h"
 #include "store/crypt/crypt.h"
 
 #define SESSION_MS (INT64_C(12) * 3600 * 1000)
@@ -263,9 +263,9 @@ static enum err add_sql(struct server_http *http, const struct monitor_pages_opt
     if (http->admin)
         admin_add(http->admin, &http->sql.pages);
     if (http->admin && pages->bucket) {
-        lake_init(&http->lake, pages->reactor, bucket_pool(pages->bucket),
-                  bucket_client_options(pages->bucket));
-        admin_add(http->admin, &http->lake.pages);
+        iceberg_catalog_init(&http->catalog, pages->reactor, bucket_pool(pages->bucket),
+                             bucket_client_options(pages->bucket));
+        admin_add(http->admin, &http->catalog.pages);
     }
     return err;
 }
@@ -274,16 +274,17 @@ static enum err add_sql(struct server_http *http, const struct monitor_pages_opt
 static enum err open_join(struct server_http *http, const struct monitor_pages_options *pages,
                           struct diag *diag)
 {
-    const struct join_options options = {.reactor = pages->reactor,
-                                         .broker = pages->broker,
-                                         .cluster = pages->cluster,
-                                         .jetstream = pages->jetstream,
-                                         .shares_sessions = nats_bus(pages->nats)->peers != NULL};
-    enum err err = join_open(&options, &http->join);
+    const struct migrate_options options = {.reactor = pages->reactor,
+                                            .broker = pages->broker,
+                                            .cluster = pages->cluster,
+                                            .jetstream = pages->jetstream,
+                                            .shares_sessions =
+                                                nats_bus(pages->nats)->peers != NULL};
+    enum err err = migrate_open(&options, &http->migrate);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
     else if (http->admin)
-        admin_add(http->admin, join_pages(http->join));
+        admin_add(http->admin, migrate_pages(http->migrate));
     return err;
 }
 
@@ -349,12 +350,12 @@ enum err server_http_listen(struct server_http *http, struct monitor_pages_optio
     err = add_sql(http, pages, settings);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
-    rest_init(&http->rest, pages->reactor, settings->nats->view_prefix,
-              pages->cluster && settings->cluster.holds_partitions
-                  ? cluster_describe_id(pages->cluster)
-                  : broker_cluster_id(pages->broker));
+    produce_init(&http->produce, pages->reactor, settings->nats->view_prefix,
+                 pages->cluster && settings->cluster.holds_partitions
+                     ? cluster_describe_id(pages->cluster)
+                     : broker_cluster_id(pages->broker));
     if (http->admin && !settings->console_is_read_only)
-        admin_add(http->admin, &http->rest.pages);
+        admin_add(http->admin, &http->produce.pages);
     if (!err && http->admin)
         err = add_console(http, pages->reactor, places, settings, diag);
     return err;
@@ -399,7 +400,7 @@ void server_http_stop(struct server_http *http)
     if (http->postgres_listener)
         listener_close(http->postgres_listener);
     http->listener = http->postgres_listener = NULL;
-    join_stop(http->join);
+    migrate_stop(http->migrate);
     mask_stop(http->masks);
     monitor_history_stop(http->tables.history);
     if (http->query)
@@ -413,7 +414,7 @@ bool server_http_close(struct server_http *http)
         return false;
     server_schemas_http_close(&http->registry);
     monitor_mqtt_deinit(&http->mqtt);
-    lake_stop(&http->lake);
+    iceberg_catalog_stop(&http->catalog);
     if (http->admin)
         admin_close(http->admin);
     continuous_close(http->continuous);
@@ -421,7 +422,7 @@ bool server_http_close(struct server_http *http)
     postgres_close(http->postgres);
     monitor_history_close(http->tables.history);
     console_close(http->console);
-    join_close(http->join);
+    migrate_close(http->migrate);
     mask_close(http->masks);
     server_login_deinit(&http->login);
     return true;

@@ -2,20 +2,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "http/admin/sql.h"
+#include "http/console/console.h"
+#include "http/iceberg/catalog.h"
+#include "http/produce/produce.h"
+#include "ops/migrate/migrate.h"
+#include "ops/monitor/mqtt.h"
+#include "ops/monitor/pages.h"
+#include "ops/monitor/tables.h"
+#include "schema/mask/mask.h"
 #include "server/disconnect.h"
 #include "server/login.h"
 #include "server/ready.h"
 #include "server/schemas_http.h"
 #include "server/settings/settings.h"
-#include "service/admin/sql.h"
-#include "service/console/console.h"
-#include "service/join/join.h"
-#include "service/lake/lake.h"
-#include "service/mask/mask.h"
-#include "service/monitor/mqtt.h"
-#include "service/monitor/pages.h"
-#include "service/monitor/tables.h"
-#include "service/rest/rest.h"
 
 struct server_http {
     struct admin *admin;       /* NULL without HTTP */
@@ -27,13 +27,13 @@ struct server_http {
     struct continuous *continuous; /* the queries also run without HTTP */
     struct monitor_tables tables;
     struct admin_sql sql;
-    struct rest rest;
-    struct lake lake;
+    struct produce produce;
+    struct iceberg_catalog catalog;
     struct monitor_mqtt mqtt;
     struct postgres *postgres; /* NULL without that listener */
     struct listener *postgres_listener;
     struct console *console; /* may be NULL */
-    struct join *join;       /* NULL unless the node holds cluster partitions */
+    struct migrate *migrate; /* NULL unless the node holds cluster partitions */
     struct masks *masks;     /* also exists without HTTP, for masked reads */
     struct server_disconnect disconnect;
     struct server_schemas_http registry;

@@ -6,13 +6,13 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "http/admin/session.h"
 #include "kafka/users.h"
 #include "lib/base/base64.h"
 #include "lib/base/hash.h"
 #include "nats/client/stored_user.h"
 #include "server/login_attempt.h"
 #include "server/settings/settings.h"
-#include "service/admin/session.h"
 #include "state/audit/audit.h"
 
 /* An HTTP login does not consult the callout, so it must not admit a user for whom the callout

@@ -2,13 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "http/admin/admin.h"
 #include "kafka/kafka.h"
 #include "kafka/sasl.h"
 #include "lib/security/throttle.h"
 #include "nats/nats.h"
-#include "service/admin/admin.h"
-#include "service/continuous/continuous.h"
-#include "service/postgres/postgres.h"
+#include "sql/continuous/continuous.h"
+#include "sql/postgres/postgres.h"
 
 /* Lives as long as the HTTP port. */
 struct server_login {

@@ -11,6 +11,7 @@
 #include "lib/os/command.h"
 #include "lib/os/exit.h"
 #include "nats/nats.h"
+#include "ops/monitor/log_ring.h"
 #include "server/certs/tls_reload.h"
 #include "server/cluster.h"
 #include "server/encryption.h"
@@ -23,7 +24,6 @@
 #include "server/settings/settings_print.h"
 #include "server/setup/controller.h"
 #include "server/signal.h"
-#include "service/monitor/log_ring.h"
 
 #define PATH_SIZE_MAX 4096
 /* Descriptors that are asked for; fewer do. */

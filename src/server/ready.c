@@ -3,10 +3,10 @@
 #include "server/ready.h"
 
 #include "cluster/verdict.h"
+#include "http/console/console.h"
 #include "lib/base/text.h"
 #include "server/nats.h"
 #include "server/notify.h"
-#include "service/console/console.h"
 
 /* Appends kind (a label or a separator) and the listener's address. */
 static void add_address(struct text *line, struct listener *listener, const char *kind)

@@ -3,9 +3,9 @@
 #pragma once
 
 #include "lib/reactor/reactor.h"
+#include "ops/monitor/sources.h"
 #include "server/certs/tls_reload.h"
 #include "server/server.h"
-#include "service/monitor/sources.h"
 
 /* Core 0 only. All zero when no reload is in flight. */
 struct server_reload_state {

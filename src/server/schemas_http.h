@@ -2,12 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "http/admin/admin.h"
 #include "lib/base/metrics.h"
+#include "ops/monitor/sources.h"
+#include "schema/schemas/schemas.h"
 #include "server/login.h"
 #include "server/settings/settings.h"
-#include "service/admin/admin.h"
-#include "service/monitor/sources.h"
-#include "service/schemas/schemas.h"
 
 #define SERVER_SCHEMAS_HTTP_PAGES 8
 

@@ -5,7 +5,7 @@
 #include "broker/authorizer_schemas.h"
 #include "broker/mask.h"
 #include "broker/tenant.h"
-#include "service/schemas/schemas.h"
+#include "schema/schemas/schemas.h"
 
 #define SHOWN_SIZE_MAX 120 /* of a resource name in a message */
 

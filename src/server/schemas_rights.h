@@ -3,8 +3,8 @@
 #pragma once
 
 #include "broker/authorizer.h"
+#include "schema/schemas/routes.h"
 #include "server/settings/settings.h"
-#include "service/schemas/routes.h"
 
 /* Checks the caller's ACLs, and sets request->refuses_imports. If the missing right is not one on
  * reading or writing the topic, request->denied names it, in the arena. Errors: ERR_ACCESS,

@@ -15,7 +15,7 @@ struct server_options {
     struct os *os;
     struct logger *logger;
     const struct monitor_log_ring
-        *recent; /* service/monitor/log_ring.h: what it has written; NULL: not kept */
+        *recent; /* ops/monitor/log_ring.h: what it has written; NULL: not kept */
     const struct server_settings *settings; /* lives as long as the server */
     const char *data_dir;                   /* absolute */
     unsigned core_count;

@@ -3,6 +3,9 @@
 #pragma once
 
 #include "mqtt/mqtt.h"
+#include "ops/bucket/bucket.h"
+#include "ops/monitor/system.h"
+#include "ops/repair/repair.h"
 #include "server/backup.h"
 #include "server/certs/keystore.h"
 #include "server/certs/pins.h"
@@ -16,9 +19,6 @@
 #include "server/server.h"
 #include "server/settings/sasl.h"
 #include "server/topics.h"
-#include "service/bucket/bucket.h"
-#include "service/monitor/system.h"
-#include "service/repair/repair.h"
 
 struct server {
     struct server_options options;

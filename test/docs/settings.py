@@ -130,7 +130,7 @@ def unsupported_sections():
 
 def check_complete(page):
     """Checks that the page has each key that the sources read, and keys.def no others."""
-    repair = (tables.ROOT / "src/service/repair/settings.c").read_text(encoding="utf-8")
+    repair = (tables.ROOT / "src/ops/repair/settings.c").read_text(encoding="utf-8")
     text = "".join([*sources().values(), repair])
     read = {name for match in READS.finditer(text) for name in re.findall(NAME, match[0])}
     for path in (tables.ROOT / "src" / ROOM).glob("*.def"):

@@ -123,12 +123,12 @@ class PathsTest(case.ServerCase):
             self.assertNotIn("secret", text if "secret" not in path else "", text)
 
     def test_monitoring(self):
-        for path in found("service/monitor/pages.c", r'^ {8}\{"(/[^"]*)", '):
+        for path in found("ops/monitor/pages.c", r'^ {8}\{"(/[^"]*)", '):
             for user in ("eve", "ann"):
                 self.refuses(user, "GET", path, statuses=(200,) if path in OPEN else (403,))
 
     def test_mqtt_sessions(self):
-        for path in found("service/monitor/mqtt.c", r'\.path = "([^"]*)"'):
+        for path in found("ops/monitor/mqtt.c", r'\.path = "([^"]*)"'):
             method = "POST" if path.endswith("delete") else "GET"
             for user in ("eve", "ann"):
                 self.refuses(user, method, path, statuses=(403,))
@@ -137,7 +137,7 @@ class PathsTest(case.ServerCase):
     def test_console(self):
         if self.ask("admin", "GET", ABOUT)[0] == 404:
             self.skipTest("built without the console")
-        paths = found("service/console/console.c",
+        paths = found("http/console/console.c",
                       r'^ +\{"(/api/[^"]*)",\s+\w+,\s+\{(NULL\}, 0)?')
         self.assertEqual({path for path, _ in paths}, {*CONSOLE, *RELAYS, *SESSIONS, ABOUT},
                          "CONSOLE has them all")
@@ -190,7 +190,7 @@ class PathsTest(case.ServerCase):
             "DeleteAcls": {"filters": [rights.any_acl("User:secret-user")]},
             "AlterUserScramCredentials": {"deletions": [{"name": "kate", "mechanism": 1}]},
         }
-        relayed = dict(found("service/console/kafka_relay.c", r"^ {4}\{KAFKA_API_(\w+), (\w+),"))
+        relayed = dict(found("http/console/kafka_relay.c", r"^ {4}\{KAFKA_API_(\w+), (\w+),"))
         routes = {name.replace("_", "").lower(): "alter" if is_change == "true" else "describe"
                   for name, is_change in relayed.items()}
         self.assertEqual(set(routes), {name.lower() for name in requests})
@@ -204,7 +204,7 @@ class PathsTest(case.ServerCase):
                 if name not in ("CreateTopics", "ListPartitionReassignments"):
                     self.assertTrue(browser.error_codes(
                         ann.kafka(routes[name.lower()], name, **fields)))
-        names = found("service/console/nats_relay.c", r'"((?:STREAM|CONSUMER)\.[A-Z.]+\.)"')
+        names = found("http/console/nats_relay.c", r'"((?:STREAM|CONSUMER)\.[A-Z.]+\.)"')
         for name in names:
             route = "alter" if re.search("CREATE|UPDATE|PURGE|DELETE", name) else "describe"
             self.refuses("eve", "POST", f"/api/v1/jetstream/{route}?api={name}secret")
@@ -231,7 +231,7 @@ class PathsTest(case.ServerCase):
                 self.fail("the subscription has ended")
 
     def test_registry(self):
-        for method, path in found("service/schemas/routes.c",
+        for method, path in found("schema/schemas/routes.c",
                                   r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
             path = path.replace("*", "1")
             if path in OPEN:  # served as a monitoring page
@@ -241,8 +241,8 @@ class PathsTest(case.ServerCase):
                 self.refuses(user, method, path, body)
 
     def test_sql(self):
-        tables = found("service/monitor/tables.c", r'^ {8}\{?"(\w+)",') + found(
-            "service/query/tables.c", r'^ {4}\{"(\w+)",')
+        tables = found("ops/monitor/tables.c", r'^ {8}\{?"(\w+)",') + found(
+            "sql/query/tables.c", r'^ {4}\{"(\w+)",')
         for table in tables:
             for user in ("eve", "ann"):
                 self.refuses(user, "POST", "/api/v1/sql", {"sql": f"SELECT * FROM sys.{table}"},
@@ -308,7 +308,7 @@ class PathsTest(case.ServerCase):
         """A client outside the system account learns nothing about other accounts."""
         ann = jetstream.Client(self.nats_port, user="ann", **{"pass": "n"})
         self.addCleanup(ann.close)
-        pages = found("service/monitor/system.c", r'\{"(\w*)", "[^"]*", KIND_\w+\}')
+        pages = found("ops/monitor/system.c", r'\{"(\w*)", "[^"]*", KIND_\w+\}')
         places = ("SERVER.PING", f"SERVER.{self.admin.info['server_id']}", "ACCOUNT.$G",
                   "ACCOUNT.SYS", "ACCOUNT.PING")
         for place in places:

@@ -317,7 +317,7 @@ class ServerTest(Steps, case.ServerCase):
             self.route(path, body, f"schema.{action}", f'"{path.partition("?")[0]}"', method)
             ran.add((method, route.partition("?")[0]))
         self.assertEqual(ran, found(r'\{"([A-Z]+)", "([^"]+)",\s+\w+,\s+(?!READ\})\w+\}',
-                                    "service/schemas/routes.c"))
+                                    "schema/schemas/routes.c"))
 
     def test_jetstream_requests(self):
         """These are recorded whatever their result, so they may name a missing stream."""
@@ -360,7 +360,7 @@ class ServerTest(Steps, case.ServerCase):
                    "$SYS.ACCOUNT.A.CLAIMS.UPDATE": "account.update",
                    "$SYS.REQ.SOMETHING.NEW": "system.request", f"{server}.RELOAD": "config.reload"}
         served = {f"{server}.{page}" for page in found(r'\{"(\w+)", "[^"]*", KIND_\w+\}',
-                                                       "service/monitor/system.c")
+                                                       "ops/monitor/system.c")
                   if page not in ("INFO", "CONNS")}
         served |= {subject.replace("*", "A") for subject in found(
             r'\{"(\$SYS[^"]+)", LEVEL', "nats/resolver/resolver_service.c")}

@@ -75,7 +75,7 @@ class RowsTest(unittest.TestCase):
                          | mask_rows.KAFKA_REFUSED | mask_rows.KAFKA_WITHOUT_RECORDS)
         self.assertEqual(found(r'^JETSTREAM_API\("([^"]+)"', "jetstream/api.def"),
                          mask_rows.JETSTREAM_ALLOWED | mask_rows.JETSTREAM_REFUSED)
-        self.assertEqual(found(r'(?:\{|= )"/api/v1/([a-z/]+)"', "service/*/*.c", "server/*.c"),
+        self.assertEqual(found(r'(?:\{|= )"/api/v1/([a-z/]+)"', "*/*/*.c", "server/*.c"),
                          set(mask_rows.ROUTES))
 
 

@@ -9,7 +9,7 @@
 
 #include "broker/query_names.h"
 #include "broker/registry/node.h"
-#include "service/repair/state.h"
+#include "ops/repair/state.h"
 #include "sim/cluster_model_faults.h"
 
 #define SEED_COUNT  3

@@ -156,11 +156,11 @@ def routes(source, server):
     def found(path, pattern):
         return re.findall(pattern, (source / path).read_text(), re.MULTILINE)
 
-    asked = [("GET", path) for path in found("service/monitor/pages.c", r'^ {8}\{"(/[^"]*)", ')]
+    asked = [("GET", path) for path in found("ops/monitor/pages.c", r'^ {8}\{"(/[^"]*)", ')]
     asked += [("GET" if is_read else "POST", path) for path, is_read in
-              found("service/console/console.c", r'^ +\{"(/api/[^"]*)",\s+\w+,\s+\{(NULL)?')]
-    asked += [("POST", path) for path in found("service/mask/mask.c", r'"(/api/v1/[^"]*)"')]
-    for method, path in found("service/schemas/routes.c",
+              found("http/console/console.c", r'^ +\{"(/api/[^"]*)",\s+\w+,\s+\{(NULL)?')]
+    asked += [("POST", path) for path in found("schema/mask/mask.c", r'"(/api/v1/[^"]*)"')]
+    for method, path in found("schema/schemas/routes.c",
                               r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
         subject = "orders-value" if method == "GET" else "absent"
         path = re.sub(r"^(/subjects|/config|/mode|/compatibility/subjects)/\*", rf"\1/{subject}",
@@ -177,7 +177,7 @@ def columns_of(server, table):
 
 
 def tables(source, server):
-    names = {name for path in ("service/monitor/tables.c", "service/query/tables.c")
+    names = {name for path in ("ops/monitor/tables.c", "sql/query/tables.c")
              for name in re.findall(r'[ {]"(\w+)",', (source / path).read_text())}
     found = {table: columns_of(server, table)
              for table in ("orders", *(f"sys.{name}" for name in sorted(names)))}

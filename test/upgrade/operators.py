@@ -15,7 +15,7 @@ from lib import case
 from upgrade import secured
 from upgrade import views
 
-SERVICE = pathlib.Path(__file__).parents[2] / "src/service"
+SQL_WING = pathlib.Path(__file__).parents[2] / "src/sql"
 START_MS = views.START_MS
 ROUNDS = range(12), range(12, 24), range(24, 36)  # the samples have the first two
 CLOSING = 1000  # this order moves the watermark past all others
@@ -209,7 +209,7 @@ def statement(name):
 
 
 def source_of(path, pattern):
-    return re.search(pattern, (SERVICE / path).read_text(encoding="utf-8"), re.DOTALL)[1]
+    return re.search(pattern, (SQL_WING / path).read_text(encoding="utf-8"), re.DOTALL)[1]
 
 
 def kinds_of_state():

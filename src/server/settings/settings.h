@@ -12,10 +12,10 @@
 #include "lib/conf/conf.h"
 #include "lib/s3/s3.h"
 #include "nats/auth/config.h"
+#include "ops/repair/settings.h"
 #include "server/settings/address.h"
 #include "server/settings/diagnostics.h"
 #include "server/settings/tls.h"
-#include "service/repair/settings.h"
 #include "store/store.h"
 
 enum server_settings_limit {

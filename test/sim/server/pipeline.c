@@ -4,10 +4,10 @@
 
 #include <inttypes.h>
 
-#include "service/continuous/task.h"
 #include "sim/server/jetstream.h"
 #include "sim/server/kafka_caller.h"
 #include "sim/server/threads.h"
+#include "sql/continuous/task.h"
 
 #define COMMIT_MS_MIN 200u
 #define PAUSE_MS_MAX  800 /* of all clients */

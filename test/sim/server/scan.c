@@ -3,8 +3,8 @@
 #include <inttypes.h>
 
 #include "lib/http/head.h"
-#include "service/query/query.h"
 #include "sim/server/threads.h"
+#include "sql/query/query.h"
 
 /* It is never freed, because a killed server does not end its queries. */
 struct scan {

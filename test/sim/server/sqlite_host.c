@@ -5,10 +5,10 @@
 // randomness. SQLite cannot count the memory of one server, so its statistics and limits are off.
 #include <errno.h>
 
-#include "service/query/meter.h"
-#include "service/query/sort.h"
-#include "service/query/vfs.h"
 #include "sim/server/threads.h"
+#include "sql/query/meter.h"
+#include "sql/query/sort.h"
+#include "sql/query/vfs.h"
 
 #define JULIAN_UNIX_MS INT64_C(210866760000000) /* 1970 as SQLite counts the time */
 

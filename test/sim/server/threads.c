@@ -15,7 +15,7 @@
 
 #include "lib/os/mutex.h"
 #include "lib/os/priority.h"
-#include "service/query/meter.h"
+#include "sql/query/meter.h"
 
 #define THREAD_STACK_SIZE ((size_t)512 << 10)
 #define THREAD_GUARD_SIZE ((size_t)64 << 10)

@@ -1,0 +1,2 @@
+# The tests are named after the command, `leat cluster join`.
+leat_room(join)

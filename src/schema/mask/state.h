@@ -1,0 +1,134 @@
+// The state that the files of the masking service share.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/account.h"
+#include "broker/mask.h"
+#include "cluster/cluster.h"
+#include "lib/json/json.h"
+#include "schema/mask/mask.h"
+#include "schema/mask/rewrite.h"
+
+#define MASK_COUNT_MAX     10000
+#define MASK_NAME_SIZE_MAX 128
+#define MASK_PAGE_COUNT    7
+
+/* An entry of the broker's table. Its key is the account's prefix followed by the mask's name. */
+struct mask_entry {
+    struct broker_mask mask;
+    struct arena arena;
+    struct slice json;
+    struct mask_definition definition; /* zeroed if json is invalid */
+    const char *problem;               /* why the mask is not usable, or NULL */
+    /* These members change, on core 0. */
+    uint64_t omitted_count;
+    uint64_t warned_ns;
+};
+
+struct masks {
+    struct mask_options options;
+    struct core *core;
+    struct broker_masker masker;
+    struct list jobs; /* of struct mask_job, waiting for a worker thread */
+    unsigned running_count;
+    bool has_oversized;    /* a running job needs more memory than it has reserved */
+    struct list rewriters; /* idle, the most recently used first */
+    unsigned rewriter_count;
+    struct core_timer rewriter_timer;
+    struct list changes; /* the first one is in progress */
+    struct core_task change_task;
+    bool is_stopping;
+    struct cluster_listener listener; /* version.c, as are the next two */
+    uint64_t changes_checked;         /* cluster_image_default_changes() + 1, or 0 */
+    bool is_restoring;
+    struct admin_page pages[MASK_PAGE_COUNT];
+    struct admin_pages set;
+};
+
+/* --- table.c --- */
+
+/* An invalid definition gives an entry without users, which can be listed and deleted. Returns NULL
+ * if out of memory. */
+struct mask_entry *mask_table_entry_new(struct core *core, struct slice key, struct slice json);
+/* The masks are entries of the broker's table, and valid for this turn. */
+const struct mask_entry *mask_table_find(const struct core *core, struct slice key);
+
+/* --- read.c --- */
+
+/* The application of a mask to the records of one read. */
+struct mask_job {
+    /* Called once on core 0, possibly synchronously. After an error the read has been released. */
+    void (*done)(struct mask_job *job, enum err err); /* possibly synchronously */
+    struct masks *masks;
+    struct broker_read *read;
+    struct mask_rewrite rewrite; /* the caller may set rule_hits, and read the counts in done */
+    /* private */
+    struct list node;
+    struct core_work work;
+    struct mask_entry *entry;
+    const struct broker_topic *topic;
+    struct idle_rewriter *rewriter;
+    struct schemas_reader_find find;
+    uint8_t topic_name[BROKER_TOPIC_NAME_SIZE_MAX];
+    uint8_t *input;      /* a contiguous copy of the read's chunks, if there are several */
+    struct buf *reserve; /* never written: it charges the budget for the memory of the run */
+    enum err err;
+};
+/* Replaces the records of job->read, which has some, with their masked form. */
+void mask_read_apply(struct mask_job *job, const struct mask_entry *entry,
+                     const struct broker_topic *topic);
+void mask_read_init(struct masks *masks);
+void mask_read_deinit(struct masks *masks);
+
+/* --- request.c --- */
+
+/* An HTTP request, from its arrival until its response. */
+struct mask_request {
+    struct masks *masks;
+    struct admin_call *call;
+    struct arena arena;
+    struct broker_caller caller;
+    struct slice account; /* the prefix of the caller's account, or null for $G */
+    const struct json_node *body;
+    struct slice name; /* the member "name", or null */
+    struct slice key;  /* of the entry with that name in the caller's account */
+    struct diag diag;
+    uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+};
+/* Parses the request. Returns NULL after responding with an error. */
+struct mask_request *mask_request_new(struct masks *masks, struct admin_call *call);
+/* Whether the caller has this right on the cluster. If not, the request has been ended. */
+bool mask_request_is_allowed(struct mask_request *request, enum security_acl_operation operation);
+/* Responds with the error and the message in request->diag, and frees the request. */
+void mask_request_fail(struct mask_request *request, enum err err);
+/* Closes the writer's object, sends it, and frees the text and the request. */
+void mask_request_respond(struct mask_request *request, struct json_writer *w);
+/* Finds the mask that the request names. Returns NULL and sets the message if there is none. */
+const struct mask_entry *mask_request_entry(struct mask_request *request);
+/* Returns the stored form of a name in the caller's account, or null if out of memory. */
+struct slice mask_request_topic(struct mask_request *request, struct slice name);
+/* Concatenates the two in the request's arena. Returns null if out of memory. */
+struct slice mask_request_join(struct mask_request *request, const char *start, struct slice rest);
+/* Fills in a caller for another user of the same account, at the requester's address. */
+void mask_request_as(const struct mask_request *request, struct slice user,
+                     struct security_principal *principal, struct broker_caller *out);
+
+/* --- check.c: each function sets request->diag if it returns false --- */
+
+/* Whether the mask's key rule suits all topics that the mask covers. */
+bool mask_check_keys(struct mask_request *request, const struct broker_mask *mask);
+/* Whether the user has neither READ nor a second mask on the topics that the mask covers. */
+bool mask_check_user(struct mask_request *request, const struct broker_mask *mask,
+                     struct slice user);
+
+/* --- the endpoints; arg is the struct masks --- */
+
+void mask_report_list(void *arg, struct slice query, struct admin_call *call);
+void mask_report_why(void *arg, struct slice query, struct admin_call *call);
+void mask_trial_start(void *arg, struct slice query, struct admin_call *call);
+void mask_change_create(void *arg, struct slice query, struct admin_call *call);
+void mask_change_allow(void *arg, struct slice query, struct admin_call *call);
+void mask_change_revoke(void *arg, struct slice query, struct admin_call *call);
+void mask_change_delete(void *arg, struct slice query, struct admin_call *call);
+/* Starts the first of masks->changes. */
+void mask_change_run(struct core *core, struct core_task *task);

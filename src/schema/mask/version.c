@@ -1,0 +1,218 @@
+// Orders the writes of a mask at the controller, which has no conditional write.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A change sets "leat.mask.NAME". In the same atomic request, it sets a copy, and deletes the
+// copies that existed when it read the mask. A copy is named "leat.mask.\1NUMBER.NAME", which
+// released nodes ignore. NUMBER is the version of the writer's lock, and the value of a deletion is
+// "null".
+//
+// A write that arrives after that of a later holder cannot have deleted that holder's copy. So if
+// the setting equals any copy, the copy with the greatest number is in effect. Any other value
+// comes from a released node or a Kafka request, and is in effect itself.
+//
+// Released nodes read only the setting, so every node that sees a late write repeats the newest
+// one. That needs no lock, because the repetition has the same number.
+#include "schema/mask/version.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cluster/metadata/image.h"
+
+#define DELETED    "null"
+#define NOT_A_COPY (-1)
+
+struct setting {
+    struct slice name; /* of the mask */
+    int64_t number;
+    struct slice key;
+    struct slice json; /* null for a deletion */
+};
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+/* Returns false if the setting is neither a mask nor a copy. */
+static bool setting_parse(const struct kafka_config_record *record, struct setting *out)
+{
+    struct slice name = broker_mask_setting_name(record->name);
+    *out = (struct setting){name, NOT_A_COPY, record->name, slice_or_empty(record->value)};
+    if (name.size == 0 || name.data[0] != BROKER_ACCOUNT_MARK)
+        return name.size > 0;
+    const uint8_t *dot = memchr(name.data, '.', name.size);
+    if (!dot)
+        return false;
+    size_t size = (size_t)(dot - name.data);
+    out->name = slice_make(dot + 1, name.size - size - 1);
+    if (slice_equal_text(out->json, DELETED))
+        out->json = SLICE_NULL;
+    return text_parse_i64(slice_make(name.data + 1, size - 1), &out->number) && out->number >= 0 &&
+           out->name.size > 0 && out->name.data[0] != BROKER_ACCOUNT_MARK;
+}
+
+static int setting_compare(const void *left, const void *right)
+{
+    const struct setting *a = left, *b = right;
+    int order = slice_compare(a->name, b->name);
+    return order != 0 ? order : (a->number > b->number) - (a->number < b->number);
+}
+
+/* Takes the settings of the first mask, and returns their count. keys has room for all. */
+static size_t version_read(const struct setting *settings, size_t count, struct slice *keys,
+                           struct mask_version *out)
+{
+    size_t at = settings->number == NOT_A_COPY;
+    struct slice json = at > 0 ? settings->json : SLICE_NULL;
+    bool is_copied = false;
+    *out = (struct mask_version){settings->name, json, keys, 0, NOT_A_COPY};
+    for (; at < count && slice_equal(settings[at].name, out->name); at++) {
+        keys[out->copy_count++] = settings[at].key;
+        is_copied |= !settings[at].json.data == !json.data && slice_equal(settings[at].json, json);
+    }
+    if (is_copied) {
+        out->json = settings[at - 1].json;
+        out->number = settings[at - 1].number;
+    }
+    return at;
+}
+
+enum err mask_version_list(const struct cluster_image *image, struct arena *arena,
+                           struct mask_version **out, size_t *out_count)
+{
+    const struct cluster_entry *first = cluster_image_default_first(image, false);
+    size_t capacity = 1, count = 0;
+    for (const struct cluster_entry *each = first; each; each = cluster_image_setting_next(each))
+        capacity++;
+    struct setting *settings = arena_alloc_array(arena, capacity, sizeof(*settings));
+    struct slice *keys = arena_alloc_array(arena, capacity, sizeof(*keys));
+    struct mask_version *versions = arena_alloc_array(arena, capacity, sizeof(*versions));
+    if (!settings || !keys || !versions)
+        return ERR_NO_MEMORY;
+    for (const struct cluster_entry *each = first; each; each = cluster_image_setting_next(each)) {
+        struct cluster_record record;
+        enum err err = cluster_record_decode(each->value, arena, &record, NULL);
+        if (err)
+            return err;
+        count += setting_parse(&record.config, &settings[count]);
+    }
+    qsort(settings, count, sizeof(*settings), setting_compare);
+    *out = versions;
+    *out_count = 0;
+    for (size_t at = 0; at < count;)
+        at += version_read(settings + at, count - at, keys + at, &versions[(*out_count)++]);
+    return ERR_OK;
+}
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+static struct slice key_make(struct arena *arena, struct slice name, int64_t number)
+{
+    struct text text = {0};
+    text_add_text(&text, BROKER_MASK_SETTING);
+    if (number != NOT_A_COPY)
+        text_add_format(&text, "%c%" PRId64 ".", BROKER_ACCOUNT_MARK, number);
+    text_add(&text, name);
+    struct slice key = text.failed ? SLICE_NULL : arena_copy(arena, text_slice(&text));
+    text_deinit(&text);
+    return key;
+}
+
+enum err mask_version_write(const struct mask_version *version, struct arena *arena,
+                            struct cluster_alter *alter)
+{
+    struct cluster_alter_setting *settings =
+        arena_alloc_array(arena, version->copy_count + 2, sizeof(*settings));
+    struct slice json = version->json.data ? arena_copy(arena, version->json) : SLICE_NULL;
+    if (!settings || (version->json.data && !json.data))
+        return ERR_NO_MEMORY;
+    size_t count = 0;
+    settings[count++] =
+        (struct cluster_alter_setting){key_make(arena, version->name, NOT_A_COPY), json};
+    settings[count++] = (struct cluster_alter_setting){
+        key_make(arena, version->name, version->number), json.data ? json : SLICE_LITERAL(DELETED)};
+    for (size_t i = 0; i < version->copy_count; i++)
+        if (!slice_equal(version->copy_names[i], settings[1].name))
+            settings[count++] =
+                (struct cluster_alter_setting){.name = arena_copy(arena, version->copy_names[i])};
+    for (size_t i = 0; i < count; i++)
+        if (!settings[i].name.data)
+            return ERR_NO_MEMORY;
+    alter->settings = settings;
+    alter->setting_count = count;
+    return ERR_OK;
+}
+
+/* --- restoring a setting ---------------------------------------------------------------------- */
+
+struct restore {
+    struct cluster_alter alter;
+    struct masks *masks;
+    struct arena arena;
+};
+
+static void restore_free(struct restore *restore)
+{
+    arena_deinit(&restore->arena);
+    free(restore);
+}
+
+static void restored(struct cluster_alter *alter)
+{
+    struct restore *restore = CONTAINER_OF(alter, struct restore, alter);
+    struct masks *masks = restore->masks;
+    struct slice key = alter->settings->name;
+    masks->is_restoring = false;
+    if (alter->err == ERR_TIMEOUT || alter->err == ERR_NO_MEMORY)
+        masks->changes_checked = 0;
+    else if (alter->err && alter->err != ERR_CANCELLED)
+        log_warn(core_logger(masks->core), "mask",
+                 "cannot restore the setting %.*s after a late write: %s; nodes of version 0.4 use "
+                 "an outdated mask until it is changed again",
+                 (int)key.size, (const char *)key.data, err_text(alter->err));
+    restore_free(restore);
+}
+
+static enum err restore_start(struct masks *masks, const struct mask_version *version)
+{
+    static const uint8_t loopback[16] = {[15] = 1};
+    struct restore *restore = calloc(1, sizeof(*restore));
+    if (!restore)
+        return ERR_NO_MEMORY;
+    restore->masks = masks;
+    restore->alter =
+        (struct cluster_alter){.done = restored, .address = slice_make(loopback, sizeof(loopback))};
+    arena_init(&restore->arena, 0);
+    enum err err = mask_version_write(version, &restore->arena, &restore->alter);
+    masks->is_restoring = !err;
+    if (err)
+        restore_free(restore);
+    else
+        cluster_alter(masks->options.cluster, &restore->alter);
+    return err;
+}
+
+/* A restored setting changes the metadata, which leads to the next one. */
+static void metadata_changed(struct cluster_listener *listener)
+{
+    struct masks *masks = CONTAINER_OF(listener, struct masks, listener);
+    const struct cluster_image *image = cluster_ops.metadata(masks->options.cluster);
+    if (!image || masks->is_restoring || masks->is_stopping ||
+        masks->changes_checked == cluster_image_default_changes(image) + 1)
+        return;
+    struct mask_version *versions;
+    size_t count;
+    struct arena arena;
+    arena_init(&arena, 0);
+    enum err err = mask_version_list(image, &arena, &versions, &count);
+    for (size_t i = 0; !err && i < count && !masks->is_restoring; i++)
+        if (versions[i].copy_count > 1 && versions[i].number != NOT_A_COPY)
+            err = restore_start(masks, &versions[i]);
+    arena_deinit(&arena);
+    if (!err)
+        masks->changes_checked = cluster_image_default_changes(image) + 1;
+}
+
+void mask_version_listen(struct masks *masks)
+{
+    masks->listener.changed = metadata_changed;
+    cluster_listen(masks->options.cluster, &masks->listener);
+}

@@ -1,0 +1,702 @@
+// Converts Protobuf messages to JSON, with the field names from the schema.
+// SPDX-License-Identifier: Apache-2.0
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "lib/base/varint.h"
+#include "schema/schemas/decode.h"
+#include "schema/schemas/json.h"
+#include "schema/schemas/protobuf.h"
+
+#define DEPTH_MAX 100
+
+/* A field on the wire. */
+struct entry {
+    int64_t number;
+    size_t place;
+    uint64_t value;
+    struct slice bytes; /* null for a numeric value */
+};
+
+struct reader {
+    const struct schemas_protobuf *file;
+    struct arena arena;
+    struct text *out;
+    struct text *marks;
+    unsigned depth;
+    bool names_times;
+    bool lacks_memory;
+};
+
+struct entries {
+    struct entry *list;
+    size_t count;
+};
+
+static bool message_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                          struct slice in);
+
+/* --- the wire format -------------------------------------------------------------------------- */
+
+static bool entry_read(struct slice *in, struct entry *out)
+{
+    uint64_t tag;
+    size_t used = varint_u64_get(in->data, in->size, &tag);
+    size_t more = 0;
+    uint64_t size = 0;
+    if (used == 0 || tag >> 3 == 0 || tag >> 3 > INT32_MAX)
+        return false;
+    *out = (struct entry){.number = (int64_t)(tag >> 3)};
+    struct slice rest = slice_make(in->data + used, in->size - used);
+    switch (tag & 7) {
+    case 0:
+        more = varint_u64_get(rest.data, rest.size, &out->value);
+        break;
+    case 1:
+    case 5:
+        more = (tag & 7) == 1 ? 8 : 4;
+        if (rest.size < more)
+            return false;
+        out->value = more == 8 ? le64_get(rest.data) : le32_get(rest.data);
+        break;
+    case 2:
+        more = varint_u64_get(rest.data, rest.size, &size);
+        if (more == 0 || size > rest.size - more)
+            return false;
+        out->bytes = slice_make(rest.data + more, (size_t)size);
+        break;
+    default:
+        return false;
+    }
+    more += (size_t)size;
+    *in = slice_make(rest.data + more, rest.size - more);
+    return more > 0;
+}
+
+static int compare(const void *a, const void *b)
+{
+    const struct entry *one = a;
+    const struct entry *two = b;
+    if (one->number != two->number)
+        return one->number < two->number ? -1 : 1;
+    return (one->place > two->place) - (one->place < two->place);
+}
+
+/* Reads all entries, stably sorted by field number. */
+static bool entries_read(struct reader *reader, struct slice in, struct entries *out)
+{
+    struct slice rest = in;
+    struct entry entry;
+    size_t count = 0;
+    for (; rest.size > 0; count++)
+        if (!entry_read(&rest, &entry))
+            return false;
+    *out = (struct entries){.list = arena_alloc_array(&reader->arena, count, sizeof(entry))};
+    reader->lacks_memory |= !out->list;
+    if (!out->list)
+        return false;
+    while (in.size > 0 && entry_read(&in, &out->list[out->count])) {
+        out->list[out->count].place = out->count;
+        out->count++;
+    }
+    if (count > 1)
+        qsort(out->list, count, sizeof(entry), compare);
+    return true;
+}
+
+static size_t first_of(const struct entries *entries, int64_t number)
+{
+    size_t low = 0;
+    size_t high = entries->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (entries->list[middle].number < number)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Returns the entries with this field number. */
+static struct entries entries_of(const struct entries *entries, int64_t number)
+{
+    size_t first = first_of(entries, number);
+    return (struct entries){entries->list + first, first_of(entries, number + 1) - first};
+}
+
+/* Returns the last entry, which wins for a singular field; all zero if there is none. */
+static struct entry last_of(const struct entries *entries, int64_t number)
+{
+    struct entries found = entries_of(entries, number);
+    return found.count > 0 ? found.list[found.count - 1] : (struct entry){0};
+}
+
+/* --- values ----------------------------------------------------------------------------------- */
+
+static void number_write(struct reader *reader, enum schemas_protobuf_kind kind, uint64_t value)
+{
+    double real;
+    float half;
+    uint32_t bits = (uint32_t)value;
+    int64_t number = (int64_t)value;
+    switch (kind) {
+    case SCHEMAS_PROTOBUF_DOUBLE:
+        memcpy(&real, &value, sizeof(real));
+        schemas_decode_double_write(reader->marks, reader->out, real);
+        return;
+    case SCHEMAS_PROTOBUF_FLOAT:
+        memcpy(&half, &bits, sizeof(half));
+        schemas_decode_float_write(reader->marks, reader->out, half);
+        return;
+    case SCHEMAS_PROTOBUF_BOOL:
+        text_add_text(reader->out, value ? "true" : "false");
+        return;
+    case SCHEMAS_PROTOBUF_UINT64:
+    case SCHEMAS_PROTOBUF_FIXED64:
+    case SCHEMAS_PROTOBUF_UINT32:
+    case SCHEMAS_PROTOBUF_FIXED32:
+        text_add_format(reader->out, "%llu", (unsigned long long)value);
+        return;
+    case SCHEMAS_PROTOBUF_SINT32:
+    case SCHEMAS_PROTOBUF_SINT64:
+        number = (int64_t)(value >> 1) ^ -(int64_t)(value & 1);
+        break;
+    case SCHEMAS_PROTOBUF_INT32:
+    case SCHEMAS_PROTOBUF_SFIXED32:
+        number = (int32_t)bits;
+        break;
+    default:
+        break;
+    }
+    text_add_format(reader->out, "%lld", (long long)number);
+}
+
+static void enum_write(struct reader *reader, const struct schemas_protobuf_type *type,
+                       uint64_t value)
+{
+    const struct schemas_protobuf_field *symbol = type->block ? type->block->fields : NULL;
+    while (symbol && symbol->number != (int32_t)value)
+        symbol = symbol->next;
+    if (slice_equal_text(type->full, "google.protobuf.NullValue"))
+        text_add_text(reader->out, "null");
+    else if (symbol)
+        json_quote(reader->out, symbol->name, JSON_PLAIN);
+    else
+        text_add_format(reader->out, "%d", (int32_t)value);
+}
+
+static bool value_write(struct reader *reader, const struct schemas_protobuf_type *type,
+                        const struct entry *entry)
+{
+    bool is_number = !entry->bytes.data;
+    switch (type->kind) {
+    case SCHEMAS_PROTOBUF_STRING:
+    case SCHEMAS_PROTOBUF_BYTES:
+        schemas_decode_mark(type->kind == SCHEMAS_PROTOBUF_BYTES ? reader->marks : NULL,
+                            reader->out, (struct schemas_mark){.kind = SCHEMAS_MARK_BYTES});
+        schemas_decode_bytes_write(reader->out, slice_or_empty(entry->bytes));
+        return !is_number;
+    case SCHEMAS_PROTOBUF_MESSAGE:
+        if (is_number)
+            return false;
+        if (type->block)
+            return message_write(reader, type->block, entry->bytes);
+        schemas_decode_bytes_write(reader->out, entry->bytes);
+        return true;
+    case SCHEMAS_PROTOBUF_ENUM:
+        enum_write(reader, type, entry->value);
+        return is_number;
+    default:
+        number_write(reader, type->kind, entry->value);
+        return is_number;
+    }
+}
+
+/* --- fields ----------------------------------------------------------------------------------- */
+
+/* Writes a packed repeated field: consecutive numbers without tags. */
+static bool packed_write(struct reader *reader, const struct schemas_protobuf_type *type,
+                         struct slice in, bool *is_first)
+{
+    enum schemas_protobuf_kind kind = type->kind;
+    size_t fixed = 0;
+    if (kind == SCHEMAS_PROTOBUF_DOUBLE || kind == SCHEMAS_PROTOBUF_FIXED64 ||
+        kind == SCHEMAS_PROTOBUF_SFIXED64)
+        fixed = 8;
+    if (kind == SCHEMAS_PROTOBUF_FLOAT || kind == SCHEMAS_PROTOBUF_FIXED32 ||
+        kind == SCHEMAS_PROTOBUF_SFIXED32)
+        fixed = 4;
+    while (in.size > 0) {
+        struct entry entry = {0};
+        size_t used = fixed;
+        if (fixed > in.size)
+            return false;
+        if (fixed > 0)
+            entry.value = fixed == 8 ? le64_get(in.data) : le32_get(in.data);
+        else
+            used = varint_u64_get(in.data, in.size, &entry.value);
+        text_add_text(reader->out, *is_first ? "" : ",");
+        *is_first = false;
+        if (used == 0 || !value_write(reader, type, &entry))
+            return false;
+        in = slice_make(in.data + used, in.size - used);
+    }
+    return true;
+}
+
+static bool is_number_kind(enum schemas_protobuf_kind kind)
+{
+    return kind != SCHEMAS_PROTOBUF_STRING && kind != SCHEMAS_PROTOBUF_BYTES &&
+           kind != SCHEMAS_PROTOBUF_MESSAGE;
+}
+
+static bool list_write(struct reader *reader, const struct schemas_protobuf_field *field,
+                       const struct entry *entries, size_t count)
+{
+    bool is_first = true;
+    text_add_text(reader->out, "[");
+    for (size_t i = 0; i < count; i++) {
+        if (entries[i].bytes.data && is_number_kind(field->type.kind)) {
+            if (!packed_write(reader, &field->type, entries[i].bytes, &is_first))
+                return false;
+            continue;
+        }
+        text_add_text(reader->out, is_first ? "" : ",");
+        is_first = false;
+        if (!value_write(reader, &field->type, &entries[i]))
+            return false;
+    }
+    text_add_text(reader->out, "]");
+    return true;
+}
+
+static void default_write(struct reader *reader, const struct schemas_protobuf_type *type)
+{
+    if (is_number_kind(type->kind) && type->kind != SCHEMAS_PROTOBUF_ENUM)
+        number_write(reader, type->kind, 0);
+    else if (type->kind == SCHEMAS_PROTOBUF_ENUM)
+        enum_write(reader, type, 0);
+    else
+        text_add_text(reader->out, type->kind == SCHEMAS_PROTOBUF_MESSAGE ? "null" : "\"\"");
+}
+
+static bool map_write(struct reader *reader, const struct schemas_protobuf_field *field,
+                      const struct entry *entries, size_t count)
+{
+    text_add_text(reader->out, "{");
+    for (size_t i = 0; i < count; i++) {
+        struct entries pair;
+        if (!entries[i].bytes.data || !entries_read(reader, entries[i].bytes, &pair))
+            return false;
+        size_t key = first_of(&pair, 1);
+        size_t value = first_of(&pair, 2);
+        bool has_key = key < pair.count && pair.list[key].number == 1;
+        bool is_text = !is_number_kind(field->key.kind);
+        text_add_text(reader->out, i > 0 ? "," : "");
+        text_add_text(reader->out, is_text ? "" : "\"");
+        if (!has_key)
+            default_write(reader, &field->key);
+        else if (!value_write(reader, &field->key, &pair.list[key]))
+            return false;
+        text_add_text(reader->out, is_text ? ":" : "\":");
+        if (value >= pair.count || pair.list[value].number != 2)
+            default_write(reader, &field->type);
+        else if (!value_write(reader, &field->type, &pair.list[value]))
+            return false;
+    }
+    text_add_text(reader->out, "}");
+    return true;
+}
+
+/* Writes the field's value. `entries` holds the whole message. */
+static bool field_write(struct reader *reader, const struct schemas_protobuf_field *field,
+                        const struct entries *entries)
+{
+    struct entries own = entries_of(entries, field->number);
+    if (field->key.name.data)
+        return map_write(reader, field, own.list, own.count);
+    if (field->label == SCHEMAS_PROTOBUF_REPEATED)
+        return list_write(reader, field, own.list, own.count);
+    if (own.count > 0)
+        return value_write(reader, &field->type, &own.list[own.count - 1]);
+    default_write(reader, &field->type);
+    return true;
+}
+
+/* Writes the members of an object. Absent proto3 fields get their default value. */
+static bool fields_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                         const struct entries *entries, bool is_first)
+{
+    for (const struct schemas_protobuf_field *one = block->fields; one; one = one->next) {
+        struct schemas_protobuf_field memory;
+        const struct schemas_protobuf_field *field = schemas_protobuf_fold(one, &memory);
+        bool has_default = block->is_proto3 && !field->oneof &&
+                           field->label != SCHEMAS_PROTOBUF_OPTIONAL &&
+                           field->type.kind != SCHEMAS_PROTOBUF_MESSAGE;
+        if (!has_default && entries_of(entries, field->number).count == 0)
+            continue;
+        text_add_text(reader->out, is_first ? "" : ",");
+        is_first = false;
+        json_quote(reader->out, field->name, JSON_PLAIN);
+        text_add_text(reader->out, ":");
+        if (!field_write(reader, field, entries))
+            return false;
+    }
+    return true;
+}
+
+/* --- well-known types, following Protobuf's JSON mapping -------------------------------------- */
+
+typedef bool (*mapping_fn)(struct reader *reader, const struct schemas_protobuf_block *block,
+                           const struct entries *entries);
+static mapping_fn mapping_of(const struct schemas_protobuf_block *block);
+
+/* Wrappers, Struct and ListValue are written as their only field. */
+static bool wrapper_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                          const struct entries *entries)
+{
+    struct schemas_protobuf_field memory;
+    return block->fields &&
+           field_write(reader, schemas_protobuf_fold(block->fields, &memory), entries);
+}
+
+/* A Value is written as its last field on the wire. */
+static bool choice_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                         const struct entries *entries)
+{
+    const struct schemas_protobuf_field *chosen = NULL;
+    size_t place = 0;
+    for (const struct schemas_protobuf_field *field = block->fields; field; field = field->next) {
+        struct entry entry = last_of(entries, field->number);
+        if (entry.number > 0 && entry.place >= place) {
+            chosen = field;
+            place = entry.place;
+        }
+    }
+    if (!chosen)
+        text_add_text(reader->out, "null");
+    return !chosen || field_write(reader, chosen, entries);
+}
+
+/* Writes milliseconds since the Unix epoch, like record timestamps. */
+static bool time_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                       const struct entries *entries)
+{
+    if (reader->names_times) {
+        text_add_text(reader->out, "\"timestamp-millis\"");
+        return true;
+    }
+    const struct schemas_mark mark = {.kind = SCHEMAS_MARK_TIME,
+                                      .precision = 9,
+                                      .scale = 3,
+                                      .rest_ns = (uint32_t)(last_of(entries, 2).value % 1000000)};
+    schemas_decode_mark(reader->marks, reader->out, mark);
+    /* Unsigned arithmetic is also correct for negative seconds. */
+    uint64_t milliseconds = last_of(entries, 1).value * 1000 + last_of(entries, 2).value / 1000000;
+    text_add_format(reader->out, "%" PRId64, (int64_t)milliseconds);
+    return true;
+}
+
+/* Writes a Duration as a string such as "-1.500s", with 0, 3, 6 or 9 decimal places. */
+static bool duration_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                           const struct entries *entries)
+{
+    int64_t seconds = (int64_t)last_of(entries, 1).value;
+    int64_t nanoseconds = (int32_t)last_of(entries, 2).value;
+    int64_t fraction = nanoseconds < 0 ? -nanoseconds : nanoseconds;
+    int places = 9;
+    if (fraction >= 1000000000)
+        return false;
+    for (; places > 0 && fraction % 1000 == 0; places -= 3)
+        fraction /= 1000;
+    text_add_format(reader->out, "\"%s%" PRIu64, seconds < 0 || nanoseconds < 0 ? "-" : "",
+                    seconds < 0 ? -(uint64_t)seconds : (uint64_t)seconds);
+    if (places > 0)
+        text_add_format(reader->out, ".%0*" PRId64, places, fraction);
+    text_add_text(reader->out, "s\"");
+    return true;
+}
+
+/* Writes the paths in lower camel case, separated by commas. */
+static bool mask_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                       const struct entries *entries)
+{
+    struct entries paths = entries_of(entries, 1);
+    struct text text;
+    text_init(&text);
+    for (size_t i = 0; i < paths.count; i++) {
+        struct slice path = paths.list[i].bytes;
+        text_add_text(&text, i > 0 ? "," : "");
+        for (size_t at = 0; at < path.size; at++) {
+            uint8_t c = path.data[at];
+            if (c == '_' && at + 1 < path.size && path.data[at + 1] >= 'a' &&
+                path.data[at + 1] <= 'z')
+                c = (uint8_t)(path.data[++at] - 'a' + 'A');
+            text_add(&text, slice_make(&c, 1));
+        }
+    }
+    json_quote(reader->out, slice_or_empty(text_slice(&text)), JSON_PLAIN);
+    reader->out->failed |= text.failed;
+    text_deinit(&text);
+    return true;
+}
+
+/* Writes "@type" and the message's fields. A well-known type with a mapping is written under
+ * "value", as are the bytes of a type that the schema does not define. */
+static bool any_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                      const struct entries *entries)
+{
+    struct slice url = slice_or_empty(last_of(entries, 1).bytes);
+    struct slice bytes = slice_or_empty(last_of(entries, 2).bytes);
+    const uint8_t *slash = memrchr(url.data, '/', url.size);
+    size_t start = slash ? (size_t)(slash + 1 - url.data) : 0;
+    const struct schemas_protobuf_block *inner =
+        schemas_protobuf_find(reader->file, slice_make(url.data + start, url.size - start));
+    struct entries fields;
+    bool is_read = true;
+    text_add_text(reader->out, "{\"@type\":");
+    json_quote(reader->out, url, JSON_PLAIN);
+    if (!inner || inner->is_enum) {
+        text_add_text(reader->out, ",\"value\":");
+        schemas_decode_bytes_write(reader->out, bytes);
+    } else if (mapping_of(inner)) {
+        text_add_text(reader->out, ",\"value\":");
+        is_read = message_write(reader, inner, bytes);
+    } else {
+        is_read =
+            entries_read(reader, bytes, &fields) && fields_write(reader, inner, &fields, false);
+    }
+    text_add_text(reader->out, "}");
+    return is_read;
+}
+
+static bool decimal_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                          const struct entries *entries)
+{
+    schemas_decode_decimal_write(reader->out, slice_or_empty(last_of(entries, 1).bytes),
+                                 (int32_t)last_of(entries, 3).value);
+    return true;
+}
+
+static struct slice digits_take(struct slice *text)
+{
+    size_t size = 0;
+    while (size < text->size && text->data[size] >= '0' && text->data[size] <= '9')
+        size++;
+    *text = slice_make(text->data + size, text->size - size);
+    return slice_make(text->data - size, size);
+}
+
+static bool byte_take(struct slice *text, const char *choices)
+{
+    if (text->size == 0 || text->data[0] == 0 || !strchr(choices, text->data[0]))
+        return false;
+    *text = slice_make(text->data + 1, text->size - 1);
+    return true;
+}
+
+/* Google's decimal is a string that may be empty or have forms that JSON lacks: +1, 01, .5, 1. */
+static bool decimal_text_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                               const struct entries *entries)
+{
+    struct slice text = slice_or_empty(last_of(entries, 1).bytes);
+    struct slice rest = text;
+    bool is_negative = byte_take(&rest, "+-") && text.data[0] == '-';
+    struct slice whole = digits_take(&rest);
+    struct slice fraction = byte_take(&rest, ".") ? digits_take(&rest) : SLICE_LITERAL("");
+    struct slice exponent = rest;
+    bool is_number = text.size == 0 || whole.size + fraction.size > 0;
+    if (byte_take(&rest, "eE")) {
+        (void)byte_take(&rest, "+-");
+        is_number &= digits_take(&rest).size > 0;
+    }
+    if (!is_number || rest.size > 0) {
+        schemas_decode_bytes_write(reader->out, text);
+        return true;
+    }
+    while (whole.size > 0 && whole.data[0] == '0')
+        whole = slice_make(whole.data + 1, whole.size - 1);
+    text_add_text(reader->out, is_negative ? "-" : "");
+    text_add(reader->out, whole.size > 0 ? whole : SLICE_LITERAL("0"));
+    text_add_text(reader->out, fraction.size > 0 ? "." : "");
+    text_add(reader->out, fraction);
+    text_add(reader->out, exponent);
+    return true;
+}
+
+/* Returns NULL if the message is written as a plain object. */
+static mapping_fn mapping_of(const struct schemas_protobuf_block *block)
+{
+    static const struct {
+        struct slice name;
+        mapping_fn write;
+    } mappings[] = {
+        {SLICE_LITERAL("google.protobuf.Timestamp"), time_write},
+        {SLICE_LITERAL("google.protobuf.Duration"), duration_write},
+        {SLICE_LITERAL("google.protobuf.DoubleValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.FloatValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.Int64Value"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.UInt64Value"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.Int32Value"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.UInt32Value"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.BoolValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.StringValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.BytesValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.Struct"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.ListValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.Value"), choice_write},
+        {SLICE_LITERAL("google.protobuf.FieldMask"), mask_write},
+        {SLICE_LITERAL("google.protobuf.Any"), any_write},
+        {SLICE_LITERAL("google.type.Decimal"), decimal_text_write},
+        {SLICE_LITERAL("confluent.type.Decimal"), decimal_write},
+    };
+    for (size_t i = 0; i < COUNT_OF(mappings); i++)
+        if (slice_equal(block->full, mappings[i].name))
+            return mappings[i].write;
+    return NULL;
+}
+
+bool schemas_protobuf_decode_is_mapped(const struct schemas_protobuf_block *block)
+{
+    return mapping_of(block) != NULL;
+}
+
+/* --- messages --------------------------------------------------------------------------------- */
+
+static bool message_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                          struct slice in)
+{
+    struct entries entries;
+    if (reader->depth >= DEPTH_MAX || reader->out->failed ||
+        reader->out->size > SCHEMAS_DECODE_SIZE_MAX || !entries_read(reader, in, &entries))
+        return false;
+    mapping_fn mapping = mapping_of(block);
+    reader->depth++;
+    text_add_text(reader->out, mapping ? "" : "{");
+    bool is_read =
+        mapping ? mapping(reader, block, &entries) : fields_write(reader, block, &entries, true);
+    text_add_text(reader->out, mapping ? "" : "}");
+    reader->depth--;
+    return is_read;
+}
+
+/* The message indexes that lead from the file to a message. */
+struct path {
+    int64_t indexes[DEPTH_MAX];
+    size_t count;
+};
+
+/* Consumes the message indexes. Their count comes first; a count of zero means the file's first
+ * message. */
+static bool path_take(struct slice *bytes, struct path *out)
+{
+    int64_t count = 0;
+    out->indexes[0] = 0;
+    for (int64_t i = -1; i < count; i++) {
+        int64_t *number = i < 0 ? &count : &out->indexes[i];
+        size_t used = varint_i64_get(bytes->data, bytes->size, number);
+        if (used == 0 || *number < 0 || count > DEPTH_MAX)
+            return false;
+        *bytes = slice_make(bytes->data + used, bytes->size - used);
+    }
+    out->count = count > 0 ? (size_t)count : 1;
+    return true;
+}
+
+/* Follows the indexes to a message. With counts_maps, each map<K, V> field takes up one index
+ * before the nested messages, as its entry type does in a descriptor. */
+static const struct schemas_protobuf_block *block_find(const struct schemas_protobuf *file,
+                                                       const struct path *path, bool counts_maps)
+{
+    const struct schemas_protobuf_block *block = &file->root;
+    for (size_t i = 0; i < path->count && block; i++) {
+        int64_t index = path->indexes[i];
+        const struct schemas_protobuf_field *field = counts_maps ? block->fields : NULL;
+        for (; field; field = field->next)
+            index -= field->key.name.data != NULL;
+        block = index < 0 ? NULL : block->messages;
+        while (block && index-- > 0)
+            block = block->next;
+    }
+    return block;
+}
+
+/* Returns true if the message declares every field of the payload with a matching wire type. */
+static bool block_fits(struct reader *reader, const struct schemas_protobuf_block *block,
+                       struct slice payload)
+{
+    struct entries entries;
+    size_t count = 0;
+    if (!entries_read(reader, payload, &entries))
+        return false;
+    for (const struct schemas_protobuf_field *field = block->fields; field; field = field->next) {
+        struct entries own = entries_of(&entries, field->number);
+        bool is_number = !field->key.name.data && is_number_kind(field->type.kind);
+        bool may_be_bytes = !is_number || field->label == SCHEMAS_PROTOBUF_REPEATED;
+        for (size_t i = 0; i < own.count; i++)
+            count += own.list[i].bytes.data ? may_be_bytes : is_number;
+    }
+    return count == entries.count;
+}
+
+/* Java's serializer counts nested messages as they appear in the registered text. Other serializers
+ * count them in their descriptor, which also has an entry type for each map<K, V>. If the two ways
+ * lead to different messages, the one that fits the payload is chosen, with Java's as the
+ * default. */
+static const struct schemas_protobuf_block *
+block_choose(struct reader *reader, const struct path *path, struct slice payload)
+{
+    const struct schemas_protobuf_block *first = block_find(reader->file, path, false);
+    const struct schemas_protobuf_block *second =
+        path->count > 1 ? block_find(reader->file, path, true) : NULL;
+    if (!first || !second || first == second)
+        return first ? first : second;
+    return !block_fits(reader, first, payload) && block_fits(reader, second, payload) ? second
+                                                                                      : first;
+}
+
+enum err schemas_protobuf_message_take(const struct schemas_protobuf *file, struct slice *payload,
+                                       const struct schemas_protobuf_block **out)
+{
+    struct reader reader = {.file = file};
+    struct path path;
+    if (!path_take(payload, &path))
+        return ERR_INVALID;
+    const struct schemas_protobuf_block *first = block_find(file, &path, false);
+    const struct schemas_protobuf_block *second = block_find(file, &path, true);
+    if (first && second && first != second) {
+        arena_init(&reader.arena, 0);
+        bool first_fits = block_fits(&reader, first, *payload);
+        bool second_fits = block_fits(&reader, second, *payload);
+        arena_deinit(&reader.arena);
+        if (reader.lacks_memory)
+            return ERR_NO_MEMORY;
+        if (first_fits == second_fits && payload->size > 0)
+            return ERR_INVALID;
+        first = first_fits ? first : second;
+    }
+    if (!first && !second)
+        return ERR_INVALID;
+    *out = first ? first : second;
+    return ERR_OK;
+}
+
+bool schemas_protobuf_decode(const struct schemas_protobuf *file,
+                             const struct schemas_decode_input *input, struct text *out)
+{
+    struct reader reader = {
+        .file = file, .out = out, .marks = input->marks, .names_times = input->names_times};
+    struct slice payload = input->payload;
+    struct slice indexes = input->indexes;
+    struct path path;
+    if (!path_take(indexes.data ? &indexes : &payload, &path))
+        return false;
+    arena_init(&reader.arena, 0);
+    const struct schemas_protobuf_block *block = block_choose(&reader, &path, payload);
+    bool is_read = block && message_write(&reader, block, payload);
+    if (input->message)
+        *input->message = block;
+    arena_deinit(&reader.arena);
+    return is_read;
+}

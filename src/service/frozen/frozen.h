@@ -1,8 +1,0 @@
-// The planner of the versions 0.3 and 0.4, for their stored plans and for clusters with such nodes.
-// SPDX-License-Identifier: Apache-2.0
-#pragma once
-
-#include "service/operator/operator.h"
-
-/* An operator_frozen_fn. */
-void frozen_plan(struct operator_planner *planner);

@@ -1,1 +1,0 @@
-leat_room(join)

@@ -1,8 +1,0 @@
-// The route /api/v1/publish.
-// SPDX-License-Identifier: Apache-2.0
-#pragma once
-
-#include "service/admin/admin.h"
-
-/* A page handler; arg is the struct rest. */
-void rest_publish(void *arg, struct slice query, struct admin_call *call);

@@ -1,0 +1,106 @@
+// A change to the catalogue: a client's statement, or the completion of an earlier one.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "sql/continuous/port.h"
+#include "sql/continuous/state.h"
+
+#define CONTINUOUS_CHANGE_SETTINGS_MAX 10
+
+/* Core 0 owns it, except while its job runs. */
+struct continuous_change {
+    struct continuous *continuous;
+    struct list node;
+    struct continuous_request request; /* done is NULL if no client is waiting */
+    struct broker_caller caller;
+    struct continuous_result result;
+    struct arena arena;
+    struct syntax_statement statement;
+    size_t added_at, added_size; /* the part of its text that the request lacks */
+    struct slice key;
+    struct continuous_query *query;     /* NULL while the name is not in the catalogue */
+    struct continuous_definition draft; /* the definition to store; it owns nothing */
+    struct continuous_definition *next; /* the same, while it is being written */
+    struct operator_plan *plan;         /* replaces the query's plan when the draft is stored */
+    struct continuous_job job;
+    struct s3_client *bucket; /* while the job checks an Iceberg table */
+    struct diag diag;         /* the reason why a job or a call failed */
+    bool is_legacy;           /* a node of the cluster runs a release that lacks the newer forms */
+    bool has_0_4;             /* a node runs version 0.4, or an earlier one */
+    bool is_stopping;         /* waits for the query's tasks to stop */
+    bool is_removing;         /* writes a tombstone instead of the draft */
+    size_t step;              /* the next topic to create or delete, or the next task to fence */
+    struct list *copied;      /* downgrade.c: the query that was stored again last, or NULL */
+    struct text value;        /* the encoded draft */
+    char transactional_id[CONTINUOUS_PORT_NAME_SIZE];
+    struct broker_setting_pair settings[CONTINUOUS_CHANGE_SETTINGS_MAX];
+    char mark[24];           /* the value of a setting */
+    int64_t offset;          /* in __queries, of the definition for which the answer waits */
+    struct core_timer timer; /* ends that wait */
+    union {
+        struct broker_call enter;
+        struct broker_append append;
+        struct broker_topic_create create;
+        struct broker_topic_delete delete;
+        struct continuous_transaction fence;
+    };
+};
+
+/* --- change.c --- */
+/* Begins the statement that has waited longest, if there is one. */
+void continuous_change_next(struct continuous *continuous);
+/* Begins a change that only settles the query. */
+void continuous_change_settle(struct continuous_query *query);
+/* Fails the waiting statements, and cancels the job of the running one. */
+void continuous_change_refuse_all(struct continuous *continuous);
+/* Sets the result's message and returns err, which becomes the result's error. */
+enum err continuous_change_fail(struct continuous_change *change, enum err err, const char *format,
+                                ...) PRINTF_LIKE(3, 4);
+/* Gives the change up because another node has changed the catalogue. A statement runs again. */
+void continuous_change_repeat(struct continuous_change *change);
+/* Answers the client and frees the change. */
+void continuous_change_end(struct continuous_change *change);
+/* Lets the next change begin. If the statement has paused or replaced a query, the answer follows
+ * when no task has the old definition, or after a time limit. */
+void continuous_change_end_when_applied(struct continuous_change *change);
+/* Sends those answers that need not wait any longer. */
+void continuous_change_answer(struct continuous *continuous);
+/* Returns the stored form of a name in the caller's account. Errors: ERR_INVALID, ERR_NO_MEMORY. */
+NODISCARD enum err continuous_change_name(struct continuous_change *change, struct slice name,
+                                          struct continuous_topic *out);
+/* Fails the change with ERR_ACCESS unless the caller may perform the operation on the topic. */
+NODISCARD enum err continuous_change_authorize(struct continuous_change *change,
+                                               enum security_acl_operation operation,
+                                               const struct continuous_topic *topic);
+/* Fails the change with ERR_INVALID if this node is a cluster member and the topic is local. */
+NODISCARD enum err continuous_change_check_shared(struct continuous_change *change,
+                                                  const struct continuous_topic *topic);
+
+/* --- create.c --- */
+/* Plans and checks CREATE MATERIALIZED VIEW or CREATE SINK, then stores or explains it. */
+void continuous_create_begin(struct continuous_change *change);
+/* If the draft needs a dead-letter topic and has none, has it created. */
+NODISCARD enum err continuous_create_dead_topic(struct continuous_change *change);
+
+/* --- downgrade.c --- */
+/* Call for each definition that is read from continuous.log or appended to it. */
+void continuous_downgrade_note(struct continuous_query *query,
+                               const struct continuous_definition *definition);
+/* Stores a definition again if version 0.3 would distrust it. Returns false if there is none, and
+ * otherwise leads to continuous_settle(). */
+bool continuous_downgrade_prepare(struct continuous_change *change);
+
+/* --- settle.c --- */
+/* Whether the settings of a cluster's topic show that some query has created it. */
+bool continuous_settle_is_marked(const struct broker_topic *topic);
+
+/* --- settle.c: each function leads to continuous_change_end() --- */
+/* Stops the query's tasks, stores the draft or a tombstone, and settles the query. */
+void continuous_settle_store(struct continuous_change *change);
+/* Continues after the record was written. ERR_CONCURRENT: another node has written one first. */
+void continuous_settle_stored(struct continuous_change *change, enum err err);
+/* Continues a change that waits for tasks to stop, if they have. */
+void continuous_settle_resume(struct continuous_change *change);
+/* Does what the phase of the stored definition calls for, and starts a query that is ready. After a
+ * removal, change->query is NULL. */
+void continuous_settle(struct continuous_change *change);

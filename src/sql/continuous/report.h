@@ -1,0 +1,20 @@
+// The state of continuous queries as system tables and metrics. Core 0 only.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "sql/continuous/continuous.h"
+
+#define CONTINUOUS_REPORT_QUERIES                                                                  \
+    "name TEXT, kind TEXT, statement TEXT, sources TEXT, target TEXT, target_kind TEXT, "          \
+    "state TEXT, reason TEXT, node INTEGER, lag INTEGER, in_rate REAL, out_rate REAL, "            \
+    "records_in INTEGER, records_out INTEGER, dead_letters INTEGER, skipped INTEGER, "             \
+    "dead_letter_topic TEXT, watermark INTEGER, held_by_topic TEXT, held_by_partition INTEGER, "   \
+    "state_size INTEGER, creator TEXT, created INTEGER, backfilling INTEGER, min_version TEXT"
+#define CONTINUOUS_REPORT_SOURCES                                                                  \
+    "name TEXT, statement TEXT, creator TEXT, created INTEGER, min_version TEXT"
+
+/* Fill sys.queries and sys.sources, which have the columns above. */
+void continuous_report_queries(struct continuous *continuous, struct query_rows *rows);
+void continuous_report_sources(struct continuous *continuous, struct query_rows *rows);
+/* Appends the metrics of all queries in the Prometheus text format. */
+void continuous_report_metrics(struct continuous *continuous, struct text *out);

@@ -1,0 +1,184 @@
+// Starts threads as they are needed, and passes jobs to them.
+// SPDX-License-Identifier: Apache-2.0
+#include "sql/continuous/threads.h"
+
+#include <stdlib.h>
+
+#include "lib/os/priority.h"
+
+#define THREADS_MIN  2   /* so that one slow step does not stop all queries */
+#define SLOW_MAX     256 /* further slow jobs count like others */
+#define URGENT_EXTRA 1   /* threads that only urgent jobs can use */
+#define SLOW_NS      UINT64_C(1000000000)
+#define SLICE_NS     (SLOW_NS / 4)
+#define HELD_SHARE   32 /* held output may use 1/n of the memory budget */
+#define JOB_NS       (QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000))
+
+struct continuous_thread {
+    struct os_queue *queue;
+    struct query_reply_queue replies;
+    uint64_t id;
+};
+
+static void job_run(struct continuous_thread *thread, struct continuous_job *job)
+{
+    struct query_meter *meter = &job->meter;
+    job->replies = &thread->replies;
+    meter->err = ERR_OK;
+    meter->slice_ns = SLICE_NS;
+    meter->deadline_ns = meter->os->ops->mono_ns(meter->os) + JOB_NS;
+    job->err = job->run(job);
+    query_meter_settle(meter->memory);
+    core_send_from_outside(thread->replies.core, &job->message);
+}
+
+static void thread_main(void *arg)
+{
+    struct continuous_thread *thread = arg;
+    struct os_work *work;
+    os_priority_lower();
+    while ((work = os_queue_pop(thread->queue)))
+        job_run(thread, CONTAINER_OF(work, struct continuous_job, work));
+}
+
+static void replies_close(struct continuous_thread *thread)
+{
+    query_core_call_queue_stop(&thread->replies);
+    bool is_closed = query_core_call_queue_close(&thread->replies);
+    CHECK(is_closed);
+}
+
+static bool thread_start(struct continuous_threads *threads)
+{
+    struct continuous_thread *thread = &threads->list[threads->count];
+    struct os *os = core_os(threads->core);
+    thread->queue = threads->queue;
+    if (query_core_call_queue_open(&thread->replies, threads->core))
+        return false;
+    if (os->ops->thread_start(os, "continuous", thread_main, thread, &thread->id) != 0) {
+        replies_close(thread);
+        return false;
+    }
+    threads->count++;
+    return true;
+}
+
+static void timer_run(struct core *core, struct core_timer *timer);
+
+void continuous_threads_init(struct continuous_threads *threads, struct core *core)
+{
+    *threads = (struct continuous_threads){
+        .core = core, .count_max = MAX(reactor_core_count(core_reactor(core)), THREADS_MIN)};
+    core_timer_init(&threads->timer, timer_run);
+    list_init(&threads->running);
+    list_init(&threads->urgent);
+    list_init(&threads->waiting);
+}
+
+enum err continuous_threads_start(struct continuous_threads *threads, struct query *query)
+{
+    if (threads->count > 0)
+        return ERR_OK;
+    if (!threads->list)
+        threads->list =
+            calloc(threads->count_max + SLOW_MAX + URGENT_EXTRA, sizeof(*threads->list));
+    if (!threads->queue)
+        threads->queue = os_queue_new(core_os(threads->core));
+    return threads->list && threads->queue && query_host_get(query, &threads->host) &&
+                   thread_start(threads)
+               ? ERR_OK
+               : ERR_NO_MEMORY;
+}
+
+void continuous_threads_deinit(struct continuous_threads *threads)
+{
+    struct os *os = core_os(threads->core);
+    core_timer_cancel(threads->core, &threads->timer);
+    if (threads->queue)
+        os_queue_close(threads->queue);
+    for (size_t i = 0; i < threads->count; i++) {
+        os->ops->thread_join(os, threads->list[i].id);
+        replies_close(&threads->list[i]);
+    }
+    if (threads->queue)
+        os_queue_free(threads->queue);
+    free(threads->list);
+}
+
+/* Gives jobs to the threads that are free. */
+static void dispatch(struct continuous_threads *threads)
+{
+    bool has_room = threads->held_size < threads->host.memory->budget->size_max / HELD_SHARE;
+    for (;;) {
+        struct list *jobs =
+            list_empty(&threads->urgent) && has_room ? &threads->waiting : &threads->urgent;
+        if (list_empty(jobs))
+            return;
+        size_t count_max = threads->count_max + threads->slow_count +
+                           (jobs == &threads->urgent ? URGENT_EXTRA : 0);
+        if (threads->running_count >= count_max ||
+            (threads->running_count == threads->count && !thread_start(threads))) {
+            if (!core_timer_is_set(&threads->timer))
+                core_timer_set(threads->core, &threads->timer,
+                               core_now_ns(threads->core) + SLICE_NS);
+            return;
+        }
+        struct continuous_job *job = LIST_ENTRY(list_pop_front(jobs), struct continuous_job, node);
+        job->begun_ns = core_now_ns(threads->core);
+        job->is_slow = false;
+        list_push_back(&threads->running, &job->node);
+        threads->running_count++;
+        os_queue_push(threads->queue, &job->work);
+    }
+}
+
+/* Runs while jobs wait for a thread. */
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct continuous_threads *threads = CONTAINER_OF(timer, struct continuous_threads, timer);
+    list_for_each_safe (node, following, &threads->running) {
+        struct continuous_job *job = LIST_ENTRY(node, struct continuous_job, node);
+        if (threads->slow_count == SLOW_MAX || core_now_ns(core) < job->begun_ns + SLOW_NS)
+            break;
+        list_remove(node);
+        job->is_slow = true;
+        threads->slow_count++;
+    }
+    dispatch(threads);
+}
+
+static void job_returns(struct core *core, struct core_message *message)
+{
+    struct continuous_job *job = CONTAINER_OF(message, struct continuous_job, message);
+    struct continuous_threads *threads = job->threads;
+    threads->running_count--;
+    if (job->is_slow)
+        threads->slow_count--;
+    else
+        list_remove(&job->node);
+    job->done(job, job->err);
+    dispatch(threads);
+}
+
+void continuous_threads_submit(struct continuous_threads *threads, struct continuous_job *job,
+                               bool is_urgent)
+{
+    job->threads = threads;
+    job->meter.os = core_os(threads->core);
+    job->meter.memory = threads->host.memory;
+    job->message = (struct core_message){.run = job_returns};
+    list_push_back(is_urgent ? &threads->urgent : &threads->waiting, &job->node);
+    dispatch(threads);
+}
+
+void continuous_threads_hold(struct continuous_threads *threads, size_t size)
+{
+    threads->held_size += size;
+}
+
+void continuous_threads_release(struct continuous_threads *threads, size_t size)
+{
+    threads->held_size -= size;
+    if (size > 0)
+        dispatch(threads);
+}

@@ -1,0 +1,277 @@
+// Chooses the plan of a new query, or of a replacement.
+// SPDX-License-Identifier: Apache-2.0
+#include "sql/operator/plan.h"
+
+static enum err refuse(struct syntax_error *error, const char *message)
+{
+    diag_set(&error->diag, "%s", message);
+    error->offset = SIZE_MAX;
+    error->fault = SYNTAX_FAULT_OTHER;
+    return ERR_INVALID;
+}
+
+static enum err plan_bound(struct operator_binding *binding, int64_t version,
+                           struct operator_plan **out, struct syntax_error *error)
+{
+    const struct operator_plan_request *request = binding->request;
+    struct operator_planner planner = {.request = request,
+                                       .binding = binding,
+                                       .frozen = request->frozen,
+                                       .meter = request->meter,
+                                       .version = version};
+    return operator_plan_make(&planner, request->statement->text, out, error);
+}
+
+/* The version decides the layout of the state, so a replacement keeps it. */
+static enum err plan_chain(struct operator_binding *binding, struct operator_plan **out,
+                           struct syntax_error *error)
+{
+    const struct operator_plan_request *request = binding->request;
+    bool is_old = request->earlier ? request->earlier->version < OPERATOR_PLAN_FUSED
+                                   : request->has_0_4 || binding->is_uncorrected;
+    enum err err = operator_plan_bind_chain(binding, error);
+    return err ? err
+               : plan_bound(binding, is_old ? OPERATOR_PLAN_STAGED : OPERATOR_PLAN_FUSED, out,
+                            error);
+}
+
+/* Returns true if the plan reads a whole table for each record. */
+static bool scans_table(const struct operator_plan *plan)
+{
+    for (size_t i = 0; i < plan->chain.stage_count; i++) {
+        const struct plan_stage *stage = &plan->chain.stages[i];
+        if (stage->kind == PLAN_JOIN && stage->is_lookup && stage->key_count == 0)
+            return true;
+    }
+    for (size_t i = 0; i < plan->summary.input_count && plan->kind != OPERATOR_CHAIN; i++)
+        if (plan->summary.inputs[i].is_table && plan->sources[i].probe_count == 0)
+            return true;
+    return false;
+}
+
+static bool joins_debezium(const struct operator_plan *plan)
+{
+    for (size_t i = 0; i < plan->summary.input_count; i++)
+        if (plan->summary.inputs[i].is_table &&
+            plan->sources[i].fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM)
+            return true;
+    return false;
+}
+
+/* Only a chain indexes a table by an expression, and continues after every truncate event. The plan
+ * stays if no chain can do better. */
+static void plan_improve(struct operator_binding *binding, struct operator_plan **plan)
+{
+    const struct operator_plan_request *request = binding->request;
+    struct operator_plan *chain = NULL;
+    struct syntax_error error;
+    /* A chain would write only the known fields of a record that must be copied. */
+    if ((*plan)->is_copy && !binding->is_uncorrected)
+        return;
+    /* A chain would also choose other partitions than version 0.4 has for a parallel pass. */
+    if ((*plan)->kind == OPERATOR_PASS && request->statement->options.parallelism > 1)
+        return;
+    if (request->is_legacy || request->earlier || !(scans_table(*plan) || joins_debezium(*plan)) ||
+        plan_chain(binding, &chain, &error))
+        return;
+    bool is_better = (!scans_table(chain) || (scans_table(*plan) && joins_debezium(*plan))) &&
+                     chain->summary.is_changing == (*plan)->summary.is_changing;
+    operator_plan_free(is_better ? *plan : chain);
+    *plan = is_better ? chain : *plan;
+}
+
+/* Only the frozen planner keeps the state of its plans, and only its plans load on older nodes. */
+static int64_t operator_version(const struct operator_binding *binding)
+{
+    const struct operator_plan_request *request = binding->request;
+    if (!request->is_legacy && !request->has_0_4 &&
+        !(request->earlier && request->earlier->version <= OPERATOR_PLAN_TYPED))
+        return OPERATOR_PLAN_FAST;
+    return binding->is_extended ? OPERATOR_PLAN_TYPED : 1;
+}
+
+/* A chain runs every query that no cheaper operator can, and gives the reason for a refusal. */
+static enum err plan_choose(struct operator_binding *binding, struct operator_plan **out,
+                            struct syntax_error *error)
+{
+    const struct operator_plan *earlier = binding->request->earlier;
+    enum err err = plan_bound(binding, operator_version(binding), out, error);
+    bool is_misfit = binding->request->needs_stages ||
+                     (earlier && earlier->kind == OPERATOR_CHAIN) ||
+                     operator_plan_is_misfit(&binding->bound.tree) ||
+                     binding->request->statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
+    if (!err && !is_misfit)
+        plan_improve(binding, out);
+    if (err != ERR_INVALID && (err || !is_misfit))
+        return err;
+    operator_plan_free(*out);
+    *out = NULL;
+    /* An error that the meter has recorded would recur. */
+    if (binding->request->meter->err)
+        return binding->request->meter->err;
+    return plan_chain(binding, out, error);
+}
+
+/* The stages give the warnings, and check that _key keeps the rows of a view apart. Their other
+ * refusals do not count, because the other operators have always had a few further forms. */
+static enum err stages_consult(struct operator_binding *binding, struct operator_plan **plan,
+                               struct syntax_error *error)
+{
+    const struct operator_summary *summary = &(*plan)->summary;
+    bool has_key = false;
+    for (size_t i = 0; i < (*plan)->column_count; i++)
+        has_key |= (*plan)->columns[i].role == OPERATOR_KEY;
+    has_key &= summary->is_changing && (*plan)->statement.object == SYNTAX_VIEW;
+    enum err err = operator_plan_bind_chain(binding, error);
+    const struct plan_chain *chain = &binding->chain;
+    if (chain->note && (has_key || !summary->is_changing))
+        (*plan)->summary.note = chain->note;
+    if ((*plan)->version != OPERATOR_PLAN_FAST || !has_key)
+        return err != ERR_INVALID || (has_key && chain->has_lossy_key) ? err : ERR_OK;
+    if (err || chain->stages[chain->stage_count - 1].is_changing)
+        return err;
+    /* The stages append the groups of a GROUP BY without aggregates, and need no unique key. */
+    operator_plan_free(*plan);
+    *plan = NULL;
+    return plan_chain(binding, plan, error);
+}
+
+/* EMIT FINAL is true of any row that never changes, but this spelling promises a wait. */
+static bool lacks_window(const struct operator_plan *plan)
+{
+    const struct syntax_statement *statement = &plan->statement;
+    const uint8_t *end = statement->select.data + statement->select.size;
+    struct slice rest =
+        slice_make(end, statement->text.size - (size_t)(end - statement->text.data));
+    (void)syntax_token_next(&rest);
+    struct syntax_token second = syntax_token_next(&rest);
+    return statement->emit == SYNTAX_EMIT_FINAL && syntax_token_is(&second, "ON") &&
+           !plan->summary.uses_watermark;
+}
+
+/* Sets out_is_newer if the error is that another node could not load the plan. */
+static enum err plan_new(struct operator_binding *binding, struct operator_plan **out,
+                         bool *out_is_newer, struct syntax_error *error)
+{
+    const struct operator_plan_request *request = binding->request;
+    struct operator_plan *plan = NULL;
+    enum err err = operator_plan_bind(binding, request->statement, error);
+    if (!err)
+        err = plan_choose(binding, &plan, error);
+    if (!err && !plan->summary.note)
+        plan->summary.note = binding->bound.warning;
+    if (!err && plan->kind != OPERATOR_CHAIN)
+        err = stages_consult(binding, &plan, error);
+    if (!err && !binding->is_uncorrected && lacks_window(plan))
+        err = refuse(error, "The query has no window, so its rows would be written at once. Remove "
+                            "EMIT ON WINDOW CLOSE, or add ORDER BY on the column of the WATERMARK "
+                            "to wait for it.");
+    *out_is_newer =
+        !err && ((request->is_legacy && (binding->is_extended || plan->kind == OPERATOR_CHAIN)) ||
+                 (request->has_0_4 && operator_plan_is_after_0_4(plan->saved)));
+    if (*out_is_newer)
+        err = refuse(error, "This query needs types, functions or operators that a node of the "
+                            "cluster does not have. Upgrade all nodes first.");
+    arena_deinit(&binding->arena);
+    if (err)
+        operator_plan_free(plan);
+    else
+        *out = plan;
+    return err;
+}
+
+static bool continues(const struct operator_plan_request *request, struct operator_plan **plan)
+{
+    return (request->is_legacy || !operator_plan_inherit(plan, request->earlier, request->meter)) &&
+           operator_plan_continues(*plan, request->earlier);
+}
+
+static struct slice options_and_select(const struct syntax_statement *statement)
+{
+    return slice_make(statement->text.data + statement->options_offset,
+                      statement->text.size - statement->options_offset);
+}
+
+static bool is_same_option(const char *a, const char *b)
+{
+    return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
+/* A source without columns still declares its key, its time and its envelope. */
+static bool differs_only_by_sample(const struct operator_source *source,
+                                   const struct operator_source *earlier)
+{
+    const struct query_fields *own = &source->fields, *other = &earlier->fields;
+    bool is_same = !own->is_declared && !other->is_declared && own->envelope == other->envelope &&
+                   own->key_count == other->key_count && source->delay_ms == earlier->delay_ms &&
+                   slice_equal(source->declared_time, earlier->declared_time) &&
+                   is_same_option(own->time_zone, other->time_zone) &&
+                   is_same_option(own->placeholder, other->placeholder);
+    for (size_t i = 0; i < own->count && is_same; i++) {
+        const struct query_field *field = &own->list[i];
+        const struct query_field *old =
+            field->key_place ? query_fields_find(other, slice_text(field->name)) : NULL;
+        is_same = field->key_place == (old ? old->key_place : 0);
+    }
+    return is_same;
+}
+
+/* A script that repeats its definitions must not fail because the samples have changed. */
+static void plan_retain(const struct operator_plan_request *request, struct operator_plan **plan)
+{
+    const struct operator_plan *earlier = request->earlier;
+    struct operator_plan *kept = NULL;
+    struct syntax_error unused;
+    bool is_sampled = earlier->summary.input_count == (*plan)->summary.input_count;
+    for (size_t i = 0; i < earlier->summary.input_count && is_sampled; i++)
+        is_sampled = differs_only_by_sample(&(*plan)->sources[i], &earlier->sources[i]);
+    if (!is_sampled || operator_plan_continues(*plan, earlier) ||
+        !slice_equal(options_and_select(request->statement),
+                     options_and_select(&earlier->statement)) ||
+        operator_plan_load(earlier->saved, request->frozen, request->meter, &kept, &unused))
+        return;
+    kept->summary.note = "The query keeps the fields that its inputs had when it was created. The "
+                         "option rebuild = true adopts the present ones.";
+    operator_plan_free(*plan);
+    *plan = kept;
+}
+
+/* The corrections since version 0.4 must not take the state from a query that is replaced, and must
+ * not refuse a statement that worked before a rolling upgrade began. */
+enum err operator_plan_new(const struct operator_plan_request *request, struct operator_plan **out,
+                           struct syntax_error *error)
+{
+    const struct operator_plan *earlier = request->earlier;
+    struct operator_plan *plan = NULL, *old = NULL;
+    struct syntax_error unused;
+    bool is_newer = false, is_old_newer;
+    if (request->statement->select.size > OPERATOR_SELECT_SIZE_MAX)
+        return refuse(error, "A continuous query is a SELECT of at most 64 KiB.");
+    enum err err =
+        plan_new(&(struct operator_binding){.request = request}, &plan, &is_newer, error);
+    bool is_repeated = earlier && earlier->statement.emit == request->statement->emit &&
+                       slice_equal(earlier->statement.select, request->statement->select);
+    bool needs_old = err ? err == ERR_INVALID && (is_newer || is_repeated)
+                         : earlier && !continues(request, &plan);
+    needs_old &= !earlier || earlier->version < OPERATOR_PLAN_FUSED;
+    if (needs_old && !request->meter->err &&
+        !plan_new(&(struct operator_binding){.request = request, .is_uncorrected = true}, &old,
+                  &is_old_newer, &unused) &&
+        (!earlier || continues(request, &old))) {
+        old->summary.note =
+            is_newer
+                ? "The query has the meaning of version 0.4, because a node runs that version. "
+                  "Replace it with rebuild = true after the upgrade."
+                : "The query keeps the meaning of version 0.4, on which its state depends. "
+                  "The option rebuild = true applies the corrections of later versions.";
+        operator_plan_free(plan);
+        *out = old;
+        return ERR_OK;
+    }
+    operator_plan_free(old);
+    if (!err && earlier)
+        plan_retain(request, &plan);
+    if (!err)
+        *out = plan;
+    return err;
+}

@@ -1,0 +1,382 @@
+// Binds the operators of an expression.
+// SPDX-License-Identifier: Apache-2.0
+#include <ctype.h>
+
+#include "sql/plan/state.h"
+
+static void bind_node(struct binder *binder, struct syntax_expr *expr);
+
+static struct syntax_expr **list_new(struct binder *binder, size_t count)
+{
+    return plan_node_array(binder, count, sizeof(struct syntax_expr *));
+}
+
+/* --- values ----------------------------------------------------------------------------------- */
+
+static struct syntax_data_type literal_type(struct slice text)
+{
+    int64_t integer;
+    if (text.data[0] == '\'')
+        return BINDER_TYPE(TEXT);
+    if (tolower(text.data[0]) == 'x')
+        return BINDER_TYPE(BLOB);
+    if (isalpha(text.data[0]))
+        return plan_node_is(text, "NULL") ? BINDER_TYPE(ANY) : BINDER_CONDITION;
+    return text_parse_i64(text, &integer) || (text.size > 1 && tolower(text.data[1]) == 'x')
+               ? BINDER_TYPE(INTEGER)
+               : BINDER_TYPE(REAL);
+}
+
+/* The number of a parameter such as $1 is kept in column. */
+static void bind_parameter(struct binder *binder, struct syntax_expr *expr)
+{
+    uint64_t number;
+    if (expr->text.data[0] != '$' ||
+        !text_parse_u64(slice_make(expr->text.data + 1, expr->text.size - 1), &number))
+        return;
+    CHECK(number >= 1 && number <= binder->plan->parameter_count);
+    expr->column = (size_t)number;
+    expr->type = binder->plan->parameters[number - 1];
+}
+
+static void bind_unary(struct binder *binder, struct syntax_expr *expr)
+{
+    struct syntax_expr *value = expr->operands;
+    struct syntax_data_type type = value->type;
+    if (slice_equal_text(expr->text, "NOT")) {
+        plan_cast_condition(binder, value);
+        expr->type = BINDER_CONDITION;
+    } else if (slice_equal_text(expr->text, "+")) {
+        expr->type = type;
+        expr->time = value->time;
+    } else if (slice_equal_text(expr->text, "~")) {
+        plan_cast_number(binder, value);
+        expr->type = BINDER_TYPE(INTEGER);
+    } else if (value->kind == SYNTAX_EXPR_INTERVAL && value->months != 0) {
+        value->months = -value->months;
+        value->interval_ms = -value->interval_ms;
+        plan_node_replace(expr, value);
+    } else if (type.kind == SYNTAX_DECIMAL) {
+        plan_node_call(binder, value, "leat_decimal_negate");
+        plan_node_replace(expr, value);
+        expr->type = type;
+    } else {
+        plan_dialect_operands(binder, expr);
+        plan_cast_number(binder, value);
+        enum syntax_type kind = value->type.kind;
+        if (kind == SYNTAX_INTEGER || kind == SYNTAX_REAL || kind == SYNTAX_SPAN)
+            expr->type = value->type;
+        expr->shape = plan_idiom_is_interval(binder, value) ? SLICE_LITERAL(PLAN_SHAPE_DURATION)
+                                                            : SLICE_LITERAL(PLAN_SHAPE_NUMBER);
+        if (kind == SYNTAX_INTEGER)
+            plan_dialect_arithmetic(binder, expr);
+    }
+}
+
+/* --- comparisons ------------------------------------------------------------------------------ */
+
+static size_t width_of(const struct syntax_expr *expr)
+{
+    if (expr->kind == SYNTAX_EXPR_SUBQUERY)
+        return expr->query->columns.count;
+    return expr->kind == SYNTAX_EXPR_ROW ? plan_node_count(expr->operands) : 1;
+}
+
+/* Puts a SELECT that converts the columns of a subquery in its place, if it converts any. */
+static void query_convert(struct syntax_query **query, struct syntax_query *converted)
+{
+    for (size_t i = 0; i < converted->columns.count; i++) {
+        struct syntax_result *column = &converted->columns.list[i];
+        column->type = column->expr->type;
+        if (column->expr->kind != SYNTAX_EXPR_NAME)
+            *query = converted;
+    }
+}
+
+/* Aligns the operands of a comparison, and rows column by column. */
+static void compare(struct binder *binder, struct syntax_expr *expr)
+{
+    struct syntax_expr *operands = expr->operands;
+    struct syntax_query **query = expr->query ? &expr->query : NULL;
+    size_t width = width_of(operands), count = plan_node_count(operands), at = 0;
+    bool is_list = expr->kind == SYNTAX_EXPR_IN && width == 1;
+    plan_idiom_comparison(binder, operands);
+    struct syntax_expr **cells = list_new(binder, count + 1);
+    struct syntax_query **converted =
+        plan_node_array(binder, count + 1, sizeof(struct syntax_query *));
+    for (struct syntax_expr *operand = operands; operand; operand = operand->next, at++) {
+        if (width_of(operand) != width)
+            return; /* SQLite refuses this */
+        if (operand->kind == SYNTAX_EXPR_SUBQUERY && width > 1)
+            converted[at] = plan_query_enclose(binder, operand->query);
+        cells[at] = converted[at]                      ? converted[at]->cores->items
+                    : operand->kind == SYNTAX_EXPR_ROW ? operand->operands
+                                                       : operand;
+    }
+    if (query && (*query)->columns.count != width)
+        return;
+    if (query) {
+        converted[count] = plan_query_enclose(binder, *query);
+        cells[count] = converted[count]->cores->items;
+    }
+    for (size_t column = 0; column < width; column++) {
+        plan_type_compare(binder, cells, count + (query != NULL));
+        plan_idiom_adapt(binder, cells, count, is_list);
+        if (query)
+            plan_idiom_adapt_column(binder, cells[count], cells[0]);
+        for (size_t i = 0; i < count + (query != NULL); i++)
+            cells[i] = cells[i]->next;
+    }
+    at = 0;
+    for (struct syntax_expr *operand = operands; operand; operand = operand->next, at++)
+        if (converted[at])
+            query_convert(&operand->query, converted[at]);
+    if (query)
+        query_convert(query, converted[count]);
+    if (is_list)
+        plan_idiom_extend_list(binder, expr);
+}
+
+/* Returns true if a value of the list can cause a conversion of literals. */
+static bool converts_literals(const struct syntax_expr *list)
+{
+    for (const struct syntax_expr *expr = list; expr; expr = expr->next)
+        if (plan_type_is_encoded(expr->type) || expr->type.kind == SYNTAX_TIMESTAMP ||
+            expr->type.kind == SYNTAX_BOOLEAN ||
+            (expr->kind == SYNTAX_EXPR_SUBQUERY && width_of(expr) > 1) ||
+            (expr->kind == SYNTAX_EXPR_ROW && converts_literals(expr->operands)))
+            return true;
+    return false;
+}
+
+static int digit_value(uint8_t digit)
+{
+    return isdigit(digit) ? digit - '0' : tolower(digit) - 'a' + 10;
+}
+
+/* A key is text if it is UTF-8 without a zero byte, so a blob with such bytes must become text to
+ * equal it. */
+static void match_key(struct binder *binder, struct syntax_expr *operands)
+{
+    bool has_key = false, has_blob = false;
+    for (const struct syntax_expr *key = operands; key; key = key->next)
+        has_key |= key->kind == SYNTAX_EXPR_NAME && key->type.kind == SYNTAX_ANY &&
+                   plan_node_is(key->names[key->name_count - 1], "_key");
+    for (struct syntax_expr *blob = operands; blob && has_key; blob = blob->next) {
+        if (blob->kind != SYNTAX_EXPR_LITERAL || tolower(blob->text.data[0]) != 'x')
+            continue;
+        has_blob = true;
+        const uint8_t *digits = blob->text.data + 2;
+        size_t size = (blob->text.size - 3) / 2, at = 0;
+        uint8_t *bytes = plan_node_array(binder, size + 1, 1);
+        for (; at < size && isxdigit(digits[0]) && isxdigit(digits[1]); at++, digits += 2)
+            bytes[at] = (uint8_t)(digit_value(digits[0]) * 16 + digit_value(digits[1]));
+        if (*digits == '\'' && !memchr(bytes, 0, size) && text_is_utf8(slice_make(bytes, size)))
+            plan_node_replace(blob, plan_node_quoted(binder, slice_make(bytes, size)));
+    }
+    if (has_blob)
+        plan_node_unpack(binder, operands);
+}
+
+static void bind_case(struct binder *binder, struct syntax_expr *expr)
+{
+    size_t count = plan_node_count(expr->operands), test_count = 0, result_count = 0;
+    struct syntax_expr **tests = list_new(binder, count), **results = list_new(binder, count);
+    struct syntax_expr *operand = expr->operands;
+    if (expr->has_base) {
+        tests[test_count++] = operand;
+        operand = operand->next;
+    }
+    for (; operand && operand->next; operand = operand->next->next) {
+        tests[test_count++] = operand;
+        results[result_count++] = operand->next;
+    }
+    if (operand)
+        results[result_count++] = operand;
+    if (expr->has_base) {
+        plan_type_compare(binder, tests, test_count);
+        plan_idiom_adapt(binder, tests, test_count, false);
+    }
+    for (size_t i = 0; i < test_count && !expr->has_base; i++)
+        plan_cast_condition(binder, tests[i]);
+    expr->type = plan_type_unify(binder, results, result_count);
+    expr->shape = plan_nested_common(results, result_count);
+}
+
+/* --- other operators -------------------------------------------------------------------------- */
+
+static void bind_binary(struct binder *binder, struct syntax_expr *expr)
+{
+    struct slice sign = expr->text;
+    const struct syntax_expr *right = expr->operands->next;
+    bool is_test = sign.data[0] == 'I' && right->kind == SYNTAX_EXPR_LITERAL &&
+                   plan_node_is(right->text, "TRUE FALSE");
+    if (plan_node_is(sign, "+ - * / %")) {
+        plan_arithmetic_bind(binder, expr);
+        return;
+    }
+    if (plan_dialect_binary(binder, expr))
+        return;
+    expr->type = plan_node_is(sign, "& | << >>") ? BINDER_TYPE(INTEGER)
+                 : plan_node_is(sign, "||")      ? BINDER_TYPE(TEXT)
+                 : plan_node_is(sign, "->")      ? BINDER_TYPE(JSON)
+                 : plan_node_is(sign, "->>")     ? BINDER_TYPE(ANY)
+                                                 : BINDER_CONDITION;
+    bool is_logic = is_test || plan_node_is(sign, "AND OR");
+    if (!is_logic && (sign.data[0] == 'I' || plan_node_is(sign, "= == <> != < <= > >="))) {
+        if (!plan_node_is(sign, "< <= > >="))
+            match_key(binder, expr->operands);
+        plan_idiom_make_list(binder, expr);
+        compare(binder, expr);
+        return;
+    }
+    for (struct syntax_expr *operand = expr->operands; operand; operand = operand->next)
+        if (is_logic)
+            plan_cast_condition(binder, operand);
+        else if (expr->type.kind == SYNTAX_INTEGER)
+            plan_cast_number(binder, operand);
+        else if (sign.data[0] == '-' || !plan_type_infer(binder, operand, BINDER_TYPE(TEXT)))
+            plan_cast_text(binder, operand);
+    for (struct syntax_expr *operand = expr->operands; operand && expr->type.kind == SYNTAX_TEXT;
+         operand = operand->next)
+        plan_dialect_text(binder, operand);
+    plan_dialect_logic(binder, expr);
+    if (sign.data[0] == '-')
+        plan_cast_plain_names(binder, expr->operands, right);
+}
+
+/* Returns true for a value that is json or jsonb in PostgreSQL, and not an array. */
+static bool is_document(const struct syntax_expr *expr)
+{
+    if (plan_node_is(expr->shape, "JSON JSONB"))
+        return true;
+    expr = plan_idiom_origin(expr);
+    return expr->kind == SYNTAX_EXPR_CALL &&
+           (plan_node_is(expr->text, "leat_element json_object json_patch") ||
+            (plan_node_is(expr->text, "leat_subscript") && is_document(expr->operands)));
+}
+
+static void bind_cast(struct binder *binder, struct syntax_expr *cast)
+{
+    bool is_json = plan_dialect_is_on(binder) && plan_node_is(cast->text, "JSON JSONB");
+    plan_cast_bind(binder, cast);
+    if (is_json)
+        cast->shape = SLICE_LITERAL("JSON");
+}
+
+static void bind_subscript(struct binder *binder, struct syntax_expr *expr)
+{
+    enum syntax_type kind = expr->operands->type.kind;
+    const struct syntax_expr *key = expr->operands->next;
+    struct slice name = plan_node_string(binder, key);
+    int64_t index;
+    if (plan_dialect_is_on(binder) && is_document(expr->operands) &&
+        (name.data ? text_parse_i64(name, &index) : key->type.kind != SYNTAX_TEXT))
+        plan_node_refuse(binder, expr->range,
+                         "A subscript counts from 1, and JSON from 0. Write x -> key, such as "
+                         "x -> 0 for the first element.");
+    if (kind != SYNTAX_ANY && kind != SYNTAX_JSON && kind != SYNTAX_TEXT)
+        plan_node_refuse(binder, expr->range, "A value of the type %s has no elements.",
+                         plan_type_name(expr->operands->type));
+    plan_cast_number(binder, expr->operands->next);
+    plan_nested_subscript(binder, expr);
+}
+
+static void bind_operator(struct binder *binder, struct syntax_expr *expr)
+{
+    switch (expr->kind) {
+    case SYNTAX_EXPR_UNARY:
+        bind_unary(binder, expr);
+        break;
+    case SYNTAX_EXPR_BINARY:
+        bind_binary(binder, expr);
+        break;
+    case SYNTAX_EXPR_BETWEEN:
+    case SYNTAX_EXPR_IN:
+        if (converts_literals(expr->operands))
+            plan_node_unpack(binder, expr->operands);
+        if (expr->kind == SYNTAX_EXPR_IN)
+            match_key(binder, expr->operands);
+        compare(binder, expr);
+        expr->type = BINDER_CONDITION;
+        break;
+    case SYNTAX_EXPR_CASE:
+        bind_case(binder, expr);
+        break;
+    case SYNTAX_EXPR_CAST:
+        bind_cast(binder, expr);
+        break;
+    case SYNTAX_EXPR_COLLATE:
+        expr->type = expr->operands->type;
+        break;
+    case SYNTAX_EXPR_SUBSCRIPT:
+        bind_subscript(binder, expr);
+        break;
+    case SYNTAX_EXPR_SUBQUERY:
+        if (expr->query->columns.count > 0) {
+            expr->type = expr->query->columns.list[0].type;
+            expr->shape = expr->query->columns.list[0].shape;
+            plan_dialect_subquery(binder, expr);
+        }
+        break;
+    case SYNTAX_EXPR_EXISTS:
+        expr->type = BINDER_CONDITION;
+        break;
+    default:
+        break;
+    }
+}
+
+/* Months have no fixed length, so such an interval must be used up by the operator above it. */
+static void refuse_months(struct binder *binder, const struct syntax_expr *expr)
+{
+    if (expr->kind == SYNTAX_EXPR_INTERVAL && expr->months != 0)
+        plan_node_refuse(binder, expr->range,
+                         "An interval of months or years can only be added to a time or "
+                         "subtracted from one.");
+}
+
+static void bind_node(struct binder *binder, struct syntax_expr *expr)
+{
+    const struct syntax_token *list = binder->plan->tree.tokens.list;
+    if (expr->kind == SYNTAX_EXPR_LITERAL) {
+        expr->type = literal_type(expr->text);
+    } else if (expr->kind == SYNTAX_EXPR_INTERVAL) {
+        expr->type = BINDER_TYPE(SPAN);
+        expr->is_changed |= expr->interval_ms < 0 || list[expr->range.begin].kind == SYNTAX_PERIOD;
+    } else if (expr->kind == SYNTAX_EXPR_PARAMETER) {
+        bind_parameter(binder, expr);
+    } else if (expr->kind == SYNTAX_EXPR_NAME) {
+        plan_name_bind(binder, expr);
+    } else if (expr->kind == SYNTAX_EXPR_CALL) {
+        plan_call_bind(binder, expr);
+    } else {
+        bool is_sign = (expr->kind == SYNTAX_EXPR_BINARY || expr->kind == SYNTAX_EXPR_UNARY) &&
+                       plan_node_is(expr->text, "+ -");
+        struct syntax_expr *first = expr->operands, *second = first ? first->next : NULL;
+        for (struct syntax_expr *operand = first; operand; operand = operand->next) {
+            bind_node(binder, operand);
+            if (!is_sign)
+                refuse_months(binder, operand);
+        }
+        if (expr->query && !plan_array_list(binder, expr))
+            plan_query_bind(binder, expr->query);
+        bind_operator(binder, expr);
+        if (is_sign && first && (second || expr->kind != SYNTAX_EXPR_INTERVAL))
+            refuse_months(binder, first);
+        if (is_sign && second)
+            refuse_months(binder, second);
+    }
+}
+
+void plan_expr_bind(struct binder *binder, struct syntax_expr *expr)
+{
+    bind_node(binder, expr);
+    refuse_months(binder, expr);
+}
+
+void plan_expr_bind_condition(struct binder *binder, struct syntax_expr *expr)
+{
+    plan_expr_bind(binder, expr);
+    plan_cast_condition(binder, expr);
+}

@@ -1,0 +1,280 @@
+// Binds paths into JSON, and gives members and elements the types that a source declares.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A *shape* is the text of a declared type that has parts, such as ARRAY<ROW<sku STRING>>. It stays
+// with a column through subqueries. A part of an unknown type has none, like an undeclared field.
+// A sample or a schema can give such a field a shape without a type; see plan.h.
+#include <ctype.h>
+
+#include "lib/json/json.h"
+#include "sql/plan/state.h"
+#include "sql/syntax/type.h"
+
+/* --- shapes ----------------------------------------------------------------------------------- */
+
+enum form { NO_PARTS, ROW, ARRAY, MAP };
+
+bool plan_nested_is_sampled(struct slice shape)
+{
+    return shape.size > 0 && (shape.data[0] == '{' || shape.data[0] == '[');
+}
+
+/* Returns the sampled member of that name, or the first part, if it is an object or an array. The
+ * result also has the text after that value. */
+static struct slice sampled_part(struct slice shape, struct slice name)
+{
+    struct json_reader reader;
+    struct json_token key = {0}, value;
+    bool is_object = shape.data[0] == '{';
+    json_reader_init(&reader, shape);
+    bool has_more = json_next(&reader, &value) && (is_object || !name.data);
+    while (has_more && (!is_object || (json_next(&reader, &key) && key.kind != JSON_END)) &&
+           json_next(&reader, &value)) {
+        if (!name.data || syntax_token_alike(key.raw, name)) {
+            size_t at = reader.position - 1;
+            return value.kind == JSON_OBJECT || value.kind == JSON_ARRAY
+                       ? slice_make(shape.data + at, shape.size - at)
+                       : SLICE_NULL;
+        }
+        has_more = json_skip(&reader, &value) == ERR_OK;
+    }
+    return SLICE_NULL;
+}
+
+/* Sets out_parts to the list of the parts' declarations. */
+static enum form form_of(struct slice shape, struct slice *out_parts)
+{
+    struct slice rest = plan_nested_is_sampled(shape) ? SLICE_LITERAL("") : slice_or_empty(shape);
+    struct syntax_token first = syntax_token_next(&rest), last = first;
+    for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;)
+        last = token;
+    if (!first.kind || last.text.data == first.text.data)
+        return NO_PARTS;
+    if (syntax_token_is(&last, "ARRAY") || last.text.data[0] == '[') {
+        *out_parts = slice_make(shape.data, (size_t)(last.text.data - shape.data));
+        return ARRAY;
+    }
+    size_t open = first.text.size;
+    while (open < shape.size && isspace(shape.data[open]))
+        open++;
+    if (open + 2 > shape.size || (shape.data[open] != '<' && shape.data[open] != '('))
+        return NO_PARTS;
+    *out_parts = slice_make(shape.data + open + 1, shape.size - open - 2);
+    return syntax_token_is(&first, "ROW STRUCT") ? ROW
+           : syntax_token_is(&first, "ARRAY")    ? ARRAY
+           : syntax_token_is(&first, "MAP")      ? MAP
+                                                 : NO_PARTS;
+}
+
+/* Takes the text up to the next comma of the list. */
+static struct slice declaration_take(struct slice *rest)
+{
+    const uint8_t *start = rest->data;
+    int64_t depth = 0;
+    for (struct syntax_token token; (token = syntax_token_next(rest)).kind;) {
+        if (depth == 0 && syntax_token_is(&token, ","))
+            return slice_make(start, (size_t)(token.text.data - start));
+        depth += syntax_token_is(&token, "< (");
+        depth -= syntax_token_is(&token, "> >> )") ? (int64_t)token.text.size : 0;
+    }
+    return slice_make(start, (size_t)(rest->data - start));
+}
+
+static struct syntax_result part_of(struct binder *binder, struct slice declaration, bool has_name)
+{
+    struct syntax_error error;
+    struct syntax_tokens tokens = {
+        .text = declaration, .arena = binder->request->arena, .error = &error};
+    struct syntax_result part = {0};
+    plan_node_charge(binder, declaration.size * 32);
+    enum err err = syntax_token_list(&tokens);
+    if (!err && has_name && syntax_token_is_name(tokens.list) &&
+        !(part.name = syntax_token_unquote(tokens.list, tokens.arena)).data)
+        err = ERR_NO_MEMORY;
+    if (err == ERR_NO_MEMORY)
+        plan_node_exit(binder, syntax_token_no_memory(&binder->plan->tree.tokens));
+    uint32_t at = has_name;
+    if (err || at >= tokens.count || !syntax_type_parse(&tokens, &at, &part.type))
+        return part;
+    const struct slice first = tokens.list[has_name].text, last = tokens.list[at - 1].text;
+    if (part.type.kind == SYNTAX_JSON)
+        part.shape = slice_make(first.data, (size_t)(last.data - first.data) + last.size);
+    /* The unit and the encoding of the other types depend on options of the source. */
+    if (part.type.kind > SYNTAX_JSON && (part.type.kind != SYNTAX_DECIMAL || !part.type.precision))
+        part.type = BINDER_TYPE(ANY);
+    return part;
+}
+
+/* Returns the element of an array or a map, or the member of a row. name may be null. */
+static struct syntax_result part_find(struct binder *binder, struct slice shape, struct slice name)
+{
+    struct slice rest;
+    plan_node_charge(binder, shape.size);
+    if (plan_nested_is_sampled(shape))
+        return (struct syntax_result){.shape = sampled_part(shape, name)};
+    enum form form = form_of(shape, &rest);
+    if (form == MAP)
+        (void)declaration_take(&rest);
+    if (form == MAP || (form == ARRAY && !name.data))
+        return part_of(binder, rest, false);
+    while (form == ROW && name.data && rest.size > 0) {
+        struct slice declaration = declaration_take(&rest), words = declaration;
+        struct syntax_token first = syntax_token_next(&words);
+        if (syntax_token_alike(syntax_token_inner(&first), name))
+            return part_of(binder, declaration, true);
+    }
+    return (struct syntax_result){0};
+}
+
+struct slice plan_nested_shape(struct binder *binder, struct slice shape, struct slice name)
+{
+    return part_find(binder, shape, name).shape;
+}
+
+bool plan_nested_is_array(struct slice shape)
+{
+    struct slice parts;
+    return form_of(shape, &parts) == ARRAY;
+}
+
+size_t plan_nested_members(struct binder *binder, struct slice shape, struct slice *out,
+                           size_t count_max)
+{
+    struct slice rest;
+    size_t count = 0;
+    for (bool is_row = form_of(shape, &rest) == ROW; is_row && rest.size > 0; count++) {
+        struct slice name = part_of(binder, declaration_take(&rest), true).name;
+        if (!name.data)
+            return 0;
+        if (count < count_max)
+            out[count] = name;
+    }
+    return count;
+}
+
+struct slice plan_nested_common(struct syntax_expr *const *list, size_t count)
+{
+    struct slice shape = SLICE_NULL;
+    size_t duration_count = 0;
+    for (size_t i = 0; i < count; i++)
+        duration_count +=
+            plan_node_is_null(list[i]) || slice_equal_text(list[i]->shape, PLAN_SHAPE_DURATION);
+    if (count > 0 && duration_count == count)
+        return SLICE_LITERAL(PLAN_SHAPE_DURATION);
+    for (size_t i = 0; i < count; i++) {
+        if (plan_node_is_null(list[i]))
+            continue;
+        enum syntax_type kind = list[i]->type.kind;
+        struct slice own = kind == SYNTAX_INTEGER || kind == SYNTAX_REAL
+                               ? SLICE_LITERAL(PLAN_SHAPE_NUMBER)
+                           : kind == SYNTAX_ANY ? list[i]->shape
+                                                : SLICE_NULL;
+        if (!own.data || (shape.data && !slice_equal(shape, own)))
+            return SLICE_NULL;
+        shape = own;
+    }
+    return shape;
+}
+
+/* --- values ----------------------------------------------------------------------------------- */
+
+static void give_type(struct binder *binder, struct syntax_expr *expr, struct syntax_result part)
+{
+    bool is_number = part.type.kind == SYNTAX_INTEGER || part.type.kind == SYNTAX_REAL;
+    if (part.type.kind == SYNTAX_DECIMAL || (is_number && plan_dialect_is_on(binder)))
+        plan_cast_to(binder, expr, part.type, false);
+    expr->type = part.type;
+    expr->shape = part.shape;
+}
+
+/* Version 0.4 wrote ->>, which loses the form of the value and needs the record's spelling. */
+static void follow_uncorrected(struct binder *binder, struct syntax_expr *expr,
+                               const struct slice *names, size_t count)
+{
+    text_add_text(&binder->scratch, "$");
+    for (size_t i = 0; i < count; i++)
+        text_add_format(&binder->scratch, ".\"%s\"", (const char *)names[i].data);
+    struct syntax_expr *path = plan_node_quoted(binder, plan_node_take_text(binder));
+    plan_cast_plain_names(binder, expr, path);
+    plan_node_enclose(binder, expr, SYNTAX_EXPR_BINARY, "->>");
+    plan_node_append(expr, path);
+}
+
+void plan_nested_follow(struct binder *binder, struct syntax_expr *expr, const struct slice *names,
+                        size_t count)
+{
+    static const char forms[] = {
+        [SYNTAX_ANY] = 'a',     [SYNTAX_INTEGER] = 'i', [SYNTAX_REAL] = 'r',   [SYNTAX_TEXT] = 't',
+        [SYNTAX_BOOLEAN] = 'a', [SYNTAX_JSON] = 'a',    [SYNTAX_DECIMAL] = 't'};
+    struct syntax_result part = {.shape = expr->shape};
+    if (expr->type.kind != SYNTAX_ANY && expr->type.kind != SYNTAX_JSON &&
+        expr->type.kind != SYNTAX_TEXT)
+        plan_node_refuse(binder, expr->range, "A value of the type %s has no field %s.",
+                         plan_type_name(expr->type), (const char *)names[0].data);
+    if (binder->request->is_uncorrected) {
+        follow_uncorrected(binder, expr, names, count);
+        return;
+    }
+    for (size_t i = 0; i < count; i++)
+        part = part_find(binder, part.shape, names[i]);
+    plan_node_call(binder, expr, "leat_member");
+    plan_node_append(expr, plan_node_quoted(binder, slice_make(&forms[part.type.kind], 1)));
+    for (size_t i = 0; i < count; i++)
+        plan_node_append(expr, plan_node_quoted(binder, names[i]));
+    give_type(binder, expr, part);
+}
+
+/* Returns the element of the shape, with the types that JSON alone would lose. */
+static struct syntax_result element_of(struct binder *binder, struct slice shape, struct slice name)
+{
+    struct syntax_result part = part_find(binder, shape, name);
+    return binder->request->is_uncorrected || (part.type.kind < SYNTAX_BOOLEAN && !part.shape.data)
+               ? (struct syntax_result){0}
+               : part;
+}
+
+void plan_nested_subscript(struct binder *binder, struct syntax_expr *expr)
+{
+    struct syntax_expr *json = expr->operands, *key = json->next;
+    struct syntax_result part = element_of(binder, json->shape, plan_node_string(binder, key));
+    expr->kind = SYNTAX_EXPR_CALL;
+    expr->text = SLICE_LITERAL("leat_subscript");
+    expr->is_changed = true;
+    if (part.type.kind == SYNTAX_DECIMAL) {
+        expr->text = SLICE_LITERAL("leat_member");
+        json->next = plan_node_quoted(binder, SLICE_LITERAL("s"));
+        json->next->next = key;
+    }
+    give_type(binder, expr, part);
+}
+
+void plan_nested_element(struct binder *binder, struct syntax_expr *expr, struct slice shape)
+{
+    give_type(binder, expr, element_of(binder, shape, SLICE_NULL));
+}
+
+bool plan_nested_is_time(const struct syntax_expr *expr)
+{
+    return expr->type.kind == SYNTAX_ANY &&
+           plan_node_is(expr->shape, PLAN_SHAPE_DAYS " " PLAN_SHAPE_MICROS " " PLAN_SHAPE_NANOS);
+}
+
+void plan_nested_reveal(struct binder *binder, struct syntax_expr *expr)
+{
+    bool is_date = slice_equal_text(expr->shape, PLAN_SHAPE_DAYS);
+    bool is_nanos = slice_equal_text(expr->shape, PLAN_SHAPE_NANOS);
+    if (!plan_nested_is_time(expr) || binder->request->is_uncorrected)
+        return;
+    plan_node_call(binder, expr, "leat_to_integer");
+    plan_node_append_integer(binder, expr, 0);
+    if (is_nanos)
+        plan_node_operate(binder, expr, "/", "1000");
+    expr->type = is_date ? BINDER_TYPE(DATE) : BINDER_TIMESTAMP(6);
+}
+
+void plan_nested_need_object(struct binder *binder, struct syntax_expr *expr)
+{
+    struct slice parts;
+    if (form_of(expr->shape, &parts) == NO_PARTS && !binder->request->is_uncorrected)
+        plan_node_call(binder, expr, "leat_object");
+}

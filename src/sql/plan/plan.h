@@ -1,0 +1,79 @@
+// Binds a SELECT: resolves its names, infers its types, and translates it for SQLite.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "sql/syntax/tree.h"
+
+/* The error for the first name of a.b. */
+#define PLAN_NO_TABLE "FROM has no table or alias %s, and no table has a column of that name."
+
+/* The columns that a * over any topic begins with. */
+#define PLAN_RECORD_COLUMNS                                                                        \
+    "_topic _partition _offset _timestamp _key _value _headers _subject _size"
+
+/* The shapes of undeclared numbers in the unit of a schema. The shape of an undeclared object or
+ * array is the JSON of a sampled value, which may be truncated. */
+#define PLAN_SHAPE_DAYS   "DATE"
+#define PLAN_SHAPE_MICROS "TIMESTAMP(6)"
+#define PLAN_SHAPE_NANOS  "TIMESTAMP(9)"
+/* The shape of a computed number that may be an integer or a real. As a result column of a
+ * continuous query, it has the type ANY with is_numeric. */
+#define PLAN_SHAPE_NUMBER "NUMBER"
+/* The shapes of an undeclared field whose sample has only numbers, or only booleans. */
+#define PLAN_SHAPE_UNQUOTED "UNQUOTED"
+#define PLAN_SHAPE_TRUTH    "BOOLEAN"
+/* The shape of a REAL that is an interval in milliseconds, such as a difference of microseconds. */
+#define PLAN_SHAPE_DURATION "INTERVAL"
+
+/* A topic or a system table, as the caller describes it. Its memory must outlive the plan. */
+struct plan_topic {
+    struct slice name; /* exact */
+    /* Its fields and the columns of every topic. The event time has time.is_set and the lag 0. */
+    struct syntax_results columns;
+    bool is_changing;  /* a changing view, or a source with a primary key: FROM means LATEST */
+    const size_t *key; /* columns that identify a row of LATEST, besides _key */
+    size_t key_count;
+    bool has_versions; /* each record is a whole row of its key, or a tombstone */
+    size_t tag;        /* for the caller */
+};
+
+struct plan_request {
+    struct slice text; /* a SELECT, which may end with EMIT */
+    struct arena *arena;
+    struct syntax_error *error;
+    /* Describes the table of a SYNTAX_FROM_TOPIC, for each use. time_column is the column that a
+     * window over it names, or null. An error, with its message in diag, ends the binding. */
+    enum err (*describe)(void *arg, const struct syntax_from *from, struct slice time_column,
+                         const struct plan_topic **out, struct diag *diag);
+    void *arg;
+    enum syntax_dialect dialect;
+    struct slice time_zone; /* of times without an offset; null means UTC */
+    /* The declared types of $1, $2 and so on. SYNTAX_ANY asks for an inferred type. */
+    const struct syntax_data_type *parameters;
+    size_t parameter_count;
+    bool has_untyped_parameters; /* none is inferred: their values are converted like fields */
+    bool is_ad_hoc;              /* unknown names and functions are left for SQLite to report */
+    /* Gives the statement the meaning that version 0.4 gave it, also where that was wrong. The
+     * state of a stored query may depend on it. */
+    bool is_uncorrected;
+};
+
+/* Everything is in the request's arena. */
+struct plan {
+    struct syntax_tree tree; /* bound; tree.query->columns describes the result */
+    struct slice sql;        /* in the dialect of sql/syntax/select.h, without EMIT */
+    struct syntax_data_type *parameters;
+    size_t parameter_count;
+    const char *warning;   /* about a form that PostgreSQL reads differently, or NULL */
+    bool is_uncorrected;   /* as in the request */
+    bool is_deterministic; /* it calls nothing like now() or random() */
+    bool is_parsed;        /* also set after an error, unless the parser reported it */
+};
+
+/* Errors, all described in request->error: ERR_INVALID, ERR_NO_MEMORY, and those of describe. */
+NODISCARD enum err plan_bind(const struct plan_request *request, struct plan *out);
+/* The same for request->text as one expression over the given columns, such as a computed column.
+ * describe is not called. The names in the expression have from and column set. */
+NODISCARD enum err plan_bind_expr(const struct plan_request *request,
+                                  const struct syntax_results *columns, struct plan *out,
+                                  struct syntax_expr **out_expr);

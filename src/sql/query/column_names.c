@@ -1,0 +1,80 @@
+// Resolves each column name in a query to a member of the JSON values.
+// SPDX-License-Identifier: Apache-2.0
+#include "sql/query/column_names.h"
+
+#include "sql/query/error.h"
+
+/* --- spellings -------------------------------------------------------------------------------- */
+
+struct naming {
+    struct query_fields *fields;
+    struct query_meter *meter;
+};
+
+static void name_is_used(void *arg, struct slice name, bool is_compared_with_key)
+{
+    const struct naming *naming = arg;
+    struct query_meter *meter = naming->meter;
+    struct query_field *field = query_fields_find(naming->fields, name);
+    if (!field)
+        return;
+    field->is_compared_with_key |= is_compared_with_key;
+    if (field->is_named && field->is_ambiguous && !slice_equal_text(name, field->spelling)) {
+        meter->err = ERR_INVALID;
+        diag_set(&meter->diag,
+                 "The fields %s and %.*s differ only in case, so SQL treats them as one column. "
+                 "Use _value ->> '%s' for one of them.",
+                 field->spelling, (int)name.size, (const char *)name.data, field->spelling);
+    }
+    if (field->is_named && !slice_equal_text(name, field->name))
+        return;
+    field->is_named = true;
+    memcpy(field->spelling, name.data, name.size);
+    if (field->has_spellings)
+        memcpy(field->name, name.data, name.size);
+}
+
+enum err query_column_names_apply(struct query_fields *fields, char *sql, struct query_meter *meter)
+{
+    query_table_names_visit(sql, name_is_used, &(struct naming){fields, meter});
+    return meter->err;
+}
+
+/* --- fields that the sample lacks ------------------------------------------------------------- */
+
+static enum err field_add(struct query_topic *topic, struct slice name)
+{
+    topic->is_changed = true;
+    return query_fields_add(&topic->fields, name) ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static bool may_add(const struct query_topic *topic, struct slice name)
+{
+    return !topic->fields.is_declared && topic->fields.count < QUERY_FIELDS_NAMED_MAX &&
+           !query_topic_is_column(name) && !query_fields_find(&topic->fields, name);
+}
+
+/* A name that no record has is probably a typo, so it remains an error. If a topic could not be
+ * searched completely, or the query waits for new records, the field is added anyway, with a
+ * note. */
+enum err query_column_names_add(struct query_engine *engine, struct slice name)
+{
+    enum err err = ERR_NOT_FOUND;
+    for (struct query_topic *topic = engine->topics; topic; topic = topic->next) {
+        topic->search = may_add(topic, name) ? query_topic_search(topic, name) : QUERY_TOPIC_ABSENT;
+        if (engine->meter->err)
+            return engine->meter->err;
+        if (topic->search == QUERY_TOPIC_FOUND && (err = field_add(topic, name)))
+            return err;
+    }
+    if (!err)
+        return ERR_OK;
+    for (struct query_topic *topic = engine->topics; topic; topic = topic->next) {
+        if (topic->search != QUERY_TOPIC_UNKNOWN && !(engine->is_tail && may_add(topic, name)))
+            continue;
+        query_error_note_field(engine, name);
+        if ((err = field_add(topic, name)))
+            return err;
+    }
+    return err;
+}

@@ -1,0 +1,705 @@
+// Reads partitions sequentially or merged by offset, as the plan requires.
+// SPDX-License-Identifier: Apache-2.0
+#include "sql/query/cursor.h"
+
+#include <stdlib.h>
+
+#include "broker/binding.h"
+#include "broker/subject.h"
+#include "jetstream/stream/record.h"
+#include "sql/query/find.h"
+#include "sql/query/key_lookup.h"
+#include "sql/query/lookup.h"
+#include "sql/query/recent.h"
+#include "sql/query/value.h"
+
+void query_cursor_init(struct query_cursor *cursor, struct query_topic *topic)
+{
+    *cursor = (struct query_cursor){.topic = topic};
+    text_init(&cursor->key);
+    text_init(&cursor->equal);
+    text_init(&cursor->scratch);
+    text_init(&cursor->decoded);
+}
+
+static void parts_close(struct query_cursor *cursor)
+{
+    for (uint32_t i = 0; i < cursor->part_count; i++)
+        if (cursor->parts[i].is_open)
+            query_reader_close(&cursor->parts[i].reader);
+    free(cursor->parts);
+    cursor->parts = NULL;
+    cursor->part_count = 0;
+    cursor->at = NULL;
+    query_key_lookup_free(cursor->by_key);
+    cursor->by_key = NULL;
+}
+
+void query_cursor_deinit(struct query_cursor *cursor)
+{
+    parts_close(cursor);
+    sqlite3_finalize(cursor->found);
+    query_recent_close(cursor->recent);
+    query_row_deinit(&cursor->row);
+    text_deinit(&cursor->marks);
+    text_deinit(&cursor->key);
+    text_deinit(&cursor->equal);
+    text_deinit(&cursor->scratch);
+    text_deinit(&cursor->decoded);
+}
+
+/* --- partitions ------------------------------------------------------------------------------- */
+
+/* Uses the time index to advance range->low past records that are too old. Timestamps can be out of
+ * order, so some records after that offset may still be too old. */
+static enum err find_time(const struct query_cursor *cursor, int32_t partition,
+                          struct query_range *range)
+{
+    int64_t offset;
+    enum err err =
+        query_find_time(&cursor->topic->source, partition, range->time_min_ms, range->low, &offset);
+    struct query_meter *meter = cursor->topic->engine->meter;
+    if (err == ERR_LOADING && !meter->err) { /* a scan would also wait for the bucket */
+        struct diag why;
+        broker_routed_explain(&(struct broker_routed_call){.err = err}, &why);
+        diag_set(&meter->diag, "Partition %d cannot be searched by time: %s.", partition, why.text);
+        meter->err = err;
+    }
+    if (err == ERR_CLOSED || err == ERR_NO_MEMORY || err == ERR_LOADING)
+        return err;
+    if (!err)
+        range->low = offset < 0 ? range->high : MAX(range->low, offset);
+    return ERR_OK;
+}
+
+static enum err part_open(struct query_cursor *cursor, struct query_cursor_part *part,
+                          uint32_t partition)
+{
+    const struct query_pushdown *plan = &cursor->plan;
+    const struct query_engine *engine = cursor->topic->engine;
+    const struct query_span *span = &cursor->topic->source.spans[partition];
+    const uint64_t known = 1u << QUERY_COLUMN_TOPIC | 1u << QUERY_COLUMN_PARTITION;
+    struct query_reader_options options = {
+        .source = &cursor->topic->source,
+        .meter = engine->meter,
+        .partition = (int32_t)partition,
+        .range = {MAX(span->low, plan->offsets.low),
+                  cursor->ignores_end ? plan->offsets.high : MIN(span->high, plan->offsets.high),
+                  plan->offsets.time_min_ms},
+        .is_backward = plan->order & QUERY_PUSHDOWN_BACKWARD,
+        .cache = query_topic_cache(cursor->topic, partition),
+        .is_counting = (engine->is_counting || !(plan->columns & ~known)) && !cursor->has_key,
+        .counts_times = engine->is_counting && engine->counts_times,
+    };
+    enum err err = ERR_OK;
+    if (options.range.time_min_ms > 0 && options.range.low < options.range.high)
+        err = find_time(cursor, options.partition, &options.range);
+    options.is_backward |= cursor->topic->is_recent && !cursor->is_plain &&
+                           options.range.high - options.range.low <= QUERY_RECENT_BACKWARD_MAX;
+    if (!err)
+        err = query_reader_open(&part->reader, &options);
+    part->is_open = !err;
+    return err;
+}
+
+static bool part_matches(struct query_cursor *cursor, const struct query_cursor_part *part)
+{
+    const struct query_topic *topic = cursor->topic;
+    if (topic->admits && !cursor->is_plain &&
+        !topic->admits(topic->admits_arg, part->reader.options.partition, part->reader.offset))
+        return false;
+    if (!cursor->has_key)
+        return true;
+    struct slice key =
+        query_decode_key(&cursor->topic->decode, &part->reader.record, &cursor->scratch);
+    return key.data && slice_equal(key, text_slice(&cursor->key));
+}
+
+static enum err part_next(struct query_cursor *cursor, struct query_cursor_part *part)
+{
+    enum err err;
+    do
+        err = query_reader_next(&part->reader);
+    while (!err && !part_matches(cursor, part));
+    return err;
+}
+
+static uint32_t partition_end(const struct query_cursor *cursor)
+{
+    int64_t count = cursor->topic->source.topic->partition_count;
+    return (uint32_t)MAX(MIN(count, cursor->plan.partitions.high), (int64_t)0);
+}
+
+/* --- sequential scan -------------------------------------------------------------------------- */
+
+static enum err next_sequential(struct query_cursor *cursor)
+{
+    struct query_cursor_part *part = &cursor->parts[0];
+    for (;;) {
+        enum err err = part->is_open ? part_next(cursor, part) : ERR_NOT_FOUND;
+        if (err != ERR_NOT_FOUND) {
+            cursor->at = part;
+            return err;
+        }
+        if (part->is_open)
+            query_reader_close(&part->reader);
+        part->is_open = false;
+        if (cursor->partition >= partition_end(cursor))
+            return ERR_NOT_FOUND;
+        err = part_open(cursor, part, cursor->partition++);
+        if (err)
+            return err;
+    }
+}
+
+/* Keys are compared here, not in the reader, because a schema may have to decode them. */
+static enum err part_count(struct query_cursor *cursor, struct query_cursor_part *part,
+                           struct query_reader_totals *out)
+{
+    enum err err;
+    if (!cursor->has_key)
+        return query_reader_count(&part->reader, out);
+    *out = (struct query_reader_totals){.oldest_ms = INT64_MAX, .newest_ms = INT64_MIN};
+    while (!(err = part_next(cursor, part))) {
+        out->count++;
+        out->oldest_ms = MIN(out->oldest_ms, part->reader.timestamp_ms);
+        out->newest_ms = MAX(out->newest_ms, part->reader.timestamp_ms);
+    }
+    return err == ERR_NOT_FOUND ? ERR_OK : err;
+}
+
+/* Returns the next non-empty partition as one row that carries its record count. If timestamps are
+ * needed, that row has the oldest one, and a second row has the newest. */
+static enum err next_counted(struct query_cursor *cursor)
+{
+    struct query_cursor_part *part = &cursor->parts[0];
+    struct query_engine *engine = cursor->topic->engine;
+    struct query_reader_totals totals = {.count = 0};
+    engine->row_count = 0;
+    cursor->at = part;
+    cursor->time_ms = cursor->newest_ms;
+    cursor->newest_ms = INT64_MIN;
+    if (cursor->time_ms > INT64_MIN)
+        return ERR_OK;
+    while (totals.count == 0) {
+        if (part->is_open)
+            query_reader_close(&part->reader);
+        part->is_open = false;
+        if (cursor->partition >= partition_end(cursor))
+            return ERR_NOT_FOUND;
+        enum err err = part_open(cursor, part, cursor->partition++);
+        if (!err)
+            err = part_count(cursor, part, &totals);
+        if (err)
+            return err;
+    }
+    engine->row_count = totals.count;
+    cursor->time_ms = totals.oldest_ms;
+    cursor->newest_ms = engine->counts_times ? totals.newest_ms : INT64_MIN;
+    return ERR_OK;
+}
+
+/* --- merged scan ------------------------------------------------------------------------------ */
+
+static enum err merge_part(struct query_cursor *cursor, struct query_cursor_part *part)
+{
+    enum err err = part_next(cursor, part);
+    if (err)
+        return err == ERR_NOT_FOUND ? ERR_OK : err;
+    uint64_t offset = (uint64_t)part->reader.offset;
+    heap_insert(&cursor->heap, &part->node,
+                cursor->plan.order & QUERY_PUSHDOWN_BACKWARD ? ~offset : offset);
+    return ERR_OK;
+}
+
+static enum err merge_begin(struct query_cursor *cursor)
+{
+    enum err err = ERR_OK;
+    heap_init(&cursor->heap);
+    for (uint32_t i = 0; i < cursor->part_count && !err; i++) {
+        heap_node_init(&cursor->parts[i].node);
+        err = part_open(cursor, &cursor->parts[i], cursor->partition + i);
+        if (!err)
+            query_reader_prefetch(&cursor->parts[i].reader);
+    }
+    for (uint32_t i = 0; i < cursor->part_count && !err; i++)
+        err = merge_part(cursor, &cursor->parts[i]);
+    return err;
+}
+
+static enum err next_merged(struct query_cursor *cursor)
+{
+    enum err err = cursor->at ? merge_part(cursor, cursor->at) : merge_begin(cursor);
+    struct heap_node *first = heap_first(&cursor->heap);
+    if (err || !first)
+        return err ? err : ERR_NOT_FOUND;
+    heap_remove(&cursor->heap, first);
+    cursor->at = CONTAINER_OF(first, struct query_cursor_part, node);
+    return ERR_OK;
+}
+
+/* --- lookups by key --------------------------------------------------------------------------- */
+
+/* SQLite does not recheck these conditions. */
+static bool is_in_range(const struct query_pushdown *plan, const struct query_reader *reader)
+{
+    int32_t partition = reader->options.partition;
+    return partition >= plan->partitions.low && partition < plan->partitions.high &&
+           reader->offset >= plan->offsets.low && reader->offset < plan->offsets.high &&
+           reader->timestamp_ms >= plan->offsets.time_min_ms;
+}
+
+static enum err next_by_key(struct query_cursor *cursor)
+{
+    struct query_cursor_part *part = cursor->at = &cursor->parts[0];
+    enum err err;
+    do {
+        if (part->is_open)
+            query_reader_close(&part->reader);
+        err = query_key_lookup_next(cursor->by_key, &part->reader);
+        part->is_open = !err;
+    } while (!err && !(is_in_range(&cursor->plan, &part->reader) && part_matches(cursor, part)));
+    return err;
+}
+
+/* --- the current value ------------------------------------------------------------------------ */
+
+static struct slice value_of(struct query_cursor *cursor)
+{
+    if (!cursor->is_decoded)
+        cursor->value =
+            query_decode_marked(&cursor->topic->decode, &cursor->at->reader.record,
+                                &cursor->decoded, cursor->row.needs_marks ? &cursor->marks : NULL);
+    cursor->is_decoded = true;
+    return cursor->value;
+}
+
+struct query_row *query_cursor_fields(struct query_cursor *cursor)
+{
+    if (!cursor->is_extracted) {
+        struct slice value = value_of(cursor);
+        query_row_set(&cursor->row, value, text_slice(&cursor->marks));
+    }
+    cursor->is_extracted = true;
+    return &cursor->row;
+}
+
+bool query_cursor_truncates(struct query_cursor *cursor)
+{
+    if (cursor->topic->fields.envelope != SYNTAX_ENVELOPE_DEBEZIUM)
+        return false;
+    struct slice value = value_of(cursor);
+    return value.data && memmem(value.data, value.size, "\"t\"", 3) &&
+           query_cursor_fields(cursor)->change == QUERY_ENVELOPE_TRUNCATE;
+}
+
+/* Returns false if SQLite would reject the record. SQLite rechecks the records that pass. */
+static bool field_matches(struct query_cursor *cursor)
+{
+    struct slice value = query_row_json(query_cursor_fields(cursor),
+                                        (size_t)cursor->plan.equal_column - QUERY_COLUMN_FIELDS);
+    if (!value.data || query_json_kind(value) != QUERY_JSON_TEXT)
+        return value.data != NULL || cursor->row.result;
+    struct slice text = slice_make(value.data + 1, value.size - 2);
+    return slice_equal(text, text_slice(&cursor->equal)) ||
+           query_envelope_is_unchanged(value, text_slice(&cursor->row.placeholders)) ||
+           (text.size > 0 && memchr(text.data, '\\', text.size));
+}
+
+/* --- starting --------------------------------------------------------------------------------- */
+
+static bool is_wanted(uint64_t columns, size_t field)
+{
+    return columns >> MIN(QUERY_COLUMN_FIELDS + field, 63) & 1;
+}
+
+static struct query_value column_of(void *arg, int column);
+
+static enum err row_open(struct query_cursor *cursor)
+{
+    struct query_topic *topic = cursor->topic;
+    struct query_meter *meter = topic->engine->meter;
+    query_row_deinit(&cursor->row);
+    enum err err = query_row_init(&cursor->row, &topic->context, column_of, cursor);
+    if (err == ERR_INVALID) {
+        diag_set(&meter->diag, "This server does not have the time zone %s.",
+                 topic->fields.time_zone);
+        meter->err = err;
+    }
+    for (size_t i = 0; i < topic->fields.count && !err; i++)
+        if (is_wanted(cursor->plan.columns, i))
+            query_row_want(&cursor->row, i);
+    return err;
+}
+
+/* Returns whether the value is a string that does not look like a number. Only such a string can be
+ * compared byte by byte: under numeric affinity, '7' also equals 7 and '007'. */
+static bool is_plain_text(sqlite3_value *value)
+{
+    sqlite3_value *copy =
+        sqlite3_value_type(value) == SQLITE_TEXT ? sqlite3_value_dup(value) : NULL;
+    bool is_plain = copy && sqlite3_value_numeric_type(copy) == SQLITE_TEXT;
+    sqlite3_value_free(copy);
+    return is_plain;
+}
+
+static enum err bytes_copy(sqlite3_value *value, struct text *out)
+{
+    const void *data = sqlite3_value_text(value);
+    text_clear(out);
+    if (data)
+        text_add(out, slice_make(data, (size_t)sqlite3_value_bytes(value)));
+    return !data || out->failed ? ERR_NO_MEMORY : ERR_OK;
+}
+
+static enum err key_fill(struct query_cursor *cursor)
+{
+    sqlite3_value *value = cursor->plan.key;
+    cursor->has_key = value && (cursor->plan.is_key_exact || is_plain_text(value));
+    return cursor->has_key ? bytes_copy(value, &cursor->key) : ERR_OK;
+}
+
+static enum err equal_fill(struct query_cursor *cursor)
+{
+    const struct query_pushdown *plan = &cursor->plan;
+    size_t field = (size_t)plan->equal_column - QUERY_COLUMN_FIELDS;
+    cursor->has_equal = plan->equal && plan->equal_column >= QUERY_COLUMN_FIELDS &&
+                        is_plain_text(plan->equal) && is_wanted(plan->columns, field) &&
+                        cursor->topic->fields.envelope != SYNTAX_ENVELOPE_DEBEZIUM &&
+                        query_row_is_plain(&cursor->topic->fields.list[field]);
+    return cursor->has_equal ? bytes_copy(plan->equal, &cursor->equal) : ERR_OK;
+}
+
+/* --- rows from a lookup index ----------------------------------------------------------------- */
+
+/* A lookup also matches keys that are numerically equal, and SQLite might not recheck them. */
+static bool found_matches(const struct query_cursor *cursor)
+{
+    if (!cursor->plan.is_key_exact)
+        return true;
+    int place = cursor->lookup->positions[QUERY_COLUMN_KEY];
+    const void *data = sqlite3_column_blob(cursor->found, place);
+    size_t size = (size_t)sqlite3_column_bytes(cursor->found, place);
+    return slice_equal(slice_make(data ? data : "", size), text_slice(&cursor->key));
+}
+
+static enum err found_next(struct query_cursor *cursor)
+{
+    int result;
+    do
+        result = sqlite3_step(cursor->found);
+    while (result == SQLITE_ROW && !found_matches(cursor));
+    cursor->is_end = result != SQLITE_ROW;
+    return result == SQLITE_ROW    ? ERR_OK
+           : result == SQLITE_DONE ? ERR_NOT_FOUND
+                                   : query_engine_fail(cursor->topic->engine, result);
+}
+
+/* Returns true if the rows come from a lookup index, which is built after a join has scanned the
+ * topic repeatedly. */
+static bool lookup_start(struct query_cursor *cursor, enum err *out_err)
+{
+    const struct query_pushdown *plan = &cursor->plan;
+    bool may = plan->equal && !cursor->by_key && !plan->is_narrow &&
+               plan->order == QUERY_PUSHDOWN_ANY && !cursor->topic->engine->is_counting;
+    uint64_t columns = plan->columns | (uint64_t)plan->is_key_exact << QUERY_COLUMN_KEY;
+    const struct query_lookup *lookup =
+        may ? query_lookup_get(cursor->topic, plan->equal_column, columns, out_err) : NULL;
+    if (lookup != cursor->lookup) {
+        sqlite3_finalize(cursor->found);
+        cursor->found = lookup ? query_lookup_prepare(lookup) : NULL;
+        cursor->lookup = lookup;
+    }
+    if (!lookup)
+        return *out_err != ERR_OK;
+    (void)sqlite3_reset(cursor->found);
+    *out_err = cursor->found && sqlite3_bind_value(cursor->found, 1, plan->equal) == SQLITE_OK
+                   ? found_next(cursor)
+                   : ERR_NO_MEMORY;
+    return true;
+}
+
+enum err query_cursor_start(struct query_cursor *cursor, const struct query_pushdown *plan)
+{
+    parts_close(cursor);
+    cursor->plan = *plan;
+    if (cursor->topic->engine->is_counting)
+        cursor->plan.order = QUERY_PUSHDOWN_ANY;
+    cursor->is_end = true;
+    cursor->newest_ms = INT64_MIN;
+    cursor->partition = (uint32_t)MAX(plan->partitions.low, (int64_t)0);
+    uint32_t end = partition_end(cursor);
+    if (plan->is_empty || plan->partitions.low >= end)
+        return ERR_NOT_FOUND;
+    enum err err = key_fill(cursor);
+    if (!err && plan->key_count > 0)
+        err = query_key_lookup_new(cursor->topic, plan, &cursor->by_key);
+    if (err || lookup_start(cursor, &err))
+        return err;
+    err = row_open(cursor);
+    if (!err)
+        err = equal_fill(cursor);
+    if (err)
+        return err;
+    cursor->part_count = cursor->plan.order & QUERY_PUSHDOWN_MERGED ? end - cursor->partition : 1;
+    cursor->parts = calloc(cursor->part_count, sizeof(*cursor->parts));
+    if (!cursor->parts)
+        return ERR_NO_MEMORY;
+    cursor->is_end = false;
+    return query_cursor_next(cursor);
+}
+
+enum err query_cursor_start_recent(struct query_cursor *cursor, const char *text, int count,
+                                   sqlite3_value **values)
+{
+    enum err err;
+    query_recent_close(cursor->recent);
+    cursor->recent = query_recent_open(cursor->topic, text, count, values, &err);
+    cursor->is_end = true;
+    return err ? err : query_cursor_next(cursor);
+}
+
+enum err query_cursor_next(struct query_cursor *cursor)
+{
+    enum err err;
+    if (cursor->lookup)
+        return found_next(cursor);
+    if (cursor->recent) {
+        err = query_recent_next(cursor->recent);
+        cursor->is_end = err != ERR_OK;
+        return err;
+    }
+    if (cursor->topic->engine->is_counting) {
+        err = next_counted(cursor);
+        cursor->is_end = err != ERR_OK;
+        return err;
+    }
+    do {
+        err = cursor->by_key                               ? next_by_key(cursor)
+              : cursor->plan.order & QUERY_PUSHDOWN_MERGED ? next_merged(cursor)
+                                                           : next_sequential(cursor);
+        cursor->is_extracted = false;
+        cursor->is_misfit = false;
+        cursor->is_decoded = false;
+    } while (!err && cursor->has_equal && !field_matches(cursor));
+    cursor->is_end = err != ERR_OK;
+    return err;
+}
+
+int64_t query_cursor_row(const struct query_cursor *cursor)
+{
+    if (cursor->lookup || cursor->recent)
+        return sqlite3_column_int64(cursor->recent ? cursor->recent->rows : cursor->found, 0);
+    const struct query_reader *reader = &cursor->at->reader;
+    uint64_t count = cursor->topic->source.topic->partition_count;
+    return (int64_t)((uint64_t)reader->offset * count + (uint64_t)reader->options.partition);
+}
+
+/* --- columns ---------------------------------------------------------------------------------- */
+
+static struct slice time_types_of(struct query_cursor *cursor)
+{
+    struct slice value = value_of(cursor);
+    struct slice types = query_decode_time_types(&cursor->topic->decode, &cursor->at->reader.record,
+                                                 &cursor->scratch);
+    return types.data && !slice_equal(types, value) ? types : SLICE_NULL;
+}
+
+/* A stream stores the subject in the record key; a key-value bucket stores it without its
+ * prefix. */
+static struct slice stream_subject(const struct query_cursor_origin *origin,
+                                   const struct record *record, struct text *scratch)
+{
+    uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
+    const struct broker_topic *topic = origin->source->topic;
+    const struct jetstream_record_context place = {
+        .topic = topic,
+        .view_prefix = origin->view_prefix,
+        .key_prefix = topic->binding || topic->stream_config
+                          ? jetstream_record_prefix(query_source_name(origin->source), memory)
+                          : SLICE_NULL,
+    };
+    return origin->is_delivered || place.key_prefix.data
+               ? jetstream_record_subject(&place, origin->is_delivered, record, scratch)
+               : SLICE_NULL;
+}
+
+struct slice query_cursor_subject(const struct query_cursor_origin *origin, struct slice whole,
+                                  struct text *scratch)
+{
+    uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
+    struct record record;
+    const struct broker_topic *topic = origin->source->topic;
+    const struct broker_binding *binding = topic->binding;
+    const struct broker_subject_place place = {
+        .prefix = origin->view_prefix.data ? origin->view_prefix : SLICE_LITERAL("kafka"),
+        .topic = topic->name,
+        .partition = origin->partition,
+        .bound = binding ? binding->filters : NULL,
+        .bound_count = binding ? binding->count : 0,
+    };
+    text_clear(scratch);
+    if (record_next(&whole, &record) != ERR_OK)
+        return SLICE_NULL;
+    struct slice subject = stream_subject(origin, &record, scratch);
+    /* An account's topics have subjects only if they are streams. */
+    if (subject.data || broker_tenant_is(origin->source->caller->principal))
+        return subject;
+    subject = broker_subject_of(&place, &record, memory);
+    text_clear(scratch);
+    text_add(scratch, subject);
+    return subject.data ? text_slice(scratch) : SLICE_NULL;
+}
+
+static struct slice subject_of(struct query_cursor *cursor)
+{
+    const struct query_reader *reader = &cursor->at->reader;
+    const struct query_cursor_origin origin = {
+        .source = &cursor->topic->source,
+        .view_prefix = cursor->topic->engine->options->view_prefix,
+        .partition = reader->options.partition,
+        .is_delivered = reader->header.attributes & BATCH_DELIVERED,
+    };
+    return query_cursor_subject(&origin, reader->record.whole, &cursor->scratch);
+}
+
+static void note(struct query_cursor *cursor, const char *words)
+{
+    struct diag *note = &cursor->topic->engine->note;
+    struct slice name = query_source_name(&cursor->topic->source);
+    if (!note->text[0])
+        diag_set(note, "Offset %lld of partition %d of %.*s: %s",
+                 (long long)cursor->at->reader.offset, cursor->at->reader.options.partition,
+                 (int)name.size, (const char *)name.data, words);
+}
+
+static bool has_history(const struct query_cursor *cursor)
+{
+    return !cursor->is_plain && cursor->topic->history.use != QUERY_HISTORY_RECORDS;
+}
+
+/* Reports a record that does not match its source. */
+static void note_misfit(struct query_cursor *cursor, const char *problem, const char *effect)
+{
+    struct diag words;
+    if (cursor->is_misfit || cursor->is_plain)
+        return;
+    cursor->is_misfit = true;
+    if (cursor->topic->engine->misfit_count++ > 0)
+        return;
+    diag_set(&words, "%s %s", problem, effect);
+    cursor->topic->engine->note.text[0] = 0; /* this one matters most */
+    note(cursor, words.text);
+}
+
+/* Debezium's event for a delete counts as a tombstone, and so does a truncated record. In a table,
+ * an invalid event also deletes its row, as in a view. */
+static bool is_deleted(struct query_cursor *cursor)
+{
+    const struct query_fields *fields = &cursor->topic->fields;
+    if (fields->envelope != SYNTAX_ENVELOPE_DEBEZIUM)
+        return fields->envelope && fields->is_declared &&
+               query_cursor_fields(cursor)->change == QUERY_ENVELOPE_DELETE;
+    enum query_envelope_change change = query_cursor_fields(cursor)->change;
+    if (change != QUERY_ENVELOPE_DELETE && has_history(cursor) &&
+        query_history_is_truncated(cursor))
+        return true;
+    if (change == QUERY_ENVELOPE_TRUNCATE)
+        note(cursor, "The record is a truncate event of Debezium, so its fields are NULL.");
+    else if (change == QUERY_ENVELOPE_INVALID)
+        note_misfit(cursor, "The value is not a change event of Debezium.",
+                    has_history(cursor) ? "Its key has no row." : "Its fields are NULL.");
+    return change == QUERY_ENVELOPE_DELETE ||
+           (change == QUERY_ENVELOPE_INVALID && has_history(cursor));
+}
+
+static struct query_value field_of(struct query_cursor *cursor, size_t field)
+{
+    struct query_row *row = query_cursor_fields(cursor);
+    struct query_value value = query_row_field(row, field);
+    const struct query_fields *fields = &cursor->topic->fields;
+    if (row->is_bad)
+        note_misfit(cursor, row->problem.text, "Such values are NULL.");
+    if (fields->envelope && query_row_is_unchanged(row, field)) {
+        if (has_history(cursor))
+            return query_history_value(cursor, field);
+        note(cursor, "Debezium has left out an unchanged value. LATEST restores it.");
+    } else if (!query_row_fits(&fields->list[field], &value)) {
+        struct diag words;
+        diag_set(&words, "The value of %s does not fit the type %s.", fields->list[field].name,
+                 query_fields_type(&fields->list[field]));
+        note_misfit(cursor, words.text, "Such values keep their own type.");
+    } else if (value.type == SQLITE_NULL && fields->is_declared && !fields->list[field].computed &&
+               !query_row_has_fields(row)) {
+        note_misfit(cursor, "The value is not a JSON object.", "Its fields are NULL.");
+    }
+    return value;
+}
+
+static struct query_value column_of(void *arg, int column)
+{
+    struct query_cursor *cursor = arg;
+    const struct query_reader *reader = &cursor->at->reader;
+    struct query_topic *topic = cursor->topic;
+    size_t field = (size_t)column - QUERY_COLUMN_FIELDS;
+    switch (column) {
+    case QUERY_COLUMN_TOPIC:
+        return query_value_bytes(query_source_name(&topic->source));
+    case QUERY_COLUMN_PARTITION:
+        return query_value_integer(reader->options.partition);
+    case QUERY_COLUMN_OFFSET:
+        return query_value_integer(reader->offset);
+    case QUERY_COLUMN_TIMESTAMP:
+        return query_value_integer(topic->engine->is_counting ? cursor->time_ms
+                                                              : reader->timestamp_ms);
+    case QUERY_COLUMN_KEY:
+        return query_value_key(query_decode_key(&topic->decode, &reader->record, &cursor->scratch));
+    case QUERY_COLUMN_RAW_KEY:
+        if (!reader->record.key.data) /* LATEST looks at nothing else of such a record */
+            (void)is_deleted(cursor);
+        return query_value_blob(reader->record.key);
+    case QUERY_COLUMN_RAW_VALUE:
+        return query_value_blob(is_deleted(cursor) ? SLICE_NULL : reader->record.value);
+    case QUERY_COLUMN_RAW_HEADERS:
+        return query_value_raw_headers(reader->record.whole, &cursor->scratch);
+    case QUERY_COLUMN_TIME_TYPES:
+        return query_value_bytes(time_types_of(cursor));
+    case QUERY_COLUMN_VALUE:
+        return query_value_bytes(is_deleted(cursor) ? SLICE_NULL : value_of(cursor));
+    case QUERY_COLUMN_HEADERS:
+        return query_value_headers(reader->record.whole, &cursor->scratch);
+    case QUERY_COLUMN_SUBJECT:
+        return query_value_bytes(subject_of(cursor));
+    case QUERY_COLUMN_SIZE:
+        return query_value_integer((int64_t)reader->record.whole.size);
+    default:
+        return field_of(cursor, field);
+    }
+}
+
+struct query_value query_cursor_value(struct query_cursor *cursor, int column)
+{
+    return column_of(cursor, column);
+}
+
+void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, int column)
+{
+    if ((size_t)column == query_topic_column_count(cursor->topic)) {
+        sqlite3_result_int(context, cursor->by_key != NULL); /* SYNTAX_LOOKED_UP */
+        return;
+    }
+    if (cursor->lookup || cursor->recent) {
+        const int *positions =
+            cursor->recent ? cursor->recent->positions : cursor->lookup->positions;
+        sqlite3_stmt *rows = cursor->recent ? cursor->recent->rows : cursor->found;
+        sqlite3_result_value(context, sqlite3_column_value(rows, positions[column]));
+        return;
+    }
+    struct query_value value = column_of(cursor, column);
+    if (cursor->row.result == SQLITE_NOMEM || cursor->scratch.failed)
+        sqlite3_result_error_nomem(context);
+    else if (cursor->row.result)
+        sqlite3_result_error_code(context, cursor->row.result);
+    else
+        query_value_result(context, &value);
+}

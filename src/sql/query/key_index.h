@@ -1,0 +1,79 @@
+// Indexes from keys to offsets, which are cached in memory for the lookups of all queries.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/list.h"
+#include "lib/base/text.h"
+#include "sql/query/source.h"
+
+enum query_key_index_limit {
+    QUERY_KEY_INDEX_SHARE = 8,    /* all indexes together may use 1/n of the memory budget */
+    QUERY_KEY_INDEX_ALIASES = 64, /* of one hash in a partition; further ones are not stored */
+};
+
+/* Pairs of numbers with linear probing. The hash 0 marks a free slot. */
+struct query_key_table {
+    struct query_key_entry {
+        uint64_t hash;
+        uint64_t value;
+    } * slots;
+    size_t capacity;
+    size_t count;
+};
+
+struct query_key_partition {
+    int64_t end;                    /* the records before this offset are indexed */
+    int64_t truncated_end;          /* the offset after the last truncate event of Debezium, or 0 */
+    int32_t leader_epoch;           /* an unclean election can replace committed records */
+    struct query_key_table offsets; /* from the hash of a row's key to its newest record */
+    /* From the hash of the indexed columns to the hash of a row's key, if the two differ. */
+    struct query_key_table aliases;
+};
+
+/* It belongs to core 0, except for the first members while a query thread has borrowed it. */
+struct query_key_index {
+    struct query_key_partition *partitions;
+    uint32_t partition_count;
+    struct text schemas; /* see query_decode_agree() */
+    uint64_t mask;       /* its records are read through this mask */
+    bool is_full;        /* an entry did not fit */
+    /* private */
+    struct query_key_cache *cache;
+    struct list node;
+    struct text name;
+    struct list waiters;
+    struct core_message return_message;
+    bool is_lent;
+    uint64_t used_ns;
+    uint64_t retry_ns; /* it did not fit, and is not built again before this time */
+};
+
+struct query_key_cache {
+    uint64_t seed[2]; /* for the hashes; constant once an index has been borrowed */
+    /* private */
+    struct core *core;
+    struct budget *budget;
+    _Atomic size_t size;
+    struct list indexes;
+    struct core_timer timer;
+};
+
+void query_key_index_open(struct query_key_cache *cache, struct core *core, struct budget *budget);
+/* Call this after the query threads have exited. */
+void query_key_index_close(struct query_key_cache *cache);
+
+/* --- On a query thread --- */
+
+/* Returns the index of the topic that has this description, when no other thread has it. Returns
+ * NULL if the caller must scan. Give it back before borrowing another one or yielding. */
+struct query_key_index *query_key_index_borrow(struct query_key_cache *cache,
+                                               const struct query_source *source,
+                                               struct slice description);
+void query_key_index_return(struct query_key_index *take_index, const struct query_source *source);
+void query_key_index_clear(struct query_key_index *index, uint32_t partition);
+/* Records the newest record of a row. Sets is_full and returns false if there is no room. */
+NODISCARD bool query_key_index_put(struct query_key_index *index, uint32_t partition,
+                                   struct query_key_entry row, uint64_t columns_hash);
+/* Returns the next entry with the hash, or NULL. Start with a *position of SIZE_MAX. */
+struct query_key_entry *query_key_index_next(const struct query_key_table *table, uint64_t hash,
+                                             size_t *position);

@@ -1,0 +1,18 @@
+// Finds the newest records of some keys through the index of a topic.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "sql/query/pushdown.h"
+#include "sql/query/topic.h"
+
+struct query_key_lookup;
+
+/* Brings the index up to date and searches it for plan->keys. Leaves *out unchanged if the caller
+ * must scan: there is no index, or the query's lookups would cost more than a scan. */
+NODISCARD enum err query_key_lookup_new(struct query_topic *topic,
+                                        const struct query_pushdown *plan,
+                                        struct query_key_lookup **out);
+void query_key_lookup_free(struct query_key_lookup *lookup); /* NULL is allowed */
+/* Returns an open reader at the newest record of the next key, which may be a tombstone, and need
+ * not match. Returns ERR_NOT_FOUND at the end. */
+NODISCARD enum err query_key_lookup_next(struct query_key_lookup *lookup, struct query_reader *out);

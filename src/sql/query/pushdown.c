@@ -1,0 +1,334 @@
+// Chooses the conditions and ordering to push down, and reads their values when a scan starts.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A plan is encoded as the string "COLUMNS EQUAL CONDITIONS". COLUMNS is the mask of used columns
+// in hexadecimal, and EQUAL is the column with an equality condition. CONDITIONS has two characters
+// per value. The first is p (partition), o (offset), t (time), k (key), K (key, and is_exact()
+// holds) or e (column EQUAL). The second is '=', '<', '>', '[' for <=, or ']' for >=. SQLite
+// rechecks a condition unless is_exact() holds, so the scan may return extra records for it.
+//
+// A lookup in LATEST appends " COLUMN VALUE IS_LIST" in decimal for each column of the key. VALUE
+// is the index of a value, which may follow the values of the conditions.
+#include "sql/query/pushdown.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+#include "lib/base/text.h"
+
+#define PLAN_TEXT_SIZE 256
+#define VALUES_MAX     64
+#define LOOKUP_COST    1000.0 /* a lookup reads a batch */
+
+struct chooser {
+    const struct query_pushdown_topic *topic;
+    sqlite3_index_info *info;
+    char text[PLAN_TEXT_SIZE];
+    size_t size;
+    int value_count;
+    bool is_one_partition;
+    int equal_column; /* -1 if not chosen yet */
+    double cost;
+    double rows;
+};
+
+static char letter_of(int column)
+{
+    switch (column) {
+    case QUERY_COLUMN_PARTITION:
+        return 'p';
+    case QUERY_COLUMN_OFFSET:
+        return 'o';
+    case QUERY_COLUMN_TIMESTAMP:
+        return 't';
+    case QUERY_COLUMN_KEY:
+        return 'k';
+    default:
+        return 0;
+    }
+}
+
+static char sign_of(unsigned char operation)
+{
+    switch (operation) {
+    case SQLITE_INDEX_CONSTRAINT_EQ:
+        return '=';
+    case SQLITE_INDEX_CONSTRAINT_LT:
+        return '<';
+    case SQLITE_INDEX_CONSTRAINT_GT:
+        return '>';
+    case SQLITE_INDEX_CONSTRAINT_LE:
+        return '[';
+    case SQLITE_INDEX_CONSTRAINT_GE:
+        return ']';
+    default:
+        return 0;
+    }
+}
+
+bool query_pushdown_key_is_text(struct slice key)
+{
+    return key.size == 0 || (!memchr(key.data, 0, key.size) && text_is_utf8(key));
+}
+
+/* Returns true if the scan filters exactly as SQLite would, so that SQLite need not recheck. */
+static bool is_exact(sqlite3_index_info *info, int i, char letter, char sign)
+{
+    sqlite3_value *value;
+    if (letter == 'k')
+        return sqlite3_vtab_rhs_value(info, i, &value) == SQLITE_OK &&
+               sqlite3_value_type(value) == SQLITE_TEXT &&
+               query_pushdown_key_is_text(
+                   slice_make(sqlite3_value_text(value), (size_t)sqlite3_value_bytes(value)));
+    return letter == 'p' || letter == 'o' || (letter == 't' && sign != '=');
+}
+
+/* Returns the plan letter for a column. The first equality on the key or another column is recorded
+ * for joins, which probe one value at a time. */
+static char letter_in(struct chooser *chooser, int column, char sign)
+{
+    char letter = letter_of(column);
+    bool is_equal = sign == '=' && (letter == 'k' || !letter) && column >= 0;
+    if (!is_equal || chooser->equal_column >= 0)
+        return letter;
+    chooser->equal_column = column;
+    return letter ? letter : 'e';
+}
+
+static void weigh(struct chooser *chooser, char letter, char sign)
+{
+    double all = (double)chooser->topic->record_count + 10;
+    uint32_t partitions = MAX(chooser->topic->partition_count, 1);
+    if (letter == 'p' && sign == '=') {
+        chooser->cost /= partitions;
+        chooser->rows /= partitions;
+        chooser->is_one_partition = true;
+    } else if (letter == 'o' && sign == '=') {
+        chooser->cost = MIN(chooser->cost, 10.0 * partitions);
+        chooser->rows = MIN(chooser->rows, partitions);
+    } else if (letter == 'k' || letter == 'e') {
+        /* A lookup index copies the topic, so prefer copying the smaller side of a join. */
+        chooser->cost = MIN(chooser->cost, 10 + all * all / 1e6);
+        chooser->rows /= 100;
+    } else {
+        chooser->cost /= 4;
+        chooser->rows /= 4;
+    }
+}
+
+static void take_conditions(struct chooser *chooser)
+{
+    sqlite3_index_info *info = chooser->info;
+    int key = -1; /* the scan applies only the last condition on the key */
+    for (int i = 0; i < info->nConstraint && chooser->value_count < VALUES_MAX; i++) {
+        const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
+        char sign = constraint->usable ? sign_of(constraint->op) : (char)0;
+        /* NOCASE matches more records than the scan would return. */
+        if (!sign || strcmp(sqlite3_vtab_collation(info, i), "BINARY") != 0)
+            continue;
+        /* IN is pushed down only for the numeric built-in columns. For the others, SQLite would
+         * recheck each value without the affinity of the subquery that produced it. */
+        bool is_number = letter_of(constraint->iColumn) && constraint->iColumn != QUERY_COLUMN_KEY;
+        if (!is_number && sqlite3_vtab_in(info, i, -1))
+            continue;
+        char letter = letter_in(chooser, constraint->iColumn, sign);
+        if (!letter || (letter == 'k' && sign != '=') ||
+            (letter == 't' && (sign == '<' || sign == '[')))
+            continue;
+        bool is_omitted = is_exact(info, i, letter, sign);
+        chooser->text[chooser->size++] = letter == 'k' && is_omitted ? (char)'K' : letter;
+        chooser->text[chooser->size++] = sign;
+        info->aConstraintUsage[i].argvIndex = ++chooser->value_count;
+        info->aConstraintUsage[i].omit = is_omitted;
+        if (letter == 'k' && key >= 0)
+            info->aConstraintUsage[key].omit = 0;
+        key = letter == 'k' ? i : key;
+        weigh(chooser, letter, sign);
+    }
+    chooser->text[chooser->size] = 0;
+}
+
+/* Marks ORDER BY as consumed if the scan can return the records in that order. */
+static void take_order(struct chooser *chooser)
+{
+    sqlite3_index_info *info = chooser->info;
+    bool is_one = chooser->is_one_partition || chooser->topic->partition_count <= 1;
+    bool has_partition = false;
+    info->idxNum = QUERY_PUSHDOWN_ANY;
+    for (int i = 0; i < info->nOrderBy; i++) {
+        const struct sqlite3_index_orderby *term = &info->aOrderBy[i];
+        bool is_last = i + 1 == info->nOrderBy;
+        if (term->iColumn == QUERY_COLUMN_TOPIC ||
+            (term->iColumn == QUERY_COLUMN_PARTITION && is_one))
+            continue;
+        if (term->iColumn == QUERY_COLUMN_PARTITION && !term->desc && !has_partition) {
+            has_partition = true;
+            continue;
+        }
+        if (term->iColumn != QUERY_COLUMN_OFFSET || (has_partition && term->desc))
+            return;
+        if (!is_one && !has_partition) {
+            if (!is_last || chooser->topic->partition_count > QUERY_PUSHDOWN_MERGED_MAX)
+                return;
+            info->idxNum |= QUERY_PUSHDOWN_MERGED;
+        }
+        if (term->desc)
+            info->idxNum |= QUERY_PUSHDOWN_BACKWARD;
+        break; /* the terms so far identify a record, so later ones do not matter */
+    }
+    info->orderByConsumed = info->nOrderBy > 0;
+}
+
+/* Returns the condition with = or IN on the column, or -1. */
+static int equality_find(const struct chooser *chooser, int column)
+{
+    sqlite3_index_info *info = chooser->info;
+    int found = -1;
+    for (int i = 0; i < info->nConstraint; i++) {
+        const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
+        if (constraint->usable && constraint->iColumn == column &&
+            constraint->op == SQLITE_INDEX_CONSTRAINT_EQ &&
+            strcmp(sqlite3_vtab_collation(info, i), "BINARY") == 0 &&
+            (found < 0 || sqlite3_vtab_in(info, found, -1)))
+            found = i;
+    }
+    return found;
+}
+
+/* Returns false unless there are conditions on all these columns. */
+static bool take_key(struct chooser *chooser, const int *columns, size_t count, sqlite3_str *text)
+{
+    sqlite3_index_info *info = chooser->info;
+    if (count == 0 || (size_t)chooser->value_count + count > QUERY_PUSHDOWN_KEYS_MAX)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (equality_find(chooser, columns[i]) < 0)
+            return false;
+    for (size_t i = 0; i < count; i++) {
+        int at = equality_find(chooser, columns[i]);
+        int *value = &info->aConstraintUsage[at].argvIndex;
+        *value = *value ? *value : ++chooser->value_count;
+        sqlite3_str_appendf(text, " %d %d %d", columns[i], *value - 1,
+                            sqlite3_vtab_in(info, at, 1) != 0);
+    }
+    chooser->cost = MIN(chooser->cost, LOOKUP_COST);
+    return true;
+}
+
+bool query_pushdown_has_key(const struct query_pushdown_topic *topic, sqlite3_index_info *info)
+{
+    const struct chooser chooser = {.topic = topic, .info = info};
+    bool is_latest = false, has_all = topic->key_count > 0;
+    for (int i = 0; i < info->nConstraint; i++)
+        is_latest |= info->aConstraint[i].iColumn == topic->looked_up_column;
+    for (size_t i = 0; i < topic->key_count; i++)
+        has_all &= equality_find(&chooser, topic->keys[i]) >= 0;
+    return is_latest && (has_all || equality_find(&chooser, QUERY_COLUMN_KEY) >= 0);
+}
+
+int query_pushdown_choose(const struct query_pushdown_topic *topic, sqlite3_index_info *info)
+{
+    double all = (double)topic->record_count + 10;
+    struct chooser chooser = {
+        .topic = topic, .info = info, .equal_column = -1, .cost = all, .rows = all};
+    take_conditions(&chooser);
+    sqlite3_str *text = sqlite3_str_new(NULL);
+    sqlite3_str_appendf(text, "%llx %d %s", (unsigned long long)info->colUsed, chooser.equal_column,
+                        chooser.text);
+    if (!query_pushdown_has_key(topic, info) ||
+        (!take_key(&chooser, topic->keys, topic->key_count, text) &&
+         !take_key(&chooser, &(int){QUERY_COLUMN_KEY}, 1, text)))
+        take_order(&chooser);
+    info->idxStr = sqlite3_str_finish(text);
+    info->needToFreeIdxStr = 1;
+    info->estimatedCost = chooser.cost;
+    info->estimatedRows = (sqlite3_int64)chooser.rows + 1;
+    return info->idxStr ? SQLITE_OK : SQLITE_NOMEM;
+}
+
+/* --- the values ------------------------------------------------------------------------------- */
+
+/* Converts a comparison into a range, or returns false if nothing matches. Numbers sort before
+ * strings, and NULL matches nothing. */
+static bool bound_of(sqlite3_value *value, char sign, struct query_range *out)
+{
+    *out = (struct query_range){.low = INT64_MIN, .high = INT64_MAX};
+    int64_t number;
+    bool is_whole = true;
+    switch (sqlite3_value_numeric_type(value)) {
+    case SQLITE_NULL:
+        return false;
+    case SQLITE_INTEGER:
+        number = sqlite3_value_int64(value);
+        break;
+    case SQLITE_FLOAT: {
+        double real = sqlite3_value_double(value);
+        if (!(real > -9e18 && real < 9e18))
+            return (real > 0) == (sign == '<' || sign == '[');
+        number = (int64_t)floor(real);
+        is_whole = (double)number == real;
+        break;
+    }
+    default:
+        return sign == '<' || sign == '[';
+    }
+    if (sign == '=' && !is_whole)
+        return false;
+    /* < 5.5 means <= 5, and >= 5.5 means >= 6. */
+    if (sign == '=' || (sign == ']' && is_whole))
+        out->low = number;
+    else if (sign == '>' || sign == ']')
+        out->low = number == INT64_MAX ? number : number + 1;
+    if (sign == '=' || sign == '[' || (sign == '<' && !is_whole))
+        out->high = number == INT64_MAX ? number : number + 1;
+    else if (sign == '<')
+        out->high = number;
+    return true;
+}
+
+static void narrow(struct query_range *range, const struct query_range *by)
+{
+    range->low = MAX(range->low, by->low);
+    range->high = MIN(range->high, by->high);
+}
+
+void query_pushdown_read(struct query_pushdown *plan, int number, const char *text,
+                         sqlite3_value **values)
+{
+    char *letters;
+    sqlite3_value **first = values;
+    const struct query_range all = {INT64_MIN, INT64_MAX, INT64_MIN};
+    *plan = (struct query_pushdown){.columns = strtoull(text, &letters, 16),
+                                    .order = number,
+                                    .offsets = all,
+                                    .partitions = all};
+    plan->equal_column = (int)strtol(letters, &letters, 10);
+    for (letters++; *letters && *letters != ' '; letters += 2, values++) {
+        struct query_range bound;
+        bool is_key = letters[0] == 'k' || letters[0] == 'K';
+        if (is_key || letters[0] == 'e') {
+            bool is_first = !plan->equal;
+            plan->is_empty |= sqlite3_value_type(*values) == SQLITE_NULL;
+            plan->is_narrow |= !is_first;
+            plan->key = is_key ? *values : plan->key;
+            plan->is_key_exact = is_key ? letters[0] == 'K' : plan->is_key_exact;
+            plan->equal = is_first ? *values : plan->equal;
+            continue;
+        }
+        plan->is_narrow = true;
+        plan->has_text_time |= letters[0] == 't' && letters[1] != '=' &&
+                               sqlite3_value_numeric_type(*values) == SQLITE_TEXT;
+        if (!bound_of(*values, letters[1], &bound))
+            plan->is_empty = true;
+        else if (letters[0] == 't')
+            plan->offsets.time_min_ms = MAX(plan->offsets.time_min_ms, bound.low);
+        else
+            narrow(letters[0] == 'p' ? &plan->partitions : &plan->offsets, &bound);
+    }
+    while (*letters) {
+        struct query_pushdown_key *key = &plan->keys[plan->key_count++];
+        key->column = (int)strtol(letters, &letters, 10);
+        key->value = first[strtol(letters, &letters, 10)];
+        key->is_list = strtol(letters, &letters, 10) != 0;
+    }
+}

@@ -1,0 +1,330 @@
+// The query service on core 0: accepts queries, assigns them to threads and delivers their output.
+// SPDX-License-Identifier: Apache-2.0
+#include "sql/query/query.h"
+
+#include <stdlib.h>
+
+#include "lib/os/priority.h"
+#include "sql/query/call.h"
+#include "sql/query/host.h"
+#include "sql/query/key_index.h"
+#include "sql/query/sort.h"
+#include "sql/query/tail.h"
+#include "sql/syntax/subscribe.h"
+
+#define ABANDON_NS UINT64_C(2000000000) /* how long shutdown waits for cancelled queries */
+
+/* A query thread and its queries. A query never moves to another thread. */
+struct worker {
+    struct query *query;
+    struct query_reply_queue replies;
+    struct os_queue *work_queue; /* NULL until the thread is started */
+    uint64_t thread;
+    size_t count; /* number of queries on the thread */
+};
+
+struct query {
+    struct query_options options;
+    struct core *core;
+    struct worker workers[QUERY_THREADS_MAX];
+    struct query_memory memory;
+    struct query_sort sort;
+    struct query_key_cache keys;
+    bool has_sqlite; /* the first query initializes SQLite, so an unused service costs nothing */
+    struct list calls;
+    size_t count;
+    size_t subscription_count; /* part of count */
+    struct query_tails tails;
+    bool is_refusing;
+    bool is_abandoned;
+    struct core_timer abandon_timer;
+};
+
+static const struct query_end cancelled = {
+    .err = ERR_CANCELLED, .message = "The query was cancelled.", .offset = SIZE_MAX};
+
+static void abandon(struct core *core, struct core_timer *timer);
+
+enum err query_open(const struct query_options *options, struct query **out)
+{
+    struct query *query = calloc(1, sizeof(*query));
+    if (!query)
+        return ERR_NO_MEMORY;
+    query->options = *options;
+    query->core = reactor_core(options->reactor, 0);
+    query->memory.budget = reactor_budget(options->reactor);
+    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
+        query->workers[i].query = query;
+    list_init(&query->calls);
+    query_tail_open(&query->tails, query->core);
+    query_key_index_open(&query->keys, query->core, query->memory.budget);
+    core_timer_init(&query->abandon_timer, abandon);
+    *out = query;
+    return ERR_OK;
+}
+
+/* --- threads ---------------------------------------------------------------------------------- */
+
+static void thread_main(void *arg)
+{
+    struct worker *worker = arg;
+    struct os_work *work;
+    os_priority_lower();
+    while ((work = os_queue_pop(worker->work_queue)))
+        query_call_run(CONTAINER_OF(work, struct query_call, work));
+}
+
+static enum err worker_start(struct worker *worker)
+{
+    struct core *core = worker->query->core;
+    struct os *os = core_os(core);
+    enum err err = query_core_call_queue_open(&worker->replies, core);
+    if (err)
+        return err;
+    worker->work_queue = os_queue_new(os);
+    if (worker->work_queue &&
+        os->ops->thread_start(os, "query", thread_main, worker, &worker->thread) == 0)
+        return ERR_OK;
+    os_queue_free(worker->work_queue);
+    worker->work_queue = NULL;
+    query_core_call_queue_stop(&worker->replies);
+    return query_core_call_queue_close(&worker->replies) ? ERR_NO_MEMORY : ERR_BUSY;
+}
+
+void query_host_reserve(const struct query_memory *memory, size_t size)
+{
+    size_t size_max = memory->budget->size_max / QUERY_MEMORY_SHARE + size;
+    (void)sqlite3_hard_heap_limit64((sqlite3_int64)size_max);
+    (void)sqlite3_soft_heap_limit64((sqlite3_int64)size_max); /* it follows only downwards */
+}
+
+static bool sqlite_start(struct query *query)
+{
+    if (query->has_sqlite)
+        return true;
+    query_meter_watch_allocations();
+    if (sqlite3_initialize() == SQLITE_OK)
+        query->has_sqlite =
+            !query_sort_open(&query->sort, core_os(query->core), query->options.data_dir);
+    query_host_reserve(&query->memory, 0);
+    return query->has_sqlite;
+}
+
+bool query_host_get(struct query *query, struct query_host *out)
+{
+    *out = (struct query_host){.options = &query->options, .memory = &query->memory};
+    return sqlite_start(query);
+}
+
+/* Returns the thread with the fewest queries, and starts another one if all are busy. Returns NULL
+ * if no thread can be started. */
+static struct worker *worker_find(struct query *query)
+{
+    struct worker *best = NULL;
+    if (!sqlite_start(query))
+        return NULL;
+    for (size_t i = 0; i < COUNT_OF(query->workers); i++) {
+        struct worker *worker = &query->workers[i];
+        if (best && best->count == 0)
+            break;
+        if (!worker->work_queue && worker_start(worker))
+            break;
+        if (!best || worker->count < best->count)
+            best = worker;
+    }
+    return best;
+}
+
+/* --- queries ---------------------------------------------------------------------------------- */
+
+static void call_free(struct query_call *call)
+{
+    security_principal_unref(call->caller.principal);
+    free((void *)call->request.sql.data);
+    free((void *)call->request.parameters.data);
+    free((void *)call->request.time_zone.data);
+    free(call->parameters);
+    text_deinit(&call->chunk);
+    free(call);
+}
+
+static void call_has_ended(struct core *core, struct core_message *message)
+{
+    struct query_call *call = CONTAINER_OF(message, struct query_call, end_message);
+    if (call->query->is_abandoned)
+        return;
+    list_remove(&call->node);
+    if (--call->query->count == 0 && call->query->is_refusing)
+        core_timer_cancel(core, &call->query->abandon_timer);
+    call->query->subscription_count -= call->is_subscription;
+    (*call->worker_count)--;
+    /* A query that had finished may still have lost its last rows to the cancellation. */
+    bool is_cut = call->end.err == ERR_CANCELLED || call->has_dropped_output;
+    call->request.done(call->request.arg, is_cut ? &cancelled : &call->end);
+    call_free(call);
+    broker_release(core);
+}
+
+/* Replaces bytes with a copy; null stays null. Returns false if out of memory. */
+static bool copy(struct slice *bytes)
+{
+    uint8_t *data = bytes->data ? malloc(bytes->size + 1) : NULL;
+    bool is_there = !bytes->data || data;
+    if (data) {
+        memcpy(data, bytes->data, bytes->size);
+        data[bytes->size] = 0;
+    }
+    bytes->data = data;
+    return is_there;
+}
+
+/* A waiting subscription holds about 64 KiB in SQLite, so they get half of the queries' memory. */
+static size_t subscriptions_max(const struct query *query)
+{
+    size_t size = query->memory.budget->size_max / QUERY_MEMORY_SHARE / 2;
+    return MIN(size / ((size_t)64 << 10), (size_t)QUERY_SUBSCRIPTIONS_MAX);
+}
+
+struct query_call *query_start(struct query *query, const struct query_request *request)
+{
+    bool is_subscription = syntax_subscribe_is(request->sql);
+    bool has_room = is_subscription ? query->subscription_count < subscriptions_max(query)
+                                    : query->count - query->subscription_count < QUERY_COUNT_MAX;
+    bool may_start = !query->is_refusing && has_room;
+    struct worker *worker = may_start ? worker_find(query) : NULL;
+    struct query_call *call = worker ? calloc(1, sizeof(*call)) : NULL;
+    if (!call)
+        return NULL;
+    *call = (struct query_call){
+        .is_subscription = is_subscription,
+        .query = query,
+        .tails = &query->tails,
+        .request = *request,
+        .caller = *request->caller,
+        .end_message.run = call_has_ended,
+        .work_queue = worker->work_queue,
+        .worker_count = &worker->count,
+        .replies = &worker->replies,
+        .meter = {.os = core_os(query->core), .memory = &query->memory},
+        .engine.options = &query->options,
+        .engine.keys = &query->keys,
+        .left_ns = QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000),
+    };
+    security_principal_ref(call->caller.principal);
+    text_init(&call->chunk);
+    text_init(&call->output.text);
+    bool is_copied = copy(&call->request.sql);
+    is_copied &= copy(&call->request.parameters);
+    is_copied &= copy(&call->request.time_zone);
+    if (!is_copied) {
+        call_free(call);
+        return NULL;
+    }
+    list_push_back(&query->calls, &call->node);
+    query->count++;
+    query->subscription_count += is_subscription;
+    worker->count++;
+    broker_hold(query->core);
+    os_queue_push(worker->work_queue, &call->work);
+    return call;
+}
+
+enum syntax_dialect query_dialect(const struct query *query)
+{
+    return query->options.dialect;
+}
+
+const char *query_refusal(struct slice sql)
+{
+    return syntax_subscribe_is(sql) ? "Too many subscriptions are open, or the server is stopping."
+                                    : "Too many queries are running, or the server is stopping.";
+}
+
+void query_continue(struct query_call *call)
+{
+    if (!call->has_chunk_arrived) /* a chunk in transit must not be reused */
+        return;
+    call->has_chunk_arrived = false;
+    if (atomic_exchange(&call->chunk_state, QUERY_CALL_FREE) == QUERY_CALL_AWAITED)
+        os_queue_push(call->work_queue, &call->work);
+}
+
+void query_cancel(struct query_call *call)
+{
+    atomic_store(&call->meter.is_cancelled, true);
+    query_tail_wake(call);
+    query_continue(call);
+}
+
+/* --- shutdown --------------------------------------------------------------------------------- */
+
+/* Queries only read, so shutdown can continue while their threads are still computing. */
+static void abandon(struct core *core, struct core_timer *timer)
+{
+    struct query *query = CONTAINER_OF(timer, struct query, abandon_timer);
+    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
+        if (query->workers[i].replies.running_count > 0) { /* the broker is still in use */
+            core_timer_set(core, timer, core_now_ns(core) + ABANDON_NS);
+            return;
+        }
+    query->is_abandoned = true;
+    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
+        query->workers[i].replies.is_abandoned = true;
+    for (struct list *node = query->calls.next; node != &query->calls; node = node->next) {
+        const struct query_call *call = CONTAINER_OF(node, struct query_call, node);
+        call->request.done(call->request.arg, &cancelled);
+        broker_release(core);
+    }
+}
+
+bool query_is_abandoned(const struct query *query)
+{
+    return query && query->is_abandoned;
+}
+
+static void cancel_all(struct query *query)
+{
+    query->is_refusing = true;
+    for (struct list *node = query->calls.next; node != &query->calls; node = node->next)
+        query_cancel(CONTAINER_OF(node, struct query_call, node));
+}
+
+void query_refuse(struct query *query)
+{
+    if (query->count > 0 && !query->is_refusing)
+        core_timer_set(query->core, &query->abandon_timer, core_now_ns(query->core) + ABANDON_NS);
+    cancel_all(query);
+}
+
+/* Returns false if the thread's memory is still in use. */
+static bool worker_stop(struct worker *worker)
+{
+    struct os *os = core_os(worker->query->core);
+    if (!worker->work_queue)
+        return true;
+    query_core_call_queue_stop(&worker->replies);
+    os_queue_close(worker->work_queue);
+    os->ops->thread_join(os, worker->thread);
+    os_queue_free(worker->work_queue);
+    return query_core_call_queue_close(&worker->replies);
+}
+
+void query_close(struct query *query)
+{
+    bool may_free = true;
+    if (!query)
+        return;
+    cancel_all(query);
+    if (core_timer_is_set(&query->abandon_timer))
+        core_timer_cancel(query->core, &query->abandon_timer);
+    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
+        may_free &= worker_stop(&query->workers[i]);
+    budget_release(query->memory.budget, atomic_load(&query->memory.sqlite));
+    query_tail_close(&query->tails);
+    query_sort_close(&query->sort);
+    query_key_index_close(&query->keys);
+    if (query->has_sqlite)
+        (void)sqlite3_shutdown();
+    if (may_free)
+        free(query);
+}

@@ -1,0 +1,250 @@
+// The syntax tree of a SELECT, with its parser and its printer.
+// SPDX-License-Identifier: Apache-2.0
+//
+// The parser fills in the syntax. sql/plan then fills in the members marked "bound", and
+// replaces each expression that SQLite cannot evaluate by one that it can. Lists are linked by
+// next.
+#pragma once
+
+#include "sql/syntax/select.h"
+
+/* Bound. A value is a time attribute if no later row has a value below the watermark minus lag_ms.
+ * An event time has the lag 0, window_end has -1, and window_start has the size minus 1. */
+struct syntax_time {
+    bool is_set;
+    int64_t lag_ms;
+};
+
+/* Bound. A column of an item of FROM, or of a result. */
+struct syntax_result {
+    struct slice name; /* unquoted, NUL-terminated */
+    struct syntax_data_type type;
+    struct syntax_time time;
+    struct slice shape;       /* that a source declares, or null; see struct syntax_column */
+    bool is_processing;       /* of a topic: it is computed as PROCTIME(), and has no WATERMARK */
+    bool is_hidden;           /* * leaves it out */
+    bool is_used;             /* of an item of FROM: the query refers to it, also through * */
+    struct syntax_expr *expr; /* of the result of a core: its value, also where it comes from * */
+};
+
+struct syntax_results {
+    struct syntax_result *list;
+    size_t count;
+    bool is_open; /* a topic without declared columns, or a * over one: it may have other fields */
+};
+
+enum syntax_expr_kind {
+    SYNTAX_EXPR_LITERAL,   /* text: a number, string, blob, NULL, TRUE or FALSE, as SQL */
+    SYNTAX_EXPR_INTERVAL,  /* interval_ms and months */
+    SYNTAX_EXPR_PARAMETER, /* text: ":name", "?" or "$1" */
+    SYNTAX_EXPR_NAME,      /* names: a, t.a, or a path into JSON such as t.a.b */
+    SYNTAX_EXPR_STAR,      /* names: none for *, or the table of t.* */
+    SYNTAX_EXPR_UNARY,     /* text: "-", "+", "~" or "NOT" */
+    /* text: the operator in SQLite's upper-case spelling, such as "=", "<>", "AND", "IS", "IS NOT",
+     * "||" or "->>". "LIKE" and "GLOB" have is_negated, and ESCAPE as a third operand. */
+    SYNTAX_EXPR_BINARY,
+    SYNTAX_EXPR_BETWEEN, /* operands: the value and both bounds */
+    SYNTAX_EXPR_IN,      /* operands: the value and then the list, unless there is a query */
+    /* operands: the base if has_base, pairs of WHEN and THEN, and ELSE if one remains */
+    SYNTAX_EXPR_CASE,
+    /* text: the name of the type. Also ::, TRY_CAST (is_try), and literals such as DATE '...'. */
+    SYNTAX_EXPR_CAST,
+    SYNTAX_EXPR_COLLATE, /* text: the collation */
+    /* text: the function in lower case. Special syntax becomes a call: extract('hour', x),
+     * timezone(zone, x), strpos, substr, trim, ltrim, rtrim, ilike, regexp_like, regexp_ilike,
+     * json_array for ARRAY[...], current_timestamp and current_date. count(*) has no operands. */
+    SYNTAX_EXPR_CALL,
+    SYNTAX_EXPR_SUBSCRIPT, /* operands: the array or object, and the index */
+    SYNTAX_EXPR_ROW,       /* (a, b) */
+    SYNTAX_EXPR_SUBQUERY,
+    SYNTAX_EXPR_EXISTS,
+};
+
+struct syntax_expr {
+    struct syntax_expr *next;
+    enum syntax_expr_kind kind;
+    struct syntax_range range; /* with its parentheses; empty if it was not parsed */
+    struct slice text;
+    struct syntax_expr *operands;
+    struct syntax_query *query;
+    struct slice *names; /* unquoted, NUL-terminated */
+    size_t name_count;
+    int64_t interval_ms;
+    int32_t months;
+    struct syntax_data_type target; /* of a cast */
+    struct syntax_expr *filter;     /* of a call */
+    struct syntax_order *order;     /* of a call: array_agg(x ORDER BY y) */
+    struct syntax_window *over;     /* of a call; a named window is resolved */
+    bool is_negated;
+    bool is_distinct;
+    bool is_try;
+    bool has_base;
+    struct slice alias; /* in a select list; null without one */
+    /* In a long list of IN or VALUES: the tokens of the following literals or rows, each with its
+     * comma. They have no nodes, and an earlier item of the list has the same types. */
+    struct syntax_range packed;
+    /* Its tokens are not what SQLite must get, so it is printed from its members. This need not be
+     * set in the nodes above it. */
+    bool is_changed;
+    /* Bound */
+    struct slice sql; /* if set, it is printed in place of the node, unless is_canonical */
+    struct syntax_data_type type;
+    struct syntax_time time;
+    struct slice shape;
+    struct syntax_from *from; /* of a name: its table; NULL if several open tables may have it */
+    size_t column;            /* in from->columns */
+    bool is_aggregate;        /* a call of an aggregate without OVER */
+};
+
+struct syntax_order {
+    struct syntax_order *next;
+    struct syntax_expr *expr;
+    bool is_descending;
+    bool has_nulls_first; /* also by default: SQLite sorts NULL lowest, and PostgreSQL highest */
+    bool is_changed;      /* has_nulls_first is PostgreSQL's default, which the text lacks */
+};
+
+enum syntax_frame_unit { SYNTAX_FRAME_RANGE, SYNTAX_FRAME_ROWS, SYNTAX_FRAME_GROUPS };
+struct syntax_bound {
+    int direction;              /* -1: PRECEDING; 0: CURRENT ROW; 1: FOLLOWING */
+    struct syntax_expr *amount; /* NULL: UNBOUNDED */
+};
+
+/* Without a frame in the text, it has the default frame. */
+struct syntax_window {
+    struct syntax_expr *partition;
+    struct syntax_order *order;
+    enum syntax_frame_unit unit;
+    struct syntax_bound start, end;
+    struct slice exclude; /* the words after EXCLUDE, or null */
+};
+
+enum syntax_from_kind {
+    SYNTAX_FROM_TOPIC,    /* schema (or null) and name */
+    SYNTAX_FROM_QUERY,    /* query; a name that WITH defines has its name and its own copy */
+    SYNTAX_FROM_FUNCTION, /* name and arguments: json_each, json_tree, unnest, generate_series */
+    SYNTAX_FROM_LATEST,   /* left; FOR SYSTEM_TIME AS OF has its time in arguments */
+    SYNTAX_FROM_TUMBLE,   /* left, time_column, size_ms, offset_ms and zone */
+    SYNTAX_FROM_HOP,      /* the same and slide_ms */
+    SYNTAX_FROM_CUMULATE, /* the same, with the step in slide_ms */
+    SYNTAX_FROM_SESSION,  /* left, time_column, size_ms for the gap, and the keys in arguments */
+    SYNTAX_FROM_JOIN,     /* left, right, join and on; a comma is an inner join */
+};
+enum syntax_join { SYNTAX_JOIN_INNER, SYNTAX_JOIN_LEFT, SYNTAX_JOIN_RIGHT, SYNTAX_JOIN_FULL };
+
+struct syntax_from {
+    enum syntax_from_kind kind;
+    struct syntax_range range; /* with its alias and its ON */
+    struct slice schema;
+    struct slice name;
+    struct slice alias;               /* null without one */
+    struct syntax_expr *column_names; /* t(a, b) */
+    struct syntax_query *query;
+    const struct syntax_with *with; /* defines the name */
+    struct syntax_expr *arguments;
+    struct syntax_from *left, *right;
+    enum syntax_join join;
+    struct syntax_expr *on;    /* bound: also the conditions of USING and NATURAL */
+    struct syntax_expr *using; /* names */
+    bool is_natural;
+    bool is_cross;
+    bool is_lateral;
+    bool is_recursive; /* a WITH query's use of itself, which has no query */
+    bool has_ordinality;
+    bool is_implicit; /* bound: a LATEST over a changing topic that the text names without one */
+    struct syntax_expr *time_column;
+    int64_t size_ms, slide_ms, offset_ms;
+    struct slice zone;
+    bool is_changed;
+    /* Bound. A join has no columns. A window has window_start, window_end and window_time, and then
+     * those of left; LATEST has those of left. Names refer to the outermost item. */
+    struct syntax_results columns;
+    const struct plan_topic *topic;
+    struct slice sql; /* if set, it is printed in place of the item, before its alias */
+};
+
+enum syntax_compound {
+    SYNTAX_COMPOUND_FIRST,
+    SYNTAX_COMPOUND_UNION_ALL,
+    SYNTAX_COMPOUND_UNION,
+    SYNTAX_COMPOUND_INTERSECT,
+    SYNTAX_COMPOUND_EXCEPT,
+};
+
+/* One SELECT or VALUES of a compound. */
+struct syntax_core {
+    struct syntax_core *next;
+    enum syntax_compound compound; /* how it joins the cores before it */
+    struct syntax_range range;
+    bool is_distinct;
+    struct syntax_expr *items;
+    struct syntax_expr *values; /* VALUES: a list of rows, and nothing else is set */
+    struct syntax_from *from;
+    struct syntax_expr *where;
+    struct syntax_expr *group;
+    struct syntax_expr *having;
+    bool is_changed;
+    /* Bound. Aliases and numbers in the other clauses have become copies of their expressions. */
+    struct syntax_results columns;
+    bool is_aggregate;
+};
+
+struct syntax_with {
+    struct syntax_with *next;
+    struct slice name;
+    struct syntax_expr *column_names;
+    /* Each use has its own copy. Here, other names of WITH have no query unless it is recursive. */
+    struct syntax_query *query;
+    struct slice hint; /* "MATERIALIZED", "NOT MATERIALIZED" or null */
+    bool is_recursive;
+    bool hides_topic; /* public.name is in its scope, so its uses are printed as copies */
+};
+
+struct syntax_query {
+    struct syntax_range range;
+    struct syntax_with *with;
+    struct syntax_core *cores;
+    struct syntax_order *order;
+    struct syntax_expr *limit;
+    struct syntax_expr *offset;
+    bool is_changed;
+    struct syntax_results columns; /* bound */
+};
+
+struct syntax_tree {
+    struct syntax_tokens tokens;
+    enum syntax_emit emit;
+    struct syntax_query *query;
+    enum syntax_dialect dialect; /* set by the caller */
+    bool packs;                  /* set by the caller to allow syntax_expr.packed */
+};
+
+/* The caller sets text, arena and error of tree->tokens, and zeroes the rest. A second call with
+ * the same tree reuses its tokens. Errors: ERR_INVALID, ERR_NO_MEMORY. */
+NODISCARD enum err syntax_tree_parse(struct syntax_tree *tree);
+/* The same for a single expression. */
+NODISCARD enum err syntax_tree_parse_expr(struct syntax_tree *tree, struct syntax_expr **out);
+/* Returns true if expr is a binary operator from the given list, whose entries are separated by
+ * spaces. */
+bool syntax_tree_is_operator(const struct syntax_expr *expr, const char *words);
+
+struct syntax_printer {
+    const struct syntax_tree *tree;
+    struct text *out; /* failed is set if out of memory */
+    /* Prints every node from its members, in parentheses. Equal expressions then have equal text.
+     */
+    bool is_canonical;
+    /* Optional, with is_canonical. Returns true if it has printed the expression itself. */
+    bool (*replace)(void *arg, const struct syntax_expr *expr, struct text *out);
+    /* Optional. The same for an item of FROM with its alias; it is not called for joins. */
+    bool (*replace_from)(void *arg, const struct syntax_from *from, struct text *out);
+    void *arg;
+};
+/* These print the dialect of select.h: SQLite's, with TUMBLE, HOP, SESSION and LATEST over a name.
+ * Unchanged parts are printed as they were written, and a changed result column keeps its name. */
+void syntax_tree_print(const struct syntax_printer *printer, const struct syntax_query *query);
+void syntax_tree_print_expr(const struct syntax_printer *printer, const struct syntax_expr *expr);
+/* Prints an item of FROM with its alias. */
+void syntax_tree_print_from(const struct syntax_printer *printer, const struct syntax_from *from);
+/* Appends text in the given quotes, which is " for a name and ' for a string. */
+void syntax_tree_print_quoted(struct text *out, struct slice text, char quote);
