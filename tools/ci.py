@@ -10,6 +10,7 @@ import subprocess
 import sys
 from xml.etree import ElementTree
 
+ROOT = pathlib.Path(__file__).resolve().parents[1]
 SLOWEST_COUNT = 20
 RESULT = re.compile(r"^ *\d+/\d+ Test +#\d+: (\S+) \.* *(?:\*\*\*)?(.+?) +(\d+\.\d+) sec$")
 SUMMARY = re.compile(r"^\d+% tests passed, (\d+) tests? failed")
@@ -18,6 +19,9 @@ SUMMARY = re.compile(r"^\d+% tests passed, (\d+) tests? failed")
 LISTED = re.compile(r"((?:talk|browser)_\w+): +(\S.*)")
 FAULT = re.compile(r"check failed|Sanitizer|runtime error:|leatd crashed|AssertionError|^FAIL",
                    re.MULTILINE)
+INCLUDE = re.compile(r'^#include "(?:.*/)?(.*)"\n', re.MULTILINE)
+LITERAL_OR_COMMENT = re.compile(
+    r""""(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|(//[^\n]*|/\*.*?\*/)""", re.DOTALL)
 
 
 @dataclasses.dataclass
@@ -100,6 +104,28 @@ def affected(dependencies: str, build: pathlib.Path, changed: set[pathlib.Path])
                   if not changed.isdisjoint(files))
 
 
+def code_of(text: str) -> tuple[list[str], str]:
+    """The names of the headers, and the code without comments. A move changes neither."""
+    text = LITERAL_OR_COMMENT.sub(
+        lambda match: "" if match[1] and "NOLINT" not in match[1] else match[0], text)
+    return sorted(INCLUDE.findall(text)), INCLUDE.sub("", text)
+
+
+def changed_since(commit: str, root: pathlib.Path) -> set[pathlib.Path]:
+    """The C files and tables that have changed. A move alone is no change, also for includers."""
+    git = "git", "-C", str(root)
+    words = iter(output_of(*git, "diff", "--name-status", "-z", "--find-renames", "-l0",
+                           "--diff-filter=d", commit, "--", "*.c", "*.h", "*.def").split("\0")[:-1])
+    changed = set()
+    for status in words:
+        old = next(words)
+        path = root / (next(words) if status.startswith("R") else old)
+        if status == "A" or code_of(read(path)) != code_of(
+                output_of(*git, "show", f"{commit}:{old}")):
+            changed.add(path)
+    return changed
+
+
 def resolved(path: pathlib.Path) -> pathlib.Path:
     return path.resolve() if ".." in path.parts else path
 
@@ -122,9 +148,9 @@ def main() -> int:
     command.add_argument("logs", type=pathlib.Path, nargs="*")
     command = commands.add_parser("result", help="print the result of a run of ctest")
     command.add_argument("junit", type=pathlib.Path)
-    command = commands.add_parser("affected", help="print the C files that depend on given files")
+    command = commands.add_parser("affected", help="print the C files that changes affect")
     command.add_argument("build", type=pathlib.Path)
-    command.add_argument("files", type=pathlib.Path, nargs="*")
+    command.add_argument("commit", help="the changes are those since this commit")
     options = parser.parse_args()
     if options.command == "repeatable":
         reasons = reasons_of(read(options.list))
@@ -135,7 +161,7 @@ def main() -> int:
         lines = [result_of(read(options.junit))]
     else:
         lines = affected(output_of("ninja", "-C", str(options.build), "-t", "deps"),
-                         options.build.resolve(), {file.resolve() for file in options.files})
+                         options.build.resolve(), changed_since(options.commit, ROOT))
     for line in lines:
         print(line)
     return 0

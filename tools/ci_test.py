@@ -107,6 +107,33 @@ class ListTest(unittest.TestCase):
         self.assertEqual(ci.affected(dependencies, pathlib.Path("/r/build/dev"),
                                      {pathlib.Path("/r/src/x.h")}), ["/r/src/a.c", "/r/src/c.c"])
 
+    def test_a_file_that_only_moved_has_not_changed(self):
+        def source(name, *headers):
+            return "".join([*(f'#include "{header}"\n' for header in headers),
+                            *(f"int {name}_{number};\n" for number in range(20))])
+
+        def commit(files):
+            git("rm", "-rq", "--ignore-unmatch", ".")
+            for name, text in files.items():
+                (root / name).parent.mkdir(exist_ok=True)
+                (root / name).write_text(text)
+            git("add", ".")
+            git("-c", "user.name=a", "-c", "user.email=a@example.org", "commit", "-qm", "a")
+
+        def git(*arguments):
+            ci.output_of("git", "-C", str(root), *arguments)
+
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        git("init", "-q")
+        commit({"a/moved.c": source("a", "a/x.h", "lib/y.h") + "/* see a */",
+                "a/edited.c": source("b"),
+                "a/user.c": source("c", "a/x.h"), "a/more.c": source("d"), "a/gone.c": source("e")})
+        commit({"z/moved.c": source("a", "lib/y.h", "z/x.h") + "/* see z */",
+                "z/edited.c": source("b") + "int z;",
+                "a/user.c": source("c", "z/x.h"), "a/more.c": source("d", "z/x.h"), "a/new.h": "f"})
+        self.assertEqual(ci.changed_since("HEAD~", root),
+                         {root / "z/edited.c", root / "a/more.c", root / "a/new.h"})
+
 
 class ResultTest(unittest.TestCase):
     def result(self, **statuses):
