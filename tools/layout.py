@@ -606,6 +606,8 @@ def check_wording(tree: Tree) -> Iterator[Finding]:
         if path.suffix in C_SUFFIXES:
             for number, advice in layout_wording.retired_names(path, tree.text(path)):
                 yield Finding(path, number, "retired-name", advice)
+        for number, size in layout_wording.long_releases(path, tree.text(path)):
+            yield Finding(path, number, "release-words", size)
     for name in allowances:
         yield Finding(layout_wording.ALLOWANCES, 1, "wording", f"there is no file {name}")
 

@@ -120,6 +120,12 @@ class Rules(unittest.TestCase):
                      "[a](docs/a.md#comment)", "[a]: docs/b.md"):
             self.fires("link", page | {"README.md": text + "\n"})
 
+    def test_a_release_has_at_most_800_words_in_the_changelog(self):
+        release = "## 0.2.0\n### New\n" + "word " * 796 + "\n"
+        self.silent({"CHANGELOG.md": "# Changelog\n" + release * 2, "README.md": release + "word"})
+        self.fires("release-words", {"CHANGELOG.md": release + "word\n" + release})
+        self.fires("release-words", {"CHANGELOG.md": release * 2 + "word\n"})
+
     def test_wording(self):
         for path, text in {
                 "src/store/x.c": HEAD + "/* Who waits\n * cannot lose. */\n",

@@ -7,6 +7,10 @@ from collections.abc import Iterator
 # Each line has a path and the number of phrases that the file may still contain.
 ALLOWANCES = pathlib.Path("test/layout/wording.txt")
 
+# The changelog describes a release in at most this many words. docs/versions.md has the steps.
+CHANGELOG = pathlib.Path("CHANGELOG.md")
+RELEASE_WORDS_MAX = 800
+
 # Each kind of phrase, with the advice that a finding prints.
 PHRASES = {advice: re.compile(pattern, re.IGNORECASE) for advice, pattern in {
     "name the subject": r"(?:^|[.:;] )(?:who|whoever|what) (?![^.]*\?)\w+"
@@ -82,6 +86,13 @@ def retired_names(path: pathlib.Path, text: str) -> Iterator[tuple[int, str]]:
     for name, start in names.items():
         for word in RETIRED.keys() & name.lower().split("_"):
             yield text.count("\n", 0, start) + 1, f"{name}: write {RETIRED[word]}, not {word}"
+
+
+def long_releases(path: pathlib.Path, text: str) -> Iterator[tuple[int, str]]:
+    """Yields the line of each release in the changelog that has too many words."""
+    for release in re.finditer(r"(?ms)^## .*?(?=^## |\Z)", text if path == CHANGELOG else ""):
+        if (count := len(release[0].split())) > RELEASE_WORDS_MAX:
+            yield text.count("\n", 0, release.start()) + 1, f"{count} of {RELEASE_WORDS_MAX} words"
 
 
 def allowances(root: pathlib.Path) -> dict[str, int]:
