@@ -119,14 +119,15 @@ provide_nats_tool() {
 run_cluster_test() {
     provide_cluster cluster-test
     [ $# -gt 0 ] || set -- cluster replicas rolling shares subjects joined moves continuous \
-        repaired founded configured agreed upgraded finalized procedures credentials near
-    case " $* " in *" upgraded "* | *" upgraded."[!S]* | *" finalized"*) # SamplesTest needs none
+        repaired founded configured agreed upgraded finalized procedures credentials near versions
+    # upgraded.SamplesTest needs no release.
+    case " $* " in *" upgraded "* | *" upgraded."[!S]* | *" finalized"* | *" versions"*)
         previous=${LEAT_PREVIOUS_COMMIT:-1ba827e1}
         [ -n "${LEAT_PREVIOUS:-}" ] || build_release "$previous"
         export LEAT_PREVIOUS="${LEAT_PREVIOUS:-$root/build/$previous/build/leatd}"
         ;;
     esac
-    case " $* " in *" finalized"*)
+    case " $* " in *" finalized"* | *" versions"*)
         mkdir -p "$root/build/1ba827e1"
         git -C "$root" archive 1ba827e1 tools/controller_jars etc | tar -x -C "$root/build/1ba827e1"
         LEAT_PREVIOUS_JARS=$("$root/build/1ba827e1/tools/controller_jars" "$root/build/1ba827e1")

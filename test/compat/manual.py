@@ -22,7 +22,8 @@ TIMEOUT_S = 240 * case.SLOWER
 # The commands of the manual find nothing else, and in particular no script of Kafka.
 PROGRAMS = {"leatd": leatd.BINARY, "leat": command.BINARY,
             "nats": os.environ.get("LEAT_NATS_TOOL"),
-            **{name: shutil.which(name) for name in ("cp", "env", "mv", "rm", "tar")},
+            **{name: shutil.which(name)
+               for name in ("cat", "cp", "curl", "dpkg-deb", "env", "grep", "mv", "rm", "tar")},
             "chown": shutil.which("true")}
 
 
@@ -52,8 +53,7 @@ class ControllerService:
     UNIT = (ROOT / "etc/leat-controller.service").read_text(encoding="utf-8")
 
     def __init__(self, machine):
-        self.machine, self.process, self.thread = machine, None, None
-        self.variables = controllers.variables() if shutil.which("javac") else {}
+        self.machine, self.process, self.thread, self.variables = machine, None, None, {}
         self.lock, self.is_stopped = threading.Lock(), threading.Event()
 
     def run(self):
@@ -63,13 +63,13 @@ class ControllerService:
                 if self.is_stopped.is_set():
                     return
                 self.process = subprocess.Popen(
-                    [leatd.BINARY, *self.machine.localize(line).split()], stdout=log, stderr=log,
-                    env={**os.environ, **self.variables}, start_new_session=True)
+                    [self.machine.program, *self.machine.localize(line).split()], stdout=log,
+                    stderr=log, env={**os.environ, **self.variables}, start_new_session=True)
             self.process.wait()
 
     def start(self):
         if not self.thread:
-            self.process = None
+            self.process, self.variables = None, self.machine.controller_variables()
             self.is_stopped.clear()
             self.thread = threading.Thread(target=self.run, daemon=True)
             self.thread.start()
@@ -90,11 +90,15 @@ class Machine(founders.Node):
     def __init__(self, name, peers):
         super().__init__(name)
         self.peers, self.service, self.id = peers, ControllerService(self), None
+        self.program = leatd.BINARY
         (self.folder / "bin").mkdir()
         (self.folder / "backup").mkdir()
         for program, path in PROGRAMS.items():
             if path:
                 (self.folder / "bin" / program).symlink_to(path)
+
+    def controller_variables(self):
+        return controllers.variables() if shutil.which("javac") else {}
 
     def localize(self, text):
         """Replaces the manual's hosts, ports and paths by those of the test."""
@@ -118,7 +122,7 @@ class Machine(founders.Node):
         (self.folder / "leat.conf").write_text(self.config, encoding="utf-8")
 
     def command(self):
-        return [shutil.which("env"), "LEAT_CONTROLLER=external", leatd.BINARY, "--config",
+        return [shutil.which("env"), "LEAT_CONTROLLER=external", self.program, "--config",
                 str(self.folder / "leat.conf"), "--cores", "1", "--memory", "128m", *self.args]
 
     def systemctl(self, verb, *units):
