@@ -241,13 +241,15 @@ class ServerTest(Case):
 
 
 class ClusterTest(Case):
+    """procedures.py takes and restores the backup of the first step."""
 
-    def setUp(self):
+    def found_with(self, program):
         self.all = self.nodes = []
         for name in "n1", "n2", "n3":
             self.nodes.append(Machine(name, self.nodes))
             self.addCleanup(self.close, self.nodes[-1])
         for node in self.nodes:
+            node.program = program
             node.install(procedures.KAFKA)
             node.run("systemctl start leat")
         self.wait_whole()
@@ -255,20 +257,18 @@ class ClusterTest(Case):
         self.nodes[0].run(f"leat topic create {founded.TOPIC}")
         self.until(lambda: founded.attempt(self.nodes[0], lambda client: client.must(
             "STREAM.CREATE.EVENTS", founded.STREAM | {"subjects": ["events.>"]})))
-        self.create_view()
-        self.load_start()
 
     def wait_for(self, node, line, words):
         case.eventually(lambda: words in node.attempt(line).out, self.timeout_s, 1,
                         lambda: node.attempt(line))
 
-    def change_to(self, program, refused, reformatted=None):
+    def change_to(self, program, refused, reformatted=()):
         _, _, (is_safe,), install, (doctor,), _ = steps(CLUSTER)
         for node in self.nodes:
             self.assertEqual(self.check_configuration(node, program), refused)
         for node in self.nodes:
             self.wait_for(node, is_safe, "safe")
-            if node is reformatted:
+            if node in reformatted:
                 node.run(*commands(row(TO_04, "a node that has become a voter")))
             node.run(*install)
             self.assertTrue(node.runs(program))
@@ -277,7 +277,9 @@ class ClusterTest(Case):
         self.wait_whole()
 
     def test_to_this_version_and_back_under_load(self):
-        """procedures.py takes and restores the backup of the first step."""
+        self.found_with(previous())
+        self.create_view()
+        self.load_start()
         self.add_remedies()
         self.change_to(current(), [])
         self.until(lambda: self.node.attempt(f'leat sql "{NEWER[0]}"').code == 0,
@@ -286,8 +288,15 @@ class ClusterTest(Case):
         self.sell("first", "exact", "later")
 
         self.drop_newer_definitions()
-        self.change_to(previous(), ["leat.nats.replies"], reformatted=self.nodes[-1])
+        self.change_to(previous(), ["leat.nats.replies"], reformatted=self.nodes[-1:])
         self.define(NEWER[-1])
         self.sell("first", "later")
+        self.load_stop()
+        self.judge()
+
+    def test_a_cluster_that_this_version_has_founded_returns_under_load(self):
+        self.found_with(current())
+        self.load_start()
+        self.change_to(previous(), [], reformatted=self.nodes)
         self.load_stop()
         self.judge()
