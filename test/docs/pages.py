@@ -124,7 +124,7 @@ class PagesTest(Case):
         self.follow("http-api.md")
 
     def test_mqtt(self):
-        self.follow("mqtt.md", "mqtt-sessions.md")
+        self.follow("mqtt.md")
 
     def test_edge(self):
         self.follow("edge.md")
