@@ -7,7 +7,7 @@
 #include "kafka/configs.h"
 #include "kafka/conn.h"
 #include "kafka/consumer_protocol.h"
-#include "kafka/state.h"
+#include "kafka/topic.h"
 
 struct translation {
     struct wire_kafka_names_visit visit;
@@ -18,10 +18,9 @@ bool kafka_account_enter(struct kafka_request *request)
 {
     struct broker_account *account = arena_alloc(&request->arena, sizeof(*account));
     struct slice name = kafka_conn_principal(request->conn)->account;
-    const char *why =
-        kafka_core(request->core)->kafka->cluster && !broker_cluster_is_on(request->core)
-            ? "this node holds no partitions, so it does not serve accounts"
-            : broker_cluster_account_error(request->core);
+    const char *why = kafka_topic_hides_all(request->core)
+                          ? "this node holds no partitions, so it does not serve accounts"
+                          : broker_cluster_account_error(request->core);
     if (why) {
         kafka_request_reject(request, ERR_UNSUPPORTED, why);
         return false;

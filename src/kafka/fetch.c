@@ -1,6 +1,5 @@
 // Fetch: which partitions (with sessions, KIP-227), what was found, and the answer.
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/cluster.h"
 #include "broker/query_names.h"
 #include "broker/stream.h"
 #include "broker/topic_name.h"
@@ -403,8 +402,7 @@ static bool may_follow(const struct fetch *fetch, const struct broker_topic *top
     const struct kafka_request *request = fetch->request;
     return !fetch->replica && request->version >= FETCH_RACK_VERSION &&
            (!request->is_of_node || fetch->asked.rack_id.size > 0) &&
-           broker_cluster_is_on(request->core) && broker_topic_has(topic, index) &&
-           !topic->stream_config;
+           broker_topic_has(topic, index) && !topic->stream_config;
 }
 
 static void part_resolve(struct fetch *fetch, struct fetch_part *part,
@@ -421,7 +419,7 @@ static void part_resolve(struct fetch *fetch, struct fetch_part *part,
     int16_t refused = part_judge(fetch, part);
     if (refused)
         part->error = refused;
-    else if (!partition && fetch->replica && broker_cluster_is_on(fetch->request->core))
+    else if (!partition && fetch->replica)
         part->error = KAFKA_NOT_LEADER_OR_FOLLOWER; /* the follower may have newer metadata */
     else if (!partition && may_follow(fetch, topic, part->want.index))
         part->is_followed = true;

@@ -151,20 +151,24 @@ static void route_lead(struct kafka_request *request, int16_t code)
     kafka_handlers_find(request->frame.api->key)->handle(request);
 }
 
-static void route_coordinate(struct kafka_request *request, int16_t code)
+/* A node that hosts no partitions leads and coordinates nothing. */
+static void route_lead_or(struct kafka_request *request, int16_t code,
+                          void (*otherwise)(struct kafka_request *request, int16_t code))
 {
     if (broker_cluster_is_on(request->core))
         route_lead(request, code);
     else
-        route_refuse(request, code);
+        otherwise(request, code);
+}
+
+static void route_coordinate(struct kafka_request *request, int16_t code)
+{
+    route_lead_or(request, code, route_refuse);
 }
 
 static void route_offsets(struct kafka_request *request, int16_t code)
 {
-    if (broker_cluster_is_on(request->core))
-        route_lead(request, code);
-    else
-        route_close(request, code);
+    route_lead_or(request, code, route_close);
 }
 
 static void route_feature(struct kafka_request *request, enum broker_feature feature, int16_t code)

@@ -33,15 +33,14 @@ static bool is_member(const struct core *core)
     return kafka_core(core)->kafka->cluster != NULL;
 }
 
-/* A member that holds no partitions knows its own topics alone, which are hidden from clients. */
-static bool is_hidden(const struct core *core)
+bool kafka_topic_hides_all(const struct core *core)
 {
     return is_member(core) && !broker_cluster_is_on(core);
 }
 
 const struct broker_topic *kafka_topic_named(struct core *core, struct slice name)
 {
-    return is_hidden(core) ? NULL : broker_topic_find(core, BROKER_SCOPE_CLUSTER, name);
+    return kafka_topic_hides_all(core) ? NULL : broker_topic_find(core, BROKER_SCOPE_CLUSTER, name);
 }
 
 int16_t kafka_topic_absence(const struct kafka_request *request, const struct broker_topic *topic,
@@ -50,7 +49,8 @@ int16_t kafka_topic_absence(const struct kafka_request *request, const struct br
     const struct core *core = request->core;
     bool exists = topic && index >= 0 && (uint32_t)index < topic->partition_count;
     /* Another node may have newer metadata than this one, and must ask again. */
-    bool is_unsure = is_hidden(core) || !broker_cluster_is_known(core) || request->is_of_node;
+    bool is_unsure =
+        kafka_topic_hides_all(core) || !broker_cluster_is_known(core) || request->is_of_node;
     return is_member(core) && (exists || is_unsure) ? KAFKA_NOT_LEADER_OR_FOLLOWER : code;
 }
 
@@ -68,7 +68,7 @@ const struct broker_topic *kafka_topic_find(const struct kafka_request *request,
 const struct broker_topic *kafka_topic_find_id(const struct kafka_request *request,
                                                const struct uuid *id)
 {
-    return is_hidden(request->core)
+    return kafka_topic_hides_all(request->core)
                ? NULL
                : own(request, broker_topic_find_id(request->core, BROKER_SCOPE_CLUSTER, id));
 }

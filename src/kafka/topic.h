@@ -7,6 +7,8 @@
 
 /* Kafka's words for an illegal topic name; NULL: it is legal, though perhaps internal. */
 const char *kafka_topic_name_fault(struct slice name);
+/* A member that holds no partitions knows its own topics alone, which are hidden from clients. */
+bool kafka_topic_hides_all(const struct core *core);
 /* The topic with the name, whosever it is: of this node, or, at a member of a cluster that holds
  * partitions, of the cluster: then partitions that others lead are missing in it. NULL: none. */
 const struct broker_topic *kafka_topic_named(struct core *core, struct slice name);

@@ -20,7 +20,7 @@ enum err mqtt_open(const struct mqtt_options *options, struct mqtt **out)
     if (!mqtt)
         return ERR_NO_MEMORY;
     mqtt->nats = nats;
-    const struct bus_peers *peers = options->cluster ? nats_bus_first(nats)->peers : NULL;
+    struct bus_peers *peers = options->cluster ? nats_bus_first(nats)->peers : NULL;
     mqtt->cluster_hash =
         hash_siphash(key, peers ? peers->cluster_name : slice_text(options->cluster_id));
     mqtt->core_count = nats->core_count;
@@ -29,6 +29,7 @@ enum err mqtt_open(const struct mqtt_options *options, struct mqtt **out)
         .store = options->store,
         .cluster = options->cluster,
         .bus = nats_bus_first(nats),
+        .peers = peers,
         .is_wanted = own->is_on,
         .replica_count = (int)own->replicas,
         .will_is_allowed = mqtt_will_is_allowed,

@@ -28,7 +28,7 @@ enum err server_bucket_open(struct server *server, struct diag *diag)
 void server_bucket_announce(struct server *server)
 {
     const struct server_settings *settings = server->options.settings;
-    if (!server->cluster || !settings->broker.has_tier)
+    if (!settings->broker.has_tier)
         return;
     cluster_bucket_announce(server->cluster, bucket_feature(server->bucket),
                             settings->bucket.recovers);

@@ -9,5 +9,5 @@ NODISCARD enum err server_bucket_open(struct server *server, struct diag *diag);
 /* Replaces server_topics_start(), which it calls after the restore: the configured topics must not
  * be created with new ids. */
 void server_bucket_restore(struct server *server);
-/* Call when the cluster is open. It does nothing on a standalone server. */
+/* Call when the cluster is open. */
 void server_bucket_announce(struct server *server);

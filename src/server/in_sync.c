@@ -154,8 +154,6 @@ static void metadata_changed(struct cluster_listener *listener)
 void server_in_sync_open(struct server_in_sync *in_sync, const struct server_options *options,
                          struct cluster *cluster)
 {
-    if (!cluster)
-        return;
     *in_sync = (struct server_in_sync){
         .options = options,
         .cluster = cluster,

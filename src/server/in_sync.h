@@ -23,7 +23,7 @@ struct server_in_sync {
     bool is_altering;
 };
 
-/* Call before the controller's files are replaced. cluster is NULL on a standalone server. */
+/* Call before the controller's files are replaced. */
 void server_in_sync_open(struct server_in_sync *in_sync, const struct server_options *options,
                          struct cluster *cluster);
 void server_in_sync_close(struct server_in_sync *in_sync);

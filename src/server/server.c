@@ -323,7 +323,7 @@ static enum err open_cluster(struct server *server, struct diag *diag)
                                                server->setup ? server_setup_endpoints(server->setup)
                                                              : NULL};
     enum err err = server_cluster_open(&server->options, &parts, &server->cluster, diag);
-    if (err)
+    if (err || !server->cluster)
         return err;
     server_in_sync_open(&server->in_sync, &server->options, server->cluster);
     server_bucket_announce(server);

@@ -89,8 +89,7 @@ static void clients_refuse(void *arg, const char *why)
 
 void server_stop_clients_on_halt(struct server *server)
 {
-    if (server->cluster)
-        cluster_verdict_on_halt(server->cluster, clients_refuse, server);
+    cluster_verdict_on_halt(server->cluster, clients_refuse, server);
 }
 
 /* Runs when the cluster no longer directs brokers or clients to this node. */

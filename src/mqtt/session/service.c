@@ -67,7 +67,7 @@ struct mqtt_service *mqtt_service_open(const struct mqtt_service_options *option
     }
     service->options = *options;
     service->core = reactor_core(options->reactor, 0);
-    service->peers = options->cluster ? options->bus->peers : NULL;
+    service->peers = options->peers;
     service->fronts = fronts;
     service->front_count = count;
     for (unsigned i = 0; i < count; i++)

@@ -34,6 +34,7 @@ struct mqtt_service_options {
     struct store *store;
     struct cluster *cluster; /* NULL on a standalone server */
     struct bus *bus;         /* of core 0 */
+    struct bus_peers *peers; /* the routes to the cluster's other nodes; NULL: none */
     bool is_wanted;          /* this node has an MQTT listener, so the topic is created */
     int replica_count;       /* of the topic in a cluster; 0: up to three */
     /* Both run on core 0 of the node that leads the shard, which may have no listener. The first

@@ -32,20 +32,21 @@ static struct nats_bound *bound_of(struct nats_core *home, const struct broker_t
  * nodes bind the subjects of a cluster's topic. */
 static void announce(struct nats_core *home, const struct nats_bound_filter *filter, int8_t delta)
 {
-    struct nats_route_change change = {
-        .subject = filter->entry.subject,
-        .queue = SLICE_LITERAL(NATS_PEERS_BOUND_GROUP),
-        .audience = filter->bound->is_in_cluster ? NATS_AUDIENCE_FOREIGN : NATS_AUDIENCE_ALL,
-        .delta = delta};
+    struct nats_route_change change = {.subject = filter->entry.subject,
+                                       .queue = SLICE_LITERAL(NATS_PEERS_BOUND_GROUP),
+                                       .audience = NATS_AUDIENCE_ALL,
+                                       .delta = delta};
+    struct nats_leaves_change for_leaves = {
+        .subject = change.subject, .source = NATS_LEAVES_LOCAL, .delta = delta};
+    if (filter->bound->is_in_cluster) {
+        change.audience = NATS_AUDIENCE_FOREIGN;
+        for_leaves.source = NATS_LEAVES_SHARED;
+    }
     if (core_id(home->core) != 0 || filter->bound->topic->stream_config)
         return;
     if (home->peers)
         home->nats->ops->interest_changed(home, &change);
-    nats_announce_for_leaves(
-        home, &(struct nats_leaves_change){
-                  .subject = change.subject,
-                  .source = filter->bound->is_in_cluster ? NATS_LEAVES_SHARED : NATS_LEAVES_LOCAL,
-                  .delta = delta});
+    nats_announce_for_leaves(home, &for_leaves);
 }
 
 static void bound_free(struct nats_core *home, struct nats_bound *bound)

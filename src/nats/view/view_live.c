@@ -43,10 +43,10 @@ struct want {
     struct list node;
     struct nats_conn *conn; /* NULL: none; no filter either, then */
     uint32_t from;
-    uint64_t seq;       /* readers up to this one must have started */
-    bool is_refused;    /* memory did not suffice for its readers */
-    bool is_one;        /* only that topic */
-    bool is_in_cluster; /* it is one of the cluster's, which are looked at last */
+    uint64_t seq;            /* readers up to this one must have started */
+    bool is_refused;         /* memory did not suffice for its readers */
+    bool is_one;             /* only that topic */
+    enum broker_scope scope; /* of that topic: local or cluster */
     uint64_t since_ns;
     bool is_over;       /* nothing is left of it */
     bool is_bound;      /* that topic has subjects that are wanted */
@@ -248,21 +248,19 @@ static bool walk_wants_all(struct nats_live *live, const struct want *want,
 static const struct broker_topic *walk_topic_after(struct core *core, struct want *want,
                                                    struct slice name)
 {
-    const struct broker_topic *topic =
-        want->is_in_cluster ? NULL : broker_topic_after(core, BROKER_SCOPE_LOCAL, name);
-    if (topic || !broker_cluster_is_on(core))
+    const struct broker_topic *topic = broker_topic_after(core, want->scope, name);
+    enum broker_scope last = broker_cluster_is_on(core) ? BROKER_SCOPE_CLUSTER : BROKER_SCOPE_LOCAL;
+    if (topic || want->scope == last)
         return topic;
-    topic = broker_topic_after(core, BROKER_SCOPE_CLUSTER, want->is_in_cluster ? name : SLICE_NULL);
-    want->is_in_cluster = true;
-    return topic;
+    want->scope = last;
+    return broker_topic_after(core, last, SLICE_NULL);
 }
 
 static const struct broker_topic *walk_topic(struct core *core, struct want *want)
 {
     struct slice name = slice_make(want->topic, want->topic_size);
     bool is_there = want->partition > 0 || want->is_one;
-    enum broker_scope scope = want->is_in_cluster ? BROKER_SCOPE_CLUSTER : BROKER_SCOPE_LOCAL;
-    const struct broker_topic *topic = is_there ? broker_topic_find(core, scope, name) : NULL;
+    const struct broker_topic *topic = is_there ? broker_topic_find(core, want->scope, name) : NULL;
     if (topic && want->partition < topic->partition_count && !want->is_over)
         return topic;
     if (want->is_one)
@@ -378,7 +376,8 @@ static void want_arrives(struct core *core, struct core_message *message)
 {
     struct want *want = CONTAINER_OF(message, struct want, message);
     struct nats_live *live = live_of(core);
-    want->is_refused = want->is_one = want->is_over = want->is_in_cluster = false;
+    want->is_refused = want->is_one = want->is_over = false;
+    want->scope = BROKER_SCOPE_LOCAL;
     want->topic_size = want->partition = 0;
     if (!want_one(live, want)) {
         list_push_back(&live->walks, &want->node);
@@ -479,7 +478,8 @@ void nats_view_live_rebound(struct nats *nats, const struct broker_topic *topic)
         return;
     }
     want->is_one = true;
-    want->is_in_cluster = broker_topic_is_in_cluster(live->home->core, topic);
+    want->scope = broker_topic_is_in_cluster(live->home->core, topic) ? BROKER_SCOPE_CLUSTER
+                                                                      : BROKER_SCOPE_LOCAL;
     want->topic_size = topic->name.size;
     memcpy(want->topic, topic->name.data, topic->name.size);
     walk_begin(live, want);
