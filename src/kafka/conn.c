@@ -29,7 +29,6 @@ struct kafka_conn {
     const struct kafka_listener *listener;
     struct security_tls *tls; /* during the handshake */
     struct list requests;     /* struct kafka_request, oldest first */
-    uint64_t id;
     size_t request_count;
     size_t request_bytes;
     unsigned place; /* the core on which it stays; 0: placement decides */
@@ -75,11 +74,6 @@ struct kafka_usage *kafka_conn_usage(struct kafka_conn *conn)
 struct kafka_redirects *kafka_conn_redirects(struct kafka_conn *conn)
 {
     return &conn->redirects;
-}
-
-uint64_t kafka_conn_id(const struct kafka_conn *conn)
-{
-    return conn->id;
 }
 
 struct quota_client *kafka_conn_quota(struct kafka_conn *conn)
@@ -171,7 +165,6 @@ static struct kafka_conn *kafka_conn_new(struct conn *conn, const struct kafka_l
     state->conn = conn;
     state->listener = listener;
     state->principal = &security_principal_anonymous;
-    state->id = ++kafka_core(conn_core(conn))->conn_id_last;
     list_init(&state->requests);
     core_timer_init(&state->timer, kafka_conn_unmute);
     conn_set_state(conn, state);
@@ -540,7 +533,6 @@ static void kafka_conn_leave(struct conn *conn)
 static void kafka_conn_moved(struct conn *conn, struct core *from)
 {
     struct kafka_conn *state = conn_state(conn);
-    state->id = ++kafka_core(conn_core(conn))->conn_id_last;
     kafka_usage_move(&state->usage);
 }
 

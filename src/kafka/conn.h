@@ -25,8 +25,6 @@ void kafka_conn_place(struct kafka_conn *conn, unsigned core_id);
 /* The listener that it came through: kafka/state.h. */
 const struct kafka_listener *kafka_conn_listener(const struct kafka_conn *conn);
 struct conn *kafka_conn_conn(const struct kafka_conn *conn);
-/* A number that no other connection of this core has had; names sessions and logs. */
-uint64_t kafka_conn_id(const struct kafka_conn *conn);
 /* What the quotas of this connection's clients are counted by. */
 struct quota_client *kafka_conn_quota(struct kafka_conn *conn);
 /* Who is calling: security_principal_anonymous before a login, and where none is asked for. */

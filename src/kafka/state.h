@@ -56,7 +56,6 @@ struct kafka_core {
     struct kafka *kafka;
     struct list free_requests;
     unsigned free_count;
-    uint64_t conn_id_last;
     struct list usages; /* struct kafka_usage: of each connection */
     uint64_t usage_last;
     struct kafka_sessions sessions;

@@ -27,8 +27,6 @@ struct balance {
     struct reactor *reactor;
     struct balance_options options;
     struct core_timer timer;
-    balance_moved_fn moved;
-    void *moved_arg;
     unsigned *busy;
     unsigned *out;
     struct balance_order *orders; /* by core */
@@ -141,7 +139,6 @@ static void order_reply_run(struct core *core, struct core_message *message)
 static void order_run(struct core *core, struct core_message *message)
 {
     struct balance_order *order = CONTAINER_OF(message, struct balance_order, message);
-    struct balance *balance = order->balance;
     if (order->to == core->id) { /* the wish is young: count from now on */
         traffic_forget(core);
         core_send(core, 0, &order->reply);
@@ -150,8 +147,6 @@ static void order_run(struct core *core, struct core_message *message)
     order->moved = balance_hand_over(core, order->to, order->all);
     log_debug(core_logger(core), "reactor", "connections handed over from=%u to=%u count=%u",
               core->id, order->to, order->moved);
-    if (balance->moved)
-        balance->moved(balance->moved_arg, core, order->to);
     core_send(core, 0, &order->reply);
 }
 
@@ -287,14 +282,6 @@ void balance_start_spread(struct reactor *reactor, bool rotates)
     core_timer_cancel(reactor->cores[0], &balance->timer);
     core_timer_init(&balance->timer, spread_tick);
     core_timer_set(reactor->cores[0], &balance->timer, 0);
-}
-
-void balance_on_moved(struct reactor *reactor, balance_moved_fn fn, void *arg)
-{
-    if (!reactor->balance)
-        return;
-    reactor->balance->moved = fn;
-    reactor->balance->moved_arg = arg;
 }
 
 void balance_free(struct balance *balance)

@@ -20,10 +20,6 @@ void balance_start(struct reactor *reactor, const struct balance_options *option
  * in turn, and stay there. With rotates, connections with on_wish then move
  * repeatedly through all cores. */
 void balance_start_spread(struct reactor *reactor, bool rotates);
-/* Called when connections moved from core `from` to core `to`, so that a room can move their
- * resources. */
-typedef void (*balance_moved_fn)(void *arg, struct core *from, unsigned to);
-void balance_on_moved(struct reactor *reactor, balance_moved_fn fn, void *arg);
 /* Call on the giving core: hands half of the traffic since the last tick, or all connections, to
  * core `to`. Returns the number moved at once. For placement and tests. */
 unsigned balance_hand_over(struct core *core, unsigned to, bool all);
