@@ -57,9 +57,10 @@ static void respond_to_filters(struct mqtt_conn *conn, const struct mqtt_pending
     bool is_old = conn->version == WIRE_MQTT_V3;
     size_t count = is_old && pending->type == WIRE_MQTT_UNSUBACK ? 0 : pending->filters.count;
     uint8_t head[WIRE_MQTT_FIXED_SIZE_MAX + 3] = {(uint8_t)(pending->type << 4)};
-    uint8_t *at = wire_mqtt_put_varint(head + 1, 2 + !is_old + count);
+    size_t prefix_size = is_old ? 2 : 3; /* the identifier, and in version 5 empty properties */
+    uint8_t *at = wire_mqtt_put_varint(head + 1, prefix_size + count);
     be16_put(at, pending->id);
-    mqtt_conn_send(conn, head, at + 2 + !is_old);
+    mqtt_conn_send(conn, head, at + prefix_size);
     if (count > 0)
         mqtt_conn_send(conn, pending->bytes, pending->bytes + count);
     if (pending->type == WIRE_MQTT_SUBACK) {
@@ -80,6 +81,17 @@ static bool must_be_repeated(const struct mqtt_pending *pending)
            pending->type != WIRE_MQTT_PUBCOMP && !pending->is_denied;
 }
 
+/* A message counts against the receive maximum until its last packet. */
+static bool ends_exchange(enum wire_mqtt_type type, bool has_failed)
+{
+    if (type == WIRE_MQTT_PUBREC)
+        return has_failed; /* no PUBREL follows a refusal */
+    if (type == WIRE_MQTT_PUBCOMP)
+        return !has_failed; /* an unknown identifier never counted */
+    CHECK(type == WIRE_MQTT_PUBACK);
+    return true;
+}
+
 static void respond_to_message(struct mqtt_conn *conn, const struct mqtt_pending *pending)
 {
     uint8_t bytes[WIRE_MQTT_ACK_SIZE_MAX];
@@ -95,12 +107,21 @@ static void respond_to_message(struct mqtt_conn *conn, const struct mqtt_pending
         mqtt_session_forwarded(conn->session, pending->id);
     SOMETIMES("mqtt: a message with QoS 2 is refused",
               pending->type == WIRE_MQTT_PUBREC && has_failed);
-    bool is_over =
-        pending->type == WIRE_MQTT_PUBACK || (pending->type == WIRE_MQTT_PUBREC) == has_failed;
-    if (is_over && conn->received_count > 0) /* PUBREL may belong to an earlier connection */
+    /* The count can be 0, because PUBREL may belong to an earlier connection. */
+    if (ends_exchange(pending->type, has_failed) && conn->received_count > 0)
         conn->received_count--;
     mqtt_conn_send(conn, bytes,
                    wire_mqtt_put_ack(bytes, conn->version, pending->type, pending->id, reason));
+}
+
+/* After an error the client may reuse the identifier. If the session still had it, the next message
+ * would count as a repetition, so the response waits until its removal is durable. */
+static bool needs_release(const struct mqtt_pending *pending)
+{
+    bool is_in_session =
+        pending->type == WIRE_MQTT_PUBREC && pending->ticket && !pending->is_released;
+    bool gets_error = pending->reason >= WIRE_MQTT_UNSPECIFIED && !must_be_repeated(pending);
+    return is_in_session && gets_error;
 }
 
 void mqtt_pending_finish(struct mqtt_pending *pending, enum wire_mqtt_reason reason)
@@ -111,11 +132,7 @@ void mqtt_pending_finish(struct mqtt_pending *pending, enum wire_mqtt_reason rea
     pending->waits--;
     if (pending->reason == WIRE_MQTT_OK && reason >= WIRE_MQTT_UNSPECIFIED)
         pending->reason = (uint8_t)reason;
-    /* After an error the client may reuse the identifier. If the session still had it, the next
-     * message would count as a repetition, so the response waits until its removal is durable. */
-    if (pending->waits == 0 && pending->type == WIRE_MQTT_PUBREC && pending->ticket &&
-        pending->reason >= WIRE_MQTT_UNSPECIFIED && !pending->is_released &&
-        !must_be_repeated(pending) && mqtt_state_is_open(conn)) {
+    if (pending->waits == 0 && needs_release(pending) && mqtt_state_is_open(conn)) {
         SOMETIMES("mqtt: a message with QoS 2 is refused", true);
         pending->is_released = true;
         pending->waits++;

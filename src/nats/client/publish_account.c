@@ -1,6 +1,12 @@
 // Publishes a client's message that crosses accounts, or that must identify the client.
 // SPDX-License-Identifier: Apache-2.0
-
+//
+// JetStream receives a request through the bus, and so does not see its connection. The facts that
+// it needs travel in a copy of the message: a description of the client for advisories, and the
+// run-as identity for the checks of rights. Most messages need neither, and are not copied.
+//
+// A message without its description only makes an advisory less complete. One without its identity
+// would escape a check, so it is dropped if there is no memory for the copy.
 #include "lib/base/subject.h"
 #include "nats/client/client.h"
 #include "nats/client/creator.h"
@@ -12,7 +18,7 @@
 #include "nats/delivery/describe.h"
 #include "nats/delivery/publish.h"
 
-static bool is_wanted_elsewhere(const struct nats_import_route *import_routes, struct slice subject)
+static bool is_imported(const struct nats_import_route *import_routes, struct slice subject)
 {
     while (import_routes && !subject_matches(subject, import_routes->from_filter))
         import_routes = import_routes->next;
@@ -40,7 +46,7 @@ static struct nats_message message_of(struct nats_conn *conn,
 }
 
 /* Mirrors, sources, republishing and push consumers run with their creator's permissions. */
-static bool needs_run_as(const struct nats_conn *conn, struct slice subject)
+static bool creates_background_work(const struct nats_conn *conn, struct slice subject)
 {
     static const char *const requests[] = {"$JS.API.STREAM.CREATE.", "$JS.API.STREAM.UPDATE.",
                                            "$JS.API.STREAM.RESTORE.", "$JS.API.CONSUMER.CREATE.",
@@ -70,6 +76,15 @@ static bool needs_client_info(const struct nats_conn *conn, struct slice subject
     return false;
 }
 
+/* Returns whether JetStream audits the request, or shapes its response by the user's rights. */
+static bool depends_on_user(const struct nats_conn *conn, struct slice subject)
+{
+    if (nats_audit_needs_user(conn, subject))
+        return true;
+    return conn->home->is_guarded &&
+           (nats_authorizer_filters(conn, subject) || nats_authorizer_is_masked(conn, subject));
+}
+
 bool nats_publish_account_identify(struct nats_conn *conn, const struct wire_nats_request *request,
                                    struct buf *buf)
 {
@@ -77,11 +92,10 @@ bool nats_publish_account_identify(struct nats_conn *conn, const struct wire_nat
     struct nats_message message = message_of(conn, request, buf);
     struct nats_message copied;
     struct text client, run_as;
-    bool is_creation = needs_run_as(conn, request->subject);
-    bool has_run_as = is_creation || nats_audit_needs_user(conn, request->subject) ||
-                      (home->is_guarded && (nats_authorizer_filters(conn, request->subject) ||
-                                            nats_authorizer_is_masked(conn, request->subject)));
-    if (!has_run_as && (home->trace || !needs_client_info(conn, request->subject)))
+    bool is_creation = creates_background_work(conn, request->subject);
+    bool has_run_as = is_creation || depends_on_user(conn, request->subject);
+    bool needs_copy = has_run_as || (!home->trace && needs_client_info(conn, request->subject));
+    if (!needs_copy)
         return false;
     text_init(&client);
     text_init(&run_as);
@@ -133,38 +147,53 @@ struct buf *nats_publish_account_add_header(struct nats_conn *conn,
     return copied.payload.buf;
 }
 
+/* Only the core that has sent a request to another account knows where its reply must go. */
+static bool reply_return(struct nats_core *home, struct nats_message *reply)
+{
+    unsigned core = nats_account_reply_core(reply->subject);
+    if (core == core_id(home->core))
+        return nats_account_import_reply(home, reply);
+    return nats_parcel_add(home, core, reply, SLICE_NULL);
+}
+
+/* Publishes an imported message in the client's own account. Returns false if the client may get
+ * "no responders", which would be wrong for a message that was dropped for lack of memory. */
+static bool publish_in_own_account(struct nats_conn *conn, const struct wire_nats_request *request,
+                                   struct buf *buf, struct nats_message *message)
+{
+    struct nats_core *home = conn->home;
+    struct nats_message identified;
+    bool is_for_own_jetstream =
+        !message->is_forwarded && nats_account_import_has_prefix(request->subject, "$JS.API.");
+    if (is_for_own_jetstream && nats_publish_account_identify(conn, request, buf))
+        return true;
+    if (!home->is_guarded || !nats_account_import_needs_run_as(conn))
+        return nats_publish_spread(home, message);
+    if (!nats_account_import_add_run_as(conn, message, &identified))
+        return true;
+    bool is_taken = nats_publish_spread(home, &identified);
+    buf_unref(identified.payload.buf);
+    return is_taken;
+}
+
 bool nats_publish_account_handle(struct nats_conn *conn, const struct wire_nats_request *request,
                                  struct buf *buf)
 {
     struct nats_core *home = conn->home;
-    unsigned core = nats_account_reply_core(request->subject);
-    bool replies = nats_account_reply_is_own(home, request->subject);
+    bool is_reply = nats_account_reply_is_own(home, request->subject);
     bool is_sampled = nats_account_reply_is_sampled(request->subject);
-    if (!replies && !is_sampled && !is_wanted_elsewhere(conn->import_routes, request->subject))
+    if (!is_reply && !is_sampled && !is_imported(conn->import_routes, request->subject))
         return false;
     struct nats_message message = message_of(conn, request, buf);
     if (is_sampled) {
         nats_account_import_publish_noted(home, &message, 0);
         return true;
     }
-    if (replies && core == core_id(home->core))
-        return nats_account_import_reply(home, &message);
-    if (replies)
-        return nats_parcel_add(home, core, &message, SLICE_NULL);
+    if (is_reply)
+        return reply_return(home, &message);
     message.is_forwarded =
         nats_account_import_is_requested(home, conn->import_routes, request->subject);
-    struct nats_message identified;
-    bool must_identify = home->is_guarded && nats_account_import_needs_run_as(conn);
-    bool is_taken = must_identify;
-    if (!message.is_forwarded && nats_account_import_has_prefix(request->subject, "$JS.API.") &&
-        nats_publish_account_identify(conn, request, buf)) {
-        is_taken = true;
-    } else if (!must_identify) {
-        is_taken = nats_publish_spread(home, &message);
-    } else if (nats_account_import_add_run_as(conn, &message, &identified)) {
-        is_taken = nats_publish_spread(home, &identified);
-        buf_unref(identified.payload.buf);
-    }
+    bool is_taken = publish_in_own_account(conn, request, buf, &message);
     is_taken |= nats_account_import_forward(home, &message, conn->import_routes);
     if (!is_taken && request->reply.data && conn->connect.no_responders)
         nats_publish_unanswered(conn, request->subject, request->reply);

@@ -4,11 +4,17 @@
 // For each table whose rows are in the state, the progress has a time at which all of its unread
 // records had yet to be written. A tombstone stays for a while after it was written, so the task
 // can have missed one only if that time is older than this, and if the unread offsets have a gap.
+//
+// That time, synced_ms, is the time of a look whose ends the task has reached. A task that always
+// lags never reaches the ends of its latest look, but must not count as outdated. It therefore
+// keeps the ends of one look as its goal, and advances the time when it has passed them.
 #include "lib/base/units.h"
 #include "sql/continuous/task.h"
 
 #define MARKER_MS (30 * 60 * 1000) /* NATS clients purge the older delete markers of a bucket */
 
+/* The wall time of the task's last look. The progress outlives the process, and with it the
+ * monotonic clock. */
 static int64_t look_ms(const struct continuous_task *task)
 {
     struct os *os = task->job.meter.os;
@@ -16,7 +22,9 @@ static int64_t look_ms(const struct continuous_task *task)
     return os->ops->wall_ms(os) - (int64_t)((now_ns - MIN(now_ns, task->look_ns)) / NS_PER_MS);
 }
 
-static int64_t tombstone_ms(const struct broker_topic *topic)
+/* Returns how long the topic keeps a tombstone at least, or INT64_MAX if no compaction removes it.
+ */
+static int64_t tombstone_lifetime_ms(const struct broker_topic *topic)
 {
     if (topic->stream_config)
         return continuous_topics_limits_subjects(topic) ? MARKER_MS : INT64_MAX;
@@ -35,13 +43,20 @@ void continuous_reread_begin(struct continuous_input *input)
     input->begins_again = input->is_read_again = true;
 }
 
+static bool may_have_missed_tombstone(const struct continuous_input *input)
+{
+    int64_t synced_ms = input->task->progress.synced_ms[input->index];
+    if (synced_ms == 0 || input->begins_again)
+        return false; /* the table is read from its beginning */
+    return look_ms(input->task) - synced_ms >= tombstone_lifetime_ms(input->source.topic);
+}
+
 enum err continuous_reread_check(struct continuous_input *input)
 {
     struct continuous_task *task = input->task;
-    int64_t synced_ms = task->progress.synced_ms[input->index];
-    if (synced_ms == 0 || input->begins_again ||
-        look_ms(task) - synced_ms < tombstone_ms(input->source.topic))
+    if (!may_have_missed_tombstone(input))
         return ERR_OK;
+    /* If the repeated reading is itself too slow, a further one would be too. */
     if (!input->is_read_again)
         continuous_reread_begin(input);
     else if (!continuous_input_may_skip(task))
@@ -53,7 +68,14 @@ enum err continuous_reread_check(struct continuous_input *input)
     return ERR_OK;
 }
 
-/* A task that always lags has still read what the table had at an earlier look, its goal. */
+static void goal_set(struct continuous_input *input, struct continuous_partition *first,
+                     const struct continuous_partition *end)
+{
+    input->goal_ms = look_ms(input->task);
+    for (struct continuous_partition *partition = first; partition < end; partition++)
+        partition->goal = partition->stable;
+}
+
 static void input_note(struct continuous_input *input, struct continuous_partition *first,
                        const struct continuous_partition *end)
 {
@@ -67,18 +89,18 @@ static void input_note(struct continuous_input *input, struct continuous_partiti
         is_at_end &= offset >= partition->stable;
     }
     input->begins_again = false;
-    input->is_read_again &= !is_at_end;
-    if (is_at_end || *synced_ms == 0)
+    if (is_at_end)
+        input->is_read_again = false;
+    bool is_first_step = *synced_ms == 0;
+    if (is_at_end || is_first_step)
         *synced_ms = look_ms(task);
     else if (is_at_goal)
         *synced_ms = MAX(*synced_ms, input->goal_ms);
-    if (!is_at_goal && input->goal_ms != 0)
-        return;
-    input->goal_ms = look_ms(task);
-    for (struct continuous_partition *partition = first; partition < end; partition++)
-        partition->goal = partition->stable;
+    if (is_at_goal || input->goal_ms == 0)
+        goal_set(input, first, end);
 }
 
+/* The partitions of an input are adjacent. */
 void continuous_reread_note(struct continuous_task *task)
 {
     for (size_t first = 0, end = 0; first < task->partition_count; first = end) {

@@ -1,9 +1,19 @@
 // Builds the nodes of a query from its cores, and chooses the key of its output.
 // SPDX-License-Identifier: Apache-2.0
+//
+// A core is one SELECT without its compounds, ORDER BY and LIMIT. Its nodes follow the order in
+// which SQL evaluates the clauses: FROM, WHERE, GROUP BY, HAVING, OVER, the columns and DISTINCT.
+// DISTINCT and the compounds need no stages of their own. DISTINCT is a grouping by all columns,
+// and UNION, INTERSECT and EXCEPT are UNION ALL followed by such a grouping.
+//
+// A correlated subquery cannot run once for each outer row, because its inputs change. It is built
+// for all outer rows at once, and then joined. The columns of its correlation therefore become keys
+// of its groups, its DISTINCT and its LIMIT.
 #include <inttypes.h>
 
 #include "sql/plan/chain_build.h"
 
+/* The rows of a core or a query, with the columns that its caller needs. */
 struct result {
     struct chain_relation rows;
     struct chain_columns columns;
@@ -19,6 +29,7 @@ static void declare(struct chain_builder *builder, const struct syntax_from *fro
     (void)plan_chain_bind(builder, from, (struct chain_columns){0});
 }
 
+/* Only an equality gives a key by which a subquery can be grouped for all outer rows. */
 static void require_equalities(struct chain_builder *builder, const struct chain_link *link)
 {
     if (link && !plan_chain_has_only_keys(link))
@@ -34,7 +45,8 @@ static bool is_omitted(const struct syntax_core *core, size_t index)
     const struct syntax_result *result = &core->columns.list[index];
     const struct syntax_expr *expr = result->expr;
     struct syntax_token name = {.kind = SYNTAX_WORD, .text = result->name};
-    if (expr->kind != SYNTAX_EXPR_NAME || expr->range.end > 0 || !expr->from)
+    bool is_written = expr->range.end > 0; /* a column of * has no tokens */
+    if (expr->kind != SYNTAX_EXPR_NAME || is_written || !expr->from)
         return false;
     if (expr->from->query)
         return is_omitted(expr->from->query->cores, expr->column);
@@ -63,6 +75,35 @@ static struct chain_node *deduplicate(struct chain_builder *builder, struct chai
     return node;
 }
 
+/* Makes the subquery's side of each equality a key of the core. */
+static void correlate(struct chain_builder *builder, struct chain_select *select,
+                      struct chain_link *link)
+{
+    const struct syntax_core *core = select->core;
+    plan_chain_merge(builder, &select->keys, link->keys[1]);
+    plan_chain_merge(builder, &select->keys, link->originals[1]);
+    link->is_total = core->is_aggregate && !core->group && select->keys.count > 0;
+    /* For the join, a group that HAVING has removed would look like a group without rows. */
+    if (link->is_total && core->having)
+        plan_chain_refuse(builder, core->having,
+                          "A correlated subquery needs GROUP BY for HAVING. Use CASE instead.");
+}
+
+/* A term of ORDER BY uses a column of the result if it can, because DISTINCT keeps no others. */
+static struct chain_column *order_column(struct chain_builder *builder, struct chain_scope *scope,
+                                         const struct syntax_core *core,
+                                         struct chain_columns columns,
+                                         const struct syntax_expr *term)
+{
+    for (size_t i = 0; i < core->columns.count; i++)
+        if (plan_chain_same(core->columns.list[i].expr, term))
+            return plan_chain_at(builder, columns, i);
+    if (core->is_distinct)
+        plan_chain_refuse(builder, term,
+                          "With DISTINCT, ORDER BY can use only the columns of the result.");
+    return plan_chain_value(builder, scope, term);
+}
+
 static struct result build_core(struct chain_builder *builder, struct chain_select *select,
                                 struct chain_link *link)
 {
@@ -82,33 +123,20 @@ static struct result build_core(struct chain_builder *builder, struct chain_sele
     struct chain_condition *where = plan_chain_split(builder, core->where, NULL);
     struct chain_scope scope = {.rows = plan_chain_from(builder, core->from, where)};
     plan_chain_where(builder, &scope, where, link);
-    if (link) {
-        plan_chain_merge(builder, &select->keys, link->keys[1]);
-        plan_chain_merge(builder, &select->keys, link->originals[1]);
-        link->is_total = core->is_aggregate && !core->group && select->keys.count > 0;
-        if (link->is_total && core->having)
-            plan_chain_refuse(builder, core->having,
-                              "A correlated subquery needs GROUP BY for HAVING. Use CASE instead.");
-    }
+    if (link)
+        correlate(builder, select, link);
     if (core->is_aggregate)
         plan_chain_group(builder, &scope, select);
     plan_chain_where(builder, &scope, plan_chain_split(builder, core->having, NULL), NULL);
-    if (plan_chain_over(builder, &scope, select) || core->is_aggregate || core->is_distinct)
+    bool has_over = plan_chain_over(builder, &scope, select);
+    if (has_over || core->is_aggregate || core->is_distinct)
         require_equalities(builder, link);
     for (size_t i = 0; i < core->columns.count; i++)
         plan_chain_add(builder, &result.columns,
                        plan_chain_value(builder, &scope, core->columns.list[i].expr));
-    for (const struct syntax_order *order = select->order; order; order = order->next) {
-        size_t i = 0;
-        while (i < core->columns.count && !plan_chain_same(core->columns.list[i].expr, order->expr))
-            i++;
-        if (i == core->columns.count && core->is_distinct)
-            plan_chain_refuse(builder, order->expr,
-                              "With DISTINCT, ORDER BY can use only the columns of the result.");
+    for (const struct syntax_order *order = select->order; order; order = order->next)
         plan_chain_add(builder, &result.order_columns,
-                       i < core->columns.count ? plan_chain_at(builder, result.columns, i)
-                                               : plan_chain_value(builder, &scope, order->expr));
-    }
+                       order_column(builder, &scope, core, result.columns, order->expr));
     result.keys = select->keys;
     result.rows = scope.rows;
     if (core->is_distinct) {
@@ -122,7 +150,8 @@ static struct result build_core(struct chain_builder *builder, struct chain_sele
 
 /* --- compounds -------------------------------------------------------------------------------- */
 
-/* Adds a column that comes from a and from b. */
+/* Adds a column that comes from pair[0] or from pair[1]. It keeps the properties that both have,
+ * and as a time attribute the greater of their lags. */
 static struct chain_column *unite_column(struct chain_builder *builder, struct chain_node *node,
                                          const struct result *sides,
                                          struct chain_column *const *pair,
@@ -141,8 +170,8 @@ static struct chain_column *unite_column(struct chain_builder *builder, struct c
     column->is_record_key = pair[0]->is_record_key && pair[1]->is_record_key;
     column->is_window = pair[0]->is_window && pair[1]->is_window;
     column->to_last_ms = MAX(pair[0]->to_last_ms, pair[1]->to_last_ms);
-    if (lag_ms != CHAIN_UNBOUNDED && !node->stage.is_changing &&
-        plan_chain_units(pair[0]->type) == plan_chain_units(pair[1]->type))
+    bool has_one_unit = plan_chain_units(pair[0]->type) == plan_chain_units(pair[1]->type);
+    if (lag_ms != CHAIN_UNBOUNDED && has_one_unit && !node->stage.is_changing)
         plan_chain_fact(builder, facts, NULL, column, lag_ms);
     return column;
 }
@@ -167,7 +196,9 @@ static void unite_frames(struct chain_builder *builder, const struct result *sid
     plan_chain_frame_begin(builder, rows, a->window, columns);
 }
 
-/* The key of the result is the number of the side, and then the key of that side. */
+/* Builds UNION ALL. Both sides get the same layout: the columns, the key, the label and the stamp.
+ * The two sides can have equal keys, so the key begins with the number of the side, 0 or 1. The
+ * shorter key is filled with NULL. */
 static struct result unite(struct chain_builder *builder, struct result *sides)
 {
     struct chain_columns lists[2];
@@ -194,22 +225,25 @@ static struct result unite(struct chain_builder *builder, struct result *sides)
     struct chain_node *node = plan_chain_node(builder, &result.rows, PLAN_UNION);
     node->inputs[1] = sides[1].rows.node;
     node->stage.is_changing |= plan_chain_is_changing(&sides[1].rows);
+    size_t key_end = count + 1 + key_count;
     for (size_t i = 0; i < lists[0].count; i++) {
         struct chain_column *pair[] = {lists[0].list[i], plan_chain_at(builder, lists[1], i)};
         struct chain_column *column = unite_column(builder, node, sides, pair, &result.rows.facts);
         if (has_stamp && i + 1 == lists[0].count)
             result.rows.stamp = column;
+        else if (i < count)
+            plan_chain_add(builder, &result.columns, column);
+        else if (i < key_end)
+            plan_chain_add(builder, &result.rows.key, column);
         else
-            plan_chain_add(builder,
-                           i < count                ? &result.columns
-                           : i <= count + key_count ? &result.rows.key
-                                                    : &result.rows.label,
-                           column);
+            plan_chain_add(builder, &result.rows.label, column);
     }
     unite_frames(builder, sides, lists, &result.rows);
     return result;
 }
 
+/* After the grouping, the lowest and the highest number of a side show where a row occurs: only on
+ * the left if the highest is 0, and on both sides if they differ. */
 static struct result combine(struct chain_builder *builder, struct result *sides,
                              enum syntax_compound compound, bool is_whole)
 {
@@ -240,8 +274,10 @@ static void apply_limit(struct chain_builder *builder, const struct syntax_query
 {
     struct chain_link *link = request->link;
     int64_t limit = 0, offset = 0;
-    if (!query->limit || !plan_chain_constant(query->limit, &limit) || limit < 1 ||
-        (query->offset && (!plan_chain_constant(query->offset, &offset) || offset < 0))) {
+    bool is_limit_valid = query->limit && plan_chain_constant(query->limit, &limit) && limit >= 1;
+    bool is_offset_valid =
+        !query->offset || (plan_chain_constant(query->offset, &offset) && offset >= 0);
+    if (!is_limit_valid || !is_offset_valid) {
         plan_chain_refuse(builder, query->limit ? query->limit : query->offset,
                           "A continuous query needs a positive number after LIMIT, and a number "
                           "after OFFSET.");
@@ -255,6 +291,7 @@ static void apply_limit(struct chain_builder *builder, const struct syntax_query
                             .order = query->order,
                             .order_columns = result->order_columns,
                             .limit = limit + offset};
+    /* Without equalities there are no groups to limit, so the join limits its matches instead. */
     if (link && !plan_chain_has_only_keys(link) && offset == 0) {
         link->top = top;
         return;
@@ -274,13 +311,15 @@ static struct result build_query(struct chain_builder *builder, const struct syn
 {
     const struct syntax_core *first = query->cores;
     bool has_limit = query->limit || query->offset;
+    /* The ORDER BY of a compound belongs to none of its cores. */
+    bool is_compound = first->next != NULL;
     struct chain_select select = {
-        .core = first, .order = first->next ? NULL : query->order, .is_whole = request->is_whole};
-    if (request->rank_limit > 0 && !first->next && !has_limit) {
+        .core = first, .order = is_compound ? NULL : query->order, .is_whole = request->is_whole};
+    if (request->rank_limit > 0 && !is_compound && !has_limit) {
         select.ranked = first->columns.list[request->ranked_column].expr;
         select.rank_limit = request->rank_limit;
     }
-    struct result result = build_core(builder, &select, first->next ? NULL : request->link);
+    struct result result = build_core(builder, &select, is_compound ? NULL : request->link);
     for (const struct syntax_core *core = first->next; core && !builder->err; core = core->next) {
         select = (struct chain_select){.core = core, .is_whole = request->is_whole};
         struct result sides[] = {result, build_core(builder, &select, NULL)};
@@ -288,7 +327,7 @@ static struct result build_query(struct chain_builder *builder, const struct syn
             check_distinct(builder, core);
         result = combine(builder, sides, core->compound, request->is_whole);
     }
-    for (const struct syntax_order *order = query->order; first->next && order;
+    for (const struct syntax_order *order = query->order; is_compound && order;
          order = order->next) {
         if (order->expr->kind != SYNTAX_EXPR_NAME)
             plan_chain_refuse(builder, order->expr,
@@ -298,6 +337,7 @@ static struct result build_query(struct chain_builder *builder, const struct syn
     }
     if (has_limit)
         apply_limit(builder, query, request, &result);
+    /* A single row for each key is in every order. */
     result.rows.is_sorted =
         query->order && !plan_chain_is_unique(builder, &result.rows, result.keys, false);
     return result;
@@ -317,6 +357,8 @@ struct chain_columns plan_chain_query(struct chain_builder *builder,
 
 /* --- the output ------------------------------------------------------------------------------- */
 
+/* An endless output can be sorted only where the watermark ends a part of it: by the event time, or
+ * within each window. */
 static void sort_output(struct chain_builder *builder, struct result *result)
 {
     const struct syntax_order *order = builder->plan->tree.query->order;
@@ -326,6 +368,7 @@ static void sort_output(struct chain_builder *builder, struct result *result)
         (void)plan_chain_sort(builder, &result->rows, &top);
         return;
     }
+    /* The note about windows concerns DISTINCT, LIMIT and OVER, and would be wrong here. */
     const char *note = builder->note;
     top.keeps_label = plan_chain_frame_keys(builder, &result->rows, &top.keys);
     builder->note = note;
@@ -337,6 +380,8 @@ static void sort_output(struct chain_builder *builder, struct result *result)
     (void)plan_chain_top(builder, &result->rows, &top);
 }
 
+/* A column named _key is the key of the records. Otherwise a changing result uses the columns that
+ * identify a row, so that a later record replaces the earlier one. */
 static struct chain_columns choose_key(struct chain_builder *builder, struct result *result)
 {
     const struct syntax_query *query = builder->plan->tree.query;
@@ -353,6 +398,8 @@ static struct chain_columns choose_key(struct chain_builder *builder, struct res
     return is_changing ? result->rows.key : result->rows.label;
 }
 
+/* Adds the last stage. It has the columns of the result, and then hidden columns for the rest of
+ * the key and for the timestamp. */
 static void describe_output(struct chain_builder *builder, struct result *result,
                             struct plan_chain *out)
 {
@@ -374,10 +421,11 @@ static void describe_output(struct chain_builder *builder, struct result *result
         return;
     for (size_t i = 0; i < layout.count; i++) {
         int64_t lag_ms = plan_chain_lag(builder, rows->facts, layout.list[i]);
-        list[i] = i < result->columns.count ? query->columns.list[i]
-                                            : (struct syntax_result){.name = SLICE_LITERAL(""),
-                                                                     .type = layout.list[i]->type,
-                                                                     .is_hidden = true};
+        if (i < result->columns.count)
+            list[i] = query->columns.list[i];
+        else
+            list[i] = (struct syntax_result){
+                .name = SLICE_LITERAL(""), .type = layout.list[i]->type, .is_hidden = true};
         list[i].time.is_set = lag_ms != CHAIN_UNBOUNDED;
         list[i].time.lag_ms = list[i].time.is_set ? lag_ms : 0;
     }
@@ -422,6 +470,7 @@ enum err plan_chain_build(const struct plan *plan, struct plan_chain *out)
     if (!builder)
         return syntax_token_no_memory(&plan->tree.tokens);
     build(builder, plan, out);
+    /* The joins keep their written order unless a join then lacks an equality. */
     if (builder->err == ERR_INVALID && builder->lacks_keys) {
         memset(builder, 0, sizeof(*builder));
         builder->seeks_keys = true;

@@ -1,5 +1,11 @@
 // Translates expressions into the SQL of stages.
 // SPDX-License-Identifier: Apache-2.0
+//
+// A stage cannot name the tables of the query: it sees only the columns of its input. An expression
+// is therefore printed with replace() as a hook, which writes the reference of a column for each
+// name, and for each part that an earlier stage has computed, such as a group key or an aggregate.
+// The hook also notes in the term what it has met, so that the caller can choose a stage for the
+// expression, or refuse it.
 #include "sql/function/function.h"
 #include "sql/plan/chain_build.h"
 #include "sql/plan/scope.h"
@@ -83,6 +89,12 @@ void plan_chain_know(struct chain_builder *builder, struct chain_scope *scope,
     scope->known = known;
 }
 
+/* A guarded column is NULL outside its branch, so an equal expression elsewhere cannot use it. */
+static bool stands_for(const struct chain_known *known, const struct syntax_expr *expr)
+{
+    return known->is_guarded ? known->expr == expr : plan_chain_same(known->expr, expr);
+}
+
 struct chain_column *plan_chain_resolve(struct chain_builder *builder,
                                         const struct chain_scope *scope,
                                         const struct syntax_expr *expr)
@@ -93,10 +105,11 @@ struct chain_column *plan_chain_resolve(struct chain_builder *builder,
                    ? binding->columns.list[expr->column]
                    : NULL;
     }
-    for (const struct chain_known *known = scope->known;
-         known && expr->kind != SYNTAX_EXPR_LITERAL && plan_chain_spend(builder, 1);
+    if (expr->kind == SYNTAX_EXPR_LITERAL)
+        return NULL; /* it is valid in every stage */
+    for (const struct chain_known *known = scope->known; known && plan_chain_spend(builder, 1);
          known = known->next)
-        if (known->is_guarded ? known->expr == expr : plan_chain_same(known->expr, expr))
+        if (stands_for(known, expr))
             return known->column;
     return NULL;
 }
@@ -137,41 +150,66 @@ static bool is_beside_key(const struct chain_column *field, const struct chain_c
            field->type.kind != SYNTAX_TEXT && field->type.kind != SYNTAX_JSON;
 }
 
+/* These two are SQLite's rules for the affinities of a comparison, with the rule for keys. */
+static bool is_compared_as_number(const struct chain_column *column,
+                                  const struct chain_column *other)
+{
+    if (other->affinity == AFFINITY_NUMERIC && column->affinity != AFFINITY_NUMERIC)
+        return true;
+    return is_beside_key(column, other) || is_beside_key(other, column);
+}
+
+static bool is_compared_as_text(const struct chain_column *column, const struct chain_column *other)
+{
+    return other->affinity == AFFINITY_TEXT && column->affinity == AFFINITY_NONE;
+}
+
+/* An affinity converts less than CAST does: it keeps blobs and non-numeric strings. */
 const char *plan_chain_convert(struct chain_builder *builder, const struct chain_column *column,
                                const struct chain_column *other)
 {
     const char *ref = column->ref;
-    if ((other->affinity == AFFINITY_NUMERIC && column->affinity != AFFINITY_NUMERIC) ||
-        is_beside_key(column, other) || is_beside_key(other, column))
-        return is_number(column) ? ref
-                                 : plan_chain_format(builder,
-                                                     "iif(%s = CAST(%s AS NUMERIC), CAST(%s AS "
-                                                     "NUMERIC), %s)",
-                                                     ref, ref, ref, ref);
-    if (other->affinity == AFFINITY_TEXT && column->affinity == AFFINITY_NONE &&
-        column->type.kind != SYNTAX_TEXT)
+    if (is_compared_as_number(column, other)) {
+        if (is_number(column))
+            return ref;
+        return plan_chain_format(builder, "iif(%s = CAST(%s AS NUMERIC), CAST(%s AS NUMERIC), %s)",
+                                 ref, ref, ref, ref);
+    }
+    if (is_compared_as_text(column, other) && column->type.kind != SYNTAX_TEXT)
         return plan_chain_format(builder, "iif(typeof(%s) = 'blob', %s, CAST(%s AS TEXT))", ref,
                                  ref, ref);
     return ref;
 }
 
+/* Returns the column that is compared with a key, or NULL. */
+static const struct chain_column *field_beside_key(const struct chain_column *a,
+                                                   const struct chain_column *b)
+{
+    if (is_beside_key(a, b))
+        return a;
+    return is_beside_key(b, a) ? b : NULL;
+}
+
+/* As numbers, the field '01' would equal the key '1'. A field that is a string must match exactly.
+ */
 const char *plan_chain_recheck(struct chain_builder *builder, const struct chain_column *a,
                                const struct chain_column *b)
 {
-    const struct chain_column *field = is_beside_key(a, b) ? a : is_beside_key(b, a) ? b : NULL;
+    const struct chain_column *field = field_beside_key(a, b);
     if (!field || is_number(field))
         return NULL;
     return plan_chain_format(builder, "(typeof(%s) <> 'text' OR %s = %s)", field->ref, a->ref,
                              b->ref);
 }
 
+/* Apart from a column, only CAST has an affinity in SQLite. */
 static enum chain_affinity affinity_of(const struct syntax_expr *expr)
 {
     if (expr->kind != SYNTAX_EXPR_CAST)
         return AFFINITY_NONE;
-    return expr->type.kind == SYNTAX_TEXT   ? AFFINITY_TEXT
-           : expr->type.kind == SYNTAX_BLOB ? AFFINITY_BLOB
-                                            : AFFINITY_NUMERIC;
+    if (expr->type.kind == SYNTAX_TEXT)
+        return AFFINITY_TEXT;
+    return expr->type.kind == SYNTAX_BLOB ? AFFINITY_BLOB : AFFINITY_NUMERIC;
 }
 
 static const char *print(struct chain_term *term, const struct syntax_expr *expr);
@@ -203,16 +241,22 @@ static const char *compare(struct chain_term *term, const struct chain_column *a
                              a->is_record_key ? b.ref : a->ref, a->ref, sign, b.ref, sql);
 }
 
+/* NULL, TRUE and FALSE after IS are keywords, which a conversion would turn into values. */
+static bool is_keyword(const struct syntax_expr *expr)
+{
+    return expr->kind == SYNTAX_EXPR_LITERAL &&
+           (slice_equal_text(expr->text, "NULL") || slice_equal_text(expr->text, "TRUE") ||
+            slice_equal_text(expr->text, "FALSE"));
+}
+
 static bool is_comparison(const struct syntax_expr *expr)
 {
     struct syntax_token sign = {.kind = SYNTAX_SIGN, .text = expr->text};
     if (expr->kind != SYNTAX_EXPR_BINARY)
         return expr->kind == SYNTAX_EXPR_BETWEEN || (expr->kind == SYNTAX_EXPR_IN && !expr->query);
-    /* TRUE and FALSE after IS are keywords. */
-    const struct syntax_expr *right = expr->operands->next;
-    return syntax_token_is(&sign, "= <> < <= > >=") ||
-           ((syntax_token_is(&sign, "IS") || slice_equal_text(expr->text, "IS NOT")) &&
-            !(right->kind == SYNTAX_EXPR_LITERAL && strchr("NTF", right->text.data[0])));
+    if (syntax_token_is(&sign, "IS") || slice_equal_text(expr->text, "IS NOT"))
+        return !is_keyword(expr->operands->next);
+    return syntax_token_is(&sign, "= <> < <= > >=");
 }
 
 static void write_comparison(struct chain_term *term, const struct syntax_expr *expr,
@@ -230,6 +274,7 @@ static void write_comparison(struct chain_term *term, const struct syntax_expr *
                         compare(term, &left, ">=", right));
         text_add_format(out, "%s))", compare(term, &left, "<=", right->next));
     } else {
+        /* SQLite gives the values of a list no affinity, so the left side is never converted. */
         text_add_format(out, "(%s %sIN (", left.ref, expr->is_negated ? "NOT " : "");
         for (; right; right = right->next) {
             struct chain_column value = operand_of(term, right);
@@ -267,20 +312,30 @@ bool plan_chain_reads_topics(struct chain_builder *builder, const struct syntax_
     return reads_topics;
 }
 
+/* SQLite's functions of time read the clock for 'now', and if the time is omitted. */
+static bool asks_for_now(const struct syntax_expr *call, size_t argument_count)
+{
+    size_t time_index = slice_equal_text(call->text, "strftime") ? 1 : 0; /* after the format */
+    for (const struct syntax_expr *operand = call->operands; operand; operand = operand->next)
+        if (operand->kind == SYNTAX_EXPR_LITERAL &&
+            syntax_token_alike(operand->text, SLICE_LITERAL("'now'")))
+            return true;
+    return argument_count == time_index;
+}
+
+/* A retraction must repeat the row that was added, which such a call would not do. */
 static bool is_unstable(const struct syntax_expr *call)
 {
-    const struct function *function = function_find_name(call->text);
     size_t count = 0;
-    bool has_now = false;
-    for (const struct syntax_expr *operand = call->operands; operand; operand = operand->next) {
-        has_now |= operand->kind == SYNTAX_EXPR_LITERAL &&
-                   syntax_token_alike(operand->text, SLICE_LITERAL("'now'"));
+    for (const struct syntax_expr *operand = call->operands; operand; operand = operand->next)
         count++;
-    }
-    const struct function *exact = function_find(call->text, count);
-    unsigned flags = exact ? exact->flags : function ? function->flags : 0;
-    bool lacks_time = count == (slice_equal_text(call->text, "strftime") ? 1U : 0U);
-    return flags & FUNCTION_VOLATILE || (flags & FUNCTION_CLOCK && (has_now || lacks_time));
+    const struct function *function = function_find(call->text, count);
+    if (!function)
+        function = function_find_name(call->text);
+    if (!function)
+        return false;
+    return function->flags & FUNCTION_VOLATILE ||
+           (function->flags & FUNCTION_CLOCK && asks_for_now(call, count));
 }
 
 bool plan_chain_is_within(const struct syntax_from *item, const struct syntax_from *from)
@@ -289,23 +344,23 @@ bool plan_chain_is_within(const struct syntax_from *item, const struct syntax_fr
                     plan_chain_is_within(item, from->right));
 }
 
-static bool replace(void *arg, const struct syntax_expr *expr, struct text *out)
+/* Writes a column, and notes which side has it. It is NULL if its item is not built yet. */
+static void write_column(struct chain_term *term, const struct syntax_expr *expr,
+                         const struct chain_column *column, struct text *out)
 {
-    struct chain_term *term = arg;
     struct chain_builder *builder = term->builder;
-    if (builder->err)
-        return true;
-    const struct chain_column *column = plan_chain_resolve(builder, term->scope, expr);
-    if (column || (expr->kind == SYNTAX_EXPR_NAME && binding_of(builder, expr))) {
-        bool is_own = column && plan_chain_provides(builder, term->scope->rows.node, column);
-        bool is_other = column && !is_own && plan_chain_provides(builder, term->other, column);
-        term->uses_own |= is_own;
-        term->uses_other |= is_other;
-        if (!is_own && !is_other && !term->is_empty && !term->missing)
-            term->missing = expr;
-        text_add_text(out, column && !term->is_empty ? column->ref : "NULL");
-        return true;
-    }
+    if (column && plan_chain_provides(builder, term->scope->rows.node, column))
+        term->uses_own = true;
+    else if (column && plan_chain_provides(builder, term->other, column))
+        term->uses_other = true;
+    else if (!term->is_empty && !term->missing)
+        term->missing = expr;
+    text_add_text(out, column && !term->is_empty ? column->ref : "NULL");
+}
+
+/* Refuses the expressions that no stage could evaluate. */
+static void check_support(struct chain_builder *builder, const struct syntax_expr *expr)
+{
     if (expr->kind == SYNTAX_EXPR_NAME && !expr->from)
         plan_chain_refuse(builder, expr,
                           "Several topics may have this field. Qualify it with its table.");
@@ -319,6 +374,22 @@ static bool replace(void *arg, const struct syntax_expr *expr, struct text *out)
                 builder, plan_scope_outer_aggregate(core),
                 "An aggregate in a subquery must use a column of that subquery. Move it "
                 "to the query whose rows it aggregates.");
+}
+
+/* The printer's hook. Returns false if the printer must write the node itself. */
+static bool replace(void *arg, const struct syntax_expr *expr, struct text *out)
+{
+    struct chain_term *term = arg;
+    struct chain_builder *builder = term->builder;
+    if (builder->err)
+        return true;
+    const struct chain_column *column = plan_chain_resolve(builder, term->scope, expr);
+    if (column || (expr->kind == SYNTAX_EXPR_NAME && binding_of(builder, expr))) {
+        write_column(term, expr, column, out);
+        return true;
+    }
+    check_support(builder, expr);
+    /* Such a subquery needs a join, for which see plan_chain_lift(). */
     if (expr->query && plan_chain_reads_topics(builder, expr->query)) {
         term->stateful = expr;
         return true;
@@ -379,6 +450,7 @@ void plan_chain_require(const struct chain_term *term)
                   "only in its WHERE, and not with UNION. Write a join instead.");
 }
 
+/* The columns between stages have no collation, so it would be lost without notice. */
 static bool find_collation(void *arg, const struct syntax_expr *expr)
 {
     if (expr->kind == SYNTAX_EXPR_COLLATE)

@@ -1,5 +1,9 @@
 // Binds the operators of an expression.
 // SPDX-License-Identifier: Apache-2.0
+//
+// An expression is bound from its leaves upward. Each operator then has typed operands, converts
+// them to the types that it needs, and gets a type of its own. SQLite knows none of these types,
+// so a conversion is a change of the tree, which replaces the operand in place.
 #include <ctype.h>
 
 #include "sql/plan/state.h"
@@ -13,18 +17,28 @@ static struct syntax_expr **list_new(struct binder *binder, size_t count)
 
 /* --- values ----------------------------------------------------------------------------------- */
 
-static struct syntax_data_type literal_type(struct slice text)
+/* A blob is written as x'0a1b'. */
+static bool is_blob_literal(const struct syntax_expr *expr)
 {
+    return expr->kind == SYNTAX_EXPR_LITERAL && tolower(expr->text.data[0]) == 'x';
+}
+
+static struct syntax_data_type literal_type(const struct syntax_expr *literal)
+{
+    struct slice text = literal->text;
     int64_t integer;
     if (text.data[0] == '\'')
         return BINDER_TYPE(TEXT);
-    if (tolower(text.data[0]) == 'x')
+    if (is_blob_literal(literal))
         return BINDER_TYPE(BLOB);
+    if (plan_node_is_null(literal))
+        return BINDER_TYPE(ANY);
     if (isalpha(text.data[0]))
-        return plan_node_is(text, "NULL") ? BINDER_TYPE(ANY) : BINDER_CONDITION;
-    return text_parse_i64(text, &integer) || (text.size > 1 && tolower(text.data[1]) == 'x')
-               ? BINDER_TYPE(INTEGER)
-               : BINDER_TYPE(REAL);
+        return BINDER_CONDITION; /* TRUE or FALSE */
+    bool is_hexadecimal = text.size > 1 && tolower(text.data[1]) == 'x';
+    /* SQLite reads a decimal integer that exceeds 64 bits as a real. */
+    return is_hexadecimal || text_parse_i64(text, &integer) ? BINDER_TYPE(INTEGER)
+                                                            : BINDER_TYPE(REAL);
 }
 
 /* The number of a parameter such as $1 is kept in column. */
@@ -39,37 +53,49 @@ static void bind_parameter(struct binder *binder, struct syntax_expr *expr)
     expr->type = binder->plan->parameters[number - 1];
 }
 
-static void bind_unary(struct binder *binder, struct syntax_expr *expr)
+static void bind_negation(struct binder *binder, struct syntax_expr *expr)
 {
     struct syntax_expr *value = expr->operands;
     struct syntax_data_type type = value->type;
+    /* SQLite has no value for months, so the interval itself is negated. */
+    if (value->kind == SYNTAX_EXPR_INTERVAL && value->months != 0) {
+        value->months = -value->months;
+        value->interval_ms = -value->interval_ms;
+        plan_node_replace(expr, value);
+        return;
+    }
+    /* A DECIMAL must not reach SQLite's arithmetic; see the README. */
+    if (type.kind == SYNTAX_DECIMAL) {
+        plan_node_call(binder, value, "leat_decimal_negate");
+        plan_node_replace(expr, value);
+        expr->type = type;
+        return;
+    }
+    plan_dialect_operands(binder, expr);
+    plan_cast_number(binder, value);
+    enum syntax_type kind = value->type.kind;
+    if (kind == SYNTAX_INTEGER || kind == SYNTAX_REAL || kind == SYNTAX_SPAN)
+        expr->type = value->type;
+    expr->shape = plan_idiom_is_interval(binder, value) ? SLICE_LITERAL(PLAN_SHAPE_DURATION)
+                                                        : SLICE_LITERAL(PLAN_SHAPE_NUMBER);
+    if (kind == SYNTAX_INTEGER)
+        plan_dialect_arithmetic(binder, expr); /* the lowest integer overflows */
+}
+
+static void bind_unary(struct binder *binder, struct syntax_expr *expr)
+{
+    struct syntax_expr *value = expr->operands;
     if (slice_equal_text(expr->text, "NOT")) {
         plan_cast_condition(binder, value);
         expr->type = BINDER_CONDITION;
     } else if (slice_equal_text(expr->text, "+")) {
-        expr->type = type;
+        expr->type = value->type;
         expr->time = value->time;
     } else if (slice_equal_text(expr->text, "~")) {
         plan_cast_number(binder, value);
         expr->type = BINDER_TYPE(INTEGER);
-    } else if (value->kind == SYNTAX_EXPR_INTERVAL && value->months != 0) {
-        value->months = -value->months;
-        value->interval_ms = -value->interval_ms;
-        plan_node_replace(expr, value);
-    } else if (type.kind == SYNTAX_DECIMAL) {
-        plan_node_call(binder, value, "leat_decimal_negate");
-        plan_node_replace(expr, value);
-        expr->type = type;
     } else {
-        plan_dialect_operands(binder, expr);
-        plan_cast_number(binder, value);
-        enum syntax_type kind = value->type.kind;
-        if (kind == SYNTAX_INTEGER || kind == SYNTAX_REAL || kind == SYNTAX_SPAN)
-            expr->type = value->type;
-        expr->shape = plan_idiom_is_interval(binder, value) ? SLICE_LITERAL(PLAN_SHAPE_DURATION)
-                                                            : SLICE_LITERAL(PLAN_SHAPE_NUMBER);
-        if (kind == SYNTAX_INTEGER)
-            plan_dialect_arithmetic(binder, expr);
+        bind_negation(binder, expr);
     }
 }
 
@@ -93,12 +119,25 @@ static void query_convert(struct syntax_query **query, struct syntax_query *conv
     }
 }
 
-/* Aligns the operands of a comparison, and rows column by column. */
+/* Returns the first of the values that an operand contributes to a comparison. */
+static struct syntax_expr *first_cell(struct syntax_expr *operand, struct syntax_query *converted)
+{
+    if (converted)
+        return converted->cores->items;
+    return operand->kind == SYNTAX_EXPR_ROW ? operand->operands : operand;
+}
+
+/* Converts the operands of a comparison to common types. An operand is a value, a row or a
+ * subquery, and IN may have a subquery after them. cells has one column of each at a time.
+ *
+ * A conversion inside a subquery could change its groups or its order. Its columns are therefore
+ * converted in a SELECT around it, which is used only if there was anything to convert. */
 static void compare(struct binder *binder, struct syntax_expr *expr)
 {
     struct syntax_expr *operands = expr->operands;
     struct syntax_query **query = expr->query ? &expr->query : NULL;
     size_t width = width_of(operands), count = plan_node_count(operands), at = 0;
+    size_t cell_count = query ? count + 1 : count;
     bool is_list = expr->kind == SYNTAX_EXPR_IN && width == 1;
     plan_idiom_comparison(binder, operands);
     struct syntax_expr **cells = list_new(binder, count + 1);
@@ -109,9 +148,7 @@ static void compare(struct binder *binder, struct syntax_expr *expr)
             return; /* SQLite refuses this */
         if (operand->kind == SYNTAX_EXPR_SUBQUERY && width > 1)
             converted[at] = plan_query_enclose(binder, operand->query);
-        cells[at] = converted[at]                      ? converted[at]->cores->items
-                    : operand->kind == SYNTAX_EXPR_ROW ? operand->operands
-                                                       : operand;
+        cells[at] = first_cell(operand, converted[at]);
     }
     if (query && (*query)->columns.count != width)
         return;
@@ -120,11 +157,11 @@ static void compare(struct binder *binder, struct syntax_expr *expr)
         cells[count] = converted[count]->cores->items;
     }
     for (size_t column = 0; column < width; column++) {
-        plan_type_compare(binder, cells, count + (query != NULL));
+        plan_type_compare(binder, cells, cell_count);
         plan_idiom_adapt(binder, cells, count, is_list);
         if (query)
             plan_idiom_adapt_column(binder, cells[count], cells[0]);
-        for (size_t i = 0; i < count + (query != NULL); i++)
+        for (size_t i = 0; i < cell_count; i++)
             cells[i] = cells[i]->next;
     }
     at = 0;
@@ -163,7 +200,7 @@ static void match_key(struct binder *binder, struct syntax_expr *operands)
         has_key |= key->kind == SYNTAX_EXPR_NAME && key->type.kind == SYNTAX_ANY &&
                    plan_node_is(key->names[key->name_count - 1], "_key");
     for (struct syntax_expr *blob = operands; blob && has_key; blob = blob->next) {
-        if (blob->kind != SYNTAX_EXPR_LITERAL || tolower(blob->text.data[0]) != 'x')
+        if (!is_blob_literal(blob))
             continue;
         has_blob = true;
         const uint8_t *digits = blob->text.data + 2;
@@ -178,6 +215,7 @@ static void match_key(struct binder *binder, struct syntax_expr *operands)
         plan_node_unpack(binder, operands);
 }
 
+/* With a base, the terms after WHEN are compared with it. Without one, they are conditions. */
 static void bind_case(struct binder *binder, struct syntax_expr *expr)
 {
     size_t count = plan_node_count(expr->operands), test_count = 0, result_count = 0;
@@ -205,43 +243,99 @@ static void bind_case(struct binder *binder, struct syntax_expr *expr)
 
 /* --- other operators -------------------------------------------------------------------------- */
 
+enum binary_kind {
+    BINARY_ARITHMETIC,
+    BINARY_LOGIC,
+    BINARY_EQUALITY,
+    BINARY_ORDER,
+    BINARY_BITS,
+    BINARY_CONCATENATION,
+    BINARY_PATH,       /* -> */
+    BINARY_PATH_VALUE, /* ->> */
+    BINARY_PATTERN,    /* LIKE, GLOB, REGEXP and MATCH */
+};
+
+static enum binary_kind binary_kind_of(const struct syntax_expr *expr)
+{
+    static const char *const signs[] = {[BINARY_ARITHMETIC] = "+ - * / %",
+                                        [BINARY_LOGIC] = "AND OR",
+                                        [BINARY_EQUALITY] = "= == <> !=",
+                                        [BINARY_ORDER] = "< <= > >=",
+                                        [BINARY_BITS] = "& | << >>",
+                                        [BINARY_CONCATENATION] = "||",
+                                        [BINARY_PATH] = "->",
+                                        [BINARY_PATH_VALUE] = "->>"};
+    const struct syntax_expr *right = expr->operands->next;
+    if (slice_equal_text(expr->text, "IS") || slice_equal_text(expr->text, "IS NOT")) {
+        /* x IS TRUE tests a condition, and does not compare x with 1. */
+        bool is_test =
+            right->kind == SYNTAX_EXPR_LITERAL && plan_node_is(right->text, "TRUE FALSE");
+        return is_test ? BINARY_LOGIC : BINARY_EQUALITY;
+    }
+    for (size_t kind = 0; kind < COUNT_OF(signs); kind++)
+        if (plan_node_is(expr->text, signs[kind]))
+            return (enum binary_kind)kind;
+    return BINARY_PATTERN;
+}
+
+static struct syntax_data_type binary_type(enum binary_kind kind)
+{
+    switch (kind) {
+    case BINARY_BITS:
+        return BINDER_TYPE(INTEGER);
+    case BINARY_CONCATENATION:
+        return BINDER_TYPE(TEXT);
+    case BINARY_PATH:
+        return BINDER_TYPE(JSON);
+    case BINARY_PATH_VALUE:
+        return BINDER_TYPE(ANY);
+    default:
+        return BINDER_CONDITION;
+    }
+}
+
+static bool is_path(enum binary_kind kind)
+{
+    return kind == BINARY_PATH || kind == BINARY_PATH_VALUE;
+}
+
+/* A parameter beside a string operator is a string. One in a path may also be an index. */
+static void convert_operand(struct binder *binder, enum binary_kind kind,
+                            struct syntax_expr *operand)
+{
+    if (kind == BINARY_LOGIC)
+        plan_cast_condition(binder, operand);
+    else if (kind == BINARY_BITS)
+        plan_cast_number(binder, operand);
+    else if (is_path(kind) || !plan_type_infer(binder, operand, BINDER_TYPE(TEXT)))
+        plan_cast_text(binder, operand);
+}
+
 static void bind_binary(struct binder *binder, struct syntax_expr *expr)
 {
-    struct slice sign = expr->text;
+    enum binary_kind kind = binary_kind_of(expr);
     const struct syntax_expr *right = expr->operands->next;
-    bool is_test = sign.data[0] == 'I' && right->kind == SYNTAX_EXPR_LITERAL &&
-                   plan_node_is(right->text, "TRUE FALSE");
-    if (plan_node_is(sign, "+ - * / %")) {
+    if (kind == BINARY_ARITHMETIC) {
         plan_arithmetic_bind(binder, expr);
         return;
     }
     if (plan_dialect_binary(binder, expr))
         return;
-    expr->type = plan_node_is(sign, "& | << >>") ? BINDER_TYPE(INTEGER)
-                 : plan_node_is(sign, "||")      ? BINDER_TYPE(TEXT)
-                 : plan_node_is(sign, "->")      ? BINDER_TYPE(JSON)
-                 : plan_node_is(sign, "->>")     ? BINDER_TYPE(ANY)
-                                                 : BINDER_CONDITION;
-    bool is_logic = is_test || plan_node_is(sign, "AND OR");
-    if (!is_logic && (sign.data[0] == 'I' || plan_node_is(sign, "= == <> != < <= > >="))) {
-        if (!plan_node_is(sign, "< <= > >="))
+    expr->type = binary_type(kind);
+    if (kind == BINARY_EQUALITY || kind == BINARY_ORDER) {
+        if (kind == BINARY_EQUALITY)
             match_key(binder, expr->operands);
         plan_idiom_make_list(binder, expr);
         compare(binder, expr);
         return;
     }
     for (struct syntax_expr *operand = expr->operands; operand; operand = operand->next)
-        if (is_logic)
-            plan_cast_condition(binder, operand);
-        else if (expr->type.kind == SYNTAX_INTEGER)
-            plan_cast_number(binder, operand);
-        else if (sign.data[0] == '-' || !plan_type_infer(binder, operand, BINDER_TYPE(TEXT)))
-            plan_cast_text(binder, operand);
-    for (struct syntax_expr *operand = expr->operands; operand && expr->type.kind == SYNTAX_TEXT;
-         operand = operand->next)
-        plan_dialect_text(binder, operand);
+        convert_operand(binder, kind, operand);
+    if (kind == BINARY_CONCATENATION)
+        for (struct syntax_expr *operand = expr->operands; operand; operand = operand->next)
+            plan_dialect_text(binder, operand);
     plan_dialect_logic(binder, expr);
-    if (sign.data[0] == '-')
+    if (is_path(kind))
         plan_cast_plain_names(binder, expr->operands, right);
 }
 
@@ -270,8 +364,8 @@ static void bind_subscript(struct binder *binder, struct syntax_expr *expr)
     const struct syntax_expr *key = expr->operands->next;
     struct slice name = plan_node_string(binder, key);
     int64_t index;
-    if (plan_dialect_is_on(binder) && is_document(expr->operands) &&
-        (name.data ? text_parse_i64(name, &index) : key->type.kind != SYNTAX_TEXT))
+    bool may_be_index = name.data ? text_parse_i64(name, &index) : key->type.kind != SYNTAX_TEXT;
+    if (plan_dialect_is_on(binder) && is_document(expr->operands) && may_be_index)
         plan_node_refuse(binder, expr->range,
                          "A subscript counts from 1, and JSON from 0. Write x -> key, such as "
                          "x -> 0 for the first element.");
@@ -336,11 +430,35 @@ static void refuse_months(struct binder *binder, const struct syntax_expr *expr)
                          "subtracted from one.");
 }
 
+/* Only + and - can use up an interval of months, so their operands are checked after the binding.
+ */
+static void bind_operation(struct binder *binder, struct syntax_expr *expr)
+{
+    bool is_sign = (expr->kind == SYNTAX_EXPR_BINARY || expr->kind == SYNTAX_EXPR_UNARY) &&
+                   plan_node_is(expr->text, "+ -");
+    struct syntax_expr *first = expr->operands, *second = first ? first->next : NULL;
+    for (struct syntax_expr *operand = first; operand; operand = operand->next) {
+        bind_node(binder, operand);
+        if (!is_sign)
+            refuse_months(binder, operand);
+    }
+    if (expr->query && !plan_array_list(binder, expr))
+        plan_query_bind(binder, expr->query);
+    bind_operator(binder, expr);
+    /* A negated interval has replaced its sign, and is left to the operator above. */
+    bool is_negated_interval = !second && expr->kind == SYNTAX_EXPR_INTERVAL;
+    if (!is_sign || !first || is_negated_interval)
+        return;
+    refuse_months(binder, first);
+    if (second)
+        refuse_months(binder, second);
+}
+
 static void bind_node(struct binder *binder, struct syntax_expr *expr)
 {
     const struct syntax_token *list = binder->plan->tree.tokens.list;
     if (expr->kind == SYNTAX_EXPR_LITERAL) {
-        expr->type = literal_type(expr->text);
+        expr->type = literal_type(expr);
     } else if (expr->kind == SYNTAX_EXPR_INTERVAL) {
         expr->type = BINDER_TYPE(SPAN);
         expr->is_changed |= expr->interval_ms < 0 || list[expr->range.begin].kind == SYNTAX_PERIOD;
@@ -351,21 +469,7 @@ static void bind_node(struct binder *binder, struct syntax_expr *expr)
     } else if (expr->kind == SYNTAX_EXPR_CALL) {
         plan_call_bind(binder, expr);
     } else {
-        bool is_sign = (expr->kind == SYNTAX_EXPR_BINARY || expr->kind == SYNTAX_EXPR_UNARY) &&
-                       plan_node_is(expr->text, "+ -");
-        struct syntax_expr *first = expr->operands, *second = first ? first->next : NULL;
-        for (struct syntax_expr *operand = first; operand; operand = operand->next) {
-            bind_node(binder, operand);
-            if (!is_sign)
-                refuse_months(binder, operand);
-        }
-        if (expr->query && !plan_array_list(binder, expr))
-            plan_query_bind(binder, expr->query);
-        bind_operator(binder, expr);
-        if (is_sign && first && (second || expr->kind != SYNTAX_EXPR_INTERVAL))
-            refuse_months(binder, first);
-        if (is_sign && second)
-            refuse_months(binder, second);
+        bind_operation(binder, expr);
     }
 }
 

@@ -1,5 +1,12 @@
 // Binds time windows, and writes the SQL of the items that select.h does not know.
 // SPDX-License-Identifier: Apache-2.0
+//
+// A window is an item of FROM that has its bounds and then the columns of its input. Flink's older
+// form, GROUP BY TUMBLE(...), is first turned into such an item, so that later passes need not
+// know about it.
+//
+// SQLite has no time windows, so each becomes a subquery. syntax/select.h rewrites the plain ones
+// from their tokens. The others get their SQL here.
 #include <inttypes.h>
 
 #include "sql/plan/state.h"
@@ -9,6 +16,15 @@
 
 /* --- windows in FROM -------------------------------------------------------------------------- */
 
+/* Returns whether the statement may continue without a column. An open input gets it as a field in
+ * the next pass. An ad-hoc query leaves the error to SQLite. */
+static bool defers_column(struct binder *binder, struct syntax_from *input, struct slice name)
+{
+    if (input->columns.is_open && plan_name_add_field(binder, input, name))
+        return true;
+    return binder->request->is_ad_hoc || binder->needs_pass;
+}
+
 /* Returns the column of the input that a time or a key names, or NULL if it is not known yet. */
 static const struct syntax_result *bind_column(struct binder *binder, struct syntax_from *from,
                                                struct syntax_expr *name)
@@ -16,8 +32,7 @@ static const struct syntax_result *bind_column(struct binder *binder, struct syn
     struct syntax_from *input = from->left;
     size_t column = plan_name_find(binder, &input->columns, name->names[0]);
     if (column == SIZE_MAX) {
-        if ((!input->columns.is_open || !plan_name_add_field(binder, input, name->names[0])) &&
-            !binder->request->is_ad_hoc && !binder->needs_pass) {
+        if (!defers_column(binder, input, name->names[0])) {
             binder->fault = SYNTAX_FAULT_NO_COLUMN;
             plan_node_refuse(binder, name->range, "There is no column %s.",
                              (const char *)name->names[0].data);
@@ -37,15 +52,28 @@ static void set_bounds(struct syntax_from *from, struct syntax_result *bounds)
     static const char *const names[] = {"window_start", "window_end", "window_time"};
     const struct syntax_expr *time = from->time_column;
     /* A local day lasts an hour longer when the clocks go back. */
-    const int64_t lags[] = {from->size_ms - 1 + (from->zone.data ? HOUR_MS : 0), -1, 0};
+    int64_t size_ms_max = from->size_ms + (from->zone.data ? HOUR_MS : 0);
+    /* How far each bound can be below the time of a row in its window. */
+    const int64_t lags[] = {size_ms_max - 1, -1, 0};
     for (size_t i = 0; i < PLAN_BOUND_COUNT; i++)
         bounds[i] = (struct syntax_result){
             .name = slice_text(names[i]),
             .type = time->type.kind == SYNTAX_TIMESTAMP ? time->type : BINDER_MILLIS,
             .time = {time->time.is_set, time->time.is_set ? time->time.lag_ms + lags[i] : 0},
             .is_hidden = i == PLAN_BOUND_TIME};
+    /* A session has no greatest length, so its start can lag without limit. */
     if (from->kind == SYNTAX_FROM_SESSION)
         bounds[PLAN_BOUND_START].time = (struct syntax_time){0};
+}
+
+/* Returns whether syntax/select.h can rewrite the window. */
+static bool is_plain(const struct syntax_from *from)
+{
+    struct syntax_data_type type = from->time_column->type;
+    bool has_micros = type.kind == SYNTAX_TIMESTAMP && type.precision == 6;
+    bool is_shifted = from->offset_ms != 0 || from->zone.data;
+    return from->kind != SYNTAX_FROM_CUMULATE && !has_micros && !is_shifted &&
+           !from->left->schema.data;
 }
 
 void plan_window_bind(struct binder *binder, struct syntax_from *from)
@@ -75,24 +103,24 @@ void plan_window_bind(struct binder *binder, struct syntax_from *from)
     if (plan_name_find(binder, inner, list[PLAN_BOUND_TIME].name) != SIZE_MAX)
         list[PLAN_BOUND_TIME].name = SLICE_LITERAL("window_time:1");
     from->columns = (struct syntax_results){list, PLAN_BOUND_COUNT + inner->count, inner->is_open};
-    if (from->kind == SYNTAX_FROM_CUMULATE || from->offset_ms != 0 || from->zone.data ||
-        from->left->schema.data || (kind == SYNTAX_TIMESTAMP && time->type.precision == 6))
+    if (!is_plain(from))
         plan_window_note(binder, from);
 }
 
 /* --- windows in GROUP BY ---------------------------------------------------------------------- */
 
+/* Returns the milliseconds of an interval or an integer, or 0 for any other expression. */
 static int64_t duration_of(const struct syntax_expr *expr)
 {
-    int64_t ms = 0;
+    int64_t ms;
     if (expr->kind == SYNTAX_EXPR_INTERVAL && expr->months == 0)
         return expr->interval_ms;
-    return expr->kind == SYNTAX_EXPR_LITERAL && text_parse_i64(expr->text, &ms) &&
-                   ms <= SYNTAX_DURATION_MS_MAX
-               ? ms
-               : 0;
+    if (expr->kind != SYNTAX_EXPR_LITERAL || !text_parse_i64(expr->text, &ms))
+        return 0;
+    return ms <= SYNTAX_DURATION_MS_MAX ? ms : 0;
 }
 
+/* A window has one input, so its time and its keys need no table in their names. */
 static struct syntax_expr *bare_name(struct binder *binder, const struct syntax_expr *expr)
 {
     if (expr->kind == SYNTAX_EXPR_CALL && plan_node_is(expr->text, "proctime"))
@@ -124,20 +152,31 @@ static struct syntax_from *filter_first(struct binder *binder, struct syntax_cor
     return from;
 }
 
+static enum syntax_from_kind kind_of(const struct syntax_expr *call)
+{
+    if (plan_node_is(call->text, "hop"))
+        return SYNTAX_FROM_HOP;
+    return plan_node_is(call->text, "tumble") ? SYNTAX_FROM_TUMBLE : SYNTAX_FROM_SESSION;
+}
+
+static bool has_valid_durations(const struct syntax_from *from)
+{
+    return from->size_ms > 0 && from->slide_ms > 0 && from->size_ms % from->slide_ms == 0 &&
+           from->size_ms / from->slide_ms <= SYNTAX_HOP_WINDOWS_MAX;
+}
+
 static struct syntax_from *window_of(struct binder *binder, const struct syntax_expr *call)
 {
     struct syntax_from *from = plan_node_array(binder, 1, sizeof(*from));
-    bool is_hop = plan_node_is(call->text, "hop");
-    from->kind = is_hop                               ? SYNTAX_FROM_HOP
-                 : plan_node_is(call->text, "tumble") ? SYNTAX_FROM_TUMBLE
-                                                      : SYNTAX_FROM_SESSION;
-    if (plan_node_count(call->operands) == 2U + is_hop) {
+    from->kind = kind_of(call);
+    bool is_hop = from->kind == SYNTAX_FROM_HOP;
+    size_t argument_count = is_hop ? 3 : 2;
+    if (plan_node_count(call->operands) == argument_count) {
         from->time_column = bare_name(binder, call->operands);
         from->slide_ms = duration_of(call->operands->next);
         from->size_ms = is_hop ? duration_of(call->operands->next->next) : from->slide_ms;
     }
-    if (from->size_ms <= 0 || from->slide_ms <= 0 || from->size_ms % from->slide_ms != 0 ||
-        from->size_ms / from->slide_ms > SYNTAX_HOP_WINDOWS_MAX)
+    if (!has_valid_durations(from))
         plan_node_refuse(binder, call->range,
                          "Write GROUP BY TUMBLE(time, size), HOP(time, slide, size) or "
                          "SESSION(time, gap), with durations such as INTERVAL '1' MINUTE. The "
@@ -145,6 +184,27 @@ static struct syntax_from *window_of(struct binder *binder, const struct syntax_
     from->range = call->range;
     from->is_changed = true;
     return from;
+}
+
+/* The other terms of GROUP BY are the keys of a session: each key has sessions of its own. */
+static void session_keys_add(struct binder *binder, struct syntax_from *window,
+                             const struct syntax_expr *group, const struct syntax_expr *call)
+{
+    struct syntax_expr **end = &window->arguments;
+    for (const struct syntax_expr *key = group; key; key = key->next)
+        if (key != call) {
+            *end = bare_name(binder, key);
+            end = &(*end)->next;
+        }
+}
+
+/* Puts window_start and window_end in place of the call. */
+static void group_by_bounds(struct binder *binder, struct syntax_expr *call)
+{
+    struct syntax_expr *second = plan_node_name(binder, SLICE_NULL, SLICE_LITERAL("window_end"));
+    plan_node_replace(call, plan_node_name(binder, SLICE_NULL, SLICE_LITERAL("window_start")));
+    second->next = call->next;
+    call->next = second;
 }
 
 bool plan_window_from_group(struct binder *binder, struct syntax_core *core)
@@ -160,12 +220,9 @@ bool plan_window_from_group(struct binder *binder, struct syntax_core *core)
                          "A window in GROUP BY needs one table. Put a join into a subquery.");
     struct syntax_from *window = window_of(binder, call);
     bool is_session = window->kind == SYNTAX_FROM_SESSION;
-    struct syntax_expr **end = &window->arguments;
-    for (const struct syntax_expr *key = core->group; key && is_session; key = key->next)
-        if (key != call) {
-            *end = bare_name(binder, key);
-            end = &(*end)->next;
-        }
+    if (is_session)
+        session_keys_add(binder, window, core->group, call);
+    /* The window takes the place of its table, so qualified names must find the window. */
     window->alias = core->from->alias;
     if (is_session && core->where) {
         window->alias = window->alias.data ? window->alias : core->from->name;
@@ -176,31 +233,38 @@ bool plan_window_from_group(struct binder *binder, struct syntax_core *core)
     }
     core->from = window;
     core->is_changed = true;
-    struct syntax_expr *second = plan_node_name(binder, SLICE_NULL, SLICE_LITERAL("window_end"));
-    plan_node_replace(call, plan_node_name(binder, SLICE_NULL, SLICE_LITERAL("window_start")));
-    second->next = call->next;
-    call->next = second;
+    group_by_bounds(binder, call);
     return true;
 }
 
 /* --- SQL -------------------------------------------------------------------------------------- */
 
-/* In these templates, $n is the input, $t its time column, $a its columns, $s the size, $d the
- * slide, $c the number of slides in a window, $o the offset, $k the keys of a session, $z the zone,
- * $u the units of a millisecond, and $m the time in milliseconds. */
-#define FLOOR(unit) "$t - (($t - $o) % " unit " + " unit ") % " unit
-#define HAS_TIME    " WHERE typeof($t) = 'integer'"
+/* The variables of these templates:
+ *
+ *   $n  the input                   $s  the size, or the gap of a session
+ *   $a  its columns                 $d  the slide
+ *   $t  its time column             $c  the number of slides in a window
+ *   $m  that time in milliseconds   $o  the offset
+ *   $u  the units of a millisecond  $z  the zone
+ *   $k  the keys of a session       $S, $D  the time, rounded down to the size or to the slide
+ *
+ * A row belongs to several windows of HOP or CUMULATE, so it is joined with the numbers _hop. A row
+ * begins or ends a session if its neighbor is further away than the gap. */
+#define HAS_TIME " WHERE typeof($t) = 'integer'"
 #define HOPS                                                                                       \
     "(WITH RECURSIVE _hops(_hop) AS (SELECT 0 UNION ALL SELECT _hop + 1 FROM _hops WHERE _hop + "  \
-    "1 < $c) SELECT "
+    "1 < $c) "
+/* SQLite's remainder has the sign of its left operand, and a time can be negative. */
+#define FLOOR(unit) "$t - (($t - $o) % " unit " + " unit ") % " unit
 static const char *const templates[] = {
-    [SYNTAX_FROM_TUMBLE] = "(SELECT " FLOOR("$s") " AS window_start, " FLOOR(
-        "$s") " + $s AS window_end, $a FROM $n" HAS_TIME ")",
-    [SYNTAX_FROM_HOP] = HOPS FLOOR("$d") " - _hop * $d AS window_start, " FLOOR(
-        "$d") " - _hop * $d + $s AS window_end, $a FROM $n CROSS JOIN _hops" HAS_TIME ")",
-    [SYNTAX_FROM_CUMULATE] = HOPS FLOOR("$s") " AS window_start, " FLOOR(
-        "$s") " + (_hop + 1) * $d AS window_end, $a FROM $n CROSS JOIN _hops" HAS_TIME
-              " AND $t < " FLOOR("$s") " + (_hop + 1) * $d)",
+    [SYNTAX_FROM_TUMBLE] =
+        "(SELECT $S AS window_start, $S + $s AS window_end, $a FROM $n" HAS_TIME ")",
+    [SYNTAX_FROM_HOP] =
+        HOPS "SELECT $D - _hop * $d AS window_start, $D - _hop * $d + $s AS window_end, "
+             "$a FROM $n CROSS JOIN _hops" HAS_TIME ")",
+    [SYNTAX_FROM_CUMULATE] =
+        HOPS "SELECT $S AS window_start, $S + (_hop + 1) * $d AS window_end, "
+             "$a FROM $n CROSS JOIN _hops" HAS_TIME " AND $t < $S + (_hop + 1) * $d)",
     [SYNTAX_FROM_SESSION] =
         "(SELECT max(iif(_before IS NULL OR $t - _before > $s, $t, NULL)) OVER ($k ORDER BY $t) AS "
         "window_start, min(iif(_after IS NULL OR _after - $t > $s, $t, NULL)) OVER ($k ORDER BY $t "
@@ -223,42 +287,78 @@ static void write_columns(const struct syntax_from *from, struct text *out)
         }
 }
 
-static void write_variable(const struct syntax_printer *printer, const struct syntax_from *from,
-                           char letter)
+static void write_keys(const struct syntax_from *from, struct text *out)
 {
-    struct text *out = printer->out;
-    int64_t units = from->columns.list[PLAN_BOUND_START].type.precision == 6 ? 1000 : 1;
-    const int64_t numbers[] = {from->size_ms * units, from->slide_ms * units,
-                               from->size_ms / from->slide_ms, from->offset_ms * units, units};
-    static const char number_letters[] = "sdcou";
-    const char *number = strchr(number_letters, letter);
-    if (number) {
-        text_add_format(out, "%" PRId64, numbers[number - number_letters]);
-    } else if (letter == 'n') {
-        syntax_tree_print_from(printer, from->left);
-    } else if (letter == 'a') {
-        write_columns(from, out);
-    } else if (letter == 'z') {
-        syntax_tree_print_quoted(out, from->zone, '\'');
-    } else if (letter == 'k') {
-        for (const struct syntax_expr *key = from->arguments; key; key = key->next) {
-            text_add_text(out, key == from->arguments ? "PARTITION BY " : ", ");
-            syntax_tree_print_quoted(out, key->names[0], '"');
-        }
-    } else {
-        text_add_text(out, letter == 'm' && units > 1 ? "epoch_ms(" : "(");
-        syntax_tree_print_quoted(out, from->time_column->names[0], '"');
-        text_add_text(out, ")");
+    for (const struct syntax_expr *key = from->arguments; key; key = key->next) {
+        text_add_text(out, key == from->arguments ? "PARTITION BY " : ", ");
+        syntax_tree_print_quoted(out, key->names[0], '"');
     }
 }
 
-static void write_window(const struct syntax_printer *printer, const struct syntax_from *from)
+static void write_time(const struct syntax_from *from, const char *function, struct text *out)
 {
-    for (const char *at = from->zone.data ? zoned : templates[from->kind]; *at; at++)
-        if (*at == '$')
-            write_variable(printer, from, *++at);
-        else
-            text_add(printer->out, slice_make(at, 1));
+    text_add_format(out, "%s(", function);
+    syntax_tree_print_quoted(out, from->time_column->names[0], '"');
+    text_add_text(out, ")");
+}
+
+/* The bounds have the unit of the time column, which is microseconds for TIMESTAMP(6). */
+static int64_t number_of(const struct syntax_from *from, char letter)
+{
+    int64_t units = from->columns.list[PLAN_BOUND_START].type.precision == 6 ? 1000 : 1;
+    switch (letter) {
+    case 's':
+        return from->size_ms * units;
+    case 'd':
+        return from->slide_ms * units;
+    case 'o':
+        return from->offset_ms * units;
+    case 'c':
+        return from->size_ms / from->slide_ms;
+    default:
+        CHECK(letter == 'u');
+        return units;
+    }
+}
+
+static void write_template(const struct syntax_printer *printer, const struct syntax_from *from,
+                           const char *pattern)
+{
+    struct text *out = printer->out;
+    for (const char *at = pattern; *at; at++) {
+        if (*at != '$') {
+            text_add(out, slice_make(at, 1));
+            continue;
+        }
+        switch (*++at) {
+        case 'n':
+            syntax_tree_print_from(printer, from->left);
+            break;
+        case 'a':
+            write_columns(from, out);
+            break;
+        case 't':
+            write_time(from, "", out);
+            break;
+        case 'm':
+            write_time(from, number_of(from, 'u') > 1 ? "epoch_ms" : "", out);
+            break;
+        case 'k':
+            write_keys(from, out);
+            break;
+        case 'z':
+            syntax_tree_print_quoted(out, from->zone, '\'');
+            break;
+        case 'S':
+            write_template(printer, from, FLOOR("$s"));
+            break;
+        case 'D':
+            write_template(printer, from, FLOOR("$d"));
+            break;
+        default:
+            text_add_format(out, "%" PRId64, number_of(from, *at));
+        }
+    }
 }
 
 /* Only the arguments of a table function can refer to earlier items in SQLite, so the rows of a
@@ -299,7 +399,8 @@ void plan_window_write(struct binder *binder)
         if (use->from->kind == SYNTAX_FROM_QUERY)
             write_lateral(&printer, use->from);
         else
-            write_window(&printer, use->from);
+            write_template(&printer, use->from,
+                           use->from->zone.data ? zoned : templates[use->from->kind]);
         plan_node_charge(binder, binder->scratch.size);
         use->from->sql = plan_node_take_text(binder);
     }
