@@ -1035,6 +1035,8 @@ paths:
         - {name: js-enabled-only, in: query, schema: *boolean, description: Like js-server-only.}
         - {name: caught-up, in: query, schema: *boolean,
            description: Also requires that a node of a cluster has caught up after a restart.}
+        - {name: allow-full-disk, in: query, schema: *boolean,
+           description: 'Reports a full disk as a warning, because the node still serves readers.'}
         - {name: leaf-remotes-connected, in: query, schema: *boolean,
            description: Also requires a link to every leaf remote.}
         - {name: details, in: query, schema: *boolean, description: Reports `errors` as a list.}

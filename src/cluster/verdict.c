@@ -91,7 +91,7 @@ static bool is_controller_behind(const struct cluster_voters *voters, int32_t no
     return voters->count == 0;
 }
 
-const char *cluster_verdict_lag(const struct cluster *cluster)
+const char *cluster_verdict_lag(const struct cluster *cluster, bool is_disk_full)
 {
     const struct cluster_image *image = cluster_state_image(cluster);
     const struct kafka_partition_record *partition;
@@ -108,7 +108,8 @@ const char *cluster_verdict_lag(const struct cluster *cluster)
     cluster_image_walk_begin(image, &walk);
     while ((partition = cluster_image_walk_next(&walk)))
         if (partition->leader >= 0 && !has_id(partition->isr, partition->isr_count, node_id) &&
-            has_id(partition->replicas, partition->replicas_count, node_id))
+            has_id(partition->replicas, partition->replicas_count, node_id) &&
+            (!is_disk_full || partition->isr_count > 1))
             why = "a replica on this node is not in sync";
     return why;
 }

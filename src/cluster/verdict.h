@@ -33,5 +33,6 @@ bool cluster_verdict_is_unfenced(const struct cluster *cluster);
 /* Returns why the node cannot take part in a cluster whose controllers Leat runs, or NULL. */
 const char *cluster_verdict_health(const struct cluster *cluster);
 /* Returns what the node lacks before the next one may be restarted, or NULL. A partition without a
- * leader does not count, because its replica cannot catch up. */
-const char *cluster_verdict_lag(const struct cluster *cluster);
+ * leader does not count, because its replica cannot catch up. Neither can one on a full disk, which
+ * counts only while two others are in sync: they serve the clients, and must both keep running. */
+const char *cluster_verdict_lag(const struct cluster *cluster, bool is_disk_full);

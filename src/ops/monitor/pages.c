@@ -348,8 +348,10 @@ static void connz(void *arg, struct slice query, struct admin_call *call)
                                    "also stop and reason); state must be open, closed or any\n"));
 }
 
+#define FULL_DISK_REASON "the disk is full, so writes are refused"
+
 /* The one reason why it is not well; NULL: it is. */
-static const char *complaint(const struct monitor_pages *pages)
+static const char *complaint(const struct monitor_pages *pages, bool allows_full_disk)
 {
     struct core *core = reactor_core(pages->options.reactor, 0);
     if (*pages->options.draining)
@@ -359,8 +361,8 @@ static const char *complaint(const struct monitor_pages *pages)
         return halt;
     if (*pages->options.starting)
         return "the server is starting: creating the topics of the configuration";
-    if (store_lacks_space(pages->options.store))
-        return "the disk is full, so writes are refused";
+    if (!allows_full_disk && store_lacks_space(pages->options.store))
+        return FULL_DISK_REASON;
     if (store_stalled_s(pages->options.store) > 0)
         return "the disk does not respond, so writes wait";
     const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
@@ -411,6 +413,8 @@ static void add_warning(const struct monitor_pages *pages, struct json_writer *w
     size_t wanted_size = budget_wanted_size(budget);
     if (wanted_size > 0)
         text_add_format(&damages.words, ": set 'memory' to %zu MiB", wanted_size >> 20);
+    if (store_lacks_space(pages->options.store))
+        text_add_format(&damages.words, "%s" FULL_DISK_REASON, damages.words.size > 0 ? "; " : "");
     bucket_report_warning(pages->options.bucket, &damages.words);
     json_string_nonempty(w, "warning", text_slice(&damages.words));
     w->out->failed |= damages.words.failed;
@@ -518,14 +522,15 @@ static void healthz(void *arg, struct slice query, struct admin_call *call)
     };
     struct slice *values[] = {&options.account, &options.stream, &options.consumer};
     uint8_t memory[COUNT_OF(health_names)][ADMIN_HTTP_HEAD_SIZE_MAX];
-    struct core *core = reactor_core(((struct monitor_pages *)arg)->options.reactor, 0);
-    const char *words = complaint(arg);
+    const struct monitor_pages *pages = arg;
+    struct core *core = reactor_core(pages->options.reactor, 0);
+    const char *words = complaint(pages, read_flag(query, "allow-full-disk"));
     if (!words && !options.is_server_only && broker_authorizer_is_enabled(core) &&
         broker_staleness_is_stale(core))
         words = BROKER_STALENESS_REASON;
-    const struct cluster *cluster = ((struct monitor_pages *)arg)->options.cluster;
+    const struct cluster *cluster = pages->options.cluster;
     if (!words && cluster && read_flag(query, "caught-up"))
-        words = cluster_verdict_lag(cluster);
+        words = cluster_verdict_lag(cluster, store_lacks_space(pages->options.store));
     if (words) {
         answer_health(arg, 503, words, call);
         return;
