@@ -3,6 +3,8 @@
 import os
 import pathlib
 import re
+import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -30,6 +32,10 @@ def values(*starts):
     for start in ("# values.yaml", *starts):
         merged |= yaml.safe_load(declared.block("kubernetes.md", start))
     return merged
+
+
+def release_of(change, **options):
+    return declared.Release(declared.render(values() | change, **options), {})
 
 
 class Case(features.Case):
@@ -77,8 +83,7 @@ class FilesTest(Case):
     def test_chart(self):
         folder = self.folder()
         for each in (values(), values("# Logins", "# TLS", "# Load balancers", "# Settings"),
-                     values("# Node ports", "# Bucket") | {"replicas": 5,
-                                                           "serviceAccountName": "leat"},
+                     values("# Node ports", "# Bucket", "# Zones") | {"serviceAccountName": "leat"},
                      values() | {"auth": {"enabled": False}, "disruptionBudget": False}):
             (folder / "values.yaml").write_text(yaml.safe_dump(each))
             run("helm", "lint", "--strict", declared.CHART, "--values", folder / "values.yaml")
@@ -140,10 +145,84 @@ class FilesTest(Case):
             return declared.Release(declared.render(values() | change), {}).set["spec"]["template"]
         self.assertEqual(template(), template(replicas=5))
         self.assertNotEqual(template(), template(kafkaConfig="num.partitions: 3"))
+        self.assertEqual(template(), template(storage={"size": "100Gi"}))
         three, four, other = (template(replicas=len(names), external={
             "enabled": True, "hosts": list(names)}) for names in ("abc", "abcd", "abx"))
         self.assertEqual(three, four)
         self.assertNotEqual(three, other)
+
+    def test_a_pod_keeps_its_logins_when_the_config_map_changes(self):
+        """Runs one pod, in which the probes also tell a stopped process from a waiting one."""
+        def release(*users):
+            return declared.Release(declared.render(values() | {"auth": {
+                "users": list(users), "existingSecret": "own"}}),
+                {"own": {name: f'{name}: $a, "b"]' for name in (*users, "route")}})
+        old = release("admin", "a.b-c")
+        pod = old.containers()[0]
+        pod.files = release("a.b-c", "new", "admin").files()
+        self.hosts = (host,) = hosts.start(self, [pod], JAVA)
+
+        def status(path, *options):
+            return run("sh", "-c", 'curl -s -o /dev/null -w "%{http_code}" "$@"; true', "-",
+                       *options, f"http://{host.address}:8222{path}")
+        alive = old.container["livenessProbe"]["httpGet"]["path"]
+        self.until(lambda: status(alive) == "200")
+        for user in ("admin", "a.b-c"):
+            for owner in ("admin", "a.b-c"):
+                self.assertEqual(status("/api/v1/console", "--user", f'{user}:{owner}: $a, "b"]'),
+                                 "200" if user == owner else "401")
+        host.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, host.process.pid, os.WSTOPPED | os.WNOWAIT)
+        self.assertEqual(status(alive, "--max-time", "1"), "000")
+
+    def test_the_memory_request_follows_the_setting(self):
+        for memory, resources, wanted in (
+                ("512mib", {}, "927Mi"), ("4gib", {}, "5407Mi"), ("4GB", None, "5407Mi"),
+                ("1G", {}, "1480Mi"), ("1073741824", {"limits": {"memory": "8Gi"}}, "1567Mi"),
+                ("4gib", {"limits": {"memory": "4.5Gi"}}, "4.5Gi"),
+                ("4gib", {"limits": {"memory": 5000000000}}, 5000000000),
+                ("4gib", {"requests": {"memory": "2Gi"}}, "2Gi")):
+            with self.subTest(memory=memory, resources=resources):
+                container = release_of({"memory": memory, "resources": resources}).container
+                self.assertEqual(container["resources"]["requests"]["memory"], wanted)
+
+    def test_pods_are_spread(self):
+        required = "requiredDuringSchedulingIgnoredDuringExecution"
+        machine, zone = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
+
+        def apart(change, **options):
+            rules = release_of(change, **options).pod["affinity"]["podAntiAffinity"]
+            (preferred,) = rules["preferredDuringSchedulingIgnoredDuringExecution"]
+            self.assertEqual(preferred["podAffinityTerm"]["topologyKey"], zone)
+            return [rule["topologyKey"] for rule in rules.get(required, [])]
+        self.assertEqual(apart({}), [machine])
+        self.assertEqual(apart({"zones": None, "affinity": None}), [machine])  # --reuse-values
+        self.assertEqual(apart({"spread": "ScheduleAnyway"}), [])
+        self.assertEqual(apart({"affinity": {"podAntiAffinity": {required: [
+            {"topologyKey": "room"}]}}}), [machine, "room"])
+
+        # Without a Kubernetes to look the installed pods up in, a value stands for them.
+        chart = shutil.copytree(declared.CHART, self.folder() / "leat")
+        rules = chart / "templates/_scheduling.tpl"
+        rules.write_text(rules.read_text().replace('lookup "v1" "Pod" $.Release.Namespace',
+                                                   "get $.Values.global"))
+        for machines, wanted in ("abc", [machine]), ("aba", []):
+            pods = {f"leat-{index}": {"spec": {"nodeName": name}}
+                    for index, name in enumerate(machines)}
+            self.assertEqual(apart({"global": pods}, chart=chart), wanted)
+
+    def test_zones_are_racks(self):
+        release = release_of(values("# Zones"))
+        self.assertEqual([(rule["topologyKey"], rule["whenUnsatisfiable"], rule["minDomains"])
+                          for rule in release.pod["topologySpreadConstraints"][1:]],
+                         [("topology.kubernetes.io/zone", "DoNotSchedule", 3)])
+        pod = release.containers()[4]
+        pod.command.append("--check")
+        (host,) = hosts.start(self, [pod], JAVA)
+        self.assertEqual(host.process.wait(), 0, host.log())
+        self.assertRegex(host.log(), r"broker\.rack\W+zone-1")
+        with self.assertRaisesRegex(AssertionError, "needs Kubernetes 1.35"):
+            declared.render(values("# Zones"), "--kube-version", "1.34.0")
 
     def test_chart_has_the_version_of_leat(self):
         chart = yaml.safe_load((declared.CHART / "Chart.yaml").read_text())

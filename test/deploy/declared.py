@@ -33,8 +33,8 @@ def compose(text):
     return containers
 
 
-def render(values, *options):
-    return run("helm", "template", "leat", CHART, "--namespace", "shop", "--values", "-", *options,
+def render(values, *options, chart=CHART):
+    return run("helm", "template", "leat", chart, "--namespace", "shop", "--values", "-", *options,
                input=yaml.safe_dump(values))
 
 
@@ -80,6 +80,8 @@ class Release:
             source = each.get("valueFrom", {})
             if secret := source.get("secretKeyRef"):
                 variables[each["name"]] = self.data["Secret", secret["name"]][secret["key"]]
+            elif "labels['topology.kubernetes.io/zone']" in str(source):
+                variables[each["name"]] = f"zone-{int(name[-1]) % 3}"
             elif source:
                 assert source == {"fieldRef": {"fieldPath": "metadata.name"}}, source
                 variables[each["name"]] = name

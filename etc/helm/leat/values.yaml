@@ -10,15 +10,18 @@ image:
 # The number of nodes, at least 3. Empty a node before you lower it.
 replicas: 3
 
+# Kubernetes refuses a plain upgrade that changes these; docs/kubernetes.md shows how to enlarge volumes.
 storage:
   size: 20Gi
   className: ""
 
-# leatd's settings of these names. The container also needs 300 MB for the controller.
+# leatd's settings of these names.
 cores: 2
 memory: 512mib
+# Without requests.memory, a pod requests 1.25 times `memory` and 300 MB for the controller,
+# but not more than limits.memory.
 resources:
-  requests: {cpu: "1", memory: 1Gi}
+  requests: {cpu: "1"}
 
 auth:
   # Requires a login on every port for clients.
@@ -96,8 +99,20 @@ serviceAccountName: ""
 # The user and group of the pods and their volumes. With null, the platform chooses, as OpenShift does.
 userId: 65532
 
-# DoNotSchedule keeps the pods on different machines. Use ScheduleAnyway to try the chart on one.
+# DoNotSchedule gives each pod a machine of its own, unless installed pods already share one.
+# Use ScheduleAnyway to try the chart on fewer machines.
 spread: DoNotSchedule
+
+zones:
+  # ScheduleAnyway prefers different zones. DoNotSchedule requires an even spread over three or more.
+  spread: ScheduleAnyway
+  # Makes a pod's zone its rack, so that the replicas of a partition are in different zones.
+  # Needs Kubernetes 1.35.
+  racks: false
+
+# A pod's affinity, which is added to the rules of `spread` and `zones`.
+affinity: {}
+
 clusterDomain: cluster.local
 podAnnotations: {}
 nodeSelector: {}

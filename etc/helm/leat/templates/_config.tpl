@@ -25,12 +25,8 @@ authorization {
   {{- if $values.auth.storedUsers }}
   stored_users: true
   {{- end }}
-  users: [
-    {{- range $number, $user := $values.auth.users }}
-    {{- if eq $user "route" }}{{ fail "auth.users cannot contain route, which names the password between the nodes" }}{{ end }}
-    { user: "{{ $user }}", password: $PASSWORD_{{ $number }} }
-    {{- end }}
-  ]
+  {{- if has "route" $values.auth.users }}{{ fail "auth.users cannot contain route, which names the password between the nodes" }}{{ end }}
+  users: $LOGINS
 }
 {{- end }}
 jetstream { store_dir: "/var/lib/leat/data" }
@@ -92,6 +88,12 @@ kafka {
   {{- end }}
   {{- if and $values.auth.schemaSubjects (not (and $values.auth.enabled $values.auth.acls)) }}
   {{- fail "auth.schemaSubjects needs auth.enabled and auth.acls" }}
+  {{- end }}
+  {{- if ($values.zones).racks }}
+  {{- if semverCompare "<1.35.0-0" $root.Capabilities.KubeVersion.Version }}
+  {{- fail "zones.racks needs Kubernetes 1.35, which labels each pod with its zone" }}
+  {{- end }}
+  broker.rack: $POD_RACK
   {{- end }}
   {{- /* helm upgrade --reuse-values leaves the value unset. A later line of kafkaConfig wins. */}}
   {{- if ne (toString $values.auditLog) "false" }}

@@ -45,12 +45,21 @@ spec:
       imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
+      affinity: {{ include "leat.affinity" . }}
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: {{ .Values.spread }}
           labelSelector:
             matchLabels: {{- include "leat.selector" . | nindent 14 }}
+        {{- if eq (toString (.Values.zones).spread) "DoNotSchedule" }}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          minDomains: 3
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {{- include "leat.selector" . | nindent 14 }}
+        {{- end }}
       containers:
         - name: leat
           image: "{{ required "image.repository must name your copy of the image leat:cluster" .Values.image.repository }}:{{ .Values.image.tag }}"
@@ -59,15 +68,22 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            # leatd parses the value of a variable, so each password is passed on in quotes.
+            # leatd parses the value of a variable, so each text is passed on in quotes.
+            - name: POD_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            - {name: POD_RACK, value: "'$(POD_ZONE)'"}
             - name: ROUTE_SECRET
               valueFrom: {secretKeyRef: {name: {{ include "leat.secret" . | quote }}, key: route}}
             - {name: ROUTE_PASSWORD, value: "'$(ROUTE_SECRET)'"}
+            {{- $logins := list }}
             {{- range $number, $user := ternary .Values.auth.users list .Values.auth.enabled }}
             - name: SECRET_{{ $number }}
               valueFrom: {secretKeyRef: {name: {{ include "leat.secret" $ | quote }}, key: {{ quote $user }}}}
             - {name: PASSWORD_{{ $number }}, value: "'$(SECRET_{{ $number }})'"}
+            {{- $logins = append $logins (printf "{user: %q, password: $PASSWORD_%d}" $user $number) }}
             {{- end }}
+            # The names stay with their passwords in the pod, because the ConfigMap changes before it.
+            - {name: LOGINS, value: {{ join ", " $logins | printf "[%s]" | quote }}}
             {{- with $secret := .Values.bucket.secretName }}
             {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
             - name: {{ . }}
@@ -89,20 +105,22 @@ spec:
           # This holds an upgrade back until the pod's replicas are in sync, which can take hours
           # for an empty volume. The other probes ignore the majority, which no restart restores.
           startupProbe:
-            httpGet: {path: "/healthz?js-server-only=true&caught-up=true", port: console, scheme: {{ $scheme }}}
+            httpGet: {path: "/healthz?js-server-only=true&caught-up=true&allow-full-disk=true", port: console, scheme: {{ $scheme }}}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 17280
+          # A node with a full disk still serves readers, and lets records be deleted.
           readinessProbe:
-            httpGet: {path: "/healthz?js-server-only=true", port: console, scheme: {{ $scheme }}}
+            httpGet: {path: "/healthz?js-server-only=true&allow-full-disk=true", port: console, scheme: {{ $scheme }}}
             periodSeconds: 5
             timeoutSeconds: 5
-          # A node with a full disk is unhealthy, but must run so that records can be deleted.
+          # This page fails only if leatd does not respond. The kernel would accept a connection even then.
           livenessProbe:
-            tcpSocket: {port: console}
+            httpGet: {path: /, port: console, scheme: {{ $scheme }}}
             periodSeconds: 20
             timeoutSeconds: 10
-          resources: {{ toJson .Values.resources }}
+            failureThreshold: 6
+          resources: {{ include "leat.resources" . }}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
