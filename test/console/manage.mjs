@@ -341,10 +341,68 @@ async function users() {
 async function masks() {
   await go('#/users')
   await logIn('admin', 'pä:ss')
-  await row(/^support ana pay\* card shows its last 4 characters "a=b" is replaced by “x” all/)
+  await row(/^support ana .* pay\* card shows its last 4 characters "a=b" is replaced by “x”/)
     .waitFor()
+  await button('Edit mask support…').click()
+  await look('mask')
+  await fill({ Rules: 'card=shred' })
+  await press('Save')
+  await dialog.getByRole('alert').waitFor()
+  await fill({ Rules: 'card=last:2\n\nname=const:a, b\n' })
+  await press('Save')
+  await row(/^support ana .* card shows its last 2 characters name is replaced by “a, b” all/)
+    .waitFor()
+  for (const Name of ['audit', 'temp'])
+    await act('New mask…', { Name, Topic: 'orders', Rules: 'buyer=null' }, 'Create')
+  for (const User of ['bob', 'eve']) await act('Add user to mask audit…', { User }, 'Add')
+  await row(/^bob may describe orders/).waitFor()
+  await act('Remove eve from mask audit…', {}, 'Remove')
+  await act('Delete mask temp…', { Type: 'temp' }, 'Delete temp')
+  await see('2 masks')
   await look('masks')
-  forgive(401)
+  forgive(400, 401)
+}
+
+async function logins() {
+  await go('#/users')
+  await row(/^admin password for NATS is/).waitFor()
+  await row(/^kate password for Kafka and NATS is/).waitFor()
+}
+
+/** The topic wide has one record with 14 fields. */
+async function fields() {
+  await go('#/topics/wide')
+  for (const width of [1280, 2600, 1000]) {
+    await page.setViewportSize({ width, height: 800 })
+    await page.waitForFunction(() => {
+      const line = globalThis.document.querySelector('.fields')
+      const bottom = line?.getBoundingClientRect().bottom
+      const shown = [...(line?.children ?? [])]
+        .filter((field) => field.getBoundingClientRect().top < bottom - 1).length
+      const rest = line?.nextElementSibling
+      return rest?.textContent === `+${14 - shown}` && rest.title.startsWith(`field${shown} `)
+    })
+  }
+  await page.setViewportSize({ width: 1280, height: 800 })
+  await look('fields')
+}
+
+async function tables() {
+  await post('subjects/wide-key/versions', JSON.stringify({ schema: '"string"' }))
+  await go('#/sql')
+  const tables = page.getByRole('complementary', { name: 'Tables' })
+  await tables.locator('summary', { hasText: '_schemas' }).waitFor()
+  const names = await tables.locator('summary').allInnerTexts()
+  assert.deepEqual(names.slice(0, 2), ['wide', '_schemas'])
+  assert.deepEqual(await tables.locator('[open] > summary').allInnerTexts(), ['wide'])
+}
+
+/** Node 1 leads all 12 partitions of orders, of which it is the preferred leader of 4. */
+async function leaders() {
+  await go('#/cluster')
+  await see('The cluster is healthy')
+  await see(/^Node n1 leads 1\d of 1\d partitions\. .* leat cluster elect preferred\.$/)
+  await look('leaders')
 }
 
 async function bucket() {
@@ -434,4 +492,4 @@ async function outage() {
 }
 
 await run([login, groups, search, topics, streams, subscribe, schemas, encode, queries, rates,
-  drops, users], [cluster, outage, masks, bucket, devices, audit])
+  drops, users], [cluster, outage, masks, logins, fields, tables, leaders, bucket, devices, audit])

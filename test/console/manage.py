@@ -111,19 +111,35 @@ class Manage(unittest.TestCase):
                          (365 * 86400 * 10**9, 2**30, ["kept.>", "more.*"]))
 
     def test_masks(self):
+        """Also checks the users' logins, the fields of a wide record and the list of tables."""
         http, nats, kafka = (leatd.free_port() for _ in range(3))
-        server = leatd.Server(listens=False,
-                              config=CONFIG.format(nats=nats, http=http, kafka=kafka))
+        config = CONFIG.format(nats=nats, http=http, kafka=kafka)
+        server = leatd.Server(listens=False, config=config.replace(
+            "users: [", "users: [ { user: kate, password: k },"))
         self.addCleanup(server.close)
         server.start()
         login = {"Authorization": "Basic " + base64.b64encode("admin:pä:ss".encode()).decode(),
                  "Content-Type": "application/json"}
-        definition = {"prefix": "pay", "rules": ["card=last:4", '"a=b"=const:x'], "others": "null"}
-        for path, body in ("create", {"definition": definition}), ("allow", {"user": "ana"}):
-            urllib.request.urlopen(urllib.request.Request(
-                f"http://127.0.0.1:{http}/api/v1/masks/{path}",
-                json.dumps(body | {"name": "support"}).encode(), login), timeout=60).close()
-        self.run_tasks(http, LEAT_TASKS="masks")
+
+        def post(path, body):
+            with urllib.request.urlopen(urllib.request.Request(
+                    f"http://127.0.0.1:{http}/api/v1/{path}", json.dumps(body).encode(), login),
+                    timeout=60) as response:
+                return json.load(response)
+        definition = {"prefix": "pay", "rules": ["card=last:4", '"a=b"=const:x'], "others": "null",
+                      "unparsable": "stop"}
+        post("masks/create", {"name": "support", "definition": definition})
+        post("masks/allow", {"name": "support", "user": "ana"})
+        with api.Client(kafka) as kate:
+            kate.login("kate", "k")
+            self.assertEqual(kate.create_topic("wide", 1)[0], 0)
+        post("publish?topic=wide", {f"field{number}": "some text" for number in range(14)})
+        self.run_tasks(http, LEAT_TASKS="masks,logins,fields,tables")
+        found = {mask["name"]: mask["definition"] for mask in post("masks", {})["masks"]}
+        self.assertEqual(found, {
+            "support": definition | {"rules": ["card=last:2", "name=const:a, b"], "users": ["ana"]},
+            "audit": {"topic": "orders", "rules": ["buyer=null"], "others": "keep",
+                      "unparsable": "omit", "users": ["bob"]}})
 
     def test_audit_log(self):
         http, nats, kafka = (leatd.free_port() for _ in range(3))
@@ -181,6 +197,13 @@ class Manage(unittest.TestCase):
         self.run_tasks(node.http_port, LEAT_TASKS="cluster", LEAT_PARTITION=f"{mock.topic}/0")
         self.assertEqual([topic["partitions"][0]["replicas"] for topic in mock.reassignments],
                          [None, [1, 7]])
+
+    def test_uneven_leaders(self):
+        cluster = trio.start(self, jetstream=False, settings="offsets.topic.num.partitions=1")
+        cluster.create_topic("orders", [[1, 2, 3], [2, 3, 1], [3, 1, 2]] * 4)
+        for index in range(12):
+            cluster.lead(1, "orders", index)
+        self.run_tasks(cluster[2].http_port, LEAT_TASKS="leaders")
 
     def test_outage(self):
         cluster = trio.start(self, jetstream=False,

@@ -31,6 +31,7 @@ async function healthy() {
   await has('n2', 'shop-oslo')
   await has('n3', 'shop-lima')
   assert.equal(await page.locator('tbody a').first().innerText(), 'orders/0')
+  assert.ok(await page.getByText('To spread the load').isHidden())
   await look('cluster-healthy')
   await page.route('**/clusterz', (route) => route.fulfill({ status: 503 }))
   await see('Last known state')

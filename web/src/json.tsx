@@ -1,8 +1,10 @@
 // Renders a JSON value as a tree, or as one line of a table.
 // SPDX-License-Identifier: Apache-2.0
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { Value } from './api'
 import { parse, stringify } from './exact'
 import { timeText } from './times'
+import { visible } from './visible'
 import { plural, textOf } from './words'
 
 export type Json = null | boolean | number | bigint | string | Json[] | { [name: string]: Json }
@@ -31,6 +33,36 @@ export const brief = (value: Json | undefined, type?: Json) =>
       ? ''
       : (timeText(value, type) ?? String(value))
 
+const FIELDS_MAX = 12
+const shortened = (text: string, max = 5000) => (text.length > max ? `${text.slice(0, max)}…` : text)
+
+/** Shows the fields that fit on one line, and the number of the others. */
+function Line({ fields }: { fields: [name: string, text: string][] }) {
+  const line = useRef<HTMLDivElement>(null)
+  const [fitting, setFitting] = useState(FIELDS_MAX)
+  useLayoutEffect(() => {
+    const observer = new ResizeObserver(([{ target }]) => {
+      const tops = [...target.children].map((field) => (field as HTMLElement).offsetTop)
+      setFitting(tops.filter((top) => top === tops[0]).length)
+    })
+    observer.observe(line.current!)
+    return () => observer.disconnect()
+  }, [fields.slice(0, FIELDS_MAX).join()])
+  const rest = fields.slice(fitting).map((field) => field.join(' '))
+  return (
+    <div class="fields-line">
+      <div class="fields" ref={line}>
+        {fields.slice(0, FIELDS_MAX).map(([name, text]) => (
+          <span key={name}>
+            <i>{name}</i> {text}{' '}
+          </span>
+        ))}
+      </div>
+      {rest.length > 0 && <b title={visible(shortened(rest.join('\n'), 1000))}>+{rest.length}</b>}
+    </div>
+  )
+}
+
 type FieldsProps = { value: Value; timeTypes?: Value; without: string[] }
 
 export function Fields({ value, timeTypes = null, without }: FieldsProps) {
@@ -39,20 +71,15 @@ export function Fields({ value, timeTypes = null, without }: FieldsProps) {
   if (!isTree(json) || Array.isArray(json))
     return (
       <div class="fields">
-        <span>{timeText(json, types) ?? textOf(value).slice(0, 400)}</span>
+        <span>{timeText(json, types) ?? shortened(textOf(value), 400)}</span>
       </div>
     )
   return (
-    <div class="fields">
-      {Object.entries(json)
+    <Line
+      fields={Object.entries(json)
         .filter(([name]) => !without.includes(name))
-        .slice(0, 12)
-        .map(([name, field]) => (
-          <span key={name}>
-            <i>{name}</i> {brief(field, member(types, name)).slice(0, 100)}{' '}
-          </span>
-        ))}
-    </div>
+        .map(([name, field]) => [name, shortened(brief(field, member(types, name)), 100)])}
+    />
   )
 }
 
@@ -65,8 +92,6 @@ type TreeProps = {
   pins?: string[]
   onPin?: (name: string) => void
 }
-
-const shortened = (text: string) => (text.length > 5000 ? `${text.slice(0, 5000)}…` : text)
 
 const Leaf = ({ value, type }: { value: Json; type?: Json }) =>
   typeof value === 'string' ? (

@@ -93,6 +93,9 @@ export function compareNames(a: string, b: string): number {
   return x < y ? -1 : x > y ? 1 : 0
 }
 
+/** A topic such as _schemas serves a program, so it follows the topics with the user's data. */
+export const isAuxiliary = (topic: string) => topic.startsWith('_')
+
 export const isNumber = (value: unknown): value is number | bigint =>
   typeof value === 'number' || typeof value === 'bigint'
 

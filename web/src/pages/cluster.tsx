@@ -13,7 +13,7 @@ import { Failed, Find, say, Waiting } from '../parts'
 import { link, place } from '../route'
 import { type Column, PageHead, Section, Table } from '../table'
 import { type Node, topology } from '../topology'
-import { compareNames, count, known, plural, size } from '../words'
+import { compareNames, count, isAuxiliary, known, plural, size } from '../words'
 import { ClusterMap } from './map'
 import { Repair } from './repair'
 
@@ -47,7 +47,6 @@ const nameOf = ({ topic, partition }: Move | Partition) => `${topic}/${partition
 const severity = ({ leader, replicas, isr }: Partition) =>
   leader < 0 ? 2 : Number(isr.length < replicas.length)
 
-const isInternal = ({ topic }: Partition) => topic.startsWith('__')
 const named = (nodes: number[]) => nodes.map(nodeName).join(', ')
 
 const renew = () => void Promise.all([replicaSets.now(), moves.now()])
@@ -152,7 +151,7 @@ function Replicas({ nodes, partitions }: { nodes: number[]; partitions: Partitio
     .sort(
       (a, b) =>
         Number(b.leader < 0) - Number(a.leader < 0) ||
-        Number(isInternal(a)) - Number(isInternal(b)) ||
+        Number(isAuxiliary(a.topic)) - Number(isAuxiliary(b.topic)) ||
         severity(b) - severity(a) ||
         compareNames(a.topic, b.topic) ||
         a.partition - b.partition,
@@ -198,6 +197,35 @@ const listed = (names: string[], noun: string) =>
     ? plural(names.length, noun)
     : names.join(', ').replace(/, (?=[^,]*$)/, ' and ')
 
+/** A node's leaders are uneven above this multiple of its share, and this many partitions more. */
+const UNEVEN_FACTOR = 1.5
+const UNEVEN_MIN = 2
+
+/** Names the node that leads far more than its share of the partitions that it could lead. */
+function UnevenLeaders({ nodes, partitions }: { nodes: Node[]; partitions: Partition[] }) {
+  const [worst] = nodes
+    .map(({ id }) => ({
+      id,
+      led: partitions.filter(({ leader }) => leader === id),
+      share: partitions.reduce((sum, { isr }) => sum + (isr.includes(id) ? 1 / isr.length : 0), 0),
+    }))
+    .filter(({ led, share }) => led.length > Math.max(share * UNEVEN_FACTOR, share + UNEVEN_MIN))
+    .sort((a, b) => b.led.length - a.led.length)
+  if (!worst) return null
+  const borrowed = worst.led.filter(({ replicas }) => replicas[0] !== worst.id).length
+  const electionHelps = 2 * borrowed >= worst.led.length - worst.share
+  return (
+    <p>
+      <b>
+        {nodeTitle(worst.id)} leads {count(worst.led.length)} of{' '}
+        {plural(partitions.length, 'partition')}.
+      </b>{' '}
+      To spread the load now, run{' '}
+      <code>leat cluster {electionHelps ? 'elect preferred' : 'balance'}</code>.
+    </p>
+  )
+}
+
 /** The state of the cluster in one line, and below it the problems. */
 export function Verdict({ found, act }: { found: Trouble[] | null; act?: ComponentChildren }) {
   const nodes = useLive(topology)?.nodes ?? []
@@ -234,6 +262,7 @@ export function Verdict({ found, act }: { found: Trouble[] | null; act?: Compone
             leader, and all replicas are in sync.
           </p>
         )}
+        {tone === 'good' && <UnevenLeaders nodes={nodes} partitions={partitions ?? []} />}
         {found?.map(({ title, words }) => (
           <p key={title}>
             <b>{title}.</b> {words}

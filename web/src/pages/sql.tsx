@@ -7,7 +7,7 @@ import { Confirm } from '../confirm'
 import type { Editor } from '../editor'
 import { Decimal } from '../exact'
 import { Mark } from '../icons'
-import { topics, useLive } from '../live'
+import { type Topic, topics, useLive } from '../live'
 import { copy, Pick, save } from '../parts'
 import { ask, link, place } from '../route'
 import { Window } from '../window'
@@ -15,6 +15,7 @@ import {
   compareNames,
   count,
   csv,
+  isAuxiliary,
   isNumber,
   jsonLines,
   moment,
@@ -184,9 +185,10 @@ function Tables({ insert }: { insert: (text: string) => void }) {
     </li>
   )
   const fits = (name: string) => name.toLowerCase().includes(wanted.toLowerCase())
+  const rank = (topic: Topic) => (isAuxiliary(topic.name) ? 2 : Number(isBucket(topic)))
   const named = list
     .filter(({ name, internal }) => !internal && fits(name))
-    .sort((a, b) => Number(isBucket(a)) - Number(isBucket(b)) || compareNames(a.name, b.name))
+    .sort((a, b) => rank(a) - rank(b) || compareNames(a.name, b.name))
   return (
     <aside class="schema" aria-label="Tables">
       <input
@@ -199,7 +201,9 @@ function Tables({ insert }: { insert: (text: string) => void }) {
       />
       {named.length > 0 && <h2>Topics</h2>}
       <ul>
-        {named.slice(0, 200).map(({ name }, index) => item(name, written(name), index < OPEN_MAX))}
+        {named
+          .slice(0, 200)
+          .map(({ name }, index) => item(name, written(name), index < OPEN_MAX && !isAuxiliary(name)))}
       </ul>
       {named.length > 200 && (
         <p class="quiet">{plural(named.length - 200, 'more topic', 'more topics')}</p>

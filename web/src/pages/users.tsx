@@ -263,8 +263,16 @@ function UserActions({ name, users, sentences }: Person) {
   )
 }
 
+/** Lists each login method once, with its protocols if the configuration file defines it. */
 const loginsOf = ({ users }: Person) =>
-  users.map(({ login, account }) => (account ? `${login} (NATS)` : login)).join(', ')
+  [...new Set(users.map(({ login }) => login))]
+    .map((method) => {
+      const protocols = users
+        .filter(({ login, source }) => login === method && source === 'configuration')
+        .map(({ account }) => (account ? 'NATS' : 'Kafka'))
+      return protocols.length > 0 ? `${method} for ${listed([...new Set(protocols)])}` : method
+    })
+    .join(', ')
 
 export function Users() {
   const list = useLive(people)
@@ -312,7 +320,7 @@ export function Users() {
           />
         </Section>
       )}
-      {seesAcls && <Masks />}
+      {(seesAcls || (hasAcls && about.value.may_describe)) && <Masks onChange={renew} />}
     </main>
   )
 }
