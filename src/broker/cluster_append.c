@@ -23,10 +23,11 @@
 #define GATHER_SIZE_MAX ((size_t)512 << 10)
 #define GROWTH_SIZE_MAX 16 /* growth of a record's varints when it is rebatched */
 #define ARENA_SIZE_MAX  ((size_t)64 << 20)
+#define KEY_SIZE        21
 
 struct broker_sender {
     struct broker *broker;
-    uint8_t key[21]; /* topic id, partition, lane */
+    uint8_t key[KEY_SIZE]; /* topic id, partition, lane */
     bool has_tickets;
     struct uuid topic_id;
     int32_t partition;
@@ -56,6 +57,11 @@ static struct core *core_of(const struct broker_sender *sender)
 static struct broker_append *append_of(struct list *node)
 {
     return CONTAINER_OF(LIST_ENTRY(node, struct broker_call, node), struct broker_append, call);
+}
+
+static bool is_idle(const struct broker_sender *sender)
+{
+    return !sender->batch && !sender->is_requesting_id && list_empty(&sender->waiting);
 }
 
 /* --- completion ------------------------------------------------------------------------------- */
@@ -358,12 +364,14 @@ static void sender_run(struct broker_sender *sender)
     struct core *core = core_of(sender);
     const struct broker_topic *topic =
         broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &sender->topic_id);
-    if (sender->is_requesting_id || (!sender->batch && list_empty(&sender->waiting)))
+    if (sender->is_requesting_id)
         return;
     if (!topic) {
         sender_delete(sender);
         return;
     }
+    if (is_idle(sender))
+        return;
     if (sender->producer_id < 0 && !sender->has_tickets) {
         sender->is_requesting_id = true;
         sender->id_call = (struct broker_producer_id){.call.done = id_done};
@@ -386,14 +394,23 @@ static void timer_run(struct core *core, struct core_timer *timer)
 
 /* --- entry points ----------------------------------------------------------------------------- */
 
+/* lane is -1 for batches without a ticket. */
+static struct slice key_write(const struct uuid *topic_id, int32_t partition, int lane,
+                              uint8_t out[KEY_SIZE])
+{
+    memcpy(out, topic_id->bytes, sizeof(topic_id->bytes));
+    be32_put(out + sizeof(topic_id->bytes), (uint32_t)partition);
+    out[KEY_SIZE - 1] = (uint8_t)lane;
+    return slice_make(out, KEY_SIZE);
+}
+
 /* Returns NULL if out of memory. */
 static struct broker_sender *sender_get(struct broker *broker, const struct uuid *topic_id,
                                         int32_t partition, int lane)
 {
-    uint8_t key[21] = {[20] = (uint8_t)lane};
-    memcpy(key, topic_id->bytes, sizeof(topic_id->bytes));
-    be32_put(key + sizeof(topic_id->bytes), (uint32_t)partition);
-    struct broker_sender *sender = map_get(&broker->senders, slice_make(key, sizeof(key)));
+    uint8_t key[KEY_SIZE];
+    struct broker_sender *sender =
+        map_get(&broker->senders, key_write(topic_id, partition, lane, key));
     if (sender || !(sender = calloc(1, sizeof(*sender))))
         return sender;
     sender->broker = broker;
@@ -423,9 +440,9 @@ static void append_serve(struct core *core, struct broker_call *call)
         broker_call_finish(core, call, ERR_NO_MEMORY);
         return;
     }
-    bool is_idle = !sender->batch && !sender->is_requesting_id && list_empty(&sender->waiting);
+    bool was_idle = is_idle(sender);
     list_push_back(&sender->waiting, &call->node);
-    if (is_idle)
+    if (was_idle)
         sender_run(sender);
 }
 
@@ -445,6 +462,19 @@ void broker_cluster_append_send(struct core *core, struct cluster_append *append
 {
     const struct broker *broker = broker_of(core);
     broker->cluster_ops->append(broker->cluster, append);
+}
+
+void broker_cluster_append_forget(struct core *core, const struct broker_topic *topic)
+{
+    const struct map *senders = &broker_of(core)->senders;
+    uint8_t key[KEY_SIZE];
+    for (uint32_t i = 0; i < topic->partition_count && senders->count > 0; i++)
+        for (int lane = -1; lane < TICKET_LANES; lane++) {
+            struct broker_sender *sender =
+                map_get(senders, key_write(&topic->id, (int32_t)i, lane, key));
+            if (sender && is_idle(sender))
+                sender_delete(sender);
+        }
 }
 
 void broker_cluster_append_close(struct broker *broker)

@@ -131,5 +131,7 @@ void broker_cluster_topic_delete(struct core *core, const struct broker_topic *t
 /* Implements broker_append() with may_forward, for an existing partition of a cluster topic. */
 void broker_cluster_append(struct core *core, const struct broker_topic *topic, int32_t partition,
                            struct broker_append *append);
+/* Frees the producers of a topic that has left the cluster's view; busy ones follow. On core 0. */
+void broker_cluster_append_forget(struct core *core, const struct broker_topic *topic);
 /* Call after the reactor has stopped. */
 void broker_cluster_append_close(struct broker *broker);
