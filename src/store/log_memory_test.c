@@ -85,6 +85,30 @@ static void waiting_bytes_are_bounded(void **state)
     log_fixture_free(f);
 }
 
+/* Each arena has one small batch of a quiet log, and is otherwise filled by a log whose batches
+ * soon leave the cache, as those of a deleted topic do. */
+static void small_batches_do_not_keep_old_arenas(void **state)
+{
+    enum { ROUNDS = 100, CACHE_SIZE = 4 * LOG_ARENA_SIZE };
+    struct log_fixture *f = log_fixture_new(1);
+    f->options.cache_size_max_bytes = CACHE_SIZE;
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    struct log_fixture_batch small = {.count = 1, .size = 10, .seed = 1};
+    struct log_fixture_batch large = {.count = 1, .size = LOG_ARENA_SIZE / 20, .seed = 1};
+    const struct tail *tail = &f->logs[0]->tail;
+    uint64_t arenas_max = 0;
+    for (unsigned i = 0; i < ROUNDS; i++) {
+        assert_int_equal(log_fixture_put(f, 0, &small), i);
+        for (unsigned j = 0; j < 20; j++) {
+            assert_int_equal(log_fixture_put(f, 1, &large), 20 * i + j);
+            tail_forget(f->logs[1], INT64_MAX);
+        }
+        arenas_max = MAX(arenas_max, tail->written - tail->first);
+    }
+    assert_in_range(arenas_max, 1, 3 * CACHE_SIZE / LOG_ARENA_SIZE);
+    log_fixture_free(f);
+}
+
 /* A log that is not in use: nothing of it is elsewhere than in the budget. */
 static void closed_logs_are_small(void **state)
 {
@@ -139,9 +163,12 @@ static void logs_at_rest_are_small(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(queues_are_charged),        cmocka_unit_test(queues_end_with_the_budget),
-        cmocka_unit_test(waiting_bytes_are_bounded), cmocka_unit_test(closed_logs_are_small),
+        cmocka_unit_test(queues_are_charged),
+        cmocka_unit_test(queues_end_with_the_budget),
+        cmocka_unit_test(waiting_bytes_are_bounded),
+        cmocka_unit_test(closed_logs_are_small),
         cmocka_unit_test(logs_at_rest_are_small),
+        cmocka_unit_test(small_batches_do_not_keep_old_arenas),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

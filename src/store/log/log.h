@@ -158,6 +158,8 @@ struct log_core {
     struct read_spans *spans; /* NULL: none yet */
     struct buf *arena;
     uint32_t arena_used;
+    uint16_t era;             /* see tail_cache_age(); it wraps around */
+    uint64_t era_bytes;       /* of the arenas that this era has begun */
     struct list entries_free; /* log_entry */
     unsigned entries_free_count;
     uint64_t queue_bytes;

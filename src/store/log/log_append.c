@@ -66,6 +66,7 @@ static enum err keep(struct log_core *home, struct buf_range batch, struct buf_r
         buf_unref(home->arena);
         home->arena = arena;
         home->arena_used = 0;
+        tail_cache_age(home);
     }
     memcpy(home->arena->data + home->arena_used, batch.buf->data + batch.offset, size);
     *out = (struct buf_range){buf_ref(home->arena), home->arena_used, size};

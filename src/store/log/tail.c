@@ -88,6 +88,7 @@ enum err tail_push(struct store_log *log, const struct tail_batch *batch)
     }
     tail->next++;
     *tail_at(tail, tail->next - 1) = *batch;
+    tail_at(tail, tail->next - 1)->era = log->home->era;
     return ERR_OK;
 }
 
@@ -277,6 +278,26 @@ void tail_cache_trim(struct log_core *home)
     bool is_full = budget_is_full(reactor_budget(core_reactor(home->core))) ||
                    FAULT_POINT("log: the cache of tails is emptied");
     tail_cache_shrink(home, is_full ? 0 : home->cached_bytes_max);
+}
+
+void tail_cache_age(struct log_core *home)
+{
+    home->era_bytes += LOG_ARENA_SIZE;
+    if (home->era_bytes < home->cached_bytes_max)
+        return;
+    list_for_each_safe (node, following, &home->cache) {
+        struct store_log *log = LIST_ENTRY(node, struct store_log, tail.cache_node);
+        struct tail *tail = &log->tail;
+        uint64_t before = tail->cached_bytes;
+        while (tail->first < tail->written && tail_at(tail, tail->first)->era != home->era &&
+               tail_drop_front(log))
+            ;
+        home->cached_bytes -= before - tail->cached_bytes;
+        if (tail->cached_bytes == 0)
+            list_remove(node);
+    }
+    home->era++;
+    home->era_bytes = 0;
 }
 
 /* What waits for its segment can leave once it is there. */

@@ -16,6 +16,7 @@ struct tail_batch {
     uint32_t position;
     bool is_written;
     bool is_uncached;       /* bypassed the page cache, so reading the file waits for the disk */
+    uint16_t era;           /* of the core, when the batch was appended */
     struct buf_range bytes; /* one reference */
 };
 
@@ -69,6 +70,10 @@ bool tail_block_is_written(struct store_log *log);
 
 /* Shrinks the core's cache of written batches to its limit. */
 void tail_cache_trim(struct log_core *home);
+/* Call for each new arena. A small batch counts for little in the cache, but keeps its whole arena
+ * alive. An era therefore ends when the new arenas would fill the cache, and the written batches of
+ * all earlier eras are then evicted. */
+void tail_cache_age(struct log_core *home);
 /* The buf_pressure_fn of the core's buffers: evicts written batches from the cache. */
 void tail_cache_pressure(void *arg, size_t size);
 /* Updates the core's cache total; before is cached_bytes before the tail changed. */
