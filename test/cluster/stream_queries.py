@@ -1,9 +1,11 @@
 """Continuous queries read and write replicated streams, also of an account."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
+import concurrent.futures
 import contextlib
 import http.client
 import json
+import threading
 import unittest
 
 import trio
@@ -79,6 +81,40 @@ class StreamQueriesTest(unittest.TestCase):
             self.assertTrue(is_paused(node))
             self.assertEqual(self.sql("gus", "ALTER SINK copying RESUME", node)[0], 200)
             self.assertFalse(is_paused(node))
+
+    def test_no_node_reports_a_pause_while_another_drops_the_view(self):
+        # The controller deletes the first topic of the view, and holds back the others.
+        def hold(request):
+            deleted.append(request)
+            controller.changed.wait_for(lambda: len(deleted) == 1 or is_released.is_set())
+            return delete(request)
+
+        def release():
+            with controller.changed:
+                is_released.set()
+                controller.changed.notify_all()
+
+        def wait_all(state):
+            for node in range(3):
+                trio.until(lambda node=node: state in self.sql(
+                    "gus", "SELECT state FROM sys.queries", node)[1])
+        controller, is_released, deleted = self.cluster.controller, threading.Event(), []
+        delete, controller.on_deletetopics = controller.on_deletetopics, hold
+        self.addCleanup(release)
+        self.cluster.create_topic("orders", [[1]])
+        create = "CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM orders"
+        for dropper in range(3):
+            is_released.clear()
+            deleted.clear()
+            trio.until(lambda: self.sql("gus", create)[0] == 200, lambda: self.sql("gus", create))
+            wait_all(b"running")
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                drop = pool.submit(self.sql, "gus", "DROP MATERIALIZED VIEW total", dropper)
+                trio.until(lambda: len(deleted) > 1)
+                wait_all(b"dropping")
+                release()
+                self.assertEqual(drop.result()[0], 200)
+        self.assertNotIn("is paused", "".join(line for node in self.cluster for line in node.lines))
 
 
 if __name__ == "__main__":

@@ -276,8 +276,10 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
     struct continuous *continuous = CONTAINER_OF(listener, struct continuous, listener);
     struct slice name = after ? after->name : before->name;
     bool is_created = !before && slice_equal_text(name, CONTINUOUS_TOPIC);
-    /* A task's previous leader may have confirmed a pause or replacement that is not known here. */
-    bool needs_sync = is_created || takes_over(before, after);
+    /* A task's previous leader may have confirmed a pause or replacement that is not known here.
+     * Likewise, another node may be deleting the topics of a query that it has dropped. */
+    bool needs_sync =
+        is_created || takes_over(before, after) || (!after && continuous_settle_is_marked(before));
     if (continuous->shared && !continuous->is_stopping && needs_sync) {
         continuous->is_loading |= is_created && broker_cluster_is_new(continuous->core);
         continuous_shared_sync(continuous->shared);
