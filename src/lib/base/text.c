@@ -226,9 +226,23 @@ size_t text_utf16_count(struct slice text)
     return count;
 }
 
+/* Returns the size of the longest prefix that is ASCII. */
+static size_t text_ascii_size(struct slice text)
+{
+    size_t size = 0;
+    for (uint64_t word; text.size - size >= sizeof(word); size += sizeof(word)) {
+        memcpy(&word, text.data + size, sizeof(word));
+        if (word & UINT64_C(0x8080808080808080))
+            break;
+    }
+    while (size < text.size && text.data[size] < 0x80)
+        size++;
+    return size;
+}
+
 bool text_is_utf8(struct slice text)
 {
-    for (size_t position = 0; position < text.size;) {
+    for (size_t position = text_ascii_size(text); position < text.size;) {
         if (text_utf8_next(text, &position) < 0)
             return false;
     }
