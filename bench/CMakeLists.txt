@@ -7,6 +7,8 @@ add_executable(bench_floor floor.c)
 target_link_libraries(bench_floor PRIVATE leat_lib_base Threads::Threads)
 
 add_library(bench_slow_sync MODULE slow_sync.c)
+# A library cannot be linked with the release's -pie.
+set_target_properties(bench_slow_sync PROPERTIES LINK_OPTIONS "" COMPILE_OPTIONS -fPIC)
 
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/kafkagen.c)
   add_executable(bench_kafkagen kafkagen.c frames.c groups.c link.c options.c stats.c

@@ -92,7 +92,8 @@ class Read:
 
 
 class Sink(bucket.Bucket):
-    """Stands for a store on another machine: it checks and keeps no data, and yields the CPU."""
+    """Stands for a store on another machine: it checks and keeps no records, and yields the
+    CPU."""
 
     copied = 0
 
@@ -100,7 +101,9 @@ class Sink(bucket.Bucket):
         os.nice(10)  # on Linux, of this thread
         super().process_request_thread(*args)
 
-    def put(self, key: str, _headers: Any, body: bytes) -> Any:
+    def put(self, key: str, headers: Any, body: bytes) -> Any:
+        if not key.endswith(".v2"):
+            return super().put(key, headers, body)
         self.objects[key] = range(len(body))  # a listing needs only its length
         self.copied += len(body)
         return 200, {}, b""
