@@ -44,8 +44,10 @@ struct buf_pool {
     size_t size_keep_max;
     buf_pressure_fn pressure; /* owner only */
     void *pressure_arg;
-    struct slab *slab;             /* owner only: being cut */
-    struct buf *free[CLASS_COUNT]; /* owner only */
+    struct slab *slab;              /* owner only: being cut */
+    struct buf *free[CLASS_COUNT];  /* owner only */
+    uint64_t get_count;             /* owner only */
+    uint64_t last_get[CLASS_COUNT]; /* owner only: get_count when the class was last asked for */
     _Alignas(64) struct buf *_Atomic returned;
     _Atomic size_t size_free; /* in free and returned */
     _Atomic size_t refs;      /* one a buffer that has memory, one for the owner */
@@ -141,15 +143,38 @@ static void drain(struct buf_pool *pool, struct buf *replacement)
     }
 }
 
+static struct buf *free_pop(struct buf_pool *pool, unsigned class)
+{
+    struct buf *buf = pool->free[class];
+    pool->free[class] = buf->next;
+    atomic_fetch_sub_explicit(&pool->size_free, buf->capacity, memory_order_relaxed);
+    return buf;
+}
+
 static void give_up_free(struct buf_pool *pool)
 {
     for (unsigned class = 0; class < CLASS_COUNT; class ++) {
-        while (pool->free[class]) {
-            struct buf *buf = pool->free[class];
-            pool->free[class] = buf->next;
-            atomic_fetch_sub_explicit(&pool->size_free, buf->capacity, memory_order_relaxed);
-            give_up(buf);
-        }
+        while (pool->free[class])
+            give_up(free_pop(pool, class));
+    }
+}
+
+/* Makes room to keep a new buffer, at the expense of the classes that were asked for least
+ * recently. The sizes of an earlier load could otherwise fill the pool for ever, and every buffer
+ * of the present load would be mapped, faulted in and unmapped. */
+static void give_up_stale(struct buf_pool *pool, size_t size)
+{
+    while (size <= pool->size_keep_max &&
+           atomic_load_explicit(&pool->size_free, memory_order_relaxed) + size >
+               pool->size_keep_max) {
+        unsigned oldest = CLASS_NONE;
+        for (unsigned class = 0; class < CLASS_COUNT; class ++)
+            if (pool->free[class] &&
+                (oldest == CLASS_NONE || pool->last_get[class] < pool->last_get[oldest]))
+                oldest = class;
+        if (oldest == CLASS_NONE)
+            return; /* the others are on the return stack */
+        give_up(free_pop(pool, oldest));
     }
 }
 
@@ -309,14 +334,15 @@ struct buf *buf_pool_get(struct buf_pool *pool, size_t size)
         return make(pool, CLASS_NONE, rounded);
     }
     unsigned class = class_of(size);
+    pool->last_get[class] = ++pool->get_count;
     if (!pool->free[class])
         drain(pool, NULL);
-    struct buf *buf = pool->free[class];
-    if (!buf)
+    if (!pool->free[class]) {
+        give_up_stale(pool, class_size(class));
         return make(pool, class, class_size(class));
-    pool->free[class] = buf->next;
+    }
+    struct buf *buf = free_pop(pool, class);
     buf->next = NULL;
-    atomic_fetch_sub_explicit(&pool->size_free, buf->capacity, memory_order_relaxed);
     UNPOISON(buf->data, buf->capacity);
     atomic_store_explicit(&buf->refs, 1, memory_order_relaxed);
     return buf;

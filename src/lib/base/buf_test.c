@@ -120,6 +120,25 @@ static void test_memory_beyond_what_is_kept_goes_back(void **state)
     assert_int_equal(budget_used(&fixture->budget), used);
 }
 
+static void test_sizes_of_an_earlier_load_make_room(void **state)
+{
+    struct fixture *fixture = *state;
+    struct buf *bufs[8];
+    for (size_t i = 0; i < COUNT_OF(bufs); i++)
+        bufs[i] = buf_pool_get(fixture->pool, MIB);
+    for (size_t i = 0; i < COUNT_OF(bufs); i++)
+        buf_unref(bufs[i]);
+    for (uint8_t round = 0; round < 3; round++) {
+        for (size_t size = 256 * KIB; size <= 768 * KIB; size += 256 * KIB) {
+            struct buf *buf = buf_pool_get(fixture->pool, size);
+            assert_int_equal(buf->data[0], round); /* a new mapping would be zero */
+            buf->data[0]++;
+            buf_unref(buf);
+        }
+    }
+    assert_int_equal(budget_used(&fixture->budget), 6 * MIB + 1536 * KIB);
+}
+
 static void test_given_up_pages_of_a_slab_are_gone(void **state)
 {
     struct budget budget;
@@ -307,6 +326,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_freed_memory_is_used_again, setup, teardown),
         cmocka_unit_test_setup_teardown(test_memory_beyond_what_is_kept_goes_back, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pressure_takes_what_is_kept, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_sizes_of_an_earlier_load_make_room, setup, teardown),
         cmocka_unit_test(test_large_capacities_waste_little),
         cmocka_unit_test(test_pressure_reaches_the_caches),
         cmocka_unit_test(test_given_up_pages_of_a_slab_are_gone),
