@@ -521,25 +521,27 @@ static size_t out_copied(const struct conn *conn)
     return CONN_TLS_DATA_MAX;
 }
 
-/* Returns the plaintext for the next record, either in place or gathered in scratch. */
-static ssize_t out_next(struct conn *conn, uint8_t *scratch, const uint8_t **out)
+/* Returns the plaintext for the next records, either in place or gathered in scratch. A long range
+ * fills several at once, because each call reads the file and allocates OpenSSL's buffer. */
+static ssize_t out_next(struct conn *conn, size_t size_max, uint8_t *scratch, const uint8_t **out)
 {
     const struct conn_segment *head = &conn->out_first->segments[conn->out_first->first];
     size_t plain = conn_output_plain(conn);
     bool is_long = head->size >= CONN_TLS_DIRECT_MIN && plain > CONN_TLS_DATA_MAX;
     if (head->buf && (is_long || head->size == plain)) {
         *out = head->buf->data + head->offset;
-        return (ssize_t)MIN(head->size, (size_t)CONN_TLS_DATA_MAX);
+        return (ssize_t)MIN(head->size, size_max);
     }
     *out = scratch;
-    return conn_output_copy(conn, scratch, out_copied(conn));
+    size_t size = head->size > CONN_TLS_DATA_MAX ? MIN(head->size, size_max) : out_copied(conn);
+    return conn_output_copy(conn, scratch, size);
 }
 
 /* Encrypts as much queued output as one send can carry. */
 static int tls_encrypt(struct conn_tls *tls)
 {
     struct conn *conn = tls->conn;
-    uint8_t scratch[CONN_TLS_DATA_MAX];
+    uint8_t scratch[CONN_TLS_RECORDS_MAX * CONN_TLS_DATA_MAX];
     size_t plain = conn_output_plain(conn);
     size_t wanted = MIN(plain + plain / CONN_TLS_DATA_MAX * 512 + 512, CONN_TLS_SEALED_MAX);
     if (plain > 0 && !tls->out && !out_make_room(tls, wanted) &&
@@ -550,7 +552,8 @@ static int tls_encrypt(struct conn_tls *tls)
         uint32_t room = tls->out->capacity - tls->out_end;
         if (room < CONN_TLS_RECORD_MAX && room < conn_output_plain(conn) + 512)
             return 0;
-        ssize_t size = out_next(conn, scratch, &data);
+        size_t count = MAX(MIN(room / CONN_TLS_RECORD_MAX, CONN_TLS_RECORDS_MAX), 1u);
+        ssize_t size = out_next(conn, count * CONN_TLS_DATA_MAX, scratch, &data);
         if (size <= 0)
             return size < 0 ? (int)size : -EIO; /* the file is shorter than expected */
         ERR_clear_error();

@@ -6,12 +6,13 @@
 
 #include "lib/reactor/conn_state.h"
 
-#define CONN_TLS_HEAD_SIZE  5u             /* record header */
-#define CONN_TLS_DATA_MAX   16384u         /* plaintext per record, in either direction */
-#define CONN_TLS_DIRECT_MIN 4096u          /* shorter ranges are copied to share a record */
-#define CONN_TLS_RECORD_MAX (16384u + 512) /* including header, tag and padding */
+#define CONN_TLS_HEAD_SIZE   5u             /* record header */
+#define CONN_TLS_DATA_MAX    16384u         /* plaintext per record, in either direction */
+#define CONN_TLS_DIRECT_MIN  4096u          /* shorter ranges are copied to share a record */
+#define CONN_TLS_RECORD_MAX  (16384u + 512) /* including header, tag and padding */
+#define CONN_TLS_RECORDS_MAX 4u             /* encrypted by one call */
 /* limit on ciphertext that waits to be sent */
-#define CONN_TLS_SEALED_MAX     (4 * CONN_TLS_RECORD_MAX)
+#define CONN_TLS_SEALED_MAX     (CONN_TLS_RECORDS_MAX * CONN_TLS_RECORD_MAX)
 #define CONN_TLS_IDLE_SIZE      ((size_t)16 << 10) /* OpenSSL's idle memory, measured */
 #define CONN_TLS_HANDSHAKE_SIZE ((size_t)64 << 10) /* OpenSSL's memory during a handshake */
 #define CONN_TLS_HANDSHAKES_MAX 1024u              /* concurrent, per core */
