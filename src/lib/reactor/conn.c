@@ -380,6 +380,9 @@ static void conn_timer_run(struct core *core, struct core_timer *timer)
 {
     struct conn *conn = CONTAINER_OF(timer, struct conn, timer);
     enum conn_close_reason reason;
+    /* Bytes below the low-water mark have caused no event, but they extend the deadlines. */
+    if (conn->low_water > 0 && conn_input_is_running(conn) && !conn->is_starved)
+        conn_input_read(conn);
     if (conn->phase >= CONN_CLOSED)
         return;
     if (conn_deadline(conn, &reason) <= core->now_ns)

@@ -339,6 +339,36 @@ static void input_rest(struct conn *conn)
         input_is_late(conn);
 }
 
+/* Returns a number of bytes that must still come from the socket before the handler can continue,
+ * or before the buffer is full. TLS only adds bytes, but a layer may compress them. */
+static uint32_t input_missing(const struct conn *conn)
+{
+    if (!conn->in || conn->layer || conn_has_input(conn))
+        return 0;
+    uint32_t size = conn_input_size(conn);
+    uint32_t wanted = MIN(conn->wanted, conn->in->capacity - conn->in_start);
+    if (conn->tls)
+        size += conn->tls->in_end - conn->tls->in_start;
+    return size < wanted ? wanted - size : 0;
+}
+
+/* A wake-up costs as much as decrypting a TLS record, and a large frame arrives in many records or
+ * packets. The socket therefore counts as readable only when the rest of the frame is there. Only
+ * a read reduces the missing bytes, so the mark never exceeds them. */
+static void input_set_low_water(struct conn *conn)
+{
+    struct os *os = conn->core->os;
+    uint32_t missing = input_missing(conn);
+    uint32_t mark = missing < CONN_LOW_WATER_MIN ? 0 : MIN(missing, CONN_INPUT_TURN_MAX);
+    int value = (int)MAX(mark, 1);
+    if (mark == conn->low_water)
+        return;
+    if (os->ops->sockopt(os, conn->watch.fd, SOL_SOCKET, SO_RCVLOWAT, &value, sizeof(value)) == 0)
+        conn->low_water = mark;
+    else if (mark < conn->low_water)
+        conn_abort(conn, CONN_CLOSED_ERROR);
+}
+
 static size_t input_budget(struct core *core)
 {
     if (core->conns.input_turn != core->turn) {
@@ -382,6 +412,7 @@ void conn_input_read(struct conn *conn)
         input_stash(conn);
     if (conn->tls || conn->layer)
         input_rest(conn);
+    input_set_low_water(conn);
 }
 
 /* Closing with unread input makes the kernel send a reset, which can overtake the last output. */

@@ -1,5 +1,7 @@
-// Tests that connections share a turn fairly, so that a busy one does not starve the others.
+// Tests when connections are read: they share a turn fairly, and a large frame takes few turns.
 // SPDX-License-Identifier: Apache-2.0
+#include <sys/ioctl.h>
+
 #include "lib/reactor/conn_fixture.h"
 
 #define HEAVY_NS 5000000u /* cost of a frame with a payload; an empty frame costs nothing */
@@ -161,6 +163,78 @@ static void late_ones_are_read_to_their_end(void **state)
     app_free(app);
 }
 
+static uint64_t bytes_read(const struct app *app)
+{
+    return metric_get(&core_metrics(app->core)->bytes_in);
+}
+
+/* The rest of a large frame is read in one turn, and a small frame after it is not held back. */
+static void a_large_frame_is_read_when_it_is_complete(void **state)
+{
+    const size_t first_size = 4000, size = 50004;
+    struct app *app = app_new(NULL, 1);
+    uint8_t *frame = frame_new((uint32_t)size - 4, 1);
+    int fd = client_connect(app);
+    client_send(app, fd, slice_make(frame, first_size));
+    PUMP_UNTIL(app, bytes_read(app) == first_size);
+    client_send(app, fd, slice_make(frame + first_size, size - first_size - 1));
+    pump(app);
+    assert_int_equal(bytes_read(app), first_size);
+    client_send(app, fd, slice_make(frame + size - 1, 1));
+    PUMP_UNTIL(app, app->frames == 1);
+    send_now(fd, "\0\0\0\0", 4);
+    PUMP_UNTIL(app, app->frames == 2);
+    free(frame);
+    close(fd);
+    app_free(app);
+}
+
+static void a_large_frame_passes_a_small_socket_buffer(void **state)
+{
+    const int buffer_size = 8192;
+    struct app *app = app_new(NULL, 1);
+    uint8_t *frame = frame_new(300000, 1);
+    assert_int_equal(setsockopt(app->listener->watch.fd, SOL_SOCKET, SO_RCVBUF, &buffer_size,
+                                sizeof(buffer_size)),
+                     0);
+    app->mode = APP_KEEP;
+    int fd = client_connect(app);
+    client_send(app, fd, slice_make(frame, 300004));
+    PUMP_UNTIL(app, app->frames == 1);
+    free(frame);
+    close(fd);
+    app_free(app);
+}
+
+/* Each byte extends the idle deadline, although it causes no event. */
+static void a_slow_large_frame_is_not_idle(void **state)
+{
+    const uint64_t timeout_ns = 1000000000;
+    struct app *app = app_new(&(struct conn_limits){.idle_timeout_ms = 1000}, 1);
+    the_clock = (struct clock){.app = app, .now_ns = app->core->now_ns};
+    app->clock.ops.mono_ns = clock_mono_ns;
+    int fd = client_connect(app);
+    static const char start[4000] = {0, 1};
+    send_now(fd, start, sizeof(start));
+    PUMP_UNTIL(app, bytes_read(app) == sizeof(start));
+    assert_true(app->conn->low_water > 0);
+    for (unsigned i = 1; i <= 3; i++) {
+        int count = 0;
+        send_now(fd, "x", 1);
+        while (count == 0)
+            assert_int_equal(ioctl(app->conn->watch.fd, FIONREAD, &count), 0);
+        the_clock.now_ns += timeout_ns;
+        core_run_once(app->core, 0);
+        assert_int_equal(bytes_read(app), sizeof(start) + i);
+    }
+    assert_int_equal(app->closed, 0);
+    the_clock.now_ns += timeout_ns;
+    PUMP_UNTIL(app, app->closed == 1);
+    assert_int_equal(app->reason, CONN_CLOSED_IDLE);
+    close(fd);
+    app_free(app);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -169,6 +243,9 @@ int main(void)
         cmocka_unit_test(late_ones_pause_and_close),
         cmocka_unit_test(late_ones_may_move),
         cmocka_unit_test(late_ones_are_read_to_their_end),
+        cmocka_unit_test(a_large_frame_is_read_when_it_is_complete),
+        cmocka_unit_test(a_large_frame_passes_a_small_socket_buffer),
+        cmocka_unit_test(a_slow_large_frame_is_not_idle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,7 @@
 #define CONN_BLOCKED_BUFFER    16384u         /* copied output of a blocked connection */
 #define CONN_SCATTERED_MIN     8u             /* pieces queued: copied output gets its own buffer */
 #define CONN_INPUT_TURN_MAX    (256u * 1024)  /* bytes read from one connection in one turn */
+#define CONN_LOW_WATER_MIN     32768u         /* fewer missing bytes do not raise SO_RCVLOWAT */
 #define CONN_INPUT_CORE_MAX    (4096u * 1024) /* from all: above it one buffer each */
 #define CONN_OUTPUT_TURN_MAX   (1024u * 1024) /* bytes sent to one connection in one turn */
 #define CONN_AHEAD_MAX         (2048u * 1024) /* limit on room reserved for announced bytes */
@@ -119,7 +120,8 @@ struct conn {
     uint32_t in_start;
     uint32_t in_end;
     uint32_t wanted;
-    uint32_t ahead; /* size of the last frame if the next is probably as large; 0: small */
+    uint32_t low_water; /* the socket's SO_RCVLOWAT; 0: the default */
+    uint32_t ahead;     /* size of the last frame if the next is probably as large; 0: small */
 
     struct conn_chunk *out_first;
     struct conn_chunk *out_last;

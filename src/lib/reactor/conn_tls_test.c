@@ -143,6 +143,29 @@ static void test_frames_of_all_sizes(void **state)
     assert_int_equal(secure->secured, 2);
 }
 
+/* The part of a record that has been received must not count as missing from a large frame. */
+static void test_a_large_frame_that_pauses_inside_a_record(void **state)
+{
+    const size_t size = 65504, first_size = 32000;
+    struct secure *secure = *state;
+    struct app *app = secure->app;
+    uint8_t *frame = frame_new((uint32_t)size - 4, 1), *sealed = NULL;
+    SSL *client = dial(secure);
+    PUMP_UNTIL(app, secure->secured == 1);
+    uint64_t before = metric_get(&core_metrics(app->core)->bytes_in);
+    BIO *memory = BIO_new(BIO_s_mem());
+    SSL_set0_wbio(client, memory);
+    assert_int_equal(SSL_write(client, frame, (int)size), size);
+    size_t sealed_size = (size_t)BIO_get_mem_data(memory, &sealed);
+    client_send(app, SSL_get_fd(client), slice_make(sealed, first_size));
+    PUMP_UNTIL(app, metric_get(&core_metrics(app->core)->bytes_in) > before);
+    assert_in_range(app->conn->low_water, CONN_LOW_WATER_MIN, sealed_size - first_size);
+    client_send(app, SSL_get_fd(client), slice_make(sealed + first_size, sealed_size - first_size));
+    PUMP_UNTIL(app, app->frames == 1);
+    free(frame);
+    hang_up(secure, client);
+}
+
 /* Sizes that are copied, that share a record, and that get their own records. */
 static const uint32_t piece_sizes[] = {1,    100,   16400, 4095, 4096, 4097, 16384, 3,     200,
                                        5000, 70000, 7,     1000, 8192, 513,  32768, 16385, 2};
@@ -284,6 +307,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_frames_of_all_sizes, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_large_frame_that_pauses_inside_a_record, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_pieces_of_all_sizes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_files_and_the_end, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pauses, setup, teardown),
