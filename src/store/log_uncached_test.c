@@ -57,6 +57,22 @@ static void readers_decide(void **state)
     log_fixture_free(f);
 }
 
+/* Commits would wait while one sync writes the cached bytes of many logs. */
+static void checkpoints_bypass_the_cache(void **state)
+{
+    struct log_fixture *f = fixture(1, 1 << 20);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    struct store_log *log = f->logs[0];
+    put_many(f, 8, BATCH_SIZE);
+    assert_in_range(log->tail.unwritten_bytes, UNCACHED_SIZE_MIN, LOG_WRITE_SIZE_MIN - 1);
+    checkpoint_queue(log);
+    checkpoint_pump(log->home);
+    log_fixture_turns(f, 20);
+    assert_int_equal(log->tail.unwritten_bytes, 0);
+    assert_true(tail_at(&log->tail, log->tail.written - 1)->is_uncached);
+    log_fixture_free(f);
+}
+
 /* Large batches go straight to the segment; a small one before them is not in their way for long.
  */
 static void small_before_large(void **state)
@@ -305,9 +321,13 @@ static void crashes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(readers_decide), cmocka_unit_test(small_before_large),
-        cmocka_unit_test(sizes_decide),   cmocka_unit_test(speed_decides),
-        cmocka_unit_test(whole_blocks),   cmocka_unit_test(small_pieces_for_small_groups),
+        cmocka_unit_test(readers_decide),
+        cmocka_unit_test(checkpoints_bypass_the_cache),
+        cmocka_unit_test(small_before_large),
+        cmocka_unit_test(sizes_decide),
+        cmocka_unit_test(speed_decides),
+        cmocka_unit_test(whole_blocks),
+        cmocka_unit_test(small_pieces_for_small_groups),
         cmocka_unit_test(crashes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -202,6 +202,12 @@ static enum err job_create(struct journal_job *job, struct os *os)
     return ERR_OK;
 }
 
+static enum err job_sync(struct journal_job *job, int result)
+{
+    job->is_sync_failed = result < 0;
+    return result < 0 ? ERR_OFFLINE : ERR_OK;
+}
+
 static enum err job_zero(struct journal_job *job, struct os *os)
 {
     struct iovec parts[ZERO_STEP_SIZE / sizeof(zeros)];
@@ -219,13 +225,9 @@ static enum err job_zero(struct journal_job *job, struct os *os)
     if (size <= 0)
         return size == 0 ? ERR_IO : err_from_errno((int)-size);
     piece->written += (uint64_t)size;
-    return ERR_OK;
-}
-
-static enum err job_sync(struct journal_job *job, int result)
-{
-    job->is_sync_failed = result < 0;
-    return result < 0 ? ERR_OFFLINE : ERR_OK;
+    /* Commits would queue behind one sync of the whole file. Sealing syncs the last step. */
+    bool is_last = piece->written >= job->piece_bytes;
+    return is_last ? ERR_OK : job_sync(job, os->ops->fdatasync(os, piece->file.fd));
 }
 
 static enum err job_seal(struct journal_job *job, struct os *os)

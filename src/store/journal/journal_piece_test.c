@@ -55,6 +55,23 @@ static void crash_and_free(struct fixture *f)
     fixture_free(f);
 }
 
+/* A failed sync of zeros is noticed at once, so the file was not left to one long sync. */
+static void zeros_are_synced_in_steps(void **state)
+{
+    struct fixture *f = fixture_new(9);
+    f->options.piece_bytes = 2 << 20;
+    f->options.size_max_bytes = 16 << 20;
+    assert_int_equal(fixture_open(f), ERR_OK);
+    assert_non_null(fixture_add(f, 0, 100, false, NULL));
+    while (f->journal->job.kind != JOURNAL_JOB_ZERO || journal_pending(f->journal) > 0)
+        core_run_once(f->core, 0);
+    os_fake_fault_add(f->fake,
+                      &(struct os_fake_fault){.kind = OS_FAKE_SYNC, .count = 1, .error = EIO});
+    core_run_once(f->core, 0);
+    assert_true(journal_is_offline(f->journal));
+    fixture_free(f);
+}
+
 static void small_groups_bypass_the_cache_in_filled_pieces(void **state)
 {
     struct fixture *f = fixture_new(7);
@@ -113,6 +130,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(last_written_piece_stays),
+        cmocka_unit_test(zeros_are_synced_in_steps),
+
         cmocka_unit_test(a_slot_that_lacks_only_zeros_counts),
         cmocka_unit_test(small_groups_bypass_the_cache_in_filled_pieces),
         cmocka_unit_test(a_refused_bypass_goes_through_the_cache),
