@@ -189,6 +189,23 @@ class HighWatermarkTest(Case):
             self.produce(b"filler", LARGE)
         return high
 
+    def test_it_does_not_wait_for_a_follower_that_has_reported_a_full_disk(self):
+        def report_directory(directory):
+            with self.controller.changed:
+                self.controller.partition_epoch += 1
+                self.change(isr=[7], directories=[bytes(16), directory])
+
+        self.lead()
+        self.fetch(self.produce(b"k", b"first"))
+        report_directory(LOST)
+        self.until(lambda: self.controller.changes or not self.copy()["followers"][0]["in_sync"])
+        end = self.produce(b"k", b"second")
+        self.assertEqual(self.read()["high_watermark"], end)
+        self.fetch(end)
+        self.assertEqual(self.controller.changes, [])
+        report_directory(bytes(16))
+        self.controller.wait(lambda c: c.changes == [[(7, c.epoch), (1, 1)]])
+
     def test_compaction_stays_below_it(self):
         self.write_past_the_high_watermark()
         self.set({"min.cleanable.dirty.ratio": 0.01, "cleanup.policy": "compact"})

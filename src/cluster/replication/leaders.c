@@ -278,7 +278,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
 /* --- fetches and log growth ------------------------------------------------------------------- */
 
 /* Only a broker that the metadata shows as live may join the ISR. */
-static bool may_join(const struct cluster_image *image,
+static bool may_join(const struct cluster_image *image, const struct cluster_replica *replica,
                      const struct cluster_follower_state *follower)
 {
     struct kafka_register_broker_record broker;
@@ -287,7 +287,7 @@ static bool may_join(const struct cluster_image *image,
     bool is_fine = cluster_image_broker(image, follower->id, &arena, &broker) && !broker.fenced &&
                    !broker.in_controlled_shutdown && broker.broker_epoch == follower->broker_epoch;
     arena_deinit(&arena);
-    return is_fine;
+    return is_fine && !cluster_log_dirs_keeps_out(image, replica, follower->id);
 }
 
 /* Returns the broker's epoch from the metadata, or -1 if it is not registered. */
@@ -320,7 +320,7 @@ enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id, in
         follower->may_join = false;
     }
     if (!follower->may_join)
-        follower->may_join = may_join(image, follower);
+        follower->may_join = may_join(image, replica, follower);
     follower->start = has.first;
     cluster_isr_fetched(replica->isr, follower, has.next, at);
     if (cluster_isr_advance(replica->isr, at))
@@ -508,7 +508,7 @@ static void isr_refresh(struct cluster_leaders *leaders, struct cluster_replica 
         replica->isr->in_sync_min =
             cluster_leaders_in_sync_min(image, name, leaders->options.in_sync_min);
     for (size_t i = 0; i < replica->isr->follower_count; i++)
-        replica->isr->followers[i].may_join = may_join(image, &replica->isr->followers[i]);
+        replica->isr->followers[i].may_join = may_join(image, replica, &replica->isr->followers[i]);
     isr_check(leaders, replica);
 }
 

@@ -81,6 +81,23 @@ bool cluster_log_dirs_is_lost(const struct kafka_partition_record *partition, in
     return false;
 }
 
+/* The controllers remove a LOST replica from the ISR, but would accept it again, and the next write
+ * would then wait for it. A stream's follower may return, because a purge that frees its disk needs
+ * a commit. */
+bool cluster_log_dirs_keeps_out(const struct cluster_image *image,
+                                const struct cluster_replica *replica, int32_t broker)
+{
+    struct kafka_partition_record partition;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_out = !replica->partner &&
+                  cluster_image_partition(image, &replica->key.topic,
+                                          (int32_t)replica->key.partition, &arena, &partition) &&
+                  cluster_log_dirs_is_lost(&partition, broker);
+    arena_deinit(&arena);
+    return is_out;
+}
+
 void cluster_log_dirs_yield(struct cluster_replica *replica, bool yields)
 {
     cluster_replicas_marks(replica->set)->out_changes += replica->yields != yields;
