@@ -3,8 +3,12 @@
 import contextlib
 import os
 import subprocess
+from collections.abc import Callable
+from collections.abc import Iterator
 from typing import Any
 from unittest import mock
+
+import rounds
 
 
 class SlowSync:
@@ -14,24 +18,28 @@ class SlowSync:
     def __init__(self, load: Any) -> None:
         self.load, self.metrics = load, load.metrics
 
-    def measure(self, bench: Any) -> Any:
+    @contextlib.contextmanager
+    def prepared(self, bench: Any) -> Iterator[Callable[[], Any]]:
         library = bench.floor_path.with_name("libbench_slow_sync.so")
         if not library.exists():
             raise bench.failed(f"{library} is not there; ./dev bench builds it")
-        with mock.patch.dict(os.environ, LD_PRELOAD=str(library)):
-            return self.load.measure(bench)
+        with (mock.patch.dict(os.environ, LD_PRELOAD=str(library)),
+              rounds.opened(bench, self.load) as measure):
+            yield measure
 
 
 class Neighbour:
-    """A process with the servers' priority computes all the time on each CPU."""
+    """A process with the servers' priority computes all the time on each CPU. It begins after the
+    warm-up of a JVM, which it would only prolong."""
 
     def __init__(self, load: Any) -> None:
         self.load, self.metrics = load, load.metrics
 
-    def measure(self, bench: Any) -> Any:
-        with contextlib.ExitStack() as stack:
+    @contextlib.contextmanager
+    def prepared(self, bench: Any) -> Iterator[Callable[[], Any]]:
+        with rounds.opened(bench, self.load) as measure, contextlib.ExitStack() as stack:
             for cpu in bench.all_cpus:
                 process = stack.enter_context(subprocess.Popen(["sha256sum", "/dev/zero"]))
                 stack.callback(process.kill)
                 os.sched_setaffinity(process.pid, {cpu})
-            return self.load.measure(bench)
+            yield measure

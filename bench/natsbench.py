@@ -18,6 +18,7 @@ import time
 from typing import Any
 
 import disturbed
+import floors
 import jetstream
 import nats
 import usage
@@ -154,6 +155,22 @@ class Publish(Load):
                     "--persistasync" in self.arguments)
         tool.expect("messages in the stream", state["messages"], count + count // WARM_PART)
         tool.expect("subjects in the stream", state["num_subjects"], min(count, self.subjects))
+
+
+class Waiting(Publish):
+    """One client waits for each acknowledgement. The floor's time for a message is that of one
+    write with its sync, and of one PING with its PONG between the tool and leatd."""
+
+    def verify(self, tool: Tool, count: int) -> None:
+        super().verify(tool, count)
+        found = json.loads(tool.run("rtt", "--json", str(count)))
+        self.round_trips_s.append(found[0]["results"][0]["rtt"] / 1e9)
+
+    def measure(self, bench: Any) -> dict[str, dict[str, float]]:
+        self.round_trips_s: list[float] = []
+        out = super().measure(bench)
+        round_trip_s = self.round_trips_s[list(out).index("leatd")]
+        return {**out, "floor": {"records_s": 1 / (floors.sync_s(bench) + round_trip_s)}}
 
 
 def baseline_side(bench: Any) -> str:
@@ -382,7 +399,7 @@ ROWS = {
                                   disturbed.SlowSync(Publish(ASYNC, 500_000))),
     "natsbench-async-neighbour": ("js pub async, busy neighbour",
                                   disturbed.Neighbour(Publish(ASYNC, 500_000))),
-    "natsbench-sync-1": ("js pub sync, 1 client", Publish(SYNC, 10_000, has_sync=True)),
+    "natsbench-sync-1": ("js pub sync, 1 client", Waiting(SYNC, 10_000, has_sync=True)),
     "natsbench-sync-32": ("js pub sync, 32 clients", Publish(f"{SYNC} --clients 32", 100_000)),
     "natsbench-sync-1-unsynced": ("js pub sync, 1 client, persist_mode async",
                                   unsynced_publish(SYNC, 20_000)),

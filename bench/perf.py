@@ -1,26 +1,33 @@
 """Benchmarks driven by ProducerPerformance and ConsumerPerformance, on one node and on three."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# The loads of a row run in order on the same brokers, each after its own warm-up. Every round
-# starts the tool again, so the rate that it reports includes the warm-up of the client's JVM. CPU
-# is that of the brokers, from the tool's start to its exit, without their JIT compilers.
+# The brokers of both sides are warmed up once, and then take turns at each load of the row. Every
+# round starts the tool again, so the rate that it reports includes the warm-up of the client's JVM.
+# CPU is that of the brokers, from the tool's start to its exit, without their JIT compilers.
 import concurrent.futures
+import contextlib
 import functools
+import os
 import re
+import shutil
 import subprocess
 import sys
 import time
 from collections.abc import Callable
+from collections.abc import Iterator
 from collections.abc import Sequence
 from typing import Any
 
 import cluster
 import disturbed
+import floors
 import kafka
+import rounds
 import usage
 import warm
 
 Load = Callable[[], warm.Measurement]
+Round = dict[str, warm.Measurement]  # by side and part
 
 TIMEOUT_S = 600
 READY_S = 120
@@ -150,18 +157,21 @@ class Brokers:
             raise self.bench.failed(f"{stored} of {count} records were copied: {out[-300:]}")
         return {"records_s": count / took_s, **meter.figures(count)}
 
-    def measure(self, loads: dict[str, Load], primes: dict[str, Load]
-                ) -> dict[str, warm.Measurement]:
-        """Warms up and measures the chosen loads in order. See warm.up() for the primes."""
-        out, bench = {}, self.bench
-        until_s = time.monotonic() + WARM_LIMITS * bench.arguments.warm_limit
-        parts = list(filter(bench.has_part, loads))
+    def warmed(self, loads: dict[str, Load], primes: dict[str, Load]) -> dict[str, Load]:
+        """Warms up the chosen loads in order, and returns them. See warm.up() for the primes."""
+        out: dict[str, Load] = {}
+        until_s = time.monotonic() + WARM_LIMITS * self.bench.arguments.warm_limit
+        parts = list(filter(self.bench.has_part, loads))
         for index, part in enumerate(parts):
             print(f"bench: {self.side}: {part}", file=sys.stderr)
-            facts = warm.up(bench, self.side, self.servers, loads[part], primes.get(part),
+            facts = warm.up(self.bench, self.side, self.servers, loads[part], primes.get(part),
                             until_s=warm.share_of(until_s, len(parts) - index))
-            out[f"{self.side}/{part}"] = {**loads[part](), **facts}
+            out[part] = functools.partial(with_facts, loads[part], facts)
         return out
+
+
+def with_facts(load: Load, facts: warm.Measurement) -> warm.Measurement:
+    return {**load(), **facts}
 
 
 def start(bench: Any, side: str, is_cluster: bool) -> Brokers:
@@ -173,21 +183,43 @@ def start(bench: Any, side: str, is_cluster: bool) -> Brokers:
     return Brokers(bench, side, [server], [bench.port])
 
 
-def each_side(bench: Any, loads: Callable[[Any, str], dict[str, warm.Measurement]]
-              ) -> dict[str, warm.Measurement]:
-    """Runs the loads on Leat and on Kafka, and stops the servers that they started."""
-    out = {}
-    for side in filter(bench.has_side, cluster.SIDES):
+class Alternating:
+    """A row whose loads run on Leat and on Kafka in turn, while the other side is idle."""
+
+    def loads(self, bench: Any, side: str) -> dict[str, Load]:
+        """Starts the servers of a side, and returns each part of the row when it is warm."""
+        raise NotImplementedError
+
+    def floor_s_gb(self, bench: Any, part: str) -> float | None:
+        """Returns the floor's CPU time for a gigabyte of the part's traffic, if it has a floor."""
+        return None
+
+    def round(self, bench: Any, sides: dict[str, dict[str, Load]]) -> Round:
+        out = {}
+        for part in next(iter(sides.values())):
+            for side, loads in sides.items():
+                os.sync()  # Kafka's writeback would otherwise slow down Leat's syncs
+                found = out[f"{side}/{part}"] = loads[part]()
+            if s_gb := self.floor_s_gb(bench, part):
+                out[f"floor/{part}"] = floors.of_traffic(found, s_gb)
+        return out
+
+    @contextlib.contextmanager
+    def prepared(self, bench: Any) -> Iterator[Callable[[], Round]]:
+        names = list(filter(bench.has_side, cluster.SIDES))
         try:
-            out.update(loads(bench, side))
+            sides = {side: self.loads(bench.sibling(side, index), side)
+                     for index, side in enumerate(names)}
+            yield functools.partial(self.round, bench, sides)
         except cluster.Cluster.client().KafkaException as error:
-            raise bench.failed(f"{side}: {error}") from error
-        for server in list(bench.servers):
-            server.stop(9)
-    return out
+            raise bench.failed(str(error)) from error
+        finally:
+            rounds.stop_servers(bench)
+            for side in names:
+                shutil.rmtree(bench.folder / side, ignore_errors=True)
 
 
-class Perf:
+class Perf(Alternating):
     """Produces `count` records a round to 1 and to 48 partitions, then consumes twice as many from
     the start of the single partition."""
 
@@ -199,7 +231,7 @@ class Perf:
     def scaled(self, bench: Any) -> int:
         return max(round(self.count * bench.arguments.scale), 1000)
 
-    def loads(self, bench: Any, side: str) -> dict[str, warm.Measurement]:
+    def loads(self, bench: Any, side: str) -> dict[str, Load]:
         count = self.scaled(bench)
         brokers = start(bench, side, self.is_cluster)
         brokers.create("one", 1)
@@ -212,22 +244,22 @@ class Perf:
                   "consume": functools.partial(brokers.consume, "one", count, "--fetch-size 16384")}
         if bench.has_part("consume") and not bench.has_part("produce, 1 partition"):
             brokers.produce("one", 1, 2 * count)
-        return brokers.measure(loads, primes)
-
-    def measure(self, bench: Any) -> dict[str, warm.Measurement]:
-        return each_side(bench, self.loads)
+        return brokers.warmed(loads, primes)
 
 
 class Produce(Perf):
-    def loads(self, bench: Any, side: str) -> dict[str, warm.Measurement]:
+    def loads(self, bench: Any, side: str) -> dict[str, Load]:
         brokers = start(bench, side, self.is_cluster)
         brokers.create("one", 1)
         load = functools.partial(brokers.produce, "one", 1, self.scaled(bench))
-        return brokers.measure({"produce, 1 partition": load}, {})
+        return brokers.warmed({"produce, 1 partition": load}, {})
+
+    def floor_s_gb(self, bench: Any, part: str) -> float:
+        return floors.produce_s_gb(bench, 16 * kafka.KIB)
 
 
 class Copy(Perf):
-    def loads(self, bench: Any, side: str) -> dict[str, warm.Measurement]:
+    def loads(self, bench: Any, side: str) -> dict[str, Load]:
         count = self.scaled(bench)
         brokers = start(bench, side, self.is_cluster)
         brokers.create("source", 1)
@@ -235,7 +267,11 @@ class Copy(Perf):
         brokers.produce("source", 1, count)
         brokers.connection = f"--broker-list {brokers.address}"
         load = functools.partial(brokers.copy, "source", "target", count)
-        return brokers.measure({"transactional copy": load}, {})
+        return brokers.warmed({"transactional copy": load}, {})
+
+    def floor_s_gb(self, bench: Any, part: str) -> float:
+        """Half of the traffic is read, and half is written."""
+        return (floors.fetch_s_gb(bench) + floors.produce_s_gb(bench, 16 * kafka.KIB)) / 2
 
 
 ROWS = {

@@ -2,10 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Only steal time decides whether a round is repeated, so the rule cannot select by the result.
+import contextlib
 import pathlib
 import signal
 import sys
 from collections.abc import Callable
+from collections.abc import Iterator
 from typing import Any
 
 STEAL_MAX = 0.05  # of the CPU time that was wanted during a round
@@ -35,23 +37,39 @@ def repetition(measure: Callable[[], Any], row: dict[str, Any],
         row["discarded"].append({"steal": steal, "measurement": found})
 
 
+def stop_servers(bench: Any) -> None:
+    for server in list(bench.servers):
+        server.stop(signal.SIGKILL)
+
+
+@contextlib.contextmanager
+def opened(bench: Any, load: Any) -> Iterator[Callable[[], Any]]:
+    """Yields a function that measures one round. A load with prepared() keeps its servers for all
+    rounds, because they take minutes to warm up. The others start new ones for each round."""
+    def measure() -> Any:
+        try:
+            return load.measure(bench)
+        finally:
+            stop_servers(bench)
+
+    if hasattr(load, "prepared"):
+        with load.prepared(bench) as measure_prepared:
+            yield measure_prepared
+    else:
+        yield measure
+
+
 def run(bench: Any, rows: dict[str, tuple[str, Any]]) -> dict[str, Any]:
     """Returns the "rows" and the "failures" of a run. rows has a text and a load for each name."""
     measured, failures = {}, {}
     for name, (text, load) in rows.items():
-        def measure(load: Any = load) -> Any:
-            try:
-                return load.measure(bench)
-            finally:
-                for server in list(bench.servers):
-                    server.stop(signal.SIGKILL)
-
         measured[name] = {"text": text, "metrics": load.metrics, "repetitions": [], "steal": [],
                           "discarded": []}
         try:
-            for turn in range(bench.arguments.repeat):
-                print(f"bench: {name} {turn + 1}/{bench.arguments.repeat}", file=sys.stderr)
-                repetition(measure, measured[name])
+            with opened(bench, load) as measure:
+                for turn in range(bench.arguments.repeat):
+                    print(f"bench: {name} {turn + 1}/{bench.arguments.repeat}", file=sys.stderr)
+                    repetition(measure, measured[name])
         except bench.failed as error:
             failures[name] = str(error)
             print(f"bench: {name} failed: {error}", file=sys.stderr)

@@ -11,11 +11,12 @@ from typing import Any
 
 import kafka
 
+import floors
 import perf
 import tls
-import warm
 
 RECORD_BYTES, PAYLOAD_COUNT, PARTITIONS, GROUP_COUNT = 1024, 10_000, 8, 3
+BATCH_BYTES = 128 << 10
 USER, PASSWORD = "bench", "bench-password"
 SERVER = """listeners=PLAINTEXT://127.0.0.1:{plain},SASL_SSL://127.0.0.1:{secure}{controller}
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT
@@ -82,7 +83,7 @@ def start(bench: Any, side: str) -> perf.Brokers:
 class Secured(perf.Perf):
     """Produces with each codec in batches of 128 KiB, and consumes the uncompressed records."""
 
-    def loads(self, bench: Any, side: str) -> dict[str, warm.Measurement]:
+    def loads(self, bench: Any, side: str) -> dict[str, perf.Load]:
         count = self.scaled(bench)
         brokers = start(bench, side)
         loads, primes = {}, {}
@@ -91,7 +92,7 @@ class Secured(perf.Perf):
             brokers.create(f"json-{codec}", PARTITIONS)
             produce = functools.partial(brokers.produce, f"json-{codec}", PARTITIONS, count)
             loads[part] = functools.partial(
-                produce, f"compression.type={codec} batch.size=131072 linger.ms=5")
+                produce, f"compression.type={codec} batch.size={BATCH_BYTES} linger.ms=5")
             primes[part] = functools.partial(
                 produce, f"compression.type={codec} max.request.size=16384")
         consume = functools.partial(brokers.consume, "json-none", count)
@@ -99,7 +100,12 @@ class Secured(perf.Perf):
         loads[f"{GROUP_COUNT} groups"] = functools.partial(consume, group_count=GROUP_COUNT)
         primes["consume"] = functools.partial(consume, "--fetch-size 16384")
         loads["produce"]()
-        return brokers.measure(loads, primes)
+        return brokers.warmed(loads, primes)
+
+    def floor_s_gb(self, bench: Any, part: str) -> float:
+        is_produce = part.startswith("produce")
+        return floors.aes_s_gb() + (floors.produce_s_gb(bench, BATCH_BYTES) if is_produce
+                                    else floors.fetch_s_gb(bench))
 
 
 ROWS = {"perf-secured": ("Kafka's tools, TLS, SCRAM and ACLs, 1 KiB JSON", Secured(False, 500_000))}

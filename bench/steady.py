@@ -1,8 +1,8 @@
 """Benchmarks with a fixed rate and consumers at the tail, driven by the Go client in steady/."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# The loads of a row run in order on the same brokers, each after its own warm-up. CPU is that of
-# the brokers without their JIT compilers, from the end of the client's lead-in to its last record.
+# The sides take turns as in perf.py. CPU is that of the brokers without their JIT compilers, from
+# the end of the client's lead-in to its last record.
 import dataclasses
 import functools
 import json
@@ -131,7 +131,7 @@ class CatchUp(Load):
         return super().run(brokers, lengths)
 
 
-class Steady:
+class Steady(perf.Alternating):
     """On three nodes, a ratio needs a Kafka that is warm and keeps up with the rate."""
 
     metrics = METRICS
@@ -139,8 +139,16 @@ class Steady:
     def __init__(self, is_cluster: bool, *loads: Load) -> None:
         self.is_cluster, self.all_loads = is_cluster, loads
 
-    def loads(self, bench: Any, side: str) -> dict[str, warm.Measurement]:
-        out = {}
+    def measured(self, load: Load, brokers: perf.Brokers,
+                 facts: warm.Measurement) -> warm.Measurement:
+        found = {**load.run(brokers, MEASURED_LENGTHS), **facts}
+        if facts:
+            found["is_stable"] &= found["p99_ms"] < BEHIND_MS
+            found["is_comparable"] = found["is_stable"] or not self.is_cluster
+        return found
+
+    def loads(self, bench: Any, side: str) -> dict[str, perf.Load]:
+        out: dict[str, perf.Load] = {}
         brokers = perf.start(bench, side, self.is_cluster)
         loads = [load for load in self.all_loads if bench.has_part(load.name)]
         until_s = time.monotonic() + perf.WARM_LIMITS * bench.arguments.warm_limit
@@ -150,14 +158,8 @@ class Steady:
             one_round = functools.partial(load.run, brokers, ROUND_LENGTHS)
             facts = warm.up(bench, side, brokers.servers, one_round,
                             until_s=warm.share_of(until_s, len(loads) - index))
-            found = out[f"{side}/{load.name}"] = {**load.run(brokers, MEASURED_LENGTHS), **facts}
-            if facts:
-                found["is_stable"] &= found["p99_ms"] < BEHIND_MS
-                found["is_comparable"] = found["is_stable"] or not self.is_cluster
+            out[load.name] = functools.partial(self.measured, load, brokers, facts)
         return out
-
-    def measure(self, bench: Any) -> dict[str, warm.Measurement]:
-        return perf.each_side(bench, self.loads)
 
 
 ROWS = {

@@ -5,10 +5,11 @@
 # encrypt as many bytes. Its MB/s are those of bench_tlslink, which encrypts for the generator. The
 # aims are 1.25 times that CPU, 20 KB per idle connection, and 0.9 times the handshakes of s_server.
 import pathlib
-import re
 import socket
 import ssl
 import subprocess
+
+import floors
 
 COST = (("cpu_s_gb", "CPU s/GB", 3), ("mb_s", "MB/s", 1))
 CONNECTIONS = 1000
@@ -50,11 +51,6 @@ class Load(Secured):
     def __init__(self, **shape):
         self.shape = shape
 
-    def aes_s_gb(self):
-        done = subprocess.run(["openssl", "speed", "-mr", "-seconds", "1", "-evp", "aes-128-gcm",
-                               "-bytes", "16384"], capture_output=True, text=True, check=True)
-        return 1e9 / float(re.search(r"^\+F:.*:([0-9.]+)$", done.stdout, re.M)[1])
-
     def measure(self, bench):
         if not bench.has_leatd:
             return {}
@@ -64,7 +60,7 @@ class Load(Secured):
         try:
             link.stdout.readline()
             plain = self.load(bench, server)
-            plain["cpu_s_gb"] += self.aes_s_gb()
+            plain["cpu_s_gb"] += floors.aes_s_gb()
             return {"plain+aes": plain, "leatd": self.load(bench, server, port=bench.link_port)}
         finally:
             link.kill()

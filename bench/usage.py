@@ -9,6 +9,7 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
+import floors
 import warm
 
 OWN_CPU = ("own_cpu_s_m", "CPU us/message in the server's process", 2)
@@ -46,11 +47,13 @@ class Meter:
             pathlib.Path(f"/proc/{server.pid}/clear_refs").write_text("5")  # resets the peak
         self.kernel, self.compilers = kernel_s(), warm.compiler_s(servers)
         self.own_s, self.others_s = -warm.cpu_s(servers), -warm.cpu_s(self.counted)
+        self.wire_bytes = -floors.loopback_bytes()
         self.peaks: dict[str, float] = {}
 
     def stop(self) -> "Meter":
         self.own_s += warm.cpu_s(self.servers) - warm.compiled_s(self.servers, self.compilers)
         self.others_s += warm.cpu_s(self.counted)
+        self.wire_bytes += floors.loopback_bytes()
         if self.is_leat:
             self.others_s += sum(now_s - self.kernel.get(process, 0)
                                  for process, now_s in kernel_s().items())
@@ -61,4 +64,5 @@ class Meter:
     def figures(self, count: int) -> dict[str, float]:
         """Returns the CPU time for each of `count` messages, and the sums of the peaks."""
         return {"records": count, "cpu_s_m": (self.own_s + self.others_s) / count * 1e6,
-                "own_cpu_s_m": self.own_s / count * 1e6, **self.peaks}
+                "own_cpu_s_m": self.own_s / count * 1e6, "wire_bytes": self.wire_bytes,
+                **self.peaks}
