@@ -39,7 +39,6 @@ static enum err read_some(struct log_fixture *f, int64_t offset, int64_t limit, 
     size_t size = out->read.size;
     store_read_release(&out->read);
     out->read.size = size;
-    out->read.private = NULL;
     out->bytes = (uint8_t *)(uintptr_t)position; /* a number here */
     return err;
 }

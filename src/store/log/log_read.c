@@ -12,7 +12,6 @@ enum err store_log_read(struct store_log *log, struct store_read *read)
     read->aborted_budget = NULL;
     read->aborted_count = 0;
     read->offset_next = read->offset;
-    read->private = NULL;
     read->want_memory |= store_crypt_is_on(log->store->os); /* sendfile cannot decrypt */
     list_init(&read->node);
     log_decode(log);

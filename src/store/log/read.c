@@ -17,7 +17,6 @@ struct read_job {
     struct list node; /* log->readers.jobs */
     struct store_log *log;
     struct store_read *read;
-    bool cancelled;
     struct read_scope scope;
     struct read_window window;
     struct segment_file *file; /* one reference; NULL: open it */
@@ -152,7 +151,6 @@ static struct read_job *job_new(struct store_log *log, struct store_read *read)
     codec_output_init(&job->rebuilt, INT32_MAX);
     list_push_back(&log->readers.jobs, &job->node);
     log->home->job_count++;
-    read->private = job;
     return job;
 }
 
@@ -160,7 +158,7 @@ static void rebuild_done(struct core *core, struct core_work *work)
 {
     struct read_job *job = CONTAINER_OF(work, struct read_job, work);
     struct store_read *read = job->read;
-    enum err err = job->cancelled ? ERR_CANCELLED : job->err;
+    enum err err = job->err;
     store_read_release(read);
     struct buf *buf = NULL;
     if (err == ERR_OK && job->rebuilt.size > 0) {
@@ -508,8 +506,6 @@ static enum err job_outcome(struct read_job *job)
 {
     struct store_log *log = job->log;
     struct store_read *read = job->read;
-    if (job->cancelled)
-        return ERR_CANCELLED;
     if (job->wanted > 0)
         return from_segment(log, read, job->scope.base, job->wanted);
     if (job->err == ERR_NOT_FOUND)
@@ -668,15 +664,4 @@ void read_fail_all(struct store_log *log, enum err err)
     while ((node = list_pop_front(&log->readers.reads)))
         finish(log, LIST_ENTRY(node, struct store_read, node), err);
     log_find_wake(log);
-}
-
-void store_read_cancel(struct store_log *log, struct store_read *read)
-{
-    if (!list_empty(&read->node)) {
-        list_remove(&read->node);
-        finish(log, read, ERR_CANCELLED);
-        return;
-    }
-    if (read->private)
-        ((struct read_job *)read->private)->cancelled = true;
 }

@@ -165,7 +165,6 @@ struct store_read {
     void (*done)(struct store_read *read);
     /* the store's */
     struct list node;
-    void *private;
     struct budget *aborted_budget; /* the list's memory is charged to it */
 };
 /* OK: the answer is there, perhaps empty (size 0); done is not called. ERR_AGAIN: a helper reads or
@@ -173,8 +172,6 @@ struct store_read {
  * first good offset behind the damage. */
 NODISCARD enum err store_log_read(struct store_log *log, struct store_read *read);
 void store_read_release(struct store_read *read);
-/* Cancels a read that is not done: done is called with ERR_CANCELLED. */
-void store_read_cancel(struct store_log *log, struct store_read *read);
 
 /* A search that may read files. done is called on the log's core, possibly synchronously. */
 struct store_lookup {
