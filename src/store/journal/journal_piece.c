@@ -225,7 +225,7 @@ static enum err job_zero(struct journal_job *job, struct os *os)
     if (size <= 0)
         return size == 0 ? ERR_IO : err_from_errno((int)-size);
     piece->written += (uint64_t)size;
-    /* Commits would queue behind one sync of the whole file. Sealing syncs the last step. */
+    /* One sync of the whole file would delay commits. Sealing syncs the last step. */
     bool is_last = piece->written >= job->piece_bytes;
     return is_last ? ERR_OK : job_sync(job, os->ops->fdatasync(os, piece->file.fd));
 }

@@ -360,8 +360,7 @@ bool tail_write_start(struct store_log *log, bool for_checkpoint)
     if (!may_start(log, for_checkpoint))
         return false;
     bool is_read_from_memory = log_is_read_from_memory(log);
-    /* Commits would queue behind the burst in which a checkpoint syncs the cached bytes of all
-     * logs. */
+    /* A checkpoint syncs the cached bytes of all logs in one burst, which would delay commits. */
     uint64_t uncached_min = for_checkpoint ? UNCACHED_SIZE_MIN : LOG_WRITE_SIZE_MIN;
     bool is_uncached =
         is_read_from_memory && !log->home->is_short && log->tail.unwritten_bytes >= uncached_min;
