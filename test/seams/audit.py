@@ -90,8 +90,8 @@ class ListsTest(unittest.TestCase):
         self.assertEqual(set(listed), COMMANDS | CLUSTER_COMMANDS | EXEMPT_COMMANDS)
 
     def test_routes(self):
-        paths = found(r'(?:\{|= )"/api/v1/([^"]+)"', "serv*/**/*.c") | found(
-            r'\.path = "(/(?!api/)[^"]+)",\s+\.(?:fn|content_type)', "serv*/**/*.c")
+        paths = found(r'(?:\{|= )"/api/v1/([^"]+)"', "**/*.c") | found(
+            r'\.path = "(/(?!api/)[^"]+)",\s+\.(?:fn|content_type)', "**/*.c")
         self.assertEqual(paths, ROUTES | CLUSTER_ROUTES | EXEMPT_ROUTES)
 
     def test_jetstream_requests(self):
