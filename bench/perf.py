@@ -242,8 +242,9 @@ class Perf(Alternating):
         primes = {"produce, 48 partitions": functools.partial(brokers.produce, "many", 48, count,
                                                               "max.request.size=16384"),
                   "consume": functools.partial(brokers.consume, "one", count, "--fetch-size 16384")}
-        if bench.has_part("consume") and not bench.has_part("produce, 1 partition"):
-            brokers.produce("one", 1, 2 * count)
+        if bench.has_part("consume"):  # the producer's warm-up adds at least one round
+            missing = count if bench.has_part("produce, 1 partition") else 2 * count
+            brokers.produce("one", 1, missing)
         return brokers.warmed(loads, primes)
 
 
