@@ -6,11 +6,9 @@ import html
 import json
 import math
 import pathlib
-import re
 import sys
 from collections.abc import Iterator
 from collections.abc import Sequence
-from typing import Any
 
 sys.dont_write_bytecode = True
 import results
@@ -18,35 +16,30 @@ from results import Pair
 from results import Run
 
 RATE, CPU = "records_s", "cpu_s_m"  # CPU seconds per million messages are microseconds per message
-OWN_CPU = "own_cpu_s_m"  # without the controllers and the kernel's threads
 P99 = "p99_ms"
-HEADLINE = ("perf-", "natsbench-", "steady-")
-# The prefixes of the rows in each block of tables.
-GROUPS = {"cluster": results.CLUSTER_ROWS, "streaming": results.STREAMING_ROWS,
-          "edge": ("edge-",), "bucket": ("bucket-",), "figures": ("",)}
-PEERS = ("kafka", "nats-server", "mosquitto")  # with their defaults
-# The row and part of each ratio in the project's README.
-SUMMARY = (("perf-1-node", "produce, 1 partition"), ("perf-1-node", "consume"),
-           ("steady-1-node", "20,000/s, 100 partitions"),
-           ("steady-1-node", "20,000/s, 1,000 partitions"),
-           ("natsbench-async", ""), ("natsbench-consume", ""), ("natsbench-kv-get", ""))
-LABEL_PX, PANEL_PX, LINE_PX, TOP_PX = 370, 290, 22, 58
+PEERS = ("kafka", "nats-server")  # with their defaults
+# The row and part of each load in bench/README.md, and whether the project's README repeats it.
+PUBLISHED = {
+    ("perf-1-node", "produce, 1 partition"): True, ("perf-1-node", "consume"): True,
+    ("perf-secured", "produce"): True, ("perf-secured", "produce, lz4"): False,
+    ("perf-secured", "produce, zstd"): False, ("perf-secured", "consume"): True,
+    ("perf-secured", "3 groups"): False,
+    ("perf-slow-sync", "produce, 1 partition"): False,
+    ("steady-1-node", "20,000/s, 100 partitions"): True,
+    ("steady-1-node", "1,000/s, 100 partitions"): False,
+    ("natsbench-async", ""): True, ("natsbench-async-slow-sync", ""): False,
+    ("natsbench-async-neighbour", ""): False, ("natsbench-sync-1", ""): True,
+    ("natsbench-sync-32", ""): False, ("natsbench-consume", ""): True,
+    ("natsbench-kv-put", ""): False, ("natsbench-kv-get", ""): True}
+REPETITIONS_MIN = 3
+SPREAD_MAX = 1.25  # a ratio repeats if no repetition differs from it by more than this factor
+LABEL_PX, PANEL_PX, LINE_PX, TOP_PX = 420, 290, 22, 58
 BAR_PX = PANEL_PX - 60  # leaves room for the value
 WIN_COLOR, LOSS_COLOR = "#0072b2", "#d55e00"
 
 
 class Refused(Exception):
     """The input cannot be published."""
-
-
-def group_of(runs: Sequence[Run], group: str) -> list[Run]:
-    """Returns the runs that have rows of the group, reduced to those."""
-    def chosen(rows: dict[str, Any]) -> dict[str, Any]:
-        return {name: row for name, row in rows.items()
-                if next(each for each in GROUPS if name.startswith(GROUPS[each])) == group}
-
-    return [{**run, "failures": chosen(run["failures"]), "rows": chosen(run["rows"])}
-            for run in runs if chosen(run["rows"])]
 
 
 def without(run: Run, later: Sequence[Run]) -> Run:
@@ -73,18 +66,21 @@ def merge(runs: Sequence[Run]) -> list[Run]:
     return [run for run in reduced if run["rows"]]
 
 
-def rows_of(runs: Sequence[Run]) -> list[Pair]:
-    """Returns the pairs of all runs in the order of their names, headline rows first."""
-    return sorted((pair for run in runs for pair in results.pairs(run["rows"], run["commit"])),
-                  key=lambda pair: ([not pair.name.startswith(each) for each in HEADLINE],
-                                    pair.name))
+def published(runs: Sequence[Run]) -> list[Pair]:
+    """Returns the pairs of the published loads in their order, with every side."""
+    found = [pair for run in runs for pair in results.pairs(run["rows"], run["commit"])]
+    pairs = [pair for load in PUBLISHED for pair in found if (pair.name, pair.part) == load]
+    for pair in pairs:
+        if pair.commit != pairs[0].commit:
+            raise Refused(f"'{label(pairs[0])}' is from commit {pairs[0].commit}, and "
+                          f"'{label(pair)}' from {pair.commit}; measure both at one commit")
+        if len(pair.mine) < REPETITIONS_MIN:
+            raise Refused(f"'{label(pair)}' has fewer than {REPETITIONS_MIN} repetitions")
+    return pairs
 
 
 def label(pair: Pair) -> str:
-    has_text = pair.name.startswith((*HEADLINE, "replicated-", "core-", "edge-", "bucket-"))
-    name = pair.row["text"] if has_text else f"`{pair.name}`"
-    if pair.name.startswith("natsbench-"):
-        name = f"nats bench {name}"
+    name = ("nats bench " if pair.name.startswith("natsbench-") else "") + pair.row["text"]
     return f"{name}: {pair.part}" if pair.part else name
 
 
@@ -111,19 +107,13 @@ def ratio_cell(pair: Pair, key: str) -> str:
     if pair.ratio(key) is None:
         return "-"
     ratios = pair.ratios(key)
-    span = f" [{min(ratios):.2f}, {max(ratios):.2f}]" if len(ratios) > 1 else ""
     mark = "**" if is_loss(pair, key) else ""
-    return f"{mark}{pair.ratio(key):.2f}{mark}{span}"
+    return f"{mark}{pair.ratio(key):.2f}{mark} [{min(ratios):.2f}, {max(ratios):.2f}]"
 
 
-def cells(pair: Pair, key: str) -> list[str]:
-    """Returns both figures and their ratio. The CPU of Leat's process alone is in parentheses."""
-    found = [*map(figure, pair.medians(key)), ratio_cell(pair, key)]
-    own = pair.medians(OWN_CPU)[0]
-    if key == CPU and own and figure(own) != found[0]:
-        found[0] += f" ({figure(own)})"
-        found[2] += f" ({pair.ratio(OWN_CPU):.2f})" if pair.ratio(OWN_CPU) else ""
-    return found
+def repeats(pair: Pair, key: str) -> bool:
+    ratio = pair.ratio(key) or 0
+    return all(ratio / SPREAD_MAX <= each <= ratio * SPREAD_MAX for each in pair.ratios(key))
 
 
 def both(pair: Pair, key: str) -> str:
@@ -139,37 +129,23 @@ def memory(pair: Pair) -> str:
                       zip(pair.medians("peak_mb"), pair.medians("controllers_mb")))
 
 
-def is_steady(pair: Pair) -> bool:
-    return pair.name.startswith("steady-")
-
-
-def is_per_message(pair: Pair) -> bool:
-    keys = [metric[0] for metric in pair.row["metrics"]]
-    return RATE in keys and bool(pair.ratio(RATE) and pair.ratio(CPU))
-
-
 def conditions(runs: Sequence[Run]) -> list[str]:
-    """Returns a line for each commit and machine, the latest first."""
+    """Returns a line for each machine on which a published load ran."""
+    names = {name for name, _ in PUBLISHED}
+    commits = {pair.commit for pair in published(runs)}
+    runs = [{**run, "rows": {name: run["rows"][name] for name in run["rows"] if name in names}}
+            for run in runs if run["commit"] in commits and names & set(run["rows"])]
     lines = []
-    for commit, machine in dict.fromkeys((run["commit"], run["machine"]) for run in reversed(runs)):
-        own = [run for run in runs if (run["commit"], run["machine"]) == (commit, machine)]
+    for machine in dict.fromkeys(run["machine"] for run in runs):
+        own = [run for run in runs if run["machine"] == machine]
         versions = dict.fromkeys(version for run in own for version in run["versions"])
-        repeats = " or ".join(str(count) for count in sorted({run["repeat"] for run in own}))
+        counts = " or ".join(str(count) for count in sorted({run["repeat"] for run in own}))
         warnings = dict.fromkeys(warning for run in own for warning in run["warnings"])
         lines.append(" ".join([
-            f"Commit `{commit}`, measured on {own[-1]['date']}: {machine}.",
-            f"Repetitions: {repeats}. Versions: {', '.join(versions) or 'no peers'}.",
+            f"Commit `{own[-1]['commit']}`, measured on {own[-1]['date']}: {machine}.",
+            f"Repetitions: {counts}. Versions: {', '.join(versions)}.",
             *results.steal_notes(own), *warnings]))
     return lines
-
-
-def figures(pair: Pair) -> list[tuple[str, ...]]:
-    """Returns the unit, both values and the ratio of each figure. Latencies under full load are
-    omitted."""
-    return [(unit, mine, other, ratio)
-            for _, _, unit, _, other, mine, ratio, _ in results.lines_of(pair)
-            if not re.match(r"p\d", unit) or pair.ratio("mb_s") is None
-            or pair.name.startswith(results.STREAMING_ROWS)]
 
 
 def markdown(head: list[str], text_columns: int, lines: list[list[str]]) -> list[str]:
@@ -180,68 +156,42 @@ def markdown(head: list[str], text_columns: int, lines: list[list[str]]) -> list
     return results.markdown(head, text_columns, lines)
 
 
-def message_cells(pair: Pair) -> list[str]:
-    return [*cells(pair, RATE), *cells(pair, CPU), memory(pair)]
-
-
-def steady_cells(pair: Pair) -> list[str]:
-    backlog = both(pair, "backlog_mb_s") if pair.medians("backlog_mb_s")[0] else "-"
-    return [*cells(pair, CPU), *(both(pair, key) for key in ("p50_ms", P99, "p999_ms")),
-            ratio_cell(pair, P99), backlog, memory(pair)]
-
-
-def other_cells(pair: Pair) -> list[str]:
-    return list(map("<br>".join, zip(*figures(pair))))
+def floor_cell(pair: Pair, pairs: Sequence[Pair]) -> str:
+    """Returns Leat's CPU time divided by the floor's, or else its time for a message."""
+    for floor in pairs:
+        if (floor.name, floor.part, floor.side) == (pair.name, pair.part, "floor"):
+            return (f"{floor.ratio(CPU):.1f} (CPU)" if floor.ratio(CPU) else
+                    f"{1 / (floor.ratio(RATE) or 1):.2f} (latency)")
+    return "-"
 
 
 def tables(pairs: Sequence[Pair]) -> list[str]:
-    """Returns the rows with a rate and a cost per message, the steady loads, and every figure of
-    the other rows, with a blank line before each table."""
-    cpu = ["Leat, µs CPU", "other, µs CPU", "CPU ratio"]
-    kinds = (
-        (is_per_message, ["Leat, msg/s", "other, msg/s", "rate ratio", *cpu, "peak RSS, MB"], 2,
-         message_cells),
-        (is_steady, [*cpu, "p50, ms", "p99, ms", "p99.9, ms", "p99 ratio", "backlog, MB/s",
-                     "peak RSS, MB"], 2, steady_cells),
-        (lambda pair: not is_per_message(pair) and not is_steady(pair) and figures(pair),
-         ["figure", "Leat", "other", "ratio"], 3, other_cells))
-    is_mixed = len({pair.commit for pair in pairs}) > 1
+    """Returns the loads with a rate, and those with a latency, with a blank line before each."""
+    compared = [pair for pair in pairs if pair.side in PEERS]
+    kinds = ((RATE, ["msg/s", "rate ratio"], [RATE]),
+             (P99, ["p50, ms", "p99, ms", "p99 ratio"], ["p50_ms", P99]))
     out = []
-    for is_chosen, head, text_columns, cells_of in kinds:
-        lines = [[label(pair), peer(pair) or "-", *cells_of(pair),
-                  f"`{pair.commit}`" if is_mixed else "-"] for pair in filter(is_chosen, pairs)]
+    for key, head, shown in kinds:
+        lines = [[label(pair), peer(pair), *(both(pair, each) for each in shown),
+                  ratio_cell(pair, key), both(pair, CPU), ratio_cell(pair, CPU),
+                  floor_cell(pair, pairs), memory(pair)]
+                 for pair in compared if pair.medians(key)[0]]
         if lines:
-            out += ["", *markdown(["load", "beside", *head, "commit"], text_columns, lines)]
+            out += ["", *markdown(["load", "beside", *head, "µs CPU", "CPU ratio",
+                                   "beside the floor", "peak RSS, MB"], 2, lines)]
     return out
 
 
-def losses(pairs: Sequence[Pair]) -> list[str]:
-    """Returns one item for each row with a loss."""
-    rows: dict[str, list[str]] = {}
-    for pair in (pair for pair in pairs if is_per_message(pair) or is_steady(pair)):
-        found = [f"{pair.ratio(key):.2f} times the {name}" for key, name in
-                 ((RATE, "rate"), (CPU, "CPU"), (P99, "p99 latency")) if is_loss(pair, key)]
-        if found:
-            row = rows.setdefault(pair.name, [])
-            name = f"{pair.part if row else label(pair)}: ".lstrip(": ")
-            row.append(f"{name}{' and '.join(found)} of {peer(pair)}")
-    lines = [f"- {'; '.join(row)}." for row in rows.values()]
-    return lines or ["Leat loses no comparison of rate or CPU per message in the table."]
-
-
 def summary(pairs: Sequence[Pair]) -> list[str]:
-    def times(ratio: float | None) -> str:
-        return "-" if ratio is None else f"{ratio:.2f} times"
-
-    def latency(pair: Pair) -> str:
-        return (f"{times(pair.ratio(P99))} ({figure(pair.medians(P99)[0])} ms)"
-                if pair.ratio(P99) else "-")
+    def times(pair: Pair, key: str) -> str:
+        if pair.ratio(key) is None:
+            return "-"
+        return f"{pair.ratio(key):.2f} times" if repeats(pair, key) else "varies"
 
     return markdown(
         ["load", "beside", "Leat's rate", "Leat's CPU per message", "Leat's p99 latency"], 2,
-        [[label(pair), peer(pair), times(pair.ratio(RATE)), times(pair.ratio(CPU)), latency(pair)]
-         for wanted in SUMMARY for pair in pairs
-         if (pair.name, pair.part) == wanted and pair.side in PEERS])
+        [[label(pair), peer(pair), *(times(pair, key) for key in (RATE, CPU, P99))]
+         for pair in pairs if PUBLISHED[pair.name, pair.part] and pair.side in PEERS])
 
 
 def text(x: float, y: float, content: str, attributes: str = "") -> str:
@@ -263,8 +213,7 @@ def panel(pairs: Sequence[Pair], key: str, left: int, title: str) -> Iterator[st
 
 
 def chart(pairs: Sequence[Pair]) -> str:
-    shown = [pair for pair in pairs
-             if pair.name.startswith(HEADLINE) and pair.side in PEERS and is_per_message(pair)]
+    shown = [pair for pair in pairs if pair.side in PEERS and pair.ratio(RATE)]
     width, height = LABEL_PX + 2 * PANEL_PX, TOP_PX + len(shown) * LINE_PX + 30
     return "\n".join([
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
@@ -276,8 +225,7 @@ def chart(pairs: Sequence[Pair]) -> str:
           for index, pair in enumerate(shown)),
         *panel(shown, CPU, LABEL_PX, "CPU per message (less is better)"),
         *panel(shown, RATE, LABEL_PX + PANEL_PX, "Rate (more is better)"),
-        text(8, height - 10, "Leat syncs before each acknowledgement, except with persist_mode "
-             "async; nats-server and Kafka do not."
+        text(8, height - 10, "Leat syncs before each acknowledgement; nats-server and Kafka do not."
              + ("" if all(pair.is_stable for pair in shown) else " * The JVM was not stable.")),
         "</svg>", ""])
 
@@ -299,17 +247,11 @@ def generate(root: pathlib.Path, new: Sequence[Run], old: Sequence[Run]) -> dict
     """Returns the content that each file must have. A load that no new run has keeps its old
     figures."""
     merged = merge([*old, *new])
-    groups = {name: group_of(merged, name)
-              for name in ("figures", "cluster", "streaming", "edge", "bucket")}
-    pairs = rows_of(groups["figures"])
-    compared = [*pairs, *rows_of(groups["cluster"]), *rows_of(groups["edge"])]
-    blocks = {name: [*conditions(runs), *tables(rows_of(runs))]
-              for name, runs in groups.items() if runs}
+    pairs = published(merged)
     report, front = root / "bench/README.md", root / "README.md"
-    saved = json.dumps([run for runs in groups.values() for run in runs], indent=1)
-    return {root / "bench/results.json": saved + "\n",
+    return {root / "bench/results.json": json.dumps(merged, indent=1) + "\n",
             root / "bench/chart.svg": chart(pairs),
-            report: fill(report, {**blocks, "losses": losses(compared)}),
+            report: fill(report, {"figures": [*conditions(merged), *tables(pairs)]}),
             front: fill(front, {"ratios": summary(pairs)})}
 
 
@@ -320,6 +262,8 @@ def main() -> int:
                         "loads in bench/results.json")
     parser.add_argument("--check", action="store_true",
                         help="write nothing, and fail if a file is out of date")
+    parser.add_argument("--all", action="store_true",
+                        help="write nothing, and print every row of bench/results.json")
     parser.add_argument("--root", type=pathlib.Path, default=results.ROOT, help="the repository")
     arguments = parser.parse_args()
     saved = arguments.root / "bench/results.json"
@@ -329,6 +273,11 @@ def main() -> int:
         files = generate(arguments.root, new, old)
     except (OSError, json.JSONDecodeError, Refused) as error:
         sys.exit(f"report: {error}")
+    if arguments.all:
+        for run in old:
+            results.print_run(run, False)
+            print()
+        return 0
     stale = [path for path, content in files.items()
              if not path.exists() or path.read_text(encoding="utf-8") != content]
     for path in stale:

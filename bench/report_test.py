@@ -27,8 +27,11 @@ def markers(*names: str) -> str:
 
 
 def run_of(name: str, *repetitions: dict[str, Any], **more: Any) -> results.Run:
+    """A single repetition stands for three equal ones."""
+    repetitions *= 3 if len(repetitions) == 1 else 1
     return {"commit": "abc", "date": "2026-01-01", "machine": "2 CPUs", "versions": ["peer 1"],
-            "repeat": len(repetitions), "warnings": [], "failures": {}, **more,
+            "repeat": len(repetitions), "warnings": [], "failures": {}, "tcp": "cubic",
+            "seconds": 1, **more,
             "rows": {name: {"text": "a <load>", "metrics": METRICS, "repetitions": repetitions}}}
 
 
@@ -54,7 +57,7 @@ class ReportTest(unittest.TestCase):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.root / "bench").mkdir()
         self.readme = self.root / "bench/README.md"
-        self.readme.write_text(markers("figures", "losses"))
+        self.readme.write_text(markers("figures"))
         (self.root / "README.md").write_text(markers("ratios"))
 
     def publish(self, *runs: results.Run) -> subprocess.CompletedProcess[str]:
@@ -66,15 +69,23 @@ class ReportTest(unittest.TestCase):
     def test_table_and_chart_show_the_medians(self) -> None:
         self.publish(run_of("natsbench-async", sides(100, 9), sides(500, 2), sides(600, 1)))
         content = self.readme.read_text()
-        self.assertIn(" a <load> | nats-server | 500 | 1,000 | **0.50** [0.10, 0.60] | 2.00 | "
-                      "10.0 | 0.20 [0.10, 0.90] |", content)
-        self.assertIn("- nats bench a <load>: 0.50 times the rate of nats-server.", content)
+        self.assertIn(" a <load> | nats-server | 500 / 1,000 | **0.50** [0.10, 0.60] | "
+                      "2.00 / 10.0 | 0.20 [0.10, 0.90] |", content)
         self.assertEqual([content.count(f"{word}\n") for word in ("before", "old", "after")],
-                         [2, 0, 2])
-        self.assertIn("| 0.50 times | 0.20 times |", (self.root / "README.md").read_text())
+                         [1, 0, 1])
         bars = ElementTree.parse(self.root / "bench/chart.svg").findall("{*}rect")[1:]
         self.assertEqual([(float(bar.get("width")) / report.BAR_PX, bar.get("fill"))
                           for bar in bars], [(0.2, report.WIN_COLOR), (0.5, report.LOSS_COLOR)])
+
+    def test_the_front_page_has_only_ratios_that_repeat(self) -> None:
+        self.publish(run_of("natsbench-async", sides(390, 1.7), sides(500, 2), sides(510, 2.4)))
+        self.assertIn("| varies | 0.20 times |", (self.root / "README.md").read_text())
+
+    def test_the_floor_is_beside_the_peer(self) -> None:
+        self.publish(run_of("natsbench-async", {**sides(500, 2), "floor": {"cpu_s_m": 0.5}}),
+                     run_of("natsbench-sync-1", {**sides(500, 2), "floor": {"records_s": 600}}))
+        self.assertEqual(re.findall(r"([\d.]+) \((\w+)\) \|$", self.readme.read_text(), re.M),
+                         [("4.0", "CPU"), ("1.20", "latency")])
 
     def test_doubts_are_published(self) -> None:
         self.publish(run_of("natsbench-async", sides(1, 1, is_stable=False), warnings=["BUSY"]))
@@ -83,17 +94,17 @@ class ReportTest(unittest.TestCase):
         self.assertIn("not stable", (self.root / "bench/chart.svg").read_text())
 
     def test_only_steal_time_discards_a_round(self) -> None:
-        run = run_of("a")
-        row = run["rows"]["a"] = {**run["rows"]["a"], "repetitions": [], "steal": [],
-                                  "discarded": []}
+        run = run_of("natsbench-async")
+        row = run["rows"]["natsbench-async"]
+        row.update(repetitions=[], steal=[], discarded=[])
         rates = iter(range(1, 10))
-        ticks = iter([each for stolen in (6, 5, 30, 20, 10) for each in ((0, 0), (stolen, 100))])
+        ticks = iter([each for stolen in (6, 5, 30, 20, 10, 0) for each in ((0, 0), (stolen, 100))])
         with contextlib.redirect_stderr(io.StringIO()):
-            for _ in range(2):
+            for _ in range(3):
                 rounds.repetition(lambda: sides(next(rates), 1), row, lambda: next(ticks))
-        self.assertEqual([each["leatd"]["records_s"] for each in row["repetitions"]], [2, 5])
+        self.assertEqual([each["leatd"]["records_s"] for each in row["repetitions"]], [2, 5, 6])
         self.publish(run)
-        self.assertIn("Steal time: at most 10.0%. Discarded rounds: 3 of a.",
+        self.assertIn("Steal time: at most 10.0%. Discarded rounds: 3 of natsbench-async.",
                       self.readme.read_text())
 
     def test_check_finds_an_edit_in_each_file(self) -> None:
@@ -111,62 +122,41 @@ class ReportTest(unittest.TestCase):
         good = run_of("a", sides(1, 1))
         failed = run_of("a", failures={"a": "timed out"})
         self.assertIn("row a failed: timed out", self.publish(good, failed).stderr)
-        self.readme.write_text(markers("figures"))
+        self.assertIn("measure both at one commit", self.publish(
+            run_of("natsbench-async", sides(1, 1)),
+            run_of("natsbench-consume", sides(1, 1), commit="def")).stderr)
+        self.assertIn("fewer than 3 repetitions",
+                      self.publish(run_of("natsbench-async", sides(1, 1), sides(1, 1))).stderr)
+        self.readme.write_text(markers("other"))
         self.assertIn("lacks the lines", self.publish(good).stderr)
         self.assertFalse((self.root / "bench/results.json").exists())
-
-    def test_each_group_has_its_own_commit(self) -> None:
-        self.readme.write_text(markers("figures", "cluster", "losses"))
-        both = {side: {**found, "own_cpu_s_m": found["cpu_s_m"] - (side == "leatd")}
-                for side, found in sides(500, 3).items()}
-        self.publish(run_of("a", sides(1, 1)))
-        self.publish(run_of("replicated-loads", both, commit="def"))
-        self.publish(run_of("a", sides(1, 1), commit="ghi"))
-        content = self.readme.read_text()
-        self.assertEqual(re.findall(r"Commit `(\w+)`", content), ["ghi", "def"])
-        self.assertIn("| **0.50** | 3.00 (2.00) | 10.0 | 0.30 (0.20) |", content)
-        self.assertEqual(tool("--root", self.root, "--check").returncode, 0)
-
-    def test_edge_rows_have_their_own_tables_and_losses(self) -> None:
-        self.readme.write_text(markers("figures", "edge", "losses"))
-        three = {**sides(500, 2), "mosquitto": {"records_s": 400, "cpu_s_m": 1}}
-        self.publish(run_of("a", sides(2000, 1)), run_of("edge-mqtt-1", three))
-        edge = self.readme.read_text().partition("generated: edge")[2]
-        self.assertIn("| a <load> | mosquitto | 500 | 400 | 1.25 | 2.00 | 1.00 | **2.00** |", edge)
-        self.assertIn("- a <load>: 0.50 times the rate of nats-server; 2.00 times the CPU of "
-                      "mosquitto.", edge)
-        self.assertEqual(tool("--root", self.root, "--check").returncode, 0)
 
     def test_a_load_keeps_its_commit_until_it_is_measured_again(self) -> None:
         def parts(**rates: int) -> dict[str, Any]:
             return {f"{side}/{part}": found
                     for part, rate in rates.items() for side, found in sides(rate, 1).items()}
 
-        self.publish(run_of("a", parts(x=100, y=200)), run_of("b", parts(x=300), warnings=["BUSY"]))
-        self.publish(run_of("a", parts(y=400), commit="def"), run_of("c", parts(x=500),
-                                                                     commit="def"))
-        content = self.readme.read_text()
-        self.assertEqual(re.findall(r"\| `(\w)`: (\w) \| \S+ \| (\d+) .* `(\w+)` \|", content),
-                         [("a", "x", "100", "abc"), ("a", "y", "400", "def"),
-                          ("b", "x", "300", "abc"), ("c", "x", "500", "def")])
-        self.assertEqual(re.findall(r"Commit `(\w+)`.*?(BUSY)?$", content, re.M),
-                         [("def", ""), ("abc", "BUSY")])
+        self.publish(run_of("a", parts(x=100, y=200)), run_of("b", parts(x=300)))
+        self.publish(run_of("a", parts(y=400), commit="def"))
+        self.assertEqual(re.findall(r"commit (\w+)$|^(\w) +(\w) +messages/s +\S+ +\S+ +(\d+)",
+                                    tool("--root", self.root, "--all").stdout, re.M),
+                         [("abc", "", "", ""), ("", "a", "x", "100"), ("abc", "", "", ""),
+                          ("", "b", "x", "300"), ("def", "", "", ""), ("", "a", "y", "400")])
+        self.assertNotIn("<load>", self.readme.read_text())
         self.assertEqual(tool("--root", self.root, "--check").returncode, 0)
 
     def test_latency_and_memory(self) -> None:
         self.publish(steady_run("steady-1-node"))
         content = self.readme.read_text()
-        self.assertIn("| kafka | 10.0 | 50.0 | 0.20 | 1.00 / 2.00 | 8.00 / 4.00 | 9.00 / 30.0 | "
-                      "**2.00** | 40.0 + 100 / 900 |", content)
-        self.assertIn("2.00 times the p99 latency of kafka.", content)
-        self.assertIn("| kafka | 0.20 times | 2.00 times (8.00 ms) |",
-                      (self.root / "README.md").read_text())
+        self.assertIn("| kafka | 1.00 / 2.00 | 8.00 / 4.00 | **2.00** [2.00, 2.00] | 10.0 / 50.0 | "
+                      "0.20 [0.20, 0.20] | 40.0 + 100 / 900 |", content)
+        self.assertIn("| kafka | 0.20 times | 2.00 times |", (self.root / "README.md").read_text())
 
     def test_no_ratio_without_a_steady_state(self) -> None:
-        self.publish(steady_run("steady-3-nodes", is_stable=False, is_comparable=False))
+        self.publish(steady_run("steady-1-node", is_stable=False, is_comparable=False))
         content = self.readme.read_text()
-        self.assertIn("| kafka (not stable) | 10.0 | 50.0 | 1.00 / 2.00 |", content)
-        self.assertNotRegex(content, "ratio|times")
+        self.assertIn("| kafka (not stable) | 1.00 / 2.00 | 8.00 / 4.00 | 10.0 / 50.0 |", content)
+        self.assertNotIn("ratio", content)
 
     def test_a_later_run_replaces_a_failed_row(self) -> None:
         failed = run_of("a", failures={"a": "timed out"})
@@ -194,6 +184,11 @@ class PublishedTest(unittest.TestCase):
     def test_readmes_and_chart_match_the_results(self) -> None:
         done = tool("--check")
         self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_every_published_load_is_measured(self) -> None:
+        runs = json.loads((results.ROOT / "bench/results.json").read_text(encoding="utf-8"))
+        self.assertEqual({(pair.name, pair.part) for pair in report.published(runs)},
+                         set(report.PUBLISHED))
 
     def test_the_report_is_short(self) -> None:
         text = (results.ROOT / "bench/README.md").read_text(encoding="utf-8")
