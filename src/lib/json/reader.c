@@ -34,7 +34,7 @@ static int skip_whitespace(struct json_reader *reader)
 {
     for (;; reader->position++) {
         int byte = peek(reader);
-        if (byte > ' ' || (byte != ' ' && byte != '\t' && byte != '\r' && byte != '\n'))
+        if (byte != ' ' && byte != '\t' && byte != '\r' && byte != '\n')
             return byte;
     }
 }
@@ -84,24 +84,11 @@ static int32_t read_escape(struct json_reader *reader)
     return unit;
 }
 
-/* Skips the bytes of a string that stand for themselves in ASCII, and returns the next one. The
- * position is a local variable, because the compiler must assume that the input overlaps it. */
-static int skip_plain(struct json_reader *reader)
-{
-    const uint8_t *data = reader->input.data;
-    size_t at = reader->position;
-    while (at < reader->input.size && (int8_t)data[at] >= ' ' && data[at] != '"' &&
-           data[at] != '\\')
-        at++;
-    reader->position = at;
-    return peek(reader);
-}
-
 static bool read_string(struct json_reader *reader, struct json_token *token)
 {
     size_t start = ++reader->position;
     int all_bits = 0;
-    for (int byte; (byte = skip_plain(reader)) != '"'; all_bits |= byte) {
+    for (int byte; (byte = peek(reader)) != '"'; all_bits |= byte) {
         if (byte < 0x20)
             return fail(reader, "in string literal");
         reader->position++;
@@ -120,12 +107,10 @@ static bool read_string(struct json_reader *reader, struct json_token *token)
 
 static bool read_digits(struct json_reader *reader, const char *error)
 {
-    size_t at = reader->position;
-    while (at < reader->input.size && is_digit(reader->input.data[at]))
-        at++;
-    if (at == reader->position)
+    if (!is_digit(peek(reader)))
         return fail(reader, error);
-    reader->position = at;
+    while (is_digit(peek(reader)))
+        reader->position++;
     return true;
 }
 
@@ -266,8 +251,8 @@ enum err json_skip(struct json_reader *reader, struct json_token *token)
 {
     if (token->kind != JSON_OBJECT && token->kind != JSON_ARRAY)
         return ERR_OK;
-    for (struct json_token unused = {.escaped = true}; reader->depth > token->depth;)
-        if (reader->error || !read_token(reader, &unused))
+    for (struct json_token inner; reader->depth > token->depth;)
+        if (json_read(reader, &inner))
             return ERR_INVALID;
     token->source = since(reader, (size_t)(token->source.data - reader->input.data));
     return ERR_OK;
