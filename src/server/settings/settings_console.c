@@ -233,11 +233,8 @@ static enum err finish_postgres(struct server_settings *settings, struct diag *d
 {
     if (!settings->postgres.has_tls_key)
         settings->postgres.is_secure = settings->http_is_secure;
-    if (settings->postgres.is_port) {
-        uint16_t port = server_address_port(&settings->postgres.address.socket);
-        settings->postgres.address = settings->nats_address;
-        server_settings_nats_set_port(&settings->postgres.address, port);
-    }
+    if (settings->postgres.is_port)
+        server_settings_nats_share_host(settings, &settings->postgres.address);
     if (settings->postgres.is_secure && !settings->tls)
         diag_set(diag, "postgres { tls: true } needs a certificate: tls { cert_file, key_file }");
     else if (!settings->postgres.is_secure && settings->postgres.asks_cleartext)

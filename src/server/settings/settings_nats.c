@@ -131,15 +131,16 @@ void server_settings_nats_set_port(struct server_address *address, uint16_t port
         ((struct sockaddr_in *)&address->socket)->sin_port = htons(port);
 }
 
-static uint16_t get_port(const struct server_address *address)
+void server_settings_nats_share_host(const struct server_settings *settings,
+                                     struct server_address *address)
 {
-    return ntohs(address->socket.ss_family == AF_INET6
-                     ? ((const struct sockaddr_in6 *)&address->socket)->sin6_port
-                     : ((const struct sockaddr_in *)&address->socket)->sin_port);
+    uint16_t port = server_address_port(&address->socket);
+    *address = settings->nats_address;
+    server_settings_nats_set_port(address, port);
 }
 
-enum err server_settings_nats_read_port(const struct conf_value *value, uint16_t *out,
-                                        struct diag *diag)
+/* -1 takes a free one, as in nats-server. */
+static enum err read_port(const struct conf_value *value, uint16_t *out, struct diag *diag)
 {
     if (value->type != CONF_INTEGER || value->integer < -1 || value->integer > 65535)
         return conf_complain(diag, &value->place, "a port must be a number from -1 to 65535");
@@ -147,13 +148,13 @@ enum err server_settings_nats_read_port(const struct conf_value *value, uint16_t
     return ERR_OK;
 }
 
-enum err server_settings_nats_set_host(struct server_address *address, struct slice host,
-                                       struct diag *diag)
+/* The port stays. */
+static enum err set_host(struct server_address *address, struct slice host, struct diag *diag)
 {
     char text[ADDRESS_TEXT_MAX];
     bool is_v6 = host.size > 0 && memchr(host.data, ':', host.size);
     int size = snprintf(text, sizeof(text), is_v6 ? "[%.*s]:%u" : "%.*s:%u", (int)host.size,
-                        (const char *)host.data, get_port(address));
+                        (const char *)host.data, server_address_port(&address->socket));
     if (size < 0 || (size_t)size >= sizeof(text)) {
         diag_set(diag, "the host is too long");
         return ERR_INVALID;
@@ -168,7 +169,7 @@ enum err server_settings_nats_read_address(const struct conf_value *value,
     struct slice words = value->text;
     if (value->type == CONF_INTEGER) {
         uint16_t port = 0;
-        enum err err = server_settings_nats_read_port(value, &port, diag);
+        enum err err = read_port(value, &port, diag);
         if (err)
             return err;
         snprintf(text, sizeof(text), ":%u", port);
@@ -181,6 +182,35 @@ enum err server_settings_nats_read_address(const struct conf_value *value,
         words = slice_text(text);
     }
     return place_error(value, server_address_parse(words, out, diag), diag);
+}
+
+enum err server_settings_nats_listener_address(const struct server_field_walk *walk,
+                                               const struct conf_value *value)
+{
+    const struct server_settings_nats_listener *listener = walk->target;
+    *listener->has_port = true;
+    *listener->is_port = false;
+    return server_settings_nats_read_address(value, listener->address, walk->diag);
+}
+
+enum err server_settings_nats_listener_port(const struct server_field_walk *walk,
+                                            const struct conf_value *value)
+{
+    const struct server_settings_nats_listener *listener = walk->target;
+    uint16_t port = 0;
+    enum err err = read_port(value, &port, walk->diag);
+    /* 0 disables the listener. A wrong port must not also be reported as a missing one. */
+    *listener->has_port = err || value->integer != 0;
+    server_settings_nats_set_port(listener->address, port);
+    return err;
+}
+
+enum err server_settings_nats_listener_host(const struct server_field_walk *walk,
+                                            const struct conf_value *value)
+{
+    const struct server_settings_nats_listener *listener = walk->target;
+    *listener->is_port = false;
+    return place_error(value, set_host(listener->address, value->text, walk->diag), walk->diag);
 }
 
 static enum err apply_listen(struct server_settings *settings, const struct conf_value *value,
@@ -345,7 +375,7 @@ static enum err apply_place(struct server_settings *settings, const struct conf_
     if (is_key(pair, "schema_registry", NULL) && !settings->is_nats_server)
         return apply_registry(settings, value, diag);
     if (is_key(pair, "port", NULL)) {
-        enum err err = server_settings_nats_read_port(value, &port, diag);
+        enum err err = read_port(value, &port, diag);
         settings->nats_is_default = false;
         server_settings_nats_set_port(&settings->nats_address, port);
         return err;
@@ -354,8 +384,7 @@ static enum err apply_place(struct server_settings *settings, const struct conf_
         return ERR_NOT_FOUND;
     enum err err = text_of(value, "host", &text, diag);
     if (!err)
-        err = place_error(value, server_settings_nats_set_host(&settings->nats_address, text, diag),
-                          diag);
+        err = place_error(value, set_host(&settings->nats_address, text, diag), diag);
     settings->nats_is_default = false;
     settings->has_nats = true;
     return err;
@@ -419,6 +448,7 @@ enum err server_settings_nats_apply(struct server_settings *settings, const stru
                                     struct diag *diag)
 {
     const struct conf_value *value = &pair->value;
+    const struct server_field_walk walk = {settings, .diag = diag};
     enum err err = apply_loudness(settings, pair, diag);
     if (err != ERR_NOT_FOUND)
         return err;
@@ -455,17 +485,18 @@ enum err server_settings_nats_apply(struct server_settings *settings, const stru
             settings->nats_callout = conf_get(value, "auth_hook");
         return server_settings_nats_auth(settings->nats, value, diag);
     }
-    if (is_key(pair, "tls", NULL))
-        return server_settings_nats_tls(settings, value, diag);
-    if (is_key(pair, "ocsp_cache", NULL))
-        return server_settings_nats_tls_cache(settings, value);
-    if (is_key(pair, "ocsp", NULL))
-        return server_settings_nats_tls_staples(settings, value, diag);
-    if (is_key(pair, "mqtt", NULL))
-        return server_settings_nats_mqtt(settings, value, diag);
-    if (is_key(pair, "websocket", "ws"))
-        return server_settings_nats_websocket(settings, value, diag);
-    err = server_settings_nats_cluster(settings, pair, diag);
+    const struct server_field fields[] = {
+        {{"tls"}, .read = server_settings_nats_tls},
+        {{"ocsp"}, .read = server_settings_nats_tls_staples},
+        {{"ocsp_cache"}, .read = server_settings_nats_tls_cache},
+        {{"mqtt"}, .read = server_settings_nats_mqtt},
+        {{"websocket", "ws"}, .read = server_settings_nats_websocket},
+        {{"cluster"}, .read = server_settings_nats_cluster},
+        {{"queue_groups"}, .read = server_settings_nats_cluster_queues},
+        {{"client_advertise"}, .text = &settings->nats->client_advertise},
+        {.names = {NULL}},
+    };
+    err = server_field_read_pair(&walk, fields, pair);
     if (err == ERR_NOT_FOUND)
         err = server_settings_nats_operator(settings, pair);
     if (err != ERR_NOT_FOUND)
@@ -490,16 +521,10 @@ enum err server_settings_nats_finish(struct server_settings *settings, struct di
     config->has_jetstream = settings->jetstream.is_on;
     if (err)
         return err;
-    if (settings->http_is_port) {
-        uint16_t port = get_port(&settings->http_address);
-        settings->http_address = settings->nats_address;
-        server_settings_nats_set_port(&settings->http_address, port);
-    }
-    if (settings->registry_is_port) {
-        uint16_t port = get_port(&settings->registry_address);
-        settings->registry_address = settings->nats_address;
-        server_settings_nats_set_port(&settings->registry_address, port);
-    }
+    if (settings->http_is_port)
+        server_settings_nats_share_host(settings, &settings->http_address);
+    if (settings->registry_is_port)
+        server_settings_nats_share_host(settings, &settings->registry_address);
     if (config->payload_size_max > config->pending_size_max) {
         diag_set(diag, "max_payload cannot be higher than max_pending");
         return ERR_INVALID;

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "server/settings/settings.h"
+#include "server/settings/field.h"
 
 /* Defaults: 127.0.0.1:4222, all else as nats-server. */
 NODISCARD enum err server_settings_nats_init(struct server_settings *settings, struct diag *diag);
@@ -16,13 +16,22 @@ NODISCARD enum err server_settings_nats_apply(struct server_settings *settings,
 /* "host:port" or a port alone, which is one of every interface. ERR_INVALID with words. */
 NODISCARD enum err server_settings_nats_read_address(const struct conf_value *value,
                                                      struct server_address *out, struct diag *diag);
-/* -1 takes a free one, as in nats-server. */
-NODISCARD enum err server_settings_nats_read_port(const struct conf_value *value, uint16_t *out,
-                                                  struct diag *diag);
 void server_settings_nats_set_port(struct server_address *address, uint16_t port);
-/* The port stays. */
-NODISCARD enum err server_settings_nats_set_host(struct server_address *address, struct slice host,
-                                                 struct diag *diag);
+/* Gives an address the host at which NATS clients are served. The port stays. */
+void server_settings_nats_share_host(const struct server_settings *settings,
+                                     struct server_address *address);
+/* The target of the keys listen, port and host in the block of another listener. */
+struct server_settings_nats_listener {
+    struct server_address *address;
+    bool *has_port;
+    bool *is_port; /* cleared if a host is named */
+};
+NODISCARD enum err server_settings_nats_listener_address(const struct server_field_walk *walk,
+                                                         const struct conf_value *value);
+NODISCARD enum err server_settings_nats_listener_port(const struct server_field_walk *walk,
+                                                      const struct conf_value *value);
+NODISCARD enum err server_settings_nats_listener_host(const struct server_field_walk *walk,
+                                                      const struct conf_value *value);
 /* A key of the file's top level with a value from the command line. */
 NODISCARD enum err server_settings_nats_set(struct server_settings *settings, const char *key,
                                             struct slice text, struct diag *diag);

@@ -5,90 +5,15 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "lib/conf/conf_scalar.h"
 #include "server/settings/settings_nats.h"
 #include "server/settings/settings_nats_auth.h"
 #include "server/settings/settings_nats_tls.h"
 #include "server/settings/settings_setup.h"
 
-#define TIMEOUT_MS     2000
-#define TIMEOUT_MAX_MS (3600 * 1000)
-#define COUNT_MAX      1000000
-#define ROUTE_PORT     6222
-#define ROUTES_MAX     1024
-#define DEFAULT_NAME   "unnamed"
-
-struct walk {
-    struct server_settings *settings;
-    struct nats_config_cluster *cluster;
-    struct diag *diag;
-    const char *name; /* of the field that is being read */
-    void *target;     /* its place in cluster */
-};
-
-static enum err copy(struct walk *walk, struct slice text, struct slice *out)
-{
-    *out = arena_copy(&walk->settings->nats->arena, text);
-    return out->data ? ERR_OK : ERR_NO_MEMORY;
-}
-
-static enum err read_text(struct walk *walk, const struct conf_value *value, struct slice *out)
-{
-    if (value->type == CONF_MAP || value->type == CONF_ARRAY)
-        return conf_complain(walk->diag, &value->place, "a string is expected");
-    return copy(walk, value->text, out);
-}
-
-static enum err apply_name(struct walk *walk, const struct conf_value *value)
-{
-    if (value->text.size > 0 && memchr(value->text.data, ' ', value->text.size))
-        return conf_complain(walk->diag, &value->place, "cluster name cannot contain spaces");
-    return read_text(walk, value, &walk->cluster->name);
-}
-
-static enum err apply_flag(struct walk *walk, const struct conf_value *value)
-{
-    if (value->type != CONF_BOOL)
-        return conf_complain(walk->diag, &value->place, "'%s' must be true or false", walk->name);
-    *(bool *)walk->target = value->boolean;
-    return ERR_OK;
-}
-
-static enum err apply_seed(struct walk *walk, const struct conf_value *value)
-{
-    walk->target = &walk->settings->nats_route.is_seed;
-    return apply_flag(walk, value);
-}
-
-static enum err apply_count(struct walk *walk, const struct conf_value *value)
-{
-    int64_t count;
-    if (conf_scalar_integer(value->text, &count) != ERR_OK || count < 0 || count > COUNT_MAX)
-        return conf_complain(walk->diag, &value->place, "'%s' must be a number from 0 to %d",
-                             walk->name, COUNT_MAX);
-    *(unsigned *)walk->target = (unsigned)count;
-    return ERR_OK;
-}
-
-static enum err apply_time(struct walk *walk, const struct conf_value *value)
-{
-    int64_t time_ms;
-    if (conf_scalar_time_ms(value, 1000, &time_ms) != ERR_OK || time_ms < 1 ||
-        time_ms > TIMEOUT_MAX_MS)
-        return conf_complain(walk->diag, &value->place,
-                             "'%s' must be a duration such as \"2s\", at most one hour",
-                             walk->name);
-    *(unsigned *)walk->target = (unsigned)time_ms;
-    return ERR_OK;
-}
-
-static enum err apply_nothing(struct walk *walk, const struct conf_value *value)
-{
-    server_diagnostics_ignored_once(&walk->settings->report, walk->name,
-                                    "each pair of servers has one uncompressed route",
-                                    &value->place);
-    return ERR_OK;
-}
+#define TIMEOUT_MS   2000
+#define ROUTE_PORT   6222
+#define ROUTES_MAX   1024
+#define DEFAULT_NAME "unnamed"
 
 /* --- addresses -------------------------------------------------------------------------------- */
 
@@ -98,7 +23,7 @@ static struct slice after(struct slice text, const uint8_t *at)
 }
 
 /* Copies a part of a URL and decodes its percent escapes. */
-static enum err decode(struct walk *walk, struct slice text, struct slice *out)
+static enum err decode(const struct server_field_walk *walk, struct slice text, struct slice *out)
 {
     uint8_t *copied = arena_alloc_array(&walk->settings->nats->arena, text.size + 1, 1);
     size_t size = 0;
@@ -116,7 +41,7 @@ static enum err decode(struct walk *walk, struct slice text, struct slice *out)
 }
 
 /* Takes the scheme and the credentials from "scheme://user:password@address/". */
-static enum err take_credentials(struct walk *walk, struct slice *url,
+static enum err take_credentials(const struct server_field_walk *walk, struct slice *url,
                                  struct nats_config_route *out)
 {
     const uint8_t *scheme = memmem(url->data, url->size, "://", 3);
@@ -133,9 +58,9 @@ static enum err take_credentials(struct walk *walk, struct slice *url,
     return err ? err : decode(walk, after(both, colon ? colon + 1 : at), &out->password);
 }
 
-/* Reads a URL, "host:port" or a host. Without a port, out->port stays. */
-static enum err read_url(struct walk *walk, const struct conf_value *value,
-                         struct nats_config_route *out)
+enum err server_settings_nats_cluster_url(const struct server_field_walk *walk,
+                                          const struct conf_value *value,
+                                          struct nats_config_route *out)
 {
     struct slice host = value->type == CONF_STRING ? value->text : SLICE_LITERAL("");
     uint64_t port = out->port;
@@ -154,176 +79,157 @@ static enum err read_url(struct walk *walk, const struct conf_value *value,
         return conf_complain(walk->diag, &value->place,
                              "'%s' needs an address such as nats://host:6222", walk->name);
     out->port = (uint16_t)port;
-    return err ? err : copy(walk, host, &out->host);
+    out->host = arena_copy(&walk->settings->nats->arena, host);
+    return out->host.data ? err : ERR_NO_MEMORY;
 }
 
-enum err server_settings_nats_cluster_url(struct server_settings *settings, const char *name,
-                                          const struct conf_value *value,
-                                          struct nats_config_route *out, struct diag *diag)
+static enum err read_route(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    return read_url(&(struct walk){.settings = settings, .diag = diag, .name = name}, value, out);
+    struct nats_config_route *route = walk->target;
+    route->port = ROUTE_PORT;
+    return server_settings_nats_cluster_url(walk, value, route);
 }
 
-static enum err apply_routes(struct walk *walk, const struct conf_value *value)
+static enum err read_routes(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct nats_config_cluster *cluster = &walk->settings->nats->cluster;
+    struct server_field_list list = {read_route, .item_size = sizeof(*cluster->routes)};
     size_t count = 0;
     if (value->type != CONF_ARRAY)
-        return conf_complain(walk->diag, &value->place, "'routes' must be a list of URLs");
+        return server_field_reject(walk, value, "a list of URLs");
     for (const struct conf_item *item = value->items; item; item = item->next)
         count++;
     if (count > ROUTES_MAX)
         return conf_complain(walk->diag, &value->place, "more than %d routes", ROUTES_MAX);
-    struct nats_config_route *routes =
-        arena_alloc_array(&walk->settings->nats->arena, count, sizeof(*routes));
-    enum err err = routes ? ERR_OK : ERR_NO_MEMORY;
-    count = 0;
-    for (const struct conf_item *item = value->items; item && !err; item = item->next) {
-        routes[count].port = ROUTE_PORT;
-        err = read_url(walk, &item->value, &routes[count++]);
-    }
-    walk->cluster->routes = routes;
-    walk->cluster->route_count = err ? 0 : count;
+    enum err err = server_field_read_list(walk, value, &list);
+    cluster->routes = list.items;
+    cluster->route_count = err ? 0 : list.count;
     return err;
 }
 
-static enum err apply_advertise(struct walk *walk, const struct conf_value *value)
+static enum err read_advertise(const struct server_field_walk *walk, const struct conf_value *value)
 {
     struct nats_config_route address = {0};
-    enum err err = read_url(walk, value, &address);
-    walk->cluster->advertise_host = address.host;
-    walk->cluster->advertise_port = address.port;
+    enum err err = server_settings_nats_cluster_url(walk, value, &address);
+    walk->settings->nats->cluster.advertise_host = address.host;
+    walk->settings->nats->cluster.advertise_port = address.port;
     return err;
-}
-
-static enum err apply_listen(struct walk *walk, const struct conf_value *value)
-{
-    walk->settings->nats_route.has_port = true;
-    walk->settings->nats_route.is_port = false;
-    return server_settings_nats_read_address(value, &walk->settings->nats_route.address,
-                                             walk->diag);
-}
-
-static enum err apply_port(struct walk *walk, const struct conf_value *value)
-{
-    uint16_t port = 0;
-    enum err err = server_settings_nats_read_port(value, &port, walk->diag);
-    walk->settings->nats_route.has_port = err || value->integer != 0;
-    server_settings_nats_set_port(&walk->settings->nats_route.address, port);
-    return err;
-}
-
-static enum err apply_host(struct walk *walk, const struct conf_value *value)
-{
-    struct diag why;
-    walk->settings->nats_route.is_port = false;
-    enum err err =
-        server_settings_nats_set_host(&walk->settings->nats_route.address, value->text, &why);
-    return err ? conf_complain(walk->diag, &value->place, "%s", why.text) : ERR_OK;
 }
 
 /* --- access ----------------------------------------------------------------------------------- */
 
-static enum err apply_tls(struct walk *walk, const struct conf_value *value)
+static enum err read_permissions(const struct server_field_walk *walk,
+                                 const struct conf_value *value)
 {
-    return server_settings_nats_tls_cluster(walk->settings, value, walk->diag);
-}
-
-static enum err apply_permissions(struct walk *walk, const struct conf_value *value)
-{
+    struct nats_config_cluster *cluster = &walk->settings->nats->cluster;
     enum err err = server_settings_nats_auth_permissions(walk->settings->nats, value,
-                                                         &walk->cluster->permissions, walk->diag);
-    if (!err && walk->cluster->permissions->has_responses)
+                                                         &cluster->permissions, walk->diag);
+    if (!err && cluster->permissions->has_responses)
         return conf_complain(walk->diag, &value->place, "routes have no allow_responses");
     return err;
 }
 
-static enum err apply_login_pair(struct walk *walk, const struct conf_pair *pair)
+static enum err reject_login_key(const struct server_field_walk *walk,
+                                 const struct conf_value *value)
 {
-    if (conf_key_equal(pair->key, "user") || conf_key_equal(pair->key, "username"))
-        return read_text(walk, &pair->value, &walk->cluster->user);
-    if (conf_key_equal(pair->key, "pass") || conf_key_equal(pair->key, "password"))
-        return read_text(walk, &pair->value, &walk->cluster->password);
-    if (!conf_key_equal(pair->key, "timeout"))
-        return conf_complain(walk->diag, &pair->place,
-                             "'authorization' of cluster has no field '%.80s': it has user, "
-                             "password and timeout",
-                             (const char *)pair->key.data);
-    walk->name = "timeout";
-    return apply_time(walk, &pair->value);
+    return conf_complain(walk->diag, &walk->pair->place,
+                         "'authorization' of cluster has no field '%.80s': it has user, "
+                         "password and timeout",
+                         (const char *)walk->pair->key.data);
 }
 
-static enum err apply_login(struct walk *walk, const struct conf_value *value)
+static enum err read_login(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    enum err err = ERR_OK;
-    if (value->type != CONF_MAP)
-        return conf_complain(walk->diag, &value->place, "'authorization' must be a map");
-    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
-        if (!pair->is_used)
-            err = apply_login_pair(walk, pair);
-    if (!err && walk->cluster->password.data && walk->cluster->user.size == 0)
+    struct nats_config_cluster *cluster = &walk->settings->nats->cluster;
+    const struct server_field fields[] = {
+        {{"user", "username"}, .text = &cluster->user},
+        {{"pass", "password"}, .text = &cluster->password},
+        {{"timeout"}, .number = &cluster->auth_timeout_ms, .range = &server_field_up_to_hour},
+        {.names = {NULL}},
+    };
+    const struct server_field_block block = {
+        "authorization", fields, .variables = SERVER_FIELD_SKIP_ALL, .other = reject_login_key};
+    enum err err = server_field_read_block(walk, &block, value);
+    if (!err && cluster->password.data && cluster->user.size == 0)
         err = conf_complain(walk->diag, &value->place, "a password needs a user");
     return err;
 }
 
 /* --- the blocks ------------------------------------------------------------------------------- */
 
-#define FIELD(name) offsetof(struct nats_config_cluster, name)
-
-static const struct field {
-    const char *name;
-    enum err (*apply)(struct walk *walk, const struct conf_value *value);
-    size_t offset;
-} fields[] = {
-    {"name", apply_name, 0},
-    {"listen", apply_listen, 0},
-    {"port", apply_port, 0},
-    {"host", apply_host, 0},
-    {"net", apply_host, 0},
-    {"routes", apply_routes, 0},
-    {"seed", apply_seed, 0},
-    {"authorization", apply_login, FIELD(auth_timeout_ms)},
-    {"tls", apply_tls, 0},
-    {"permissions", apply_permissions, 0},
-    {"advertise", apply_advertise, 0},
-    {"cluster_advertise", apply_advertise, 0},
-    {"no_advertise", apply_flag, FIELD(no_advertise)},
-    {"connect_retries", apply_count, FIELD(connect_retries)},
-    {"connect_backoff", apply_flag, FIELD(has_backoff)},
-    {"ping_interval", apply_time, FIELD(ping_interval_ms)},
-    {"ping_max", apply_count, FIELD(ping_max)},
-    {"write_deadline", apply_time, FIELD(write_deadline_ms)},
-    {"write_timeout", apply_nothing, 0},
-    {"pool_size", apply_nothing, 0},
-    {"accounts", apply_nothing, 0},
-    {"compression", apply_nothing, 0},
-};
-
-static enum err apply_pair(struct walk *walk, const struct conf_pair *pair)
+static enum err read_name(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    /* Files of nats-server may have a variable of this name, as in `routes: [$seed]`. */
-    if (pair->is_used && conf_key_equal(pair->key, "seed"))
+    if (value->text.size > 0 && memchr(value->text.data, ' ', value->text.size))
+        return conf_complain(walk->diag, &value->place, "cluster name cannot contain spaces");
+    return server_field_read_text(walk, value, &walk->settings->nats->cluster.name);
+}
+
+/* Files of nats-server may have a variable of this name, as in `routes: [$seed]`. */
+static enum err read_seed(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    if (walk->pair->is_used)
         return ERR_OK;
-    for (size_t i = 0; i < COUNT_OF(fields); i++) {
-        if (!conf_key_equal(pair->key, fields[i].name))
-            continue;
-        walk->name = fields[i].name;
-        walk->target = (uint8_t *)walk->cluster + fields[i].offset;
-        return fields[i].apply(walk, &pair->value);
-    }
-    return pair->is_used ? ERR_OK
-                         : conf_complain(walk->diag, &pair->place, "'cluster' has no field '%.80s'",
-                                         (const char *)pair->key.data);
+    return server_field_read_flag(walk, value, &walk->settings->nats_route.is_seed);
+}
+
+static enum err ignore(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    server_diagnostics_ignored_once(&walk->settings->report, walk->name,
+                                    "each pair of servers has one uncompressed route",
+                                    &value->place);
+    return ERR_OK;
+}
+
+static enum err read_fields(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    static const struct server_field_range count = {SERVER_FIELD_DIGITS, 0, 1000000,
+                                                    .words = "a number from 0 to 1000000"};
+    struct server_settings *settings = walk->settings;
+    struct nats_config_cluster *cluster = &settings->nats->cluster;
+    struct server_settings_nats_listener listener = {&settings->nats_route.address,
+                                                     &settings->nats_route.has_port,
+                                                     &settings->nats_route.is_port};
+    const struct server_field fields[] = {
+        {{"name"}, .read = read_name},
+        {{"listen"}, .read = server_settings_nats_listener_address, .target = &listener},
+        {{"port"}, .read = server_settings_nats_listener_port, .target = &listener},
+        {{"host", "net"}, .read = server_settings_nats_listener_host, .target = &listener},
+        {{"routes"}, .read = read_routes},
+        {{"seed"}, .read = read_seed},
+        {{"authorization"}, .read = read_login},
+        {{"tls"}, .read = server_settings_nats_tls_cluster},
+        {{"permissions"}, .read = read_permissions},
+        {{"advertise"}, .read = read_advertise},
+        {{"cluster_advertise"}, .read = read_advertise},
+        {{"no_advertise"}, .flag = &cluster->no_advertise},
+        {{"connect_retries"}, .number = &cluster->connect_retries, .range = &count},
+        {{"connect_backoff"}, .flag = &cluster->has_backoff},
+        {{"ping_interval"},
+         .number = &cluster->ping_interval_ms,
+         .range = &server_field_up_to_hour},
+        {{"ping_max"}, .number = &cluster->ping_max, .range = &count},
+        {{"write_deadline"},
+         .number = &cluster->write_deadline_ms,
+         .range = &server_field_up_to_hour},
+        {{"write_timeout"}, .read = ignore},
+        {{"pool_size"}, .read = ignore},
+        {{"accounts"}, .read = ignore},
+        {{"compression"}, .read = ignore},
+        {.names = {NULL}},
+    };
+    const struct server_field_block block = {"cluster", .fields = fields};
+    return server_field_read_block(walk, &block, value);
 }
 
 /* Sets the defaults when the block or one of its options is first met. */
-static enum err begin(struct walk *walk, const struct conf_place *place)
+static enum err begin(const struct server_field_walk *walk, const struct conf_place *place)
 {
     struct server_settings *settings = walk->settings;
     if (settings->nats_route.place.file)
         return ERR_OK;
     settings->nats_route.place = *place;
     settings->nats_route.is_port = true;
-    walk->cluster->auth_timeout_ms = walk->cluster->tls_timeout_ms = TIMEOUT_MS;
+    settings->nats->cluster.auth_timeout_ms = settings->nats->cluster.tls_timeout_ms = TIMEOUT_MS;
     return server_address_parse(SLICE_LITERAL("127.0.0.1:0"), &settings->nats_route.address,
                                 walk->diag);
 }
@@ -336,18 +242,18 @@ static bool asks_for_routes(const struct conf_value *block)
            (seed && seed->type == CONF_BOOL && seed->boolean);
 }
 
-static enum err read_cluster(struct walk *walk, const struct conf_pair *block)
+enum err server_settings_nats_cluster(const struct server_field_walk *walk,
+                                      const struct conf_value *value)
 {
-    const struct conf_value *value = &block->value;
-    if (value->type == CONF_BOOL && !value->boolean)
+    const struct nats_config_cluster *cluster = &walk->settings->nats->cluster;
+    if (server_field_is_false(value))
         return ERR_OK;
     if (value->type != CONF_MAP)
-        return conf_complain(walk->diag, &value->place,
-                             "'cluster' must be a map: cluster { name: NAME, port: 6222 }");
-    enum err err = begin(walk, &block->place);
-    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
-        err = apply_pair(walk, pair);
-    if (!err && walk->cluster->maps && !walk->cluster->user.data)
+        return server_field_reject(walk, value, "a map: cluster { name: NAME, port: 6222 }");
+    enum err err = begin(walk, &walk->pair->place);
+    if (!err)
+        err = read_fields(walk, value);
+    if (!err && cluster->maps && !cluster->user.data)
         err = conf_complain(walk->diag, &value->place,
                             "verify_and_map needs authorization { user } in the block 'cluster'");
     if (!err || err == ERR_NO_MEMORY || asks_for_routes(value))
@@ -359,44 +265,30 @@ static enum err read_cluster(struct walk *walk, const struct conf_pair *block)
     return walk->settings->nats_route.mistake ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err read_queue_groups(struct walk *walk, const struct conf_value *value)
+static enum err read_balance(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    if (value->type != CONF_MAP)
-        return conf_complain(
-            walk->diag, &value->place,
-            "'queue_groups' must be a map: queue_groups { balance: least_loaded }");
-    for (const struct conf_pair *pair = value->pairs; pair; pair = pair->next) {
-        bool is_least_loaded = slice_equal_text(pair->value.text, "least_loaded");
-        if (pair->is_used)
-            continue;
-        if (!conf_key_equal(pair->key, "balance"))
-            return conf_complain(walk->diag, &pair->place, "'queue_groups' has no field '%.80s'",
-                                 (const char *)pair->key.data);
-        if (!is_least_loaded && !slice_equal_text(pair->value.text, "random"))
-            return conf_complain(walk->diag, &pair->value.place,
-                                 "'balance' must be random or least_loaded");
-        walk->settings->nats->is_least_loaded = is_least_loaded;
-    }
+    bool is_least_loaded = slice_equal_text(value->text, "least_loaded");
+    if (!is_least_loaded && !slice_equal_text(value->text, "random"))
+        return server_field_reject(walk, value, "random or least_loaded");
+    walk->settings->nats->is_least_loaded = is_least_loaded;
     return ERR_OK;
 }
 
-enum err server_settings_nats_cluster(struct server_settings *settings,
-                                      const struct conf_pair *pair, struct diag *diag)
+enum err server_settings_nats_cluster_queues(const struct server_field_walk *walk,
+                                             const struct conf_value *value)
 {
-    struct walk walk = {.settings = settings, .cluster = &settings->nats->cluster, .diag = diag};
-    if (conf_key_equal(pair->key, "cluster"))
-        return read_cluster(&walk, pair);
-    if (conf_key_equal(pair->key, "queue_groups"))
-        return read_queue_groups(&walk, &pair->value);
-    if (conf_key_equal(pair->key, "client_advertise"))
-        return read_text(&walk, &pair->value, &settings->nats->client_advertise);
-    return ERR_NOT_FOUND;
+    const struct server_field fields[] = {{{"balance"}, .read = read_balance}, {.names = {NULL}}};
+    const struct server_field_block block = {"queue_groups", fields,
+                                             .variables = SERVER_FIELD_SKIP_ALL};
+    if (value->type != CONF_MAP)
+        return server_field_reject(walk, value, "a map: queue_groups { balance: least_loaded }");
+    return server_field_read_block(walk, &block, value);
 }
 
 /* --- the command line ------------------------------------------------------------------------- */
 
 /* Turns a text with commas into a list. */
-static enum err split(struct walk *walk, struct conf_value *value)
+static enum err split(const struct server_field_walk *walk, struct conf_value *value)
 {
     struct slice rest = value->text;
     struct conf_item **last = &value->items;
@@ -421,12 +313,12 @@ static enum err split(struct walk *walk, struct conf_value *value)
 enum err server_settings_nats_cluster_option(struct server_settings *settings, const char *name,
                                              struct slice text, struct diag *diag)
 {
-    struct walk walk = {.settings = settings, .cluster = &settings->nats->cluster, .diag = diag};
+    const struct server_field_walk walk = {settings, .diag = diag};
     struct conf_pair pair = {.key = slice_text(name + strspn(name, "-")), .place.file = name};
     struct nats_config_route login = {0};
     pair.value = (struct conf_value){.type = CONF_STRING, .text = text, .place = pair.place};
     if (conf_key_equal(pair.key, "client_advertise"))
-        return server_settings_nats_cluster(settings, &pair, diag);
+        return server_settings_nats_apply(settings, &pair, diag);
     enum err err = begin(&walk, &pair.place);
     if (err)
         return err;
@@ -443,10 +335,10 @@ enum err server_settings_nats_cluster_option(struct server_settings *settings, c
         pair.value.boolean = true;
     }
     if (login.user.data) {
-        walk.cluster->user = login.user;
-        walk.cluster->password = login.password;
+        settings->nats->cluster.user = login.user;
+        settings->nats->cluster.password = login.password;
     }
-    return err ? err : apply_pair(&walk, &pair);
+    return err ? err : read_fields(&walk, &(struct conf_value){.type = CONF_MAP, .pairs = &pair});
 }
 
 /* --- whether the block takes effect ------------------------------------------------------------
@@ -535,11 +427,8 @@ enum err server_settings_nats_cluster_finish(struct server_settings *settings, s
         settings->nats_route.tls = settings->nats_route.tls_outgoing = NULL;
         return ERR_OK;
     }
-    if (settings->nats_route.is_port) {
-        uint16_t port = server_address_port(&settings->nats_route.address.socket);
-        settings->nats_route.address = settings->nats_address;
-        server_settings_nats_set_port(&settings->nats_route.address, port);
-    }
+    if (settings->nats_route.is_port)
+        server_settings_nats_share_host(settings, &settings->nats_route.address);
     cluster->is_on = true;
     return ERR_OK;
 }

@@ -1,15 +1,17 @@
-// The settings of a NATS cluster: the blocks 'cluster' and 'queue_groups', and 'client_advertise'.
+// The settings of a NATS cluster: the blocks 'cluster' and 'queue_groups'.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "server/settings/settings.h"
+#include "server/settings/field.h"
 
 /* The name under which a cluster member registers its address for routes. */
 #define SERVER_SETTINGS_ROUTE_LISTENER "NATS_ROUTE"
 
-/* Reads a pair of the file's top level. Returns ERR_NOT_FOUND for any other key. */
-NODISCARD enum err server_settings_nats_cluster(struct server_settings *settings,
-                                                const struct conf_pair *pair, struct diag *diag);
+/* These read the blocks 'cluster' and 'queue_groups'. */
+NODISCARD enum err server_settings_nats_cluster(const struct server_field_walk *walk,
+                                                const struct conf_value *value);
+NODISCARD enum err server_settings_nats_cluster_queues(const struct server_field_walk *walk,
+                                                       const struct conf_value *value);
 /* Applies one of nats-server's command-line options; name may begin with dashes. */
 NODISCARD enum err server_settings_nats_cluster_option(struct server_settings *settings,
                                                        const char *name, struct slice text,
@@ -24,8 +26,6 @@ const char *server_settings_nats_cluster_objection(struct server_settings *setti
 NODISCARD enum err server_settings_nats_cluster_finish(struct server_settings *settings,
                                                        struct diag *diag);
 /* Reads a URL without a path, "host:port" or a host. Without a port, out->port stays. */
-NODISCARD enum err server_settings_nats_cluster_url(struct server_settings *settings,
-                                                    const char *name,
+NODISCARD enum err server_settings_nats_cluster_url(const struct server_field_walk *walk,
                                                     const struct conf_value *value,
-                                                    struct nats_config_route *out,
-                                                    struct diag *diag);
+                                                    struct nats_config_route *out);

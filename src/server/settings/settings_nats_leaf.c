@@ -2,103 +2,26 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_nats_leaf.h"
 
-#include <strings.h>
-
 #include "lib/base/subject.h"
-#include "lib/conf/conf_scalar.h"
 #include "nats/auth/config_leaf.h"
 #include "nats/auth/mapping_table.h"
 #include "server/settings/settings_nats.h"
 #include "server/settings/settings_nats_tls.h"
 
-#define TIMEOUT_MS     2000
-#define RECONNECT_MS   1000
-#define DIAL_MS        1000
-#define TIMEOUT_MAX_MS (24 * 3600 * 1000)
+#define TIMEOUT_MS   2000
+#define RECONNECT_MS 1000
+#define DIAL_MS      1000
 
-/* --- values ----------------------------------------------------------------------------------- */
+const struct server_field_range server_settings_nats_leaf_time = {
+    SERVER_FIELD_TIME, 0, INT64_C(86400000), "a duration such as \"2s\", at most one day",
+    .zero_is_default = true};
 
-static bool is_named(struct slice key, const char *names)
-{
-    for (const char *at = names; *at; at += strspn(at, " ")) {
-        size_t size = strcspn(at, " ");
-        if (size == key.size && strncasecmp(at, (const char *)key.data, size) == 0)
-            return true;
-        at += size;
-    }
-    return false;
-}
-
-enum err server_settings_nats_leaf_fields(struct server_settings_leaf_walk walk,
-                                          const struct server_settings_leaf_field *fields,
-                                          const struct conf_value *map)
-{
-    const char *block = walk.name;
-    if (map->type != CONF_MAP)
-        return conf_complain(walk.diag, &map->place, "'%s' must be a map", block);
-    for (const struct conf_pair *pair = map->pairs; pair; pair = pair->next) {
-        const struct server_settings_leaf_field *field = fields;
-        while (field->names && !is_named(pair->key, field->names))
-            field++;
-        if (!field->names && pair->is_used)
-            continue;
-        if (!field->names)
-            return conf_complain(walk.diag, &pair->place, "'%s' has no field '%.80s'", block,
-                                 (const char *)pair->key.data);
-        walk.name = (const char *)pair->key.data;
-        walk.target = (uint8_t *)walk.block + field->offset;
-        enum err err = field->apply(&walk, &pair->value);
-        if (err)
-            return err;
-    }
-    return ERR_OK;
-}
-
-enum err server_settings_nats_leaf_text(struct server_settings_leaf_walk *walk,
-                                        const struct conf_value *value)
-{
-    struct slice *out = walk->target;
-    if (value->type == CONF_MAP || value->type == CONF_ARRAY)
-        return conf_complain(walk->diag, &value->place, "'%s' must be a string", walk->name);
-    *out =
-        value->text.size > 0 ? arena_copy(&walk->settings->nats->arena, value->text) : SLICE_NULL;
-    return out->data || value->text.size == 0 ? ERR_OK : ERR_NO_MEMORY;
-}
-
-enum err server_settings_nats_leaf_flag(struct server_settings_leaf_walk *walk,
-                                        const struct conf_value *value)
-{
-    if (value->type != CONF_BOOL)
-        return conf_complain(walk->diag, &value->place, "'%s' must be true or false", walk->name);
-    *(bool *)walk->target = value->boolean;
-    return ERR_OK;
-}
-
-enum err server_settings_nats_leaf_time(struct server_settings_leaf_walk *walk,
-                                        const struct conf_value *value)
-{
-    int64_t time_ms;
-    if (conf_scalar_time_ms(value, 1000, &time_ms) != ERR_OK || time_ms < 0 ||
-        time_ms > TIMEOUT_MAX_MS)
-        return conf_complain(walk->diag, &value->place,
-                             "'%s' must be a duration such as \"2s\", at most one day", walk->name);
-    if (time_ms > 0) /* 0 keeps the default */
-        *(unsigned *)walk->target = (unsigned)time_ms;
-    return ERR_OK;
-}
-
-enum err server_settings_nats_leaf_compression(struct server_settings_leaf_walk *walk,
+enum err server_settings_nats_leaf_compression(const struct server_field_walk *walk,
                                                const struct conf_value *value)
 {
     if (value->type == CONF_BOOL ? value->boolean : !conf_key_equal(value->text, "off"))
         server_diagnostics_ignored_once(&walk->settings->report, walk->name,
                                         "leaf connections are not compressed", &value->place);
-    return ERR_OK;
-}
-
-static enum err apply_later(struct server_settings_leaf_walk *walk, const struct conf_value *value)
-{
-    *(const struct conf_value **)walk->target = value;
     return ERR_OK;
 }
 
@@ -112,30 +35,36 @@ struct login {
     unsigned timeout_ms;
 };
 
-static enum err refuse_proxy(struct server_settings_leaf_walk *walk, const struct conf_value *value)
+static enum err refuse_proxy(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    if (value->type == CONF_BOOL && !value->boolean)
+    if (server_field_is_false(value))
         return ERR_OK;
     return conf_complain(walk->diag, &value->place,
                          "proxy_required is not implemented for leaf nodes: remove it");
 }
 
-#define LOGIN(name) offsetof(struct login, name)
+/* Reads `authorization`, or an entry of its `users`. */
+static enum err read_login_fields(const struct server_field_walk *walk,
+                                  const struct conf_value *value, bool is_entry, struct login *out)
+{
+    const struct server_field fields[] = {
+        {{"nkey"}, .optional_text = &out->nkey},
+        {{"users"}, .later = &out->users},
+        {{"timeout"}, .number = &out->timeout_ms, .range = &server_settings_nats_leaf_time},
+        /* An entry has only the fields from here on. */
+        {{"user", "username"}, .optional_text = &out->user.name},
+        {{"pass", "password"}, .optional_text = &out->user.password},
+        {{"account"}, .optional_text = &out->account},
+        {{"proxy_required"}, .read = refuse_proxy},
+        {.names = {NULL}},
+    };
+    const struct server_field_block block = {is_entry ? "users" : "authorization",
+                                             is_entry ? fields + 3 : fields,
+                                             .naming = SERVER_FIELD_AS_WRITTEN};
+    return server_field_read_block(walk, &block, value);
+}
 
-/* An entry of `users` has the fields from the fourth on. */
-static const struct server_settings_leaf_field login_fields[] = {
-    {"nkey", server_settings_nats_leaf_text, LOGIN(nkey)},
-    {"users", apply_later, LOGIN(users)},
-    {"timeout", server_settings_nats_leaf_time, LOGIN(timeout_ms)},
-    {"user username", server_settings_nats_leaf_text, LOGIN(user.name)},
-    {"pass password", server_settings_nats_leaf_text, LOGIN(user.password)},
-    {"account", server_settings_nats_leaf_text, LOGIN(account)},
-    {"proxy_required", refuse_proxy, 0},
-    {NULL, NULL, 0},
-};
-#define USER_FIELDS (login_fields + 3)
-
-static enum err check_account(struct server_settings_leaf_walk *walk, struct slice name,
+static enum err check_account(const struct server_field_walk *walk, struct slice name,
                               const struct conf_place *place)
 {
     if (nats_config_account(walk->settings->nats, name) ||
@@ -146,7 +75,7 @@ static enum err check_account(struct server_settings_leaf_walk *walk, struct sli
                          (const char *)name.data);
 }
 
-static enum err add_user(struct server_settings_leaf_walk *walk, struct login *login,
+static enum err add_user(const struct server_field_walk *walk, struct login *login,
                          const struct conf_place *place)
 {
     struct nats_config *config = walk->settings->nats;
@@ -177,40 +106,37 @@ static enum err add_user(struct server_settings_leaf_walk *walk, struct login *l
     return ERR_OK;
 }
 
-static enum err read_login(struct server_settings_leaf_walk walk, const struct conf_value *value)
+static enum err read_login(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct nats_config_leaf *leaf = walk.settings->nats->leaf;
+    struct nats_config_leaf *leaf = walk->settings->nats->leaf;
     struct login login = {0};
     size_t count = 1;
-    walk.name = "authorization";
-    walk.block = &login;
-    enum err err = server_settings_nats_leaf_fields(walk, login_fields, value);
+    enum err err = read_login_fields(walk, value, false, &login);
     if (err)
         return err;
     bool has_one = login.user.name.data || login.user.password.data || login.nkey.data;
     if (login.timeout_ms > 0)
         leaf->access.auth_timeout_ms = login.timeout_ms;
     if (login.users && (login.users->type != CONF_ARRAY || has_one))
-        return conf_complain(walk.diag, &login.users->place,
+        return conf_complain(walk->diag, &login.users->place,
                              "'users' must be a list, and cannot be combined with a single user");
     const struct conf_item *first = login.users ? login.users->items : NULL;
     for (const struct conf_item *item = first; item; item = item->next)
         count++;
-    leaf->users = arena_alloc_array(&walk.settings->nats->arena, count, sizeof(*leaf->users));
+    leaf->users = arena_alloc_array(&walk->settings->nats->arena, count, sizeof(*leaf->users));
     if (!leaf->users)
         return ERR_NO_MEMORY;
     if (has_one)
-        return add_user(&walk, &login, &value->place);
-    if (!first && login.account.data && !walk.settings->nats->has_operator) {
+        return add_user(walk, &login, &value->place);
+    if (!first && login.account.data && !walk->settings->nats->has_operator) {
         leaf->account = login.account;
-        return check_account(&walk, login.account, &value->place);
+        return check_account(walk, login.account, &value->place);
     }
-    walk.name = "users";
     for (const struct conf_item *item = first; item && !err; item = item->next) {
         login = (struct login){0};
-        err = server_settings_nats_leaf_fields(walk, USER_FIELDS, &item->value);
+        err = read_login_fields(walk, &item->value, true, &login);
         if (!err)
-            err = add_user(&walk, &login, &item->value.place);
+            err = add_user(walk, &login, &item->value.place);
     }
     return err;
 }
@@ -223,45 +149,26 @@ struct block {
     const struct conf_value *remotes;
     const struct conf_value *tls;
     unsigned dial_ms;
-    bool has_host;
+    bool is_port; /* no host is named, so it is that of NATS */
 };
 
-static enum err apply_listen(struct server_settings_leaf_walk *walk, const struct conf_value *value)
+/* Unlike that of the other listeners, a port without a host is not opened on every interface. */
+static enum err read_listen(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct block *block = walk->block;
-    block->leaf.has_port = true;
-    block->has_host = value->type != CONF_INTEGER;
-    return server_settings_nats_read_address(value, &walk->settings->leaf.address, walk->diag);
-}
-
-static enum err apply_port(struct server_settings_leaf_walk *walk, const struct conf_value *value)
-{
-    uint16_t port = 0;
-    enum err err = server_settings_nats_read_port(value, &port, walk->diag);
-    ((struct block *)walk->block)->leaf.has_port = !err && value->integer != 0;
-    server_settings_nats_set_port(&walk->settings->leaf.address, port);
+    const struct server_settings_nats_listener *listener = walk->target;
+    enum err err = server_settings_nats_listener_address(walk, value);
+    *listener->is_port = value->type == CONF_INTEGER;
     return err;
 }
 
-static enum err apply_host(struct server_settings_leaf_walk *walk, const struct conf_value *value)
-{
-    struct diag why;
-    ((struct block *)walk->block)->has_host = true;
-    enum err err = server_settings_nats_set_host(&walk->settings->leaf.address, value->text, &why);
-    return err ? conf_complain(walk->diag, &value->place, "%s", why.text) : ERR_OK;
-}
-
-static enum err apply_version(struct server_settings_leaf_walk *walk,
-                              const struct conf_value *value)
+static enum err read_version(const struct server_field_walk *walk, const struct conf_value *value)
 {
     if (nats_config_leaf_version(value->text) < nats_config_leaf_version(SLICE_LITERAL("2.8.0")))
-        return conf_complain(walk->diag, &value->place,
-                             "'%s' must be a version, at least \"2.8.0\"", walk->name);
-    return server_settings_nats_leaf_text(walk, value);
+        return server_field_reject(walk, value, "a version, at least \"2.8.0\"");
+    return server_field_read_optional_text(walk, value, walk->target);
 }
 
-static enum err apply_timeout(struct server_settings_leaf_walk *walk,
-                              const struct conf_value *value)
+static enum err read_timeout(const struct server_field_walk *walk, const struct conf_value *value)
 {
     if (!conf_key_equal(value->text, "close"))
         server_diagnostics_ignored_once(&walk->settings->report, walk->name,
@@ -271,41 +178,47 @@ static enum err apply_timeout(struct server_settings_leaf_walk *walk,
     return ERR_OK;
 }
 
-#define BLOCK(name) offsetof(struct block, name)
+static enum err read_fields(const struct server_field_walk *walk, const struct conf_value *value,
+                            struct block *out)
+{
+    const struct server_field_range *time = &server_settings_nats_leaf_time;
+    struct nats_config_leaf *leaf = &out->leaf;
+    struct server_settings_nats_listener listener = {&walk->settings->leaf.address, &leaf->has_port,
+                                                     &out->is_port};
+    const struct server_field fields[] = {
+        {{"listen"}, .read = read_listen, .target = &listener},
+        {{"port"}, .read = server_settings_nats_listener_port, .target = &listener},
+        {{"host", "net"}, .read = server_settings_nats_listener_host, .target = &listener},
+        {{"authorization"}, .later = &out->login},
+        {{"remotes"}, .later = &out->remotes},
+        {{"tls"}, .later = &out->tls},
+        {{"reconnect", "reconnect_delay", "reconnect_interval"},
+         .number = &leaf->reconnect_ms,
+         .range = time},
+        {{"dial_timeout"}, .number = &out->dial_ms, .range = time},
+        {{"advertise", "leafnode_advertise"}, .optional_text = &leaf->advertise},
+        {{"no_advertise"}, .flag = &leaf->no_advertise},
+        {{"min_version", "minimum_version"}, .read = read_version, .target = &leaf->min_version},
+        {{"compression"}, .read = server_settings_nats_leaf_compression},
+        {{"isolate_leafnode_interest", "isolate"}, .flag = &leaf->is_isolated},
+        {{"write_deadline"}, .number = &leaf->write_deadline_ms, .range = time},
+        {{"write_timeout"}, .read = read_timeout},
+        {.names = {NULL}},
+    };
+    const struct server_field_block block = {"leafnodes", fields,
+                                             .naming = SERVER_FIELD_AS_WRITTEN};
+    return server_field_read_block(walk, &block, value);
+}
 
-static const struct server_settings_leaf_field block_fields[] = {
-    {"listen", apply_listen, 0},
-    {"port", apply_port, 0},
-    {"host net", apply_host, 0},
-    {"authorization", apply_later, BLOCK(login)},
-    {"remotes", apply_later, BLOCK(remotes)},
-    {"tls", apply_later, BLOCK(tls)},
-    {"reconnect", server_settings_nats_leaf_time, BLOCK(leaf.reconnect_ms)},
-    {"reconnect_delay reconnect_interval", server_settings_nats_leaf_time,
-     BLOCK(leaf.reconnect_ms)},
-    {"dial_timeout", server_settings_nats_leaf_time, BLOCK(dial_ms)},
-    {"advertise leafnode_advertise", server_settings_nats_leaf_text, BLOCK(leaf.advertise)},
-    {"no_advertise", server_settings_nats_leaf_flag, BLOCK(leaf.no_advertise)},
-    {"min_version minimum_version", apply_version, BLOCK(leaf.min_version)},
-    {"compression", server_settings_nats_leaf_compression, 0},
-    {"isolate_leafnode_interest", server_settings_nats_leaf_flag, BLOCK(leaf.is_isolated)},
-    {"isolate", server_settings_nats_leaf_flag, BLOCK(leaf.is_isolated)},
-    {"write_deadline", server_settings_nats_leaf_time, BLOCK(leaf.write_deadline_ms)},
-    {"write_timeout", apply_timeout, 0},
-    {NULL, NULL, 0},
-};
-
-static enum err read_tls(struct server_settings_leaf_walk *walk, const struct block *block)
+static enum err read_tls(const struct server_field_walk *walk, const struct block *block)
 {
     struct server_settings *settings = walk->settings;
     struct nats_config_access *access = &settings->nats->leaf->access;
     if (!block->tls || !block->leaf.has_port)
         return ERR_OK;
+    struct server_settings_nats_tls_owner owner = {"leafnodes", &access->tls, &settings->leaf.tls};
     enum err err = server_settings_nats_tls_listener(
-        settings,
-        &(struct server_settings_nats_tls_owner){"leafnodes", &settings->nats->leaf->access.tls,
-                                                 &settings->leaf.tls},
-        block->tls, walk->diag);
+        &(struct server_field_walk){settings, walk->diag, .target = &owner}, block->tls);
     server_settings_nats_tls_offer_staples(settings, settings->leaf.tls);
     access->tls.is_on = true;
     access->tls.verifies = !err && settings->leaf.tls->clients == SECURITY_TLS_CLIENTS_REQUIRED;
@@ -320,26 +233,24 @@ static enum err read_block(struct server_settings *settings, struct diag *diag)
     struct block block = {
         .leaf = {.reconnect_ms = RECONNECT_MS,
                  .access = {.tls.timeout_ms = TIMEOUT_MS, .auth_timeout_ms = TIMEOUT_MS}},
-        .dial_ms = DIAL_MS};
-    struct server_settings_leaf_walk walk = {settings, diag, "leafnodes", NULL, &block};
-    if (!value || (value->type == CONF_BOOL && !value->boolean))
+        .dial_ms = DIAL_MS,
+        .is_port = true};
+    const struct server_field_walk walk = {settings, .diag = diag};
+    if (!value || server_field_is_false(value))
         return ERR_OK;
     settings->leaf.address = settings->nats_address;
-    enum err err = server_settings_nats_leaf_fields(walk, block_fields, value);
+    enum err err = read_fields(&walk, value, &block);
     if (err)
         return err;
-    if (!block.has_host) {
-        uint16_t port = server_address_port(&settings->leaf.address.socket);
-        settings->leaf.address = settings->nats_address;
-        server_settings_nats_set_port(&settings->leaf.address, port);
-    }
+    if (block.is_port)
+        server_settings_nats_share_host(settings, &settings->leaf.address);
     settings->nats->leaf = arena_alloc(&settings->nats->arena, sizeof(block.leaf));
     if (!settings->nats->leaf)
         return ERR_NO_MEMORY;
     *settings->nats->leaf = block.leaf;
     err = read_tls(&walk, &block);
     if (!err && block.login)
-        err = read_login(walk, block.login);
+        err = read_login(&walk, block.login);
     if (!err && block.remotes)
         err = server_settings_nats_leaf_remotes(&walk, block.remotes, block.dial_ms);
     return err;

@@ -20,7 +20,7 @@ struct entry {
 
 /* --- URLs ------------------------------------------------------------------------------------- */
 
-static enum err read_scheme(struct server_settings_leaf_walk *walk, struct conf_value *url,
+static enum err read_scheme(const struct server_field_walk *walk, struct conf_value *url,
                             struct nats_config_leaf_url *out)
 {
     const uint8_t *end = memmem(url->text.data, url->text.size, "://", 3);
@@ -42,7 +42,7 @@ static enum err read_scheme(struct server_settings_leaf_walk *walk, struct conf_
     return out->path.data ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err read_url(struct server_settings_leaf_walk *walk, const struct conf_value *value,
+static enum err read_url(const struct server_field_walk *walk, const struct conf_value *value,
                          struct nats_config_leaf_url *out)
 {
     struct conf_value url = *value;
@@ -52,8 +52,7 @@ static enum err read_url(struct server_settings_leaf_walk *walk, const struct co
                              walk->name);
     enum err err = read_scheme(walk, &url, out);
     if (!err)
-        err = server_settings_nats_cluster_url(walk->settings, walk->name, &url, &address,
-                                               walk->diag);
+        err = server_settings_nats_cluster_url(walk, &url, &address);
     out->host = address.host;
     out->port = address.port;
     out->user = address.user.size > 0 ? address.user : SLICE_NULL;
@@ -61,9 +60,9 @@ static enum err read_url(struct server_settings_leaf_walk *walk, const struct co
     return err;
 }
 
-static enum err apply_urls(struct server_settings_leaf_walk *walk, const struct conf_value *value)
+static enum err read_urls(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct nats_config_remote *remote = &((struct entry *)walk->block)->remote;
+    struct nats_config_remote *remote = walk->target;
     const struct conf_item single = {.value = *value};
     const struct conf_item *first = value->type == CONF_ARRAY ? value->items : &single;
     size_t count = remote->url_count;
@@ -90,50 +89,37 @@ static enum err apply_urls(struct server_settings_leaf_walk *walk, const struct 
 
 /* --- other fields ----------------------------------------------------------------------------- */
 
-static enum err apply_denials(struct server_settings_leaf_walk *walk,
-                              const struct conf_value *value)
+static enum err read_denial(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct arena *arena = &walk->settings->nats->arena;
-    const struct conf_item single = {.value = *value};
-    const struct conf_item *first = value->type == CONF_ARRAY ? value->items : &single;
-    size_t count = 0;
-    for (const struct conf_item *item = first; item; item = item->next)
-        count++;
-    struct security_rule *rules = arena_alloc_array(arena, count + 1, sizeof(*rules));
-    if (!rules)
-        return ERR_NO_MEMORY;
-    *(struct security_rules *)walk->target = (struct security_rules){rules, count, count > 0};
-    for (const struct conf_item *item = first; item; item = item->next) {
-        if (item->value.type != CONF_STRING || !subject_is_valid(item->value.text))
-            return conf_complain(walk->diag, &item->value.place, "'%s' must list valid subjects",
-                                 walk->name);
-        rules->subject = arena_copy(arena, item->value.text);
-        if (!rules++->subject.data)
-            return ERR_NO_MEMORY;
-    }
-    return ERR_OK;
+    struct security_rule *rule = walk->target;
+    if (value->type != CONF_STRING || !subject_is_valid(value->text))
+        return conf_complain(walk->diag, &value->place, "'%s' must list valid subjects",
+                             walk->name);
+    return server_field_read_text(walk, value, &rule->subject);
 }
 
-static enum err apply_seed(struct server_settings_leaf_walk *walk, const struct conf_value *value)
+static enum err read_denials(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct nats_config_remote *remote = &((struct entry *)walk->block)->remote;
+    struct security_rules *rules = walk->target;
+    struct server_field_list list = {read_denial, .item_size = sizeof(*rules->items)};
+    enum err err = server_field_read_list(walk, value, &list);
+    *rules = (struct security_rules){list.items, list.count, .is_set = list.count > 0};
+    return err;
+}
+
+static enum err read_seed(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    struct nats_config_remote *remote = walk->target;
     remote->has_seed =
         value->type == CONF_STRING && security_nkey_seed_decode(value->text, remote->seed);
-    return remote->has_seed
-               ? ERR_OK
-               : conf_complain(walk->diag, &value->place,
-                               "'%s' must be the seed of a user, which begins with SU", walk->name);
-}
-
-static enum err apply_later(struct server_settings_leaf_walk *walk, const struct conf_value *value)
-{
-    *(const struct conf_value **)walk->target = value;
+    if (!remote->has_seed)
+        return server_field_reject(walk, value, "the seed of a user, which begins with SU");
     return ERR_OK;
 }
 
-static enum err refuse(struct server_settings_leaf_walk *walk, const struct conf_value *value)
+static enum err refuse(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    if (value->type == CONF_BOOL && !value->boolean)
+    if (server_field_is_false(value))
         return ERR_OK;
     return conf_complain(walk->diag, &value->place, "'%s' of a remote is not implemented: %s",
                          walk->name,
@@ -142,34 +128,40 @@ static enum err refuse(struct server_settings_leaf_walk *walk, const struct conf
                              : "streams keep their leaders when a link is lost; remove it");
 }
 
-#define ENTRY(name)  offsetof(struct entry, name)
-#define REMOTE(name) offsetof(struct entry, remote.name)
-#define FLAG         server_settings_nats_leaf_flag
-
-static const struct server_settings_leaf_field fields[] = {
-    {"url urls", apply_urls, 0},
-    {"account local", server_settings_nats_leaf_text, REMOTE(account)},
-    {"creds credentials", apply_later, ENTRY(credentials)},
-    {"nkey seed", apply_seed, 0},
-    {"tls", apply_later, ENTRY(tls)},
-    {"hub", FLAG, REMOTE(is_hub)},
-    {"deny_imports deny_import", apply_denials, REMOTE(denials.subscribe_deny)},
-    {"deny_exports deny_export", apply_denials, REMOTE(denials.publish_deny)},
-    {"no_randomize dont_randomize", FLAG, REMOTE(is_ordered)},
-    {"compression ws_compress ws_compression websocket_compress websocket_compression",
-     server_settings_nats_leaf_compression, 0},
-    {"ws_no_masking websocket_no_masking", FLAG, REMOTE(is_unmasked)},
-    {"isolate_leafnode_interest isolate", FLAG, REMOTE(is_isolated)},
-    {"request_isolation", FLAG, REMOTE(asks_isolation)},
-    {"first_info_timeout", server_settings_nats_leaf_time, REMOTE(first_info_ms)},
-    {"dial_timeout", server_settings_nats_leaf_time, REMOTE(dial_ms)},
-    {"disabled", FLAG, ENTRY(is_disabled)},
-    {"ignore_discovered_servers", FLAG, REMOTE(ignores_discovered)},
-    {"leat_user", server_settings_nats_leaf_text, REMOTE(user)},
-    {"leat_export_view", FLAG, REMOTE(exports_view)},
-    {"proxy jetstream_cluster_migrate js_cluster_migrate", refuse, 0},
-    {NULL, NULL, 0},
-};
+static enum err read_fields(const struct server_field_walk *walk, const struct conf_value *value,
+                            struct entry *out)
+{
+    const struct server_field_range *time = &server_settings_nats_leaf_time;
+    struct nats_config_remote *remote = &out->remote;
+    struct security_permissions *denials = &remote->denials;
+    const struct server_field fields[] = {
+        {{"url", "urls"}, .read = read_urls, .target = remote},
+        {{"account", "local"}, .optional_text = &remote->account},
+        {{"creds", "credentials"}, .later = &out->credentials},
+        {{"nkey", "seed"}, .read = read_seed, .target = remote},
+        {{"tls"}, .later = &out->tls},
+        {{"hub"}, .flag = &remote->is_hub},
+        {{"deny_imports", "deny_import"}, .read = read_denials, .target = &denials->subscribe_deny},
+        {{"deny_exports", "deny_export"}, .read = read_denials, .target = &denials->publish_deny},
+        {{"no_randomize", "dont_randomize"}, .flag = &remote->is_ordered},
+        {{"compression", "ws_compress", "ws_compression", "websocket_compress",
+          "websocket_compression"},
+         .read = server_settings_nats_leaf_compression},
+        {{"ws_no_masking", "websocket_no_masking"}, .flag = &remote->is_unmasked},
+        {{"isolate_leafnode_interest", "isolate"}, .flag = &remote->is_isolated},
+        {{"request_isolation"}, .flag = &remote->asks_isolation},
+        {{"first_info_timeout"}, .number = &remote->first_info_ms, .range = time},
+        {{"dial_timeout"}, .number = &remote->dial_ms, .range = time},
+        {{"disabled"}, .flag = &out->is_disabled},
+        {{"ignore_discovered_servers"}, .flag = &remote->ignores_discovered},
+        {{"leat_user"}, .optional_text = &remote->user},
+        {{"leat_export_view"}, .flag = &remote->exports_view},
+        {{"proxy", "jetstream_cluster_migrate", "js_cluster_migrate"}, .read = refuse},
+        {.names = {NULL}},
+    };
+    const struct server_field_block block = {"remotes", fields, .naming = SERVER_FIELD_AS_WRITTEN};
+    return server_field_read_block(walk, &block, value);
+}
 
 /* --- files ------------------------------------------------------------------------------------ */
 
@@ -194,7 +186,7 @@ static struct slice next_secret(struct slice *rest)
     return SLICE_NULL;
 }
 
-static enum err read_credentials(struct server_settings_leaf_walk *walk, struct entry *entry)
+static enum err read_credentials(const struct server_field_walk *walk, struct entry *entry)
 {
     const struct conf_source *source = walk->settings->nats_operator.source;
     const struct conf_value *value = entry->credentials;
@@ -227,7 +219,7 @@ static enum err read_credentials(struct server_settings_leaf_walk *walk, struct 
 }
 
 /* The remotes without a block share one context, because the system's CAs take time to load. */
-static enum err read_tls(struct server_settings_leaf_walk *walk, const struct conf_value *value,
+static enum err read_tls(const struct server_field_walk *walk, const struct conf_value *value,
                          struct nats_config_remote *remote)
 {
     struct server_settings *settings = walk->settings;
@@ -269,24 +261,22 @@ static const char *check(const struct nats_config *config, const struct nats_con
     return NULL;
 }
 
-static enum err read_remote(struct server_settings_leaf_walk walk, const struct conf_value *value,
-                            unsigned dial_ms)
+static enum err read_remote(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct nats_config *config = walk.settings->nats;
+    struct nats_config *config = walk->settings->nats;
+    const unsigned *dial_ms = walk->target;
     struct entry entry = {.remote = {.digest = server_settings_changes_digest(value),
-                                     .dial_ms = dial_ms,
+                                     .dial_ms = *dial_ms,
                                      .first_info_ms = FIRST_INFO_MS}};
-    walk.name = "remotes";
-    walk.block = &entry;
-    enum err err = server_settings_nats_leaf_fields(walk, fields, value);
+    enum err err = read_fields(walk, value, &entry);
     if (err || entry.is_disabled)
         return err;
     if (!entry.remote.account.data)
         entry.remote.account = SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
     const char *why = check(config, &entry.remote);
     if (why)
-        return conf_complain(walk.diag, &value->place, "%s", why);
-    err = entry.credentials ? read_credentials(&walk, &entry) : ERR_OK;
+        return conf_complain(walk->diag, &value->place, "%s", why);
+    err = entry.credentials ? read_credentials(walk, &entry) : ERR_OK;
     if (err)
         return err;
     struct nats_config_remote **last = &config->leaf->remotes;
@@ -296,16 +286,13 @@ static enum err read_remote(struct server_settings_leaf_walk walk, const struct 
     if (!*last)
         return ERR_NO_MEMORY;
     **last = entry.remote;
-    return read_tls(&walk, entry.tls, *last);
+    return read_tls(walk, entry.tls, *last);
 }
 
-enum err server_settings_nats_leaf_remotes(struct server_settings_leaf_walk *walk,
+enum err server_settings_nats_leaf_remotes(const struct server_field_walk *walk,
                                            const struct conf_value *value, unsigned dial_ms)
 {
-    enum err err = ERR_OK;
     if (value->type != CONF_ARRAY)
         return conf_complain(walk->diag, &value->place, "'remotes' must be a list of maps");
-    for (const struct conf_item *item = value->items; item && !err; item = item->next)
-        err = read_remote(*walk, &item->value, dial_ms);
-    return err;
+    return server_field_read_each(walk, value, read_remote, &dial_ms);
 }

@@ -2,11 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "lib/conf/conf.h"
-#include "server/settings/settings.h"
+#include "server/settings/field.h"
 
-NODISCARD enum err server_settings_nats_mqtt(struct server_settings *settings,
-                                             const struct conf_value *value, struct diag *diag);
+NODISCARD enum err server_settings_nats_mqtt(const struct server_field_walk *walk,
+                                             const struct conf_value *value);
 /* Call after all settings are read. */
 NODISCARD enum err server_settings_nats_mqtt_finish(struct server_settings *settings,
                                                     struct diag *diag);

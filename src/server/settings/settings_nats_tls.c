@@ -8,53 +8,31 @@
 
 #define AUTO_MS 50 /* handshake_first: auto */
 
-struct walk {
+/* One block, while it is read. */
+struct reading {
     struct server_settings *settings;
     struct server_tls *tls;
     struct nats_config_tls *nats;
     struct diag *diag;
 };
 
-struct field {
-    const char *name;
-    enum err (*apply)(struct walk *walk, const struct conf_value *value);
-    const char *remedy; /* if set, the field is rejected unless it is false */
-};
+/* --- certificates ----------------------------------------------------------------------------- */
 
-static enum err copy_path(struct walk *walk, const struct conf_value *value, const char **out)
+static enum err copy_path(const struct server_field_walk *walk, const struct conf_value *value,
+                          const char **out)
 {
-    if (value->type == CONF_MAP || value->type == CONF_ARRAY || value->text.size == 0)
-        return conf_complain(walk->diag, &value->place, "the path of a PEM file is expected");
+    if (!server_field_is_scalar(value) || value->text.size == 0)
+        return server_field_reject(walk, value, "the path of a PEM file");
     *out = (const char *)value->text.data;
     return ERR_OK;
 }
 
-static enum err read_bool(struct walk *walk, const struct conf_value *value, bool *out)
+static enum err apply_path(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    if (value->type != CONF_BOOL)
-        return conf_complain(walk->diag, &value->place, "true or false is expected");
-    *out = value->boolean;
-    return ERR_OK;
+    return copy_path(walk, value, walk->target);
 }
 
-/* --- certificates ----------------------------------------------------------------------------- */
-
-static enum err apply_certificate(struct walk *walk, const struct conf_value *value)
-{
-    return copy_path(walk, value, &walk->tls->keys[0].certificates_file);
-}
-
-static enum err apply_key(struct walk *walk, const struct conf_value *value)
-{
-    return copy_path(walk, value, &walk->tls->keys[0].key_file);
-}
-
-static enum err apply_authorities(struct walk *walk, const struct conf_value *value)
-{
-    return copy_path(walk, value, &walk->tls->trusted.certificates_file);
-}
-
-static enum err read_pair(struct walk *walk, const struct conf_value *map,
+static enum err read_pair(const struct server_field_walk *walk, const struct conf_value *map,
                           struct server_tls_key *out)
 {
     const struct conf_value *certificate = conf_get(map, "cert_file");
@@ -66,9 +44,9 @@ static enum err read_pair(struct walk *walk, const struct conf_value *map,
     return err ? err : copy_path(walk, key, &out->key_file);
 }
 
-static enum err apply_pairs(struct walk *walk, const struct conf_value *value)
+static enum err apply_pairs(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct server_tls *tls = walk->tls;
+    struct server_tls *tls = walk->target;
     size_t count = 0;
     if (value->type != CONF_ARRAY || !value->items)
         return conf_complain(walk->diag, &value->place,
@@ -91,28 +69,31 @@ static enum err apply_pairs(struct walk *walk, const struct conf_value *value)
 
 /* --- clients ---------------------------------------------------------------------------------- */
 
-static enum err apply_required(struct walk *walk, const struct conf_value *value)
+static enum err apply_required(const struct server_field_walk *walk, const struct conf_value *value,
+                               struct server_tls *tls)
 {
     bool is_wanted = false;
-    enum err err = read_bool(walk, value, &is_wanted);
+    enum err err = server_field_read_flag(walk, value, &is_wanted);
     if (is_wanted)
-        walk->tls->clients = SECURITY_TLS_CLIENTS_REQUIRED;
+        tls->clients = SECURITY_TLS_CLIENTS_REQUIRED;
     return err;
 }
 
-static enum err apply_verify(struct walk *walk, const struct conf_value *value)
+static enum err apply_verify(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct server_tls *tls = walk->target;
     if (value->type != CONF_STRING || !conf_key_equal(value->text, "optional"))
-        return apply_required(walk, value);
-    if (walk->tls->clients == SECURITY_TLS_CLIENTS_ANY)
-        walk->tls->clients = SECURITY_TLS_CLIENTS_REQUESTED;
+        return apply_required(walk, value, tls);
+    if (tls->clients == SECURITY_TLS_CLIENTS_ANY)
+        tls->clients = SECURITY_TLS_CLIENTS_REQUESTED;
     return ERR_OK;
 }
 
-static enum err apply_map(struct walk *walk, const struct conf_value *value)
+static enum err apply_map(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    enum err err = read_bool(walk, value, &walk->nats->maps);
-    return err ? err : apply_required(walk, value);
+    const struct reading *reading = walk->target;
+    enum err err = server_field_read_flag(walk, value, &reading->nats->maps);
+    return err ? err : apply_required(walk, value, reading->tls);
 }
 
 static int hex_digit(uint8_t byte)
@@ -135,8 +116,9 @@ static bool read_pin(struct slice text, uint8_t out[SECURITY_TLS_PIN_SIZE])
     return true;
 }
 
-static enum err apply_pins(struct walk *walk, const struct conf_value *value)
+static enum err apply_pins(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct server_tls *tls = walk->target;
     size_t count = 0;
     if (value->type != CONF_ARRAY)
         return conf_complain(walk->diag, &value->place, "'pinned_certs' must be a list");
@@ -152,16 +134,16 @@ static enum err apply_pins(struct walk *walk, const struct conf_value *value)
             return conf_complain(walk->diag, &item->value.place,
                                  "a pinned certificate must be the SHA-256 of its public "
                                  "key, 64 digits 0-9 and a-f");
-    walk->tls->pins = (const uint8_t(*)[SECURITY_TLS_PIN_SIZE])pins;
-    walk->tls->pin_count = count;
+    tls->pins = (const uint8_t(*)[SECURITY_TLS_PIN_SIZE])pins;
+    tls->pin_count = count;
     return ERR_OK;
 }
 
 /* --- the handshake ---------------------------------------------------------------------------- */
 
-static enum err read_seconds(struct walk *walk, const char *name, const struct conf_value *value,
-                             unsigned *out_ms)
+static enum err apply_timeout(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    unsigned *out_ms = walk->target;
     int64_t time_ms = 0;
     if (value->type == CONF_FLOAT && value->number > 1e6)
         time_ms = 1000000000;
@@ -169,31 +151,27 @@ static enum err read_seconds(struct walk *walk, const char *name, const struct c
         time_ms = 0;
     if (time_ms < 1 || time_ms > INT32_MAX)
         return conf_complain(walk->diag, &value->place,
-                             "'%s' must be a time in seconds, such as 2 or \"2s\"", name);
+                             "'%s' must be a time in seconds, such as 2 or \"2s\"", walk->name);
     *out_ms = (unsigned)time_ms;
     return ERR_OK;
 }
 
-static enum err apply_timeout(struct walk *walk, const struct conf_value *value)
+static enum err apply_first(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    return read_seconds(walk, "timeout", value, &walk->nats->timeout_ms);
-}
-
-static enum err apply_first(struct walk *walk, const struct conf_value *value)
-{
+    unsigned *first_ms = walk->target;
     int64_t wait_ms = 0;
     if (value->type == CONF_BOOL)
-        walk->nats->first_ms = value->boolean ? NATS_CONFIG_TLS_FIRST : 0;
+        *first_ms = value->boolean ? NATS_CONFIG_TLS_FIRST : 0;
     else if (conf_key_equal(value->text, "true") || conf_key_equal(value->text, "on"))
-        walk->nats->first_ms = NATS_CONFIG_TLS_FIRST;
+        *first_ms = NATS_CONFIG_TLS_FIRST;
     else if (conf_key_equal(value->text, "false") || conf_key_equal(value->text, "off"))
-        walk->nats->first_ms = 0;
+        *first_ms = 0;
     else if (conf_key_equal(value->text, "auto") || conf_key_equal(value->text, "auto_fallback"))
-        walk->nats->first_ms = AUTO_MS;
+        *first_ms = AUTO_MS;
     else if (value->type == CONF_STRING &&
              conf_scalar_duration_ms(value->text, &wait_ms) == ERR_OK && wait_ms > 0 &&
              wait_ms < INT32_MAX)
-        walk->nats->first_ms = (unsigned)wait_ms;
+        *first_ms = (unsigned)wait_ms;
     else
         return conf_complain(
             walk->diag, &value->place,
@@ -201,18 +179,19 @@ static enum err apply_first(struct walk *walk, const struct conf_value *value)
     return ERR_OK;
 }
 
-static enum err apply_version(struct walk *walk, const struct conf_value *value)
+static enum err apply_version(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct server_tls *tls = walk->target;
     bool is_new = slice_equal_text(value->text, "1.3");
     if (!is_new && !slice_equal_text(value->text, "1.2"))
         return conf_complain(walk->diag, &value->place, "'min_version' is \"1.2\" or \"1.3\"");
-    walk->tls->version_min = is_new ? SECURITY_TLS_1_3 : SECURITY_TLS_1_2;
+    tls->version_min = is_new ? SECURITY_TLS_1_3 : SECURITY_TLS_1_2;
     return ERR_OK;
 }
 
 /* Joins a list into one string. name, unless NULL, translates each item to OpenSSL's name. */
-static enum err join(struct walk *walk, const struct conf_value *value, const char *between,
-                     const char *(*name)(struct slice word), const char **out)
+static enum err join(const struct server_field_walk *walk, const struct conf_value *value,
+                     const char *between, const char *(*name)(struct slice word), const char **out)
 {
     struct text text;
     enum err err = ERR_OK;
@@ -233,9 +212,9 @@ static enum err join(struct walk *walk, const struct conf_value *value, const ch
     return err ? err : *out ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err apply_ciphers(struct walk *walk, const struct conf_value *value)
+static enum err apply_ciphers(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    return join(walk, value, ",", NULL, &walk->tls->ciphers);
+    return join(walk, value, ",", NULL, walk->target);
 }
 
 /* Translates Go's curve names. Hybrid curves are dropped: their clients also offer a plain
@@ -253,10 +232,11 @@ static const char *curve(struct slice word)
     return NULL;
 }
 
-static enum err apply_curves(struct walk *walk, const struct conf_value *value)
+static enum err apply_curves(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    enum err err = join(walk, value, ":", curve, &walk->tls->curves);
-    if (err || *walk->tls->curves)
+    struct server_tls *tls = walk->target;
+    enum err err = join(walk, value, ":", curve, &tls->curves);
+    if (err || *tls->curves)
         return err;
     return conf_complain(walk->diag, &value->place,
                          "OpenSSL 3.0 has none of these curves: add X25519");
@@ -264,103 +244,106 @@ static enum err apply_curves(struct walk *walk, const struct conf_value *value)
 
 /* --- ocsp_peer -------------------------------------------------------------------------------- */
 
-static enum err apply_peer_field(struct walk *walk, const struct conf_pair *pair)
+static enum err apply_seconds(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct security_tls_peer *peer = &walk->tls->peer;
-    const struct {
-        const char *name;
-        bool *flag;
-        unsigned *time;
-        unsigned unit; /* in milliseconds */
-    } all[] = {
-        {"verify", &peer->is_on, NULL, 0},
-        {"warn_only", &peer->only_warns, NULL, 0},
-        {"unknown_is_good", &peer->allows_unknown, NULL, 0},
-        {"allow_when_ca_unreachable", &peer->allows_unreachable, NULL, 0},
-        {"ca_timeout", NULL, &peer->timeout_ms, 1},
-        {"allowed_clockskew", NULL, &peer->skew_s, 1000},
-        {"cache_ttl_when_next_update_unset", NULL, &peer->life_s, 1000},
-    };
-    for (size_t i = 0; i < COUNT_OF(all); i++) {
-        unsigned ms = 0;
-        if (!conf_key_equal(pair->key, all[i].name))
-            continue;
-        if (all[i].flag)
-            return read_bool(walk, &pair->value, all[i].flag);
-        bool is_exact = all[i].time == &peer->skew_s && pair->value.type == CONF_INTEGER &&
-                        pair->value.integer == 0;
-        enum err err = is_exact ? ERR_OK : read_seconds(walk, all[i].name, &pair->value, &ms);
-        *all[i].time = ms / all[i].unit;
-        return err;
-    }
-    return conf_complain(walk->diag, &pair->place, "'ocsp_peer' has no field '%.80s'",
-                         (const char *)pair->key.data);
+    unsigned *out_s = walk->target;
+    enum err err = apply_timeout(walk, value);
+    *out_s /= 1000;
+    return err;
 }
 
-static enum err apply_peer(struct walk *walk, const struct conf_value *value)
+/* This is the only time that may be 0. */
+static enum err apply_skew(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    enum err err = ERR_OK;
-    if (strcmp(walk->tls->name, "resolver_tls") == 0)
+    unsigned *out_s = walk->target;
+    *out_s = 0;
+    return value->type == CONF_INTEGER && value->integer == 0 ? ERR_OK : apply_seconds(walk, value);
+}
+
+static enum err apply_peer(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    struct server_tls *tls = walk->target;
+    struct security_tls_peer *peer = &tls->peer;
+    const struct server_field fields[] = {
+        {{"verify"}, .flag = &peer->is_on},
+        {{"warn_only"}, .flag = &peer->only_warns},
+        {{"unknown_is_good"}, .flag = &peer->allows_unknown},
+        {{"allow_when_ca_unreachable"}, .flag = &peer->allows_unreachable},
+        {{"ca_timeout"}, .read = apply_timeout, .target = &peer->timeout_ms},
+        {{"allowed_clockskew"}, .read = apply_skew, .target = &peer->skew_s},
+        {{"cache_ttl_when_next_update_unset"}, .read = apply_seconds, .target = &peer->life_s},
+        {.names = {NULL}},
+    };
+    const struct server_field_block block = {"ocsp_peer", fields, .naming = SERVER_FIELD_UNNAMED,
+                                             .variables = SERVER_FIELD_SKIP_NONE};
+    if (strcmp(tls->name, "resolver_tls") == 0)
         return conf_complain(walk->diag, &value->place,
                              "'ocsp_peer' is not implemented for resolver_tls: remove it");
-    walk->tls->peer = SERVER_TLS_PEER;
+    *peer = SERVER_TLS_PEER;
     if (value->type != CONF_MAP)
-        return read_bool(walk, value, &walk->tls->peer.is_on);
-    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
-        err = apply_peer_field(walk, pair);
-    return err;
+        return server_field_read_flag(walk, value, &peer->is_on);
+    return server_field_read_block(walk, &block, value);
 }
 
 /* --- all fields ------------------------------------------------------------------------------- */
 
-static enum err apply_nothing(struct walk *walk, const struct conf_value *value)
-{
-    return ERR_OK;
-}
-
-static const struct field fields[] = {
-    {"cert_file", apply_certificate, NULL},
-    {"key_file", apply_key, NULL},
-    {"ca_file", apply_authorities, NULL},
-    {"certs", apply_pairs, NULL},
-    {"certificates", apply_pairs, NULL},
-    {"verify", apply_verify, NULL},
-    {"verify_and_map", apply_map, NULL},
-    {"pinned_certs", apply_pins, NULL},
-    {"timeout", apply_timeout, NULL},
-    {"handshake_first", apply_first, NULL},
-    {"first", apply_first, NULL},
-    {"immediate", apply_first, NULL},
-    {"min_version", apply_version, NULL},
-    {"cipher_suites", apply_ciphers, NULL},
-    {"curve_preferences", apply_curves, NULL},
-    {"insecure", apply_nothing, NULL}, /* affects only outgoing connections */
-    {"allow_insecure_cipher_suites", NULL, "OpenSSL has no insecure ciphers: remove it"},
-    {"verify_cert_and_check_known_urls", NULL, "it is for routes and gateways: use verify"},
-    {"connection_rate_limit", NULL,
+/* These are accepted only if they are false. */
+static const struct {
+    const char *name;
+    const char *remedy;
+} rejected[] = {
+    {"allow_insecure_cipher_suites", "OpenSSL has no insecure ciphers: remove it"},
+    {"verify_cert_and_check_known_urls", "it is for routes and gateways: use verify"},
+    {"connection_rate_limit",
      "concurrent handshakes are already limited in number and time: remove it"},
-    {"ocsp_peer", apply_peer, NULL},
-    {"cert_store", NULL, "it is for Windows: name a PEM file in cert_file"},
-    {"cert_match", NULL, "it is for Windows: name a PEM file in cert_file"},
-    {"cert_match_by", NULL, "it is for Windows: name a PEM file in cert_file"},
-    {"cert_match_skip_invalid", NULL, "it is for Windows: remove it"},
-    {"ca_certs_match", NULL, "it is for Windows: name a PEM file in ca_file"},
+    {"cert_store", "it is for Windows: name a PEM file in cert_file"},
+    {"cert_match", "it is for Windows: name a PEM file in cert_file"},
+    {"cert_match_by", "it is for Windows: name a PEM file in cert_file"},
+    {"cert_match_skip_invalid", "it is for Windows: remove it"},
+    {"ca_certs_match", "it is for Windows: name a PEM file in ca_file"},
 };
 
-static enum err apply_field(struct walk *walk, struct slice key, const struct conf_place *place,
-                            const struct conf_value *value)
+static enum err apply_other(const struct conf_pair *pair, struct diag *diag)
 {
-    for (size_t i = 0; i < COUNT_OF(fields); i++) {
-        if (!conf_key_equal(key, fields[i].name))
+    for (size_t i = 0; i < COUNT_OF(rejected); i++) {
+        if (!conf_key_equal(pair->key, rejected[i].name))
             continue;
-        if (fields[i].apply)
-            return fields[i].apply(walk, value);
-        if (value->type == CONF_BOOL && !value->boolean)
+        if (server_field_is_false(&pair->value))
             return ERR_OK;
-        return conf_complain(walk->diag, place, "'%s' of tls is not implemented: %s",
-                             fields[i].name, fields[i].remedy);
+        return conf_complain(diag, &pair->place, "'%s' of tls is not implemented: %s",
+                             rejected[i].name, rejected[i].remedy);
     }
-    return conf_complain(walk->diag, place, "'tls' has no field '%.80s'", (const char *)key.data);
+    return conf_complain(diag, &pair->place, "'tls' has no field '%.80s'",
+                         (const char *)pair->key.data);
+}
+
+/* The blocks of routes and of outgoing connections check each pair first, so this reads one. */
+static enum err apply_field(struct reading *reading, const struct conf_pair *pair)
+{
+    struct server_tls *tls = reading->tls;
+    const struct server_field_walk walk = {reading->settings, reading->diag,
+                                           .naming = SERVER_FIELD_UNNAMED};
+    const struct server_field fields[] = {
+        {{"cert_file"}, .read = apply_path, .target = &tls->keys[0].certificates_file},
+        {{"key_file"}, .read = apply_path, .target = &tls->keys[0].key_file},
+        {{"ca_file"}, .read = apply_path, .target = &tls->trusted.certificates_file},
+        {{"certs", "certificates"}, .read = apply_pairs, .target = tls},
+        {{"verify"}, .read = apply_verify, .target = tls},
+        {{"verify_and_map"}, .read = apply_map, .target = reading},
+        {{"pinned_certs"}, .read = apply_pins, .target = tls},
+        {{"timeout"}, .read = apply_timeout, .target = &reading->nats->timeout_ms},
+        {{"handshake_first", "first", "immediate"},
+         .read = apply_first,
+         .target = &reading->nats->first_ms},
+        {{"min_version"}, .read = apply_version, .target = tls},
+        {{"cipher_suites"}, .read = apply_ciphers, .target = &tls->ciphers},
+        {{"curve_preferences"}, .read = apply_curves, .target = tls},
+        {{"insecure"}, .read = server_field_skip}, /* affects only outgoing connections */
+        {{"ocsp_peer"}, .read = apply_peer, .target = tls},
+        {.names = {NULL}},
+    };
+    enum err err = pair->is_used ? ERR_OK : server_field_read_pair(&walk, fields, pair);
+    return err == ERR_NOT_FOUND ? apply_other(pair, reading->diag) : err;
 }
 
 static enum err tls_new(struct server_settings *settings, const char *name, struct server_tls **out)
@@ -378,57 +361,61 @@ static enum err tls_new(struct server_settings *settings, const char *name, stru
 }
 
 /* Starts reading the top-level block, which is created on first use. */
-static enum err begin(struct server_settings *settings, struct diag *diag, struct walk *out)
+static enum err begin(struct server_settings *settings, struct diag *diag, struct reading *out)
 {
     enum err err = settings->tls ? ERR_OK : tls_new(settings, "tls", &settings->tls);
-    *out = (struct walk){settings, settings->tls, &settings->nats->tls, diag};
+    *out = (struct reading){settings, settings->tls, &settings->nats->tls, diag};
     return err;
 }
 
 /* Checks the required fields of a block. */
-static enum err check_block(const struct walk *walk, const struct conf_value *value)
+static enum err check_block(const struct reading *reading, const struct conf_value *value)
 {
-    const struct server_tls_key *key = &walk->tls->keys[0];
+    const struct server_tls_key *key = &reading->tls->keys[0];
     if (!key->certificates_file)
-        return conf_complain(walk->diag, &value->place,
+        return conf_complain(reading->diag, &value->place,
                              "'tls' needs a certificate: cert_file and key_file");
     if (!key->key_file)
-        return conf_complain(walk->diag, &value->place, "'tls' has a cert_file, but no key_file");
+        return conf_complain(reading->diag, &value->place,
+                             "'tls' has a cert_file, but no key_file");
     return ERR_OK;
 }
 
-enum err server_settings_nats_tls(struct server_settings *settings, const struct conf_value *value,
-                                  struct diag *diag)
+static enum err read_block(struct reading *reading, const struct conf_value *value)
 {
-    struct walk walk;
-    if (value->type == CONF_BOOL && !value->boolean)
-        return ERR_OK;
-    if (value->type != CONF_MAP)
-        return conf_complain(diag, &value->place, "'tls' must be a map: tls { cert_file: ... }");
-    enum err err = begin(settings, diag, &walk);
+    enum err err = ERR_OK;
     for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
-        if (!pair->is_used)
-            err = apply_field(&walk, pair->key, &pair->place, &pair->value);
-    return err ? err : check_block(&walk, value);
+        err = apply_field(reading, pair);
+    return err ? err : check_block(reading, value);
 }
 
-enum err server_settings_nats_tls_listener(struct server_settings *settings,
-                                           const struct server_settings_nats_tls_owner *owner,
-                                           const struct conf_value *value, struct diag *diag)
+enum err server_settings_nats_tls(const struct server_field_walk *walk,
+                                  const struct conf_value *value)
 {
+    struct reading reading;
+    if (server_field_is_false(value))
+        return ERR_OK;
+    if (value->type != CONF_MAP)
+        return conf_complain(walk->diag, &value->place,
+                             "'tls' must be a map: tls { cert_file: ... }");
+    enum err err = begin(walk->settings, walk->diag, &reading);
+    return err ? err : read_block(&reading, value);
+}
+
+enum err server_settings_nats_tls_listener(const struct server_field_walk *walk,
+                                           const struct conf_value *value)
+{
+    const struct server_settings_nats_tls_owner *owner = walk->target;
     struct server_tls *tls = NULL;
     if (value->type != CONF_MAP)
-        return conf_complain(diag, &value->place, "'tls' must be a map: tls { cert_file: ... }");
-    enum err err = tls_new(settings, owner->name, &tls);
-    struct walk walk = {settings, tls, owner->rules, diag};
-    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
-        if (!pair->is_used)
-            err = apply_field(&walk, pair->key, &pair->place, &pair->value);
+        return conf_complain(walk->diag, &value->place,
+                             "'tls' must be a map: tls { cert_file: ... }");
+    enum err err = tls_new(walk->settings, owner->name, &tls);
     if (!err)
-        err = check_block(&walk, value);
+        err = read_block(&(struct reading){walk->settings, tls, owner->rules, walk->diag}, value);
     bool is_for_all = !err && tls->clients != SECURITY_TLS_CLIENTS_REQUIRED;
     if (is_for_all && (tls->pin_count > 0 || tls->peer.is_on))
-        err = conf_complain(diag, &value->place, "%s in tls needs verify: true",
+        err = conf_complain(walk->diag, &value->place, "%s in tls needs verify: true",
                             tls->pin_count > 0 ? "pinned_certs" : "ocsp_peer");
     *owner->out = tls;
     return err;
@@ -441,34 +428,37 @@ static bool is_for_outgoing(const struct conf_pair *pair)
     for (size_t i = 0; i < COUNT_OF(others); i++)
         if (conf_key_equal(pair->key, others[i]))
             return false;
-    return !conf_key_equal(pair->key, "insecure") ||
-           (pair->value.type == CONF_BOOL && !pair->value.boolean);
+    return !conf_key_equal(pair->key, "insecure") || server_field_is_false(&pair->value);
 }
 
-enum err server_settings_nats_tls_cluster(struct server_settings *settings,
-                                          const struct conf_value *value, struct diag *diag)
+enum err server_settings_nats_tls_cluster(const struct server_field_walk *walk,
+                                          const struct conf_value *value)
 {
+    struct server_settings *settings = walk->settings;
     struct nats_config_tls options = {.timeout_ms = settings->nats->cluster.tls_timeout_ms};
     struct server_tls *tls = NULL;
     struct server_tls *outgoing = arena_alloc(&settings->arena, sizeof(*outgoing));
     if (value->type != CONF_MAP)
-        return conf_complain(diag, &value->place, "'tls' must be a map: tls { cert_file: ... }");
+        return conf_complain(walk->diag, &value->place,
+                             "'tls' must be a map: tls { cert_file: ... }");
     enum err err = outgoing ? tls_new(settings, "cluster", &tls) : ERR_NO_MEMORY;
-    struct walk walk = {settings, tls, &options, diag};
+    struct reading reading = {settings, tls, &options, walk->diag};
+    const struct server_field_walk unnamed = {settings, walk->diag, .naming = SERVER_FIELD_UNNAMED};
     for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next) {
-        bool is_off = pair->is_used || (pair->value.type == CONF_BOOL && !pair->value.boolean);
+        bool is_off = pair->is_used || server_field_is_false(&pair->value);
         bool is_for_routes = conf_key_equal(pair->key, "pinned_certs") ||
                              conf_key_equal(pair->key, "verify_and_map") ||
                              (is_for_outgoing(pair) && !conf_key_equal(pair->key, "ocsp_peer"));
         if (conf_key_equal(pair->key, "verify_cert_and_check_known_urls"))
-            err = read_bool(&walk, &pair->value, &settings->nats->cluster.checks_known_urls);
+            err = server_field_read_flag(&unnamed, &pair->value,
+                                         &settings->nats->cluster.checks_known_urls);
         else if (!is_off && !is_for_routes)
-            err = conf_complain(diag, &pair->place,
+            err = conf_complain(walk->diag, &pair->place,
                                 "'%.80s' is not implemented for routes: put the CA of the "
                                 "servers' certificates in ca_file",
                                 (const char *)pair->key.data);
-        else if (!pair->is_used)
-            err = apply_field(&walk, pair->key, &pair->place, &pair->value);
+        else
+            err = apply_field(&reading, pair);
     }
     if (err)
         return err;
@@ -482,16 +472,17 @@ enum err server_settings_nats_tls_cluster(struct server_settings *settings,
     settings->nats->cluster.tls_timeout_ms = options.timeout_ms;
     settings->nats_route.tls = tls;
     settings->nats_route.tls_outgoing = outgoing;
-    return check_block(&walk, value);
+    return check_block(&reading, value);
 }
 
-static enum err read_outgoing(struct walk walk, const char *name, const struct conf_value *value)
+static enum err read_outgoing(struct reading reading, const char *name,
+                              const struct conf_value *value)
 {
-    struct server_tls *out = walk.tls;
-    struct diag *diag = walk.diag;
+    struct server_tls *out = reading.tls;
+    struct diag *diag = reading.diag;
     server_tls_init(out, name);
     out->is_outgoing = true;
-    out->keys = arena_alloc_array(&walk.settings->arena, 1, sizeof(*out->keys));
+    out->keys = arena_alloc_array(&reading.settings->arena, 1, sizeof(*out->keys));
     if (!out->keys)
         return ERR_NO_MEMORY;
     if (value && value->type != CONF_MAP)
@@ -503,8 +494,7 @@ static enum err read_outgoing(struct walk walk, const char *name, const struct c
                                  "'%.80s' of %s is not implemented: put the CA of the server's "
                                  "certificate in ca_file",
                                  (const char *)pair->key.data, name);
-        enum err err =
-            pair->is_used ? ERR_OK : apply_field(&walk, pair->key, &pair->place, &pair->value);
+        enum err err = apply_field(&reading, pair);
         if (err)
             return err;
     }
@@ -516,15 +506,15 @@ enum err server_settings_nats_tls_outgoing(struct server_settings *settings,
                                            const struct conf_value *value, struct server_tls *out,
                                            struct diag *diag)
 {
-    struct nats_config_tls ignored;
-    return read_outgoing((struct walk){settings, out, &ignored, diag}, "resolver_tls", value);
+    struct nats_config_tls ignored = {0};
+    return read_outgoing((struct reading){settings, out, &ignored, diag}, "resolver_tls", value);
 }
 
 enum err server_settings_nats_tls_remote(struct server_settings *settings,
                                          const struct conf_value *value, struct server_tls *out,
                                          struct nats_config_tls *options, struct diag *diag)
 {
-    enum err err = read_outgoing((struct walk){settings, out, options, diag}, "tls", value);
+    enum err err = read_outgoing((struct reading){settings, out, options, diag}, "tls", value);
     out->clients = SECURITY_TLS_CLIENTS_ANY; /* `verify` has no meaning for a client */
     return err;
 }
@@ -532,23 +522,23 @@ enum err server_settings_nats_tls_remote(struct server_settings *settings,
 enum err server_settings_nats_tls_option(struct server_settings *settings, const char *key,
                                          struct slice text, struct diag *diag)
 {
-    struct walk walk;
+    struct reading reading;
     struct conf_value value = {
         .type = CONF_STRING, .text = text, .place = {.file = "command line"}};
-    enum err err = begin(settings, diag, &walk);
+    enum err err = begin(settings, diag, &reading);
     if (err || !key)
         return err;
     if (!text.data) {
         value.type = CONF_BOOL;
         value.boolean = true;
     }
-    return apply_field(&walk, slice_text(key), &value.place, &value);
+    return apply_field(&reading, &(struct conf_pair){
+                                     .key = slice_text(key), .place = value.place, .value = value});
 }
 
 /* --- ocsp ------------------------------------------------------------------------------------- */
 
-static enum err apply_mode(struct server_settings *settings, const struct conf_value *value,
-                           struct diag *diag)
+static enum err apply_mode(const struct server_field_walk *walk, const struct conf_value *value)
 {
     static const char *const modes[] = {[SERVER_TLS_STAPLES_NEVER] = "never",
                                         [SERVER_TLS_STAPLES_AUTO] = "auto",
@@ -556,21 +546,22 @@ static enum err apply_mode(struct server_settings *settings, const struct conf_v
                                         [SERVER_TLS_STAPLES_ALWAYS] = "always"};
     for (size_t i = 0; i < COUNT_OF(modes); i++)
         if (conf_key_equal(value->text, modes[i])) {
-            settings->staples.staples = (enum server_tls_staples)i;
+            walk->settings->staples.staples = (enum server_tls_staples)i;
             return ERR_OK;
         }
-    return conf_complain(diag, &value->place, "'mode' of ocsp must be auto, always, must or never");
+    return conf_complain(walk->diag, &value->place,
+                         "'mode' of ocsp must be auto, always, must or never");
 }
 
-static enum err add_responder(struct server_settings *settings, const struct conf_value *value,
-                              struct diag *diag)
+static enum err add_responder(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct server_tls *staples = &settings->staples;
+    struct server_tls *staples = &walk->settings->staples;
     struct http_url url;
     if (value->type != CONF_STRING || !http_url_parse(value->text, &url) || url.is_secure)
-        return conf_complain(diag, &value->place, "the URL of a responder must begin with http://");
+        return conf_complain(walk->diag, &value->place,
+                             "the URL of a responder must begin with http://");
     const char **more =
-        arena_alloc_array(&settings->arena, staples->responder_count + 1, sizeof(*more));
+        arena_alloc_array(&walk->settings->arena, staples->responder_count + 1, sizeof(*more));
     if (!more)
         return ERR_NO_MEMORY;
     for (size_t i = 0; i < staples->responder_count; i++)
@@ -580,47 +571,37 @@ static enum err add_responder(struct server_settings *settings, const struct con
     return ERR_OK;
 }
 
-static enum err apply_responders(struct server_settings *settings, const struct conf_value *value,
-                                 struct diag *diag)
+static enum err apply_responders(const struct server_field_walk *walk,
+                                 const struct conf_value *value)
 {
-    enum err err = ERR_OK;
-    if (value->type != CONF_ARRAY)
-        return add_responder(settings, value, diag);
-    for (const struct conf_item *item = value->items; item && !err; item = item->next)
-        err = add_responder(settings, &item->value, diag);
-    return err;
+    return server_field_read_each(walk, value, add_responder, NULL);
 }
 
-enum err server_settings_nats_tls_staples(struct server_settings *settings,
-                                          const struct conf_value *value, struct diag *diag)
+enum err server_settings_nats_tls_staples(const struct server_field_walk *walk,
+                                          const struct conf_value *value)
 {
-    enum err err = ERR_OK;
-    bool is_on = value->type != CONF_BOOL || value->boolean;
-    settings->staples =
-        (struct server_tls){.staples = is_on ? SERVER_TLS_STAPLES_AUTO : SERVER_TLS_STAPLES_NEVER};
+    const struct server_field fields[] = {
+        {{"mode"}, .read = apply_mode},
+        {{"url", "urls"}, .read = apply_responders},
+        {.names = {NULL}},
+    };
+    const struct server_field_block block = {"ocsp", fields, .variables = SERVER_FIELD_SKIP_NONE};
+    bool is_off = server_field_is_false(value);
+    walk->settings->staples =
+        (struct server_tls){.staples = is_off ? SERVER_TLS_STAPLES_NEVER : SERVER_TLS_STAPLES_AUTO};
     if (value->type == CONF_BOOL)
         return ERR_OK;
     if (value->type != CONF_MAP)
-        return conf_complain(diag, &value->place,
-                             "'ocsp' must be true, false, or { mode: ..., url: ... }");
-    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next) {
-        if (conf_key_equal(pair->key, "mode"))
-            err = apply_mode(settings, &pair->value, diag);
-        else if (conf_key_equal(pair->key, "url") || conf_key_equal(pair->key, "urls"))
-            err = apply_responders(settings, &pair->value, diag);
-        else
-            err = conf_complain(diag, &pair->place, "'ocsp' has no field '%.80s'",
-                                (const char *)pair->key.data);
-    }
-    return err;
+        return server_field_reject(walk, value, "true, false, or { mode: ..., url: ... }");
+    return server_field_read_block(walk, &block, value);
 }
 
-enum err server_settings_nats_tls_cache(struct server_settings *settings,
+enum err server_settings_nats_tls_cache(const struct server_field_walk *walk,
                                         const struct conf_value *value)
 {
     const struct conf_value *type = value->type == CONF_MAP ? conf_get(value, "type") : NULL;
-    settings->skips_ocsp_cache =
-        type ? conf_key_equal(type->text, "none") : value->type == CONF_BOOL && !value->boolean;
+    walk->settings->skips_ocsp_cache =
+        type ? conf_key_equal(type->text, "none") : server_field_is_false(value);
     return ERR_OK;
 }
 

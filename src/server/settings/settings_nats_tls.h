@@ -2,26 +2,23 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "server/settings/settings.h"
+#include "server/settings/field.h"
 
 /* On ERR_INVALID, diag has file, line and message. */
-NODISCARD enum err server_settings_nats_tls(struct server_settings *settings,
-                                            const struct conf_value *value, struct diag *diag);
+NODISCARD enum err server_settings_nats_tls(const struct server_field_walk *walk,
+                                            const struct conf_value *value);
 /* A listener for clients with a `tls` block of its own. */
 struct server_settings_nats_tls_owner {
     const char *name; /* of its block; static */
     struct nats_config_tls *rules;
     struct server_tls **out;
 };
-/* Reads the same block inside that of such a listener. */
-NODISCARD enum err
-server_settings_nats_tls_listener(struct server_settings *settings,
-                                  const struct server_settings_nats_tls_owner *owner,
-                                  const struct conf_value *value, struct diag *diag);
+/* Reads the same block inside that of such a listener, which is the target. */
+NODISCARD enum err server_settings_nats_tls_listener(const struct server_field_walk *walk,
+                                                     const struct conf_value *value);
 /* Reads the same block inside `cluster`. Both ends of a route verify the other's certificate. */
-NODISCARD enum err server_settings_nats_tls_cluster(struct server_settings *settings,
-                                                    const struct conf_value *value,
-                                                    struct diag *diag);
+NODISCARD enum err server_settings_nats_tls_cluster(const struct server_field_walk *walk,
+                                                    const struct conf_value *value);
 /* Reads the same block inside a remote of `leafnodes`. value may be NULL. */
 NODISCARD enum err server_settings_nats_tls_remote(struct server_settings *settings,
                                                    const struct conf_value *value,
@@ -37,9 +34,8 @@ NODISCARD enum err server_settings_nats_tls_outgoing(struct server_settings *set
                                                      const struct conf_value *value,
                                                      struct server_tls *out, struct diag *diag);
 /* Reads the key 'ocsp' (OCSP stapling). On ERR_INVALID, diag has file, line and message. */
-NODISCARD enum err server_settings_nats_tls_staples(struct server_settings *settings,
-                                                    const struct conf_value *value,
-                                                    struct diag *diag);
+NODISCARD enum err server_settings_nats_tls_staples(const struct server_field_walk *walk,
+                                                    const struct conf_value *value);
 /* Call after all settings are read. Rejects inconsistent combinations. */
 NODISCARD enum err server_settings_nats_tls_finish(struct server_settings *settings,
                                                    struct diag *diag);
@@ -48,5 +44,5 @@ NODISCARD enum err server_settings_nats_tls_finish(struct server_settings *setti
 void server_settings_nats_tls_offer_staples(const struct server_settings *settings,
                                             struct server_tls *tls);
 /* The key ocsp_cache. It accepts any value, as earlier releases did. */
-enum err server_settings_nats_tls_cache(struct server_settings *settings,
+enum err server_settings_nats_tls_cache(const struct server_field_walk *walk,
                                         const struct conf_value *value);
