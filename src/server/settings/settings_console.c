@@ -6,25 +6,18 @@
 #include "lib/security/jwt.h"
 #include "server/settings/settings_nats.h"
 
-/* One setting of such a block. */
-struct flag {
-    const char *name; /* NULL ends the list */
-    bool *out;
-    struct slice *out_list; /* used instead of out; the items have commas between them */
-    enum err (*add)(const struct conf_value *value, struct text *out, struct diag *diag);
-};
-
-/* Validates a network and appends it to out. The test is that a valid network contains its own
- * address. */
-static enum err add_network(const struct conf_value *value, struct text *out, struct diag *diag)
+/* Validates a network and appends it to the target. The test is that a valid network contains its
+ * own address. */
+static enum err add_network(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct text *out = walk->target;
     char address[64] = "";
     struct slice text = value->type == CONF_STRING ? value->text : SLICE_LITERAL("");
     const uint8_t *slash = memchr(text.data, '/', MIN(text.size, sizeof(address)));
     if (slash)
         memcpy(address, text.data, (size_t)(slash - text.data));
     if (memchr(text.data, ',', text.size) || !security_jwt_networks_contain(text, address))
-        return conf_complain(diag, &value->place,
+        return conf_complain(walk->diag, &value->place,
                              "'trusted_networks' must list networks such as \"172.17.0.0/16\"");
     text_add_text(out, out->size > 0 ? "," : "");
     text_add(out, text);
@@ -45,12 +38,13 @@ static bool add_named_origin(const struct conf_value *value, struct text *out)
     return true;
 }
 
-static enum err add_origin(const struct conf_value *value, struct text *out, struct diag *diag)
+static enum err add_origin(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct text *out = walk->target;
     if (value->type == CONF_STRING && slice_equal_text(value->text, "*"))
         text_add_text(out, out->size > 0 ? ",*" : "*");
     else if (!add_named_origin(value, out))
-        return conf_complain(diag, &value->place,
+        return conf_complain(walk->diag, &value->place,
                              "'allowed_origins' must list origins such as "
                              "\"https://example.com:8443\", or \"*\" for all");
     return ERR_OK;
@@ -58,141 +52,136 @@ static enum err add_origin(const struct conf_value *value, struct text *out, str
 
 /* With "*", every site that a local user visits could read the records of a server without logins.
  */
-static enum err add_event_origin(const struct conf_value *value, struct text *out,
-                                 struct diag *diag)
+static enum err add_event_origin(const struct server_field_walk *walk,
+                                 const struct conf_value *value)
 {
-    if (add_named_origin(value, out))
+    if (add_named_origin(value, walk->target))
         return ERR_OK;
-    return conf_complain(diag, &value->place,
+    return conf_complain(walk->diag, &value->place,
                          "'event_origins' must list origins such as "
                          "\"https://example.com:8443\", without wildcards");
 }
 
-static enum err read_list(const struct conf_value *value, const struct flag *flag,
-                          struct arena *arena, struct diag *diag)
+/* A list that is stored with commas between its items. */
+struct joined {
+    struct slice *out;
+    server_field_fn add;
+};
+
+static enum err read_joined(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct slice *out = flag->out_list;
+    const struct joined *joined = walk->target;
+    struct slice *out = joined->out;
     struct text all;
     text_init(&all);
-    bool is_list = value->type == CONF_ARRAY;
-    enum err err = is_list ? ERR_OK : flag->add(value, &all, diag);
-    for (const struct conf_item *item = is_list ? value->items : NULL; item && !err;
-         item = item->next)
-        err = flag->add(&item->value, &all, diag);
-    *out = all.size > 0 ? arena_copy(arena, text_slice(&all)) : SLICE_NULL;
+    enum err err = server_field_read_each(walk, value, joined->add, &all);
+    *out = all.size > 0 ? arena_copy(&walk->settings->arena, text_slice(&all)) : SLICE_NULL;
     if (!err && (all.failed || (all.size > 0 && !out->data)))
         err = ERR_NO_MEMORY;
     text_deinit(&all);
     return err;
 }
 
-static enum err read_flag(const struct conf_pair *block, const struct conf_pair *pair,
-                          const struct flag *flags, struct arena *arena, struct diag *diag)
+static enum err read_block(const struct server_field_walk *walk, const struct server_field *fields,
+                           const struct conf_value *value)
 {
-    while (flags->name && !conf_key_equal(pair->key, flags->name))
-        flags++;
-    if (!flags->name)
-        return conf_complain(diag, &pair->place, "'%.*s' has no setting '%.*s'",
-                             (int)block->key.size, (const char *)block->key.data,
-                             (int)pair->key.size, (const char *)pair->key.data);
-    if (flags->out_list)
-        return read_list(&pair->value, flags, arena, diag);
-    if (pair->value.type != CONF_BOOL)
-        return conf_complain(diag, &pair->value.place, "'%s' must be true or false", flags->name);
-    *flags->out = pair->value.boolean;
-    return ERR_OK;
-}
-
-static enum err read_block(const struct conf_pair *block, const struct flag *flags,
-                           struct arena *arena, struct diag *diag)
-{
-    const struct conf_value *value = &block->value;
-    int size = (int)block->key.size;
-    const char *key = (const char *)block->key.data;
-    enum err err = ERR_OK;
+    const char *key = (const char *)walk->pair->key.data;
+    const struct server_field_block block = {key, fields, SERVER_FIELD_SETTINGS,
+                                             .variables = SERVER_FIELD_SKIP_NONE};
     if (value->type != CONF_MAP)
-        return conf_complain(diag, &value->place,
-                             "'%.*s' must be a block such as %.*s { %s: true }", size, key, size,
-                             key, flags->name);
-    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
-        err = read_flag(block, pair, flags, arena, diag);
-    return err;
+        return conf_complain(walk->diag, &value->place,
+                             "'%s' must be a block such as %s { %s: true }", key, key,
+                             fields->names[0]);
+    return server_field_read_block(walk, &block, value);
 }
 
-static enum err read_postgres_address(struct server_settings *settings,
-                                      const struct conf_value *value, struct diag *diag)
+static enum err read_console(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct joined networks = {&walk->settings->console_networks, add_network};
+    struct joined origins = {&walk->settings->event_origins, add_event_origin};
+    const struct server_field fields[] = {
+        {{"read_only"}, .flag = &walk->settings->console_is_read_only},
+        {{"trusted_networks"}, .read = read_joined, .target = &networks},
+        {{"event_origins"}, .read = read_joined, .target = &origins},
+        {.names = {NULL}},
+    };
+    return read_block(walk, fields, value);
+}
+
+static enum err read_monitoring(const struct server_field_walk *walk,
+                                const struct conf_value *value)
+{
+    struct joined origins = {&walk->settings->monitoring_origins, add_origin};
+    const struct server_field fields[] = {
+        {{"login"}, .flag = &walk->settings->monitoring_asks_login},
+        {{"verify"}, .flag = &walk->settings->monitoring_verifies},
+        {{"allowed_origins"}, .read = read_joined, .target = &origins},
+        {.names = {NULL}},
+    };
+    return read_block(walk, fields, value);
+}
+
+static enum err read_postgres_address(const struct server_field_walk *walk,
+                                      const struct conf_value *value)
+{
+    struct server_settings *settings = walk->settings;
     settings->postgres.is_on = value->type != CONF_STRING || !slice_equal_text(value->text, "none");
     settings->postgres.is_port =
         value->type == CONF_INTEGER || (value->text.size > 0 && value->text.data[0] == ':');
     return settings->postgres.is_on
-               ? server_settings_nats_read_address(value, &settings->postgres.address, diag)
+               ? server_settings_nats_read_address(value, &settings->postgres.address, walk->diag)
                : ERR_OK;
 }
 
 /* The value is an address, or a block. */
-static enum err read_postgres(struct server_settings *settings, const struct conf_pair *block,
-                              struct diag *diag)
+static enum err read_postgres(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    const struct flag flags[] = {{"tls", .out = &settings->postgres.is_secure},
-                                 {"cleartext_passwords", .out = &settings->postgres.asks_cleartext},
-                                 {.name = NULL}};
-    const struct conf_value *value = &block->value;
+    struct server_settings *settings = walk->settings;
+    const struct server_field fields[] = {
+        {{"listen"}, .read = read_postgres_address},
+        {{"tls"}, .flag = &settings->postgres.is_secure},
+        {{"cleartext_passwords"}, .flag = &settings->postgres.asks_cleartext},
+        {.names = {NULL}},
+    };
     /* A file for nats-server or for version 0.3 may have a variable of this name. */
     if (value->type != CONF_MAP) {
-        enum err err = read_postgres_address(settings, value, diag);
-        if (err != ERR_INVALID || !block->is_used)
+        enum err err = read_postgres_address(walk, value);
+        if (err != ERR_INVALID || !walk->pair->is_used)
             return err;
         settings->postgres.is_on = false;
         return ERR_NOT_FOUND;
     }
-    if (!conf_get(value, "listen") && block->is_used)
+    if (!conf_get(value, "listen") && walk->pair->is_used)
         return ERR_NOT_FOUND;
     if (!conf_get(value, "listen"))
         return conf_complain(
-            diag, &value->place,
+            walk->diag, &value->place,
             "'postgres' needs an address: postgres { listen: \"127.0.0.1:5432\" }");
     settings->postgres.has_tls_key = conf_get(value, "tls") != NULL;
-    enum err err = ERR_OK;
-    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
-        err = conf_key_equal(pair->key, "listen")
-                  ? read_postgres_address(settings, &pair->value, diag)
-                  : read_flag(block, pair, flags, &settings->arena, diag);
-    return err;
+    return read_block(walk, fields, value);
 }
 
-static enum err read_dialect(struct server_settings *settings, const struct conf_value *value,
-                             struct diag *diag)
+static enum err read_dialect(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct slice name = value->type == CONF_STRING ? value->text : SLICE_LITERAL("");
-    settings->has_postgres_dialect = slice_equal_text(name, "postgres");
-    return settings->has_postgres_dialect || slice_equal_text(name, "sqlite")
-               ? ERR_OK
-               : conf_complain(diag, &value->place, "'sql_dialect' must be sqlite or postgres");
+    bool is_postgres = slice_equal_text(value->text, "postgres");
+    if (!is_postgres && !slice_equal_text(value->text, "sqlite"))
+        return server_field_reject(walk, value, "sqlite or postgres");
+    walk->settings->has_postgres_dialect = is_postgres;
+    return ERR_OK;
 }
 
 enum err server_settings_console(struct server_settings *settings, const struct conf_pair *pair,
                                  struct diag *diag)
 {
-    const struct flag console[] = {
-        {"read_only", .out = &settings->console_is_read_only},
-        {"trusted_networks", .out_list = &settings->console_networks, .add = add_network},
-        {"event_origins", .out_list = &settings->event_origins, .add = add_event_origin},
-        {.name = NULL}};
-    const struct flag monitoring[] = {
-        {"login", .out = &settings->monitoring_asks_login},
-        {"verify", .out = &settings->monitoring_verifies},
-        {"allowed_origins", .out_list = &settings->monitoring_origins, .add = add_origin},
-        {.name = NULL}};
-    if (conf_key_equal(pair->key, "console"))
-        return read_block(pair, console, &settings->arena, diag);
-    if (conf_key_equal(pair->key, "monitoring"))
-        return read_block(pair, monitoring, &settings->arena, diag);
-    if (conf_key_equal(pair->key, "postgres"))
-        return read_postgres(settings, pair, diag);
-    if (conf_key_equal(pair->key, "sql_dialect"))
-        return read_dialect(settings, &pair->value, diag);
-    return ERR_NOT_FOUND;
+    static const struct server_field fields[] = {
+        {{"console"}, .read = read_console},
+        {{"monitoring"}, .read = read_monitoring},
+        {{"postgres"}, .read = read_postgres},
+        {{"sql_dialect"}, .read = read_dialect},
+        {.names = {NULL}},
+    };
+    return server_field_read_pair(&(struct server_field_walk){settings, .diag = diag}, fields,
+                                  pair);
 }
 
 /* Whether this server uses a default Kafka or NATS port. Only one server on a machine can, so only

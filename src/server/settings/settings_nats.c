@@ -108,11 +108,11 @@ static enum err apply_number(struct server_settings *settings, const struct numb
 
 /* --- addresses -------------------------------------------------------------------------------- */
 
-static enum err text_of(const struct conf_value *value, const char *key, struct slice *out,
-                        struct diag *diag)
+static enum err text_of(const struct server_field_walk *walk, const struct conf_value *value,
+                        struct slice *out)
 {
-    if (value->type == CONF_MAP || value->type == CONF_ARRAY)
-        return conf_complain(diag, &value->place, "'%s' must be a single value", key);
+    if (!server_field_is_scalar(value))
+        return server_field_reject(walk, value, "a single value");
     *out = value->text;
     return ERR_OK;
 }
@@ -213,21 +213,22 @@ enum err server_settings_nats_listener_host(const struct server_field_walk *walk
     return place_error(value, set_host(listener->address, value->text, walk->diag), walk->diag);
 }
 
-static enum err apply_listen(struct server_settings *settings, const struct conf_value *value,
-                             struct diag *diag)
+static enum err apply_listen(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct server_settings *settings = walk->settings;
     settings->nats_is_default = false;
     settings->has_nats = value->type != CONF_STRING || !slice_equal_text(value->text, "none");
     return settings->has_nats
-               ? server_settings_nats_read_address(value, &settings->nats_address, diag)
+               ? server_settings_nats_read_address(value, &settings->nats_address, walk->diag)
                : ERR_OK;
 }
 
-static enum err apply_http(struct server_settings *settings, const struct conf_value *value,
-                           bool is_secure, struct diag *diag)
+static enum err apply_http(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct server_settings *settings = walk->settings;
+    bool is_secure = strcmp(walk->name, "https") == 0;
     if (settings->has_http && settings->http_is_secure != is_secure)
-        return conf_complain(diag, &value->place,
+        return conf_complain(walk->diag, &value->place,
                              "monitoring has one port: set either http or https");
     settings->http_is_default = false;
     settings->has_http = value->type != CONF_STRING || !slice_equal_text(value->text, "none");
@@ -236,62 +237,78 @@ static enum err apply_http(struct server_settings *settings, const struct conf_v
     settings->http_is_secure = is_secure;
     settings->http_is_port =
         value->type == CONF_INTEGER || (value->text.size > 0 && value->text.data[0] == ':');
-    return server_settings_nats_read_address(value, &settings->http_address, diag);
+    return server_settings_nats_read_address(value, &settings->http_address, walk->diag);
 }
 
 /* listeners of Confluent's registry begin with "http://". */
-static enum err apply_registry(struct server_settings *settings, const struct conf_value *value,
-                               struct diag *diag)
+static enum err apply_registry(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct server_settings *settings = walk->settings;
     struct conf_value address = *value;
+    if (settings->is_nats_server)
+        return ERR_NOT_FOUND;
     if (value->type == CONF_STRING && value->text.size > 7 &&
         memcmp(value->text.data, "http://", 7) == 0)
         address.text = slice_make(value->text.data + 7, value->text.size - 7);
     settings->has_registry = true;
     settings->registry_is_port =
         value->type == CONF_INTEGER || (address.text.size > 0 && address.text.data[0] == ':');
-    return server_settings_nats_read_address(&address, &settings->registry_address, diag);
+    return server_settings_nats_read_address(&address, &settings->registry_address, walk->diag);
+}
+
+static enum err apply_port(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    uint16_t port = 0;
+    enum err err = read_port(value, &port, walk->diag);
+    walk->settings->nats_is_default = false;
+    server_settings_nats_set_port(&walk->settings->nats_address, port);
+    return err;
+}
+
+static enum err apply_host(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    struct server_settings *settings = walk->settings;
+    struct slice text = SLICE_NULL;
+    enum err err = text_of(walk, value, &text);
+    if (!err)
+        err = place_error(value, set_host(&settings->nats_address, text, walk->diag), walk->diag);
+    settings->nats_is_default = false;
+    settings->has_nats = true;
+    return err;
 }
 
 /* --- all keys --------------------------------------------------------------------------------- */
 
-static bool is_key(const struct conf_pair *pair, const char *name, const char *other)
+static enum err apply_path(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    return conf_key_equal(pair->key, name) || (other && conf_key_equal(pair->key, other));
-}
-
-static enum err apply_path(const struct conf_value *value, const char *key, const char **out,
-                           struct diag *diag)
-{
+    const char **out = walk->target;
     struct slice text = SLICE_NULL;
-    enum err err = text_of(value, key, &text, diag);
+    enum err err = text_of(walk, value, &text);
     if (!err && (text.size == 0 || memchr(text.data, 0, text.size)))
-        err = conf_complain(diag, &value->place, "'%s' must be a path", key);
+        err = server_field_reject(walk, value, "a path");
     if (!err)
         *out = (const char *)text.data;
     return err;
 }
 
-static enum err apply_name(struct server_settings *settings, const struct conf_value *value,
-                           struct diag *diag)
+static enum err apply_name(const struct server_field_walk *walk, const struct conf_value *value)
 {
     struct slice text = SLICE_NULL;
-    enum err err = text_of(value, "server_name", &text, diag);
+    enum err err = text_of(walk, value, &text);
     if (err)
         return err;
     if (text.size == 0 || memchr(text.data, ' ', text.size))
-        return conf_complain(diag, &value->place,
+        return conf_complain(walk->diag, &value->place,
                              "'server_name' must not be empty or contain spaces");
-    settings->nats->server_name = arena_copy(&settings->nats->arena, text);
-    return settings->nats->server_name.data ? ERR_OK : ERR_NO_MEMORY;
+    return server_field_read_text(walk, value, &walk->settings->nats->server_name);
 }
 
 /* Reports and filters have the tags in lower case, as in nats-server. */
-static enum err apply_tags(struct server_settings *settings, const struct conf_value *value,
-                           struct diag *diag)
+static enum err apply_tags(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct server_settings *settings = walk->settings;
     struct nats_config *config = settings->nats;
-    enum err err = server_settings_jetstream_tags(settings, value, diag);
+    enum err err = server_settings_jetstream_tags(walk, value);
     if (err)
         return err;
     size_t count = settings->jetstream.tag_count;
@@ -313,13 +330,12 @@ static enum err apply_tags(struct server_settings *settings, const struct conf_v
 }
 
 /* Another form is ignored and not refused, because earlier releases accepted any value. */
-static enum err apply_metadata(struct server_settings *settings, const struct conf_pair *block)
+static enum err apply_metadata(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct nats_config *config = settings->nats;
+    struct nats_config *config = walk->settings->nats;
     const struct nats_config_label **last = &config->metadata;
-    bool is_valid = block->value.type == CONF_MAP;
-    for (const struct conf_pair *pair = is_valid ? block->value.pairs : NULL; pair;
-         pair = pair->next) {
+    bool is_valid = value->type == CONF_MAP;
+    for (const struct conf_pair *pair = is_valid ? value->pairs : NULL; pair; pair = pair->next) {
         is_valid &= pair->value.type != CONF_MAP && pair->value.type != CONF_ARRAY;
         struct nats_config_label *label = arena_alloc_array(&config->arena, 1, sizeof(*label));
         if (!label)
@@ -334,60 +350,23 @@ static enum err apply_metadata(struct server_settings *settings, const struct co
     if (is_valid)
         return ERR_OK;
     config->metadata = NULL;
-    server_diagnostics_ignored_once(&settings->report, "server_metadata",
-                                    "it must be a block of strings", &block->place);
+    server_diagnostics_ignored_once(&walk->settings->report, "server_metadata",
+                                    "it must be a block of strings", &walk->pair->place);
     return ERR_OK;
 }
 
 /* The first token of topics as subjects; false: they are none. */
-static enum err apply_view(struct server_settings *settings, const struct conf_value *value,
-                           struct diag *diag)
+static enum err apply_view(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct nats_config *config = settings->nats;
+    struct nats_config *config = walk->settings->nats;
     if (value->type == CONF_BOOL && !value->boolean) {
         config->view_prefix = SLICE_NULL;
         return ERR_OK;
     }
     if (value->type != CONF_STRING || !broker_subject_prefix_is_legal(value->text))
-        return conf_complain(diag, &value->place,
+        return conf_complain(walk->diag, &value->place,
                              "'leat_view' must be one subject token, or false");
-    config->view_prefix = arena_copy(&config->arena, value->text);
-    return config->view_prefix.data ? ERR_OK : ERR_NO_MEMORY;
-}
-
-static enum err apply_place(struct server_settings *settings, const struct conf_pair *pair,
-                            struct diag *diag)
-{
-    const struct conf_value *value = &pair->value;
-    struct slice text = SLICE_NULL;
-    uint16_t port = 0;
-    if (is_key(pair, "leafnodes", "leaf") || is_key(pair, "default_js_domain", NULL)) {
-        *(is_key(pair, "leafnodes", "leaf") ? &settings->leaf.block : &settings->leaf.domains) =
-            value;
-        return ERR_OK;
-    }
-    if (is_key(pair, "listen", NULL))
-        return apply_listen(settings, value, diag);
-    if (is_key(pair, "http", NULL) || is_key(pair, "http_port", "monitor_port"))
-        return apply_http(settings, value, false, diag);
-    if (is_key(pair, "https", "https_port"))
-        return apply_http(settings, value, true, diag);
-    if (is_key(pair, "schema_registry", NULL) && !settings->is_nats_server)
-        return apply_registry(settings, value, diag);
-    if (is_key(pair, "port", NULL)) {
-        enum err err = read_port(value, &port, diag);
-        settings->nats_is_default = false;
-        server_settings_nats_set_port(&settings->nats_address, port);
-        return err;
-    }
-    if (!is_key(pair, "host", "net"))
-        return ERR_NOT_FOUND;
-    enum err err = text_of(value, "host", &text, diag);
-    if (!err)
-        err = place_error(value, set_host(&settings->nats_address, text, diag), diag);
-    settings->nats_is_default = false;
-    settings->has_nats = true;
-    return err;
+    return server_field_read_text(walk, value, &config->view_prefix);
 }
 
 /* What Leat does not have may be switched off. */
@@ -399,93 +378,74 @@ static bool asks_for_nothing(const struct conf_pair *pair)
 }
 
 /* debug and trace make the log say more. */
-static enum err apply_loudness(struct server_settings *settings, const struct conf_pair *pair,
-                               struct diag *diag)
+static enum err apply_loudness(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    bool is_trace = is_key(pair, "trace", NULL);
-    if (!is_trace && !is_key(pair, "debug", NULL))
-        return ERR_NOT_FOUND;
-    if (pair->value.type != CONF_BOOL)
-        return conf_complain(diag, &pair->value.place, "'%s' must be true or false",
-                             is_trace ? "trace" : "debug");
-    if (pair->value.boolean)
-        settings->log_level = MIN(settings->log_level, is_trace ? LOG_TRACE : LOG_DEBUG);
-    return ERR_OK;
+    enum log_level level = strcmp(walk->name, "trace") == 0 ? LOG_TRACE : LOG_DEBUG;
+    bool is_on = false;
+    enum err err = server_field_read_flag(walk, value, &is_on);
+    if (is_on)
+        walk->settings->log_level = MIN(walk->settings->log_level, level);
+    return err;
 }
 
 /* Pages lie below it: "/nats" makes /healthz /nats/healthz. */
-static enum err apply_base_path(struct server_settings *settings, const struct conf_value *value,
-                                struct diag *diag)
+static enum err apply_base_path(const struct server_field_walk *walk,
+                                const struct conf_value *value)
 {
     struct slice text = SLICE_NULL;
-    enum err err = text_of(value, "http_base_path", &text, diag);
+    enum err err = text_of(walk, value, &text);
     while (!err && text.size > 0 && text.data[text.size - 1] == '/')
         text.size--;
     if (err || text.size == 0)
         return err;
     bool has_slash = text.data[0] == '/';
-    uint8_t *path = arena_alloc_array(&settings->arena, text.size + 2, 1);
+    uint8_t *path = arena_alloc_array(&walk->settings->arena, text.size + 2, 1);
     if (!path)
         return ERR_NO_MEMORY;
     path[0] = '/';
     memcpy(path + !has_slash, text.data, text.size);
     path[text.size + !has_slash] = 0;
-    settings->http_base_path = slice_make(path, text.size + !has_slash);
+    walk->settings->http_base_path = slice_make(path, text.size + !has_slash);
     return ERR_OK;
 }
 
-static enum err apply_text(struct server_settings *settings, const struct conf_value *value,
-                           const char *key, struct slice *out, struct diag *diag)
+static enum err apply_text(const struct server_field_walk *walk, const struct conf_value *value)
 {
     struct slice text = SLICE_NULL;
-    enum err err = text_of(value, key, &text, diag);
-    if (!err)
-        *out = arena_copy(&settings->nats->arena, text);
-    return err || out->data ? err : ERR_NO_MEMORY;
+    enum err err = text_of(walk, value, &text);
+    return err ? err : server_field_read_text(walk, value, walk->target);
 }
 
 enum err server_settings_nats_apply(struct server_settings *settings, const struct conf_pair *pair,
                                     struct diag *diag)
 {
-    const struct conf_value *value = &pair->value;
-    const struct server_field_walk walk = {settings, .diag = diag};
-    enum err err = apply_loudness(settings, pair, diag);
-    if (err != ERR_NOT_FOUND)
-        return err;
-    if (asks_for_nothing(pair))
-        return ERR_OK;
-    for (size_t i = 0; i < COUNT_OF(numbers); i++)
-        if (conf_key_equal(pair->key, numbers[i].key))
-            return apply_number(settings, &numbers[i], value, diag);
-    if (is_key(pair, "server_name", NULL))
-        return apply_name(settings, value, diag);
-    if (is_key(pair, "leat_view", NULL))
-        return apply_view(settings, value, diag);
-    if (is_key(pair, "pid_file", "pidfile"))
-        return apply_path(value, "pid_file", &settings->pid_file, diag);
-    if (is_key(pair, "log_file", "logfile"))
-        return apply_path(value, "log_file", &settings->log_file, diag);
-    if (is_key(pair, "ports_file_dir", NULL))
-        return apply_path(value, "ports_file_dir", &settings->ports_file_dir, diag);
-    if (is_key(pair, "http_base_path", NULL))
-        return apply_base_path(settings, value, diag);
-    if (is_key(pair, "jetstream", NULL))
-        return server_settings_jetstream(settings, value, diag);
-    if (is_key(pair, "server_tags", NULL))
-        return apply_tags(settings, value, diag);
-    if (is_key(pair, "feature_flags", NULL))
-        return server_settings_jetstream_flags(settings, value);
-    if (is_key(pair, "server_metadata", NULL))
-        return apply_metadata(settings, pair);
-    if (is_key(pair, "store_dir", "storedir"))
-        return server_settings_jetstream_store_dir(settings, value, diag);
-    if (is_key(pair, "authorization", NULL)) {
-        settings->nats_callout = conf_get(value, "auth_callout");
-        if (!settings->nats_callout)
-            settings->nats_callout = conf_get(value, "auth_hook");
-        return server_settings_nats_auth(settings->nats, value, diag);
-    }
+    struct nats_config *config = settings->nats;
     const struct server_field fields[] = {
+        {{"listen"}, .read = apply_listen},
+        {{"port"}, .read = apply_port},
+        {{"host", "net"}, .read = apply_host},
+        {{"client_advertise"}, .text = &config->client_advertise},
+        {{"http", "http_port", "monitor_port"}, .read = apply_http},
+        {{"https", "https_port"}, .read = apply_http},
+        {{"http_base_path"}, .read = apply_base_path},
+        {{"schema_registry"}, .read = apply_registry},
+        {{"server_name"}, .read = apply_name},
+        {{"server_tags"}, .read = apply_tags},
+        {{"server_metadata"}, .read = apply_metadata},
+        {{"leat_view"}, .read = apply_view},
+        {{"debug"}, .read = apply_loudness},
+        {{"trace"}, .read = apply_loudness},
+        {{"pid_file", "pidfile"}, .read = apply_path, .target = &settings->pid_file},
+        {{"log_file", "logfile"}, .read = apply_path, .target = &settings->log_file},
+        {{"ports_file_dir"}, .read = apply_path, .target = &settings->ports_file_dir},
+        {{"jetstream"}, .read = server_settings_jetstream},
+        {{"store_dir", "storedir"}, .read = server_settings_jetstream_store_dir},
+        {{"feature_flags"}, .read = server_settings_jetstream_flags},
+        {{"authorization"}, .read = server_settings_nats_auth},
+        {{"accounts"}, .read = server_settings_nats_accounts},
+        {{"system_account", "system"}, .read = apply_text, .target = &config->system_account},
+        {{"no_auth_user"}, .read = apply_text, .target = &config->no_auth_name},
+        {{"mappings", "maps"}, .read = server_settings_nats_mappings},
         {{"tls"}, .read = server_settings_nats_tls},
         {{"ocsp"}, .read = server_settings_nats_tls_staples},
         {{"ocsp_cache"}, .read = server_settings_nats_tls_cache},
@@ -493,25 +453,18 @@ enum err server_settings_nats_apply(struct server_settings *settings, const stru
         {{"websocket", "ws"}, .read = server_settings_nats_websocket},
         {{"cluster"}, .read = server_settings_nats_cluster},
         {{"queue_groups"}, .read = server_settings_nats_cluster_queues},
-        {{"client_advertise"}, .text = &settings->nats->client_advertise},
+        {{"leafnodes", "leaf"}, .later = &settings->leaf.block},
+        {{"default_js_domain"}, .later = &settings->leaf.domains},
         {.names = {NULL}},
     };
-    err = server_field_read_pair(&walk, fields, pair);
-    if (err == ERR_NOT_FOUND)
-        err = server_settings_nats_operator(settings, pair);
-    if (err != ERR_NOT_FOUND)
-        return err;
-    if (is_key(pair, "mappings", "maps"))
-        return server_settings_nats_mappings(settings->nats, value,
-                                             SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL),
-                                             &settings->nats->mappings, diag);
-    if (is_key(pair, "accounts", NULL))
-        return server_settings_nats_accounts(settings->nats, value, diag);
-    if (is_key(pair, "system_account", "system"))
-        return apply_text(settings, value, "system_account", &settings->nats->system_account, diag);
-    if (is_key(pair, "no_auth_user", NULL))
-        return apply_text(settings, value, "no_auth_user", &settings->nats->no_auth_name, diag);
-    return apply_place(settings, pair, diag);
+    const struct server_field_walk walk = {settings, .diag = diag};
+    if (asks_for_nothing(pair))
+        return ERR_OK;
+    for (size_t i = 0; i < COUNT_OF(numbers); i++)
+        if (conf_key_equal(pair->key, numbers[i].key))
+            return apply_number(settings, &numbers[i], &pair->value, diag);
+    enum err err = server_field_read_pair(&walk, fields, pair);
+    return err == ERR_NOT_FOUND ? server_settings_nats_operator(&walk, pair) : err;
 }
 
 enum err server_settings_nats_finish(struct server_settings *settings, struct diag *diag)

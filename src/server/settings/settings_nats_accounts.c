@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_nats_accounts.h"
 
-#include "lib/base/nearest.h"
 #include "server/settings/settings_jetstream.h"
 #include "server/settings/settings_nats_auth.h"
 #include "server/settings/settings_nats_imports.h"
@@ -10,95 +9,82 @@
 
 #define SYSTEM_ACCOUNT "$SYS"
 
-static bool is_key(const struct conf_pair *pair, const char *name, const char *other)
+static const struct server_field_range any_number = {SERVER_FIELD_INTEGER, INT64_MIN, INT64_MAX,
+                                                     .words = "a number"};
+
+static enum err read_block(const struct server_field_walk *walk, const struct server_field *fields,
+                           const struct conf_value *value)
 {
-    return conf_key_equal(pair->key, name) || (other && conf_key_equal(pair->key, other));
+    static const char *const hints[] = {"default_permissions",
+                                        "exports",
+                                        "imports",
+                                        "jetstream",
+                                        "limits",
+                                        "mappings",
+                                        "max_connections",
+                                        "max_leafnodes",
+                                        "max_payload",
+                                        "max_subscriptions",
+                                        "msg_trace",
+                                        "users",
+                                        NULL};
+    const struct server_field_block block = {"an account", fields, SERVER_FIELD_PROSE,
+                                             SERVER_FIELD_AS_WRITTEN, .hints = hints};
+    return server_field_read_block(walk, &block, value);
 }
 
-static enum err unknown(const struct conf_pair *pair, struct diag *diag)
+static enum err read_leaves_max(const struct server_field_walk *walk,
+                                const struct conf_value *value)
 {
-    static const char *const taken[] = {
-        "default_permissions", "exports",       "imports",
-        "jetstream",           "limits",        "mappings",
-        "max_connections",     "max_leafnodes", "max_payload",
-        "max_subscriptions",   "msg_trace",     "users",
+    struct nats_account *out = walk->target;
+    enum err err = server_field_read_number(walk, value, &any_number, &out->leaves_max);
+    out->limits_leaves = out->leaves_max >= 0;
+    return err;
+}
+
+static enum err read_limits(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    struct nats_account *out = walk->target;
+    const struct server_field fields[] = {
+        {{"max_connections", "max_conn"}, .number64 = &out->connections_max, .range = &any_number},
+        {{"max_subscriptions", "max_subs"},
+         .number64 = &out->limits.subscriptions_max,
+         .range = &any_number},
+        {{"max_payload", "max_pay"},
+         .number64 = &out->limits.payload_size_max,
+         .range = &any_number},
+        {{"max_leafnodes", "max_leafs"}, .read = read_leaves_max, .target = out},
+        {.names = {NULL}},
     };
-    if (pair->is_used)
-        return ERR_OK;
-    struct nearest nearest;
-    nearest_init(&nearest, pair->key);
-    for (size_t i = 0; i < COUNT_OF(taken); i++)
-        nearest_offer(&nearest, slice_text(taken[i]));
-    if (nearest.best.data)
-        return conf_complain(diag, &pair->place,
-                             "unknown field '%s' in an account, did you mean '%s'?",
-                             (const char *)pair->key.data, (const char *)nearest.best.data);
-    return conf_complain(diag, &pair->place, "'%s' in an account is not implemented in Leat",
-                         (const char *)pair->key.data);
-}
-
-static enum err read_limits(const struct conf_value *value, struct nats_account *out,
-                            struct diag *diag)
-{
     if (value->type != CONF_MAP)
-        return conf_complain(diag, &value->place, "limits must be a map");
-    for (const struct conf_pair *pair = value->pairs; pair; pair = pair->next) {
-        int64_t number = pair->value.integer;
-        bool is_leafs = is_key(pair, "max_leafnodes", "max_leafs");
-        bool is_known = is_leafs || is_key(pair, "max_connections", "max_conn") ||
-                        is_key(pair, "max_subscriptions", "max_subs") ||
-                        is_key(pair, "max_payload", "max_pay");
-        if (!is_known) {
-            enum err err = unknown(pair, diag);
-            if (err)
-                return err;
-            continue;
-        }
-        if (pair->value.type != CONF_INTEGER)
-            return conf_complain(diag, &pair->value.place, "'%s' must be a number",
-                                 (const char *)pair->key.data);
-        if (is_key(pair, "max_connections", "max_conn"))
-            out->connections_max = number < 0 ? INT64_MAX : number;
-        else if (is_key(pair, "max_subscriptions", "max_subs"))
-            out->limits.subscriptions_max = number;
-        else if (is_leafs)
-            out->leaves_max = number;
-        else
-            out->limits.payload_size_max = number;
-        out->limits_leaves = is_leafs ? number >= 0 : out->limits_leaves;
-    }
-    return ERR_OK;
+        return conf_complain(walk->diag, &value->place, "limits must be a map");
+    enum err err = read_block(walk, fields, value);
+    if (out->connections_max < 0)
+        out->connections_max = INT64_MAX;
+    return err;
 }
 
-static enum err read_account(struct nats_config *config, const struct conf_value *value,
-                             struct nats_account *out, struct diag *diag)
+static enum err read_account(const struct server_field_walk *walk, const struct conf_value *value,
+                             struct nats_account *out)
 {
     const struct conf_value *users = NULL;
-    enum err err = ERR_OK;
-    for (const struct conf_pair *pair = value->pairs; !err && pair; pair = pair->next) {
-        if (is_key(pair, "users", NULL))
-            users = &pair->value;
-        else if (is_key(pair, "default_permissions", NULL))
-            err = server_settings_nats_auth_permissions(config, &pair->value,
-                                                        &out->default_permissions, diag);
-        else if (is_key(pair, "mappings", "maps"))
-            err = server_settings_nats_mappings(config, &pair->value, out->name, &out->mappings,
-                                                diag);
-        else if (is_key(pair, "limits", NULL))
-            err = read_limits(&pair->value, out, diag);
-        else if (is_key(pair, "jetstream", NULL))
-            err = server_settings_jetstream_account(&pair->value, &out->jetstream, diag);
-        else if (is_key(pair, "msg_trace", "trace_dest"))
-            err = server_settings_nats_imports_trace(config, &pair->value, out, diag);
-        else if (is_key(pair, "exports", "imports"))
-            continue; /* read once all accounts are known */
-        else
-            err = unknown(pair, diag);
-    }
+    const struct server_field fields[] = {
+        {{"users"}, .later = &users},
+        {{"default_permissions"},
+         .read = server_settings_nats_auth_permissions,
+         .target = &out->default_permissions},
+        {{"mappings", "maps"}, .read = server_settings_nats_mappings, .target = out},
+        {{"limits"}, .read = read_limits, .target = out},
+        {{"jetstream"}, .read = server_settings_jetstream_account, .target = &out->jetstream},
+        {{"msg_trace", "trace_dest"}, .read = server_settings_nats_imports_trace, .target = out},
+        {{"exports", "imports"}, .read = server_field_skip}, /* read once all accounts are known */
+        {.names = {NULL}},
+    };
+    enum err err = read_block(walk, fields, value);
     if (err || !users)
         return err;
-    config->account_users |= users->type == CONF_ARRAY && users->items;
-    return server_settings_nats_auth_users(config, users, out, diag);
+    walk->settings->nats->account_users |= users->type == CONF_ARRAY && users->items;
+    return server_settings_nats_auth_users(walk, users, out);
 }
 
 /* Creates an account; the name must be new. */
@@ -124,9 +110,11 @@ static enum err add_account(struct nats_config *config, struct slice name,
     return err;
 }
 
-enum err server_settings_nats_accounts(struct nats_config *config, const struct conf_value *value,
-                                       struct diag *diag)
+enum err server_settings_nats_accounts(const struct server_field_walk *walk,
+                                       const struct conf_value *value)
 {
+    struct nats_config *config = walk->settings->nats;
+    struct diag *diag = walk->diag;
     struct nats_account *account;
     enum err err = ERR_OK;
     if (value->type == CONF_ARRAY) { /* names only */
@@ -143,9 +131,9 @@ enum err server_settings_nats_accounts(struct nats_config *config, const struct 
             return conf_complain(diag, &pair->value.place, "Expected map entries for accounts");
         err = add_account(config, pair->key, &pair->place, &account, diag);
         if (!err)
-            err = read_account(config, &pair->value, account, diag);
+            err = read_account(walk, &pair->value, account);
     }
-    return err ? err : server_settings_nats_imports(config, value, diag);
+    return err ? err : server_settings_nats_imports(walk, value);
 }
 
 /* If only the system account has users, nats-server admits all other clients to $G. */

@@ -2,18 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "lib/conf/conf.h"
-#include "nats/auth/config.h"
+#include "server/settings/field.h"
 
 /* Everything is copied into config's arena. ERR_INVALID with file, line and words in diag. */
-NODISCARD enum err server_settings_nats_auth(struct nats_config *config,
-                                             const struct conf_value *value, struct diag *diag);
+NODISCARD enum err server_settings_nats_auth(const struct server_field_walk *walk,
+                                             const struct conf_value *value);
 /* The users of an account. */
-NODISCARD enum err server_settings_nats_auth_users(struct nats_config *config,
+NODISCARD enum err server_settings_nats_auth_users(const struct server_field_walk *walk,
                                                    const struct conf_value *value,
-                                                   const struct nats_account *account,
-                                                   struct diag *diag);
-NODISCARD enum err server_settings_nats_auth_permissions(struct nats_config *config,
-                                                         const struct conf_value *value,
-                                                         const struct security_permissions **out,
-                                                         struct diag *diag);
+                                                   const struct nats_account *account);
+/* The target is a pointer to a struct security_permissions. */
+NODISCARD enum err server_settings_nats_auth_permissions(const struct server_field_walk *walk,
+                                                         const struct conf_value *value);

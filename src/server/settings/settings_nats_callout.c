@@ -2,44 +2,21 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_nats_callout.h"
 
-#include "lib/base/nearest.h"
 #include "nats/auth/callout_policy.h"
+#include "server/settings/field.h"
 
-struct reading {
-    struct nats_config *config;
-    struct nats_callout *callout;
-    struct diag *diag;
-};
-
-static bool is_key(const struct conf_pair *pair, const char *name, const char *other)
-{
-    return conf_key_equal(pair->key, name) || (other && conf_key_equal(pair->key, other));
-}
-
-static enum err complain(const struct reading *reading, const struct conf_value *value,
+static enum err complain(const struct server_field_walk *walk, const struct conf_value *value,
                          const char *message)
 {
-    return value->text.data ? conf_complain(reading->diag, &value->place, "%s: \"%s\"", message,
+    return value->text.data ? conf_complain(walk->diag, &value->place, "%s: \"%s\"", message,
                                             (const char *)value->text.data)
-                            : conf_complain(reading->diag, &value->place, "%s", message);
+                            : conf_complain(walk->diag, &value->place, "%s", message);
 }
 
-static enum err unknown(const struct reading *reading, const struct conf_pair *pair)
+static enum err reject_key(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    static const char *const taken[] = {"issuer", "account", "auth_users", "xkey",
-                                        "allowed_accounts"};
-    struct nearest nearest;
-    if (pair->is_used)
-        return ERR_OK;
-    nearest_init(&nearest, pair->key);
-    for (size_t i = 0; i < COUNT_OF(taken); i++)
-        nearest_offer(&nearest, slice_text(taken[i]));
-    const char *key = (const char *)pair->key.data;
-    if (nearest.best.data)
-        return conf_complain(reading->diag, &pair->place,
-                             "unknown field '%s' in auth_callout, did you mean '%s'?", key,
-                             (const char *)nearest.best.data);
-    return conf_complain(reading->diag, &pair->place, "unknown field '%s' in auth_callout", key);
+    return conf_complain(walk->diag, &walk->pair->place, "unknown field '%s' in auth_callout",
+                         (const char *)walk->pair->key.data);
 }
 
 static bool is_account(const struct nats_config *config, struct slice name)
@@ -55,89 +32,83 @@ static bool is_user(const struct nats_config *config, struct slice name)
            slice_equal(name, config->mqtt.access.user.name);
 }
 
-/* A kind of name that must be defined in the configuration. */
-struct kind {
-    bool (*is_known)(const struct nats_config *config, struct slice name);
-    const char *unknown; /* error message */
-};
-
-static const struct kind user_kind = {is_user, "an auth_user of the callout is not a defined user"};
-static const struct kind account_kind = {
-    is_account, "an allowed account of the callout is not a defined account"};
-
-static enum err read_names(const struct reading *reading, const struct conf_value *value,
-                           const struct kind *kind, const struct slice **out, size_t *out_count)
+static enum err read_user(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct arena *arena = &reading->config->arena;
-    size_t count = 0;
+    if (!value->text.data || !is_user(walk->settings->nats, value->text))
+        return complain(walk, value, "an auth_user of the callout is not a defined user");
+    return server_field_read_text(walk, value, walk->target);
+}
+
+static enum err read_allowed_account(const struct server_field_walk *walk,
+                                     const struct conf_value *value)
+{
+    if (!value->text.data || !is_account(walk->settings->nats, value->text))
+        return complain(walk, value, "an allowed account of the callout is not a defined account");
+    return server_field_read_text(walk, value, walk->target);
+}
+
+static enum err read_names(const struct server_field_walk *walk, const struct conf_value *value)
+{
     if (value->type != CONF_ARRAY)
-        return complain(reading, value, "an array of names is expected");
-    for (const struct conf_item *item = value->items; item; item = item->next)
-        count++;
-    struct slice *names = arena_alloc_array(arena, MAX(count, (size_t)1), sizeof(*names));
-    if (!names)
-        return ERR_NO_MEMORY;
-    count = 0;
-    for (const struct conf_item *item = value->items; item; item = item->next) {
-        if (!item->value.text.data || !kind->is_known(reading->config, item->value.text))
-            return complain(reading, &item->value, kind->unknown);
-        names[count] = arena_copy(arena, item->value.text);
-        if (!names[count++].data)
-            return ERR_NO_MEMORY;
-    }
-    *out = names;
-    *out_count = count;
-    return ERR_OK;
+        return complain(walk, value, "an array of names is expected");
+    return server_field_read_list(walk, value, walk->target);
 }
 
-static enum err read_text(const struct reading *reading, const struct conf_value *value,
-                          struct slice *out)
-{
-    if (!value->text.data)
-        return complain(reading, value, "a string is expected");
-    *out = arena_copy(&reading->config->arena, value->text);
-    return out->data ? ERR_OK : ERR_NO_MEMORY;
-}
-
-static enum err read_issuer(const struct reading *reading, const struct conf_value *value)
+static enum err read_issuer(const struct server_field_walk *walk, const struct conf_value *value)
 {
     uint8_t key[SECURITY_NKEY_BYTES];
-    enum err err = read_text(reading, value, &reading->callout->issuer);
+    enum err err = server_field_read_text(walk, value, walk->target);
     if (err || security_nkey_decode(value->text, SECURITY_NKEY_ACCOUNT, key))
         return err;
-    return complain(reading, value, "the callout's issuer is not a valid public account nkey");
+    return complain(walk, value, "the callout's issuer is not a valid public account nkey");
 }
 
-static enum err read_pair(const struct reading *reading, const struct conf_pair *pair)
+static enum err read_account(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    struct nats_callout *callout = reading->callout;
-    const struct conf_value *value = &pair->value;
-    if (is_key(pair, "issuer", NULL))
-        return read_issuer(reading, value);
-    if (is_key(pair, "account", "acc")) {
-        enum err err = read_text(reading, value, &callout->account);
-        return err || is_account(reading->config, callout->account)
-                   ? err
-                   : complain(reading, value, "the callout's account is not a defined account");
-    }
-    if (is_key(pair, "auth_users", "users"))
-        return read_names(reading, value, &user_kind, &callout->users, &callout->user_count);
-    if (is_key(pair, "allowed_accounts", NULL))
-        return read_names(reading, value, &account_kind, &callout->accounts,
-                          &callout->account_count);
-    if (!is_key(pair, "xkey", "key"))
-        return unknown(reading, pair);
+    enum err err = server_field_read_text(walk, value, walk->target);
+    if (err || is_account(walk->settings->nats, value->text))
+        return err;
+    return complain(walk, value, "the callout's account is not a defined account");
+}
+
+static enum err read_xkey(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    struct nats_callout *callout = walk->target;
     callout->has_xkey = true;
-    return value->text.data && security_nkey_decode(value->text, SECURITY_NKEY_CURVE, callout->xkey)
-               ? ERR_OK
-               : complain(reading, value, "the callout's xkey is not a valid public xkey");
+    if (value->text.data && security_nkey_decode(value->text, SECURITY_NKEY_CURVE, callout->xkey))
+        return ERR_OK;
+    return complain(walk, value, "the callout's xkey is not a valid public xkey");
+}
+
+static enum err read_fields(const struct server_field_walk *walk, const struct conf_value *value,
+                            struct nats_callout *out)
+{
+    static const char *const hints[] = {"issuer", "account",          "auth_users",
+                                        "xkey",   "allowed_accounts", NULL};
+    struct server_field_list users = {read_user, .item_size = sizeof(struct slice)};
+    struct server_field_list accounts = {read_allowed_account, .item_size = sizeof(struct slice)};
+    const struct server_field fields[] = {
+        {{"issuer"}, .read = read_issuer, .target = &out->issuer},
+        {{"account", "acc"}, .read = read_account, .target = &out->account},
+        {{"auth_users", "users"}, .read = read_names, .target = &users},
+        {{"allowed_accounts"}, .read = read_names, .target = &accounts},
+        {{"xkey", "key"}, .read = read_xkey, .target = out},
+        {.names = {NULL}},
+    };
+    const struct server_field_block block = {"auth_callout", fields, .hints = hints,
+                                             .other = reject_key};
+    enum err err = server_field_read_block(walk, &block, value);
+    out->users = users.items;
+    out->user_count = users.count;
+    out->accounts = accounts.items;
+    out->account_count = accounts.count;
+    return err;
 }
 
 /* Restricts the users of the callout's account, so that only auth_users see callout requests. */
-static enum err restrict_users(const struct reading *reading)
+static enum err restrict_users(struct nats_config *config)
 {
-    struct nats_config *config = reading->config;
-    const struct nats_callout *callout = reading->callout;
+    const struct nats_callout *callout = config->callout;
     struct nats_user *user;
     size_t position = 0;
     while ((user = map_next(&config->users, &position)) != NULL) {
@@ -159,30 +130,24 @@ enum err server_settings_nats_callout_finish(struct server_settings *settings, s
     struct nats_config *config = settings->nats;
     if (!value)
         return ERR_OK;
-    struct reading reading = {
-        .config = config,
-        .callout = arena_alloc_array(&config->arena, 1, sizeof(*reading.callout)),
-        .diag = diag,
-    };
-    if (!reading.callout)
+    const struct server_field_walk walk = {settings, .diag = diag};
+    struct nats_callout *callout = arena_alloc_array(&config->arena, 1, sizeof(*callout));
+    if (!callout)
         return ERR_NO_MEMORY;
     if (config->has_operator)
-        return complain(&reading, value,
+        return complain(&walk, value,
                         "operators do not allow authorization callouts to be configured directly");
     if (value->type != CONF_MAP)
-        return complain(&reading, value, "auth_callout must be a map");
-    reading.callout->account = SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
-    enum err err = ERR_OK;
-    for (const struct conf_pair *pair = value->pairs; !err && pair; pair = pair->next)
-        err = read_pair(&reading, pair);
+        return complain(&walk, value, "auth_callout must be a map");
+    callout->account = SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
+    enum err err = read_fields(&walk, value, callout);
     if (err)
         return err;
-    if (!reading.callout->issuer.data)
-        return complain(&reading, value,
-                        "Authorization callouts require an issuer to be specified");
-    if (reading.callout->user_count == 0)
-        return complain(&reading, value,
+    if (!callout->issuer.data)
+        return complain(&walk, value, "Authorization callouts require an issuer to be specified");
+    if (callout->user_count == 0)
+        return complain(&walk, value,
                         "Authorization callouts require authorized users to be specified");
-    config->callout = reading.callout;
-    return restrict_users(&reading);
+    config->callout = callout;
+    return restrict_users(config);
 }

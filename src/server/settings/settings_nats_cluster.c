@@ -121,10 +121,9 @@ static enum err read_advertise(const struct server_field_walk *walk, const struc
 static enum err read_permissions(const struct server_field_walk *walk,
                                  const struct conf_value *value)
 {
-    struct nats_config_cluster *cluster = &walk->settings->nats->cluster;
-    enum err err = server_settings_nats_auth_permissions(walk->settings->nats, value,
-                                                         &cluster->permissions, walk->diag);
-    if (!err && cluster->permissions->has_responses)
+    const struct security_permissions **permissions = walk->target;
+    enum err err = server_settings_nats_auth_permissions(walk, value);
+    if (!err && (*permissions)->has_responses)
         return conf_complain(walk->diag, &value->place, "routes have no allow_responses");
     return err;
 }
@@ -198,7 +197,7 @@ static enum err read_fields(const struct server_field_walk *walk, const struct c
         {{"seed"}, .read = read_seed},
         {{"authorization"}, .read = read_login},
         {{"tls"}, .read = server_settings_nats_tls_cluster},
-        {{"permissions"}, .read = read_permissions},
+        {{"permissions"}, .read = read_permissions, .target = &cluster->permissions},
         {{"advertise"}, .read = read_advertise},
         {{"cluster_advertise"}, .read = read_advertise},
         {{"no_advertise"}, .flag = &cluster->no_advertise},

@@ -8,263 +8,245 @@
 
 #define PERCENT 100
 
-struct reading {
-    struct nats_config *config;
-    struct diag *diag;
-};
-
-static bool is_key(const struct conf_pair *pair, const char *name, const char *other)
+static enum err read_block(const struct server_field_walk *walk, const char *name,
+                           const struct server_field *fields, const struct conf_value *value)
 {
-    return conf_key_equal(pair->key, name) || (other && conf_key_equal(pair->key, other));
+    const struct server_field_block block = {name, fields, .style = SERVER_FIELD_PROSE};
+    return server_field_read_block(walk, &block, value);
 }
 
-static enum err reject(struct reading *reading, const struct conf_pair *pair, const char *where)
-{
-    if (pair->is_used)
-        return ERR_OK;
-    return conf_complain(reading->diag, &pair->place, "'%s' in %s is not implemented in Leat",
-                         (const char *)pair->key.data, where);
-}
-
-static enum err read_subject(struct reading *reading, const struct conf_value *value,
+static enum err copy_subject(const struct server_field_walk *walk, const struct conf_value *value,
                              struct slice *out)
 {
     if (value->type != CONF_STRING || !subject_is_valid(value->text))
-        return conf_complain(reading->diag, &value->place, "a subject is expected");
-    *out = arena_copy(&reading->config->arena, value->text);
-    return out->data ? ERR_OK : ERR_NO_MEMORY;
+        return conf_complain(walk->diag, &value->place, "a subject is expected");
+    return server_field_read_text(walk, value, out);
 }
 
-static enum err read_flag(struct reading *reading, const struct conf_pair *pair, bool *out)
+static enum err read_subject(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    if (pair->value.type != CONF_BOOL)
-        return conf_complain(reading->diag, &pair->place, "%s must be true or false",
-                             (const char *)pair->key.data);
-    *out = pair->value.boolean;
-    return ERR_OK;
+    return copy_subject(walk, value, walk->target);
+}
+
+static enum err read_flag(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    if (value->type != CONF_BOOL)
+        return conf_complain(walk->diag, &walk->pair->place, "%s must be true or false",
+                             (const char *)walk->pair->key.data);
+    return server_field_read_flag(walk, value, walk->target);
 }
 
 /* --- sampling --------------------------------------------------------------------------------- */
 
-static enum err read_percent(struct reading *reading, const struct conf_value *value, unsigned *out)
+static enum err read_percent(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    unsigned *out = walk->target;
     struct slice text = value->text;
     int64_t percent = value->type == CONF_INTEGER ? value->integer : 0;
     text.size -= text.size > 0 && text.data[text.size - 1] == '%';
     if ((value->type == CONF_STRING && !text_parse_i64(text, &percent)) || percent < 1 ||
         percent > PERCENT)
-        return conf_complain(reading->diag, &value->place,
+        return conf_complain(walk->diag, &value->place,
                              "sampling must be a percentage between 1 and 100");
     *out = (unsigned)percent;
     return ERR_OK;
 }
 
-static enum err read_latency(struct reading *reading, const struct conf_value *value,
-                             struct nats_export *out)
+static enum err read_latency_percent(const struct server_field_walk *walk,
+                                     const struct conf_value *value)
 {
-    enum err err = ERR_OK;
+    unsigned *out = walk->target;
+    *out = 0;
+    return conf_key_equal(value->text, "headers") ? ERR_OK : read_percent(walk, value);
+}
+
+static enum err read_latency(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    struct nats_export *out = walk->target;
+    const struct server_field fields[] = {
+        {{"subject"}, .read = read_subject, .target = &out->latency_subject},
+        {{"sampling"}, .read = read_latency_percent, .target = &out->latency_percent},
+        {.names = {NULL}},
+    };
     out->latency_percent = PERCENT;
     if (value->type != CONF_MAP)
-        return read_subject(reading, value, &out->latency_subject);
-    for (const struct conf_pair *pair = value->pairs; !err && pair; pair = pair->next) {
-        if (is_key(pair, "subject", NULL))
-            err = read_subject(reading, &pair->value, &out->latency_subject);
-        else if (!is_key(pair, "sampling", NULL))
-            err = reject(reading, pair, "latency");
-        else if (conf_key_equal(pair->value.text, "headers"))
-            out->latency_percent = 0;
-        else
-            err = read_percent(reading, &pair->value, &out->latency_percent);
-    }
+        return copy_subject(walk, value, &out->latency_subject);
+    enum err err = read_block(walk, "latency", fields, value);
     if (!err && !out->latency_subject.data)
-        return conf_complain(reading->diag, &value->place, "Latency subject required, but missing");
+        return conf_complain(walk->diag, &value->place, "Latency subject required, but missing");
     return err;
 }
 
-enum err server_settings_nats_imports_trace(struct nats_config *config,
-                                            const struct conf_value *value,
-                                            struct nats_account *out, struct diag *diag)
+enum err server_settings_nats_imports_trace(const struct server_field_walk *walk,
+                                            const struct conf_value *value)
 {
-    struct reading reading = {.config = config, .diag = diag};
-    bool is_map = value->type == CONF_MAP;
-    enum err err = is_map ? ERR_OK : read_subject(&reading, value, &out->trace_subject);
+    struct nats_account *out = walk->target;
+    const struct server_field fields[] = {
+        {{"dest"}, .read = read_subject, .target = &out->trace_subject},
+        {{"sampling"}, .read = read_percent, .target = &out->trace_percent},
+        {.names = {NULL}},
+    };
     out->trace_percent = PERCENT;
-    for (const struct conf_pair *pair = is_map ? value->pairs : NULL; !err && pair;
-         pair = pair->next) {
-        if (is_key(pair, "dest", NULL))
-            err = read_subject(&reading, &pair->value, &out->trace_subject);
-        else if (is_key(pair, "sampling", NULL))
-            err = read_percent(&reading, &pair->value, &out->trace_percent);
-        else
-            err = reject(&reading, pair, "msg_trace");
-    }
+    enum err err = value->type == CONF_MAP ? read_block(walk, "msg_trace", fields, value)
+                                           : copy_subject(walk, value, &out->trace_subject);
     if (!err && out->trace_subject.data && !subject_is_literal(out->trace_subject))
-        return conf_complain(diag, &value->place, "a trace destination must not have wildcards");
+        return conf_complain(walk->diag, &value->place,
+                             "a trace destination must not have wildcards");
     return err;
 }
 
 /* --- exports ---------------------------------------------------------------------------------- */
 
-static enum err read_response(struct reading *reading, const struct conf_value *value,
-                              struct nats_export *out)
+struct export_reading {
+    struct nats_export *export;
+    bool has_response; /* a key that only a service may have */
+};
+
+static enum err read_response(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct export_reading *reading = walk->target;
+    struct nats_export *out = reading->export;
+    reading->has_response = true;
     out->is_streamed = conf_key_equal(value->text, "stream") ||
                        conf_key_equal(value->text, "chunk") ||
                        conf_key_equal(value->text, "chunked");
     if (out->is_streamed || conf_key_equal(value->text, "single") ||
         conf_key_equal(value->text, "singleton"))
         return ERR_OK;
-    return conf_complain(reading->diag, &value->place, "Unknown response type: \"%s\"",
+    return conf_complain(walk->diag, &value->place, "Unknown response type: \"%s\"",
                          (const char *)value->text.data);
 }
 
-static enum err read_threshold(struct reading *reading, const struct conf_value *value,
-                               struct nats_export *out)
+static enum err read_threshold(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct export_reading *reading = walk->target;
+    struct nats_export *out = reading->export;
+    reading->has_response = true;
     int64_t time_ms;
     if (conf_scalar_duration_ms(value->text, &time_ms) != ERR_OK || time_ms < 1 ||
         time_ms > INT32_MAX)
-        return conf_complain(reading->diag, &value->place,
+        return conf_complain(walk->diag, &value->place,
                              "a response threshold must be a duration such as \"2m\"");
     out->threshold_ms = (unsigned)time_ms;
     return ERR_OK;
 }
 
-static enum err read_importers(struct reading *reading, const struct conf_value *value,
-                               struct nats_export *out)
+static enum err read_importer(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    size_t count = 0;
+    if (!nats_config_account(walk->settings->nats, value->text))
+        return conf_complain(walk->diag, &value->place, "\"%s\" account not defined for an export",
+                             (const char *)value->text.data);
+    return server_field_read_text(walk, value, walk->target);
+}
+
+static enum err read_importers(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    struct nats_export *out = walk->target;
+    struct server_field_list list = {read_importer, .item_size = sizeof(*out->importers)};
     if (value->type != CONF_ARRAY)
-        return conf_complain(reading->diag, &value->place, "accounts must be an array");
-    for (const struct conf_item *item = value->items; item; item = item->next)
-        count++;
+        return conf_complain(walk->diag, &value->place, "accounts must be an array");
+    enum err err = server_field_read_list(walk, value, &list);
     out->is_private = true;
-    out->importers =
-        arena_alloc_array(&reading->config->arena, MAX(count, (size_t)1), sizeof(*out->importers));
-    if (!out->importers)
-        return ERR_NO_MEMORY;
-    for (const struct conf_item *item = value->items; item; item = item->next) {
-        if (!nats_config_account(reading->config, item->value.text))
-            return conf_complain(reading->diag, &item->value.place,
-                                 "\"%s\" account not defined for an export",
-                                 (const char *)item->value.text.data);
-        struct slice *importer = &out->importers[out->importer_count++];
-        *importer = arena_copy(&reading->config->arena, item->value.text);
-        if (!importer->data)
-            return ERR_NO_MEMORY;
-    }
-    return ERR_OK;
+    out->importers = list.items;
+    out->importer_count = list.count;
+    return err;
 }
 
-static enum err read_export(struct reading *reading, const struct conf_value *value,
-                            struct nats_export *out)
+static enum err read_exported(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    enum err err = ERR_OK;
-    bool has_response = false;
-    for (const struct conf_pair *pair = value->pairs; !err && pair; pair = pair->next) {
-        if (is_key(pair, "stream", "service")) {
-            if (out->subject.data)
-                return conf_complain(reading->diag, &pair->place,
-                                     "an export must have exactly one stream or service");
-            out->is_service = is_key(pair, "service", NULL);
-            err = read_subject(reading, &pair->value, &out->subject);
-        } else if (is_key(pair, "accounts", NULL)) {
-            err = read_importers(reading, &pair->value, out);
-        } else if (is_key(pair, "response", "response_type")) {
-            has_response = true;
-            err = read_response(reading, &pair->value, out);
-        } else if (is_key(pair, "threshold", "response_threshold") ||
-                   is_key(pair, "response_max_time", "response_time")) {
-            has_response = true;
-            err = read_threshold(reading, &pair->value, out);
-        } else if (is_key(pair, "latency", NULL)) {
-            err = read_latency(reading, &pair->value, out);
-        } else if (is_key(pair, "allow_trace", NULL)) {
-            err = read_flag(reading, pair, &out->allows_trace);
-        } else if (is_key(pair, "account_token_position", NULL)) {
-            out->token_position = pair->value.type == CONF_INTEGER ? pair->value.integer : -1;
-        } else {
-            err = reject(reading, pair, "an export");
-        }
-    }
-    if (!err && !out->subject.data)
-        return conf_complain(reading->diag, &value->place, "an export needs a stream or a service");
-    if (!err && has_response && !out->is_service)
-        return conf_complain(reading->diag, &value->place,
+    struct nats_export *out = walk->target;
+    if (out->subject.data)
+        return conf_complain(walk->diag, &walk->pair->place,
+                             "an export must have exactly one stream or service");
+    out->is_service = conf_key_equal(walk->pair->key, "service");
+    return copy_subject(walk, value, &out->subject);
+}
+
+static enum err read_export_fields(const struct server_field_walk *walk,
+                                   const struct conf_value *value, struct nats_export *out)
+{
+    struct export_reading reading = {.export = out};
+    const struct conf_value *position = NULL;
+    const struct server_field fields[] = {
+        {{"stream", "service"}, .read = read_exported, .target = out},
+        {{"accounts"}, .read = read_importers, .target = out},
+        {{"response", "response_type"}, .read = read_response, .target = &reading},
+        {{"threshold", "response_threshold", "response_max_time", "response_time"},
+         .read = read_threshold,
+         .target = &reading},
+        {{"latency"}, .read = read_latency, .target = out},
+        {{"allow_trace"}, .read = read_flag, .target = &out->allows_trace},
+        {{"account_token_position"}, .later = &position},
+        {.names = {NULL}},
+    };
+    enum err err = read_block(walk, "an export", fields, value);
+    if (err)
+        return err;
+    if (position)
+        out->token_position = position->type == CONF_INTEGER ? position->integer : -1;
+    if (!out->subject.data)
+        return conf_complain(walk->diag, &value->place, "an export needs a stream or a service");
+    if (reading.has_response && !out->is_service)
+        return conf_complain(walk->diag, &value->place,
                              "Detected response directive on non-service");
-    const char *why = err ? NULL : nats_account_check_export(out);
-    return why ? conf_complain(reading->diag, &value->place, "%s", why) : err;
+    const char *why = nats_account_check_export(out);
+    return why ? conf_complain(walk->diag, &value->place, "%s", why) : ERR_OK;
 }
 
-static enum err read_exports(struct reading *reading, const struct nats_account *account,
-                             const struct conf_value *value)
+static enum err read_export(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    if (value->type != CONF_ARRAY)
-        return conf_complain(reading->diag, &value->place, "exports must be an array");
-    for (const struct conf_item *item = value->items; item; item = item->next) {
-        struct nats_export *export = arena_alloc_array(&reading->config->arena, 1, sizeof(*export));
-        if (!export)
-            return ERR_NO_MEMORY;
-        if (item->value.type != CONF_MAP)
-            return conf_complain(reading->diag, &item->value.place, "an export must be a map");
-        export->account = account;
-        export->threshold_ms = NATS_ACCOUNT_THRESHOLD_MS;
-        enum err err = read_export(reading, &item->value, export);
-        if (err)
-            return err;
-        if (!nats_account_expand(&reading->config->arena, &export->subject, account->name,
-                                 SLICE_NULL))
-            return ERR_NO_MEMORY;
-        nats_account_add_export(reading->config, export);
-    }
+    struct nats_config *config = walk->settings->nats;
+    struct nats_export *export = arena_alloc_array(&config->arena, 1, sizeof(*export));
+    if (!export)
+        return ERR_NO_MEMORY;
+    export->account = walk->target;
+    export->threshold_ms = NATS_ACCOUNT_THRESHOLD_MS;
+    enum err err = read_export_fields(walk, value, export);
+    if (err)
+        return err;
+    if (!nats_account_expand(&config->arena, &export->subject, export->account->name, SLICE_NULL))
+        return ERR_NO_MEMORY;
+    nats_account_add_export(config, export);
     return ERR_OK;
 }
 
 /* --- imports ---------------------------------------------------------------------------------- */
 
-static enum err read_source(struct reading *reading, const struct conf_value *value,
-                            struct nats_import *out)
+static enum err read_source(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    enum err err = ERR_OK;
+    struct nats_import *out = walk->target;
+    const struct conf_value *account = NULL;
+    const struct server_field fields[] = {
+        {{"account"}, .later = &account},
+        {{"subject"}, .read = read_subject, .target = &out->subject},
+        {.names = {NULL}},
+    };
+    if (out->subject.data)
+        return conf_complain(walk->diag, &walk->pair->place,
+                             "an import must have exactly one stream or service");
     if (value->type != CONF_MAP)
-        return conf_complain(reading->diag, &value->place,
+        return conf_complain(walk->diag, &value->place,
                              "the source of an import must be { account, subject }");
-    for (const struct conf_pair *pair = value->pairs; !err && pair; pair = pair->next) {
-        if (is_key(pair, "account", NULL))
-            out->account = pair->value.text; /* not copied: used only for lookup */
-        else if (is_key(pair, "subject", NULL))
-            err = read_subject(reading, &pair->value, &out->subject);
-        else
-            err = reject(reading, pair, "an import");
-    }
+    enum err err = read_block(walk, "an import", fields, value);
+    out->is_service = conf_key_equal(walk->pair->key, "service");
+    out->account = account ? account->text : SLICE_NULL; /* not copied: used only for lookup */
     if (!err && (!out->account.data || !out->subject.data))
-        return conf_complain(reading->diag, &value->place, "Expect an account name and a subject");
+        return conf_complain(walk->diag, &value->place, "Expect an account name and a subject");
     return err;
 }
 
-static enum err read_import(struct reading *reading, const struct conf_value *value,
-                            struct nats_import *out)
+static enum err read_import_fields(const struct server_field_walk *walk,
+                                   const struct conf_value *value, struct nats_import *out)
 {
-    enum err err = ERR_OK;
-    for (const struct conf_pair *pair = value->pairs; !err && pair; pair = pair->next) {
-        if (is_key(pair, "stream", "service")) {
-            if (out->subject.data)
-                return conf_complain(reading->diag, &pair->place,
-                                     "an import must have exactly one stream or service");
-            out->is_service = is_key(pair, "service", NULL);
-            err = read_source(reading, &pair->value, out);
-        } else if (is_key(pair, "prefix", NULL)) {
-            err = read_subject(reading, &pair->value, &out->prefix);
-        } else if (is_key(pair, "to", NULL)) {
-            err = read_subject(reading, &pair->value, &out->local);
-        } else if (is_key(pair, "share", NULL)) {
-            err = read_flag(reading, pair, &out->is_shared);
-        } else if (is_key(pair, "allow_trace", NULL)) {
-            err = read_flag(reading, pair, &out->allows_trace);
-        } else {
-            err = reject(reading, pair, "an import");
-        }
-    }
+    const struct server_field fields[] = {
+        {{"stream", "service"}, .read = read_source, .target = out},
+        {{"prefix"}, .read = read_subject, .target = &out->prefix},
+        {{"to"}, .read = read_subject, .target = &out->local},
+        {{"share"}, .read = read_flag, .target = &out->is_shared},
+        {{"allow_trace"}, .read = read_flag, .target = &out->allows_trace},
+        {.names = {NULL}},
+    };
+    enum err err = read_block(walk, "an import", fields, value);
     if (err)
         return err;
     const char *message = NULL;
@@ -276,46 +258,40 @@ static enum err read_import(struct reading *reading, const struct conf_value *va
         message = "stream import prefix can not contain wildcard tokens";
     else if (out->allows_trace && out->is_service)
         message = "Detected allow_trace directive on a non-stream";
-    return message ? conf_complain(reading->diag, &value->place, "%s", message) : ERR_OK;
+    return message ? conf_complain(walk->diag, &value->place, "%s", message) : ERR_OK;
 }
 
-static enum err read_imports(struct reading *reading, struct nats_account *importer,
-                             const struct conf_value *value)
+static enum err read_import(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    if (value->type != CONF_ARRAY)
-        return conf_complain(reading->diag, &value->place, "imports must be an array");
-    for (const struct conf_item *item = value->items; item; item = item->next) {
-        struct nats_import import = {0};
-        struct diag why = {0};
-        if (item->value.type != CONF_MAP)
-            return conf_complain(reading->diag, &item->value.place, "an import must be a map");
-        enum err err = read_import(reading, &item->value, &import);
-        if (err)
-            return err;
-        err = nats_account_add_import(reading->config, importer, &import, &why);
-        if (err == ERR_INVALID)
-            return conf_complain(reading->diag, &item->value.place, "%s", why.text);
-        if (err)
-            return err;
-    }
-    return ERR_OK;
+    struct nats_import import = {0};
+    struct diag why = {0};
+    enum err err = read_import_fields(walk, value, &import);
+    if (err)
+        return err;
+    err = nats_account_add_import(walk->settings->nats, walk->target, &import, &why);
+    return err == ERR_INVALID ? conf_complain(walk->diag, &value->place, "%s", why.text) : err;
 }
 
-enum err server_settings_nats_imports(struct nats_config *config, const struct conf_value *accounts,
-                                      struct diag *diag)
+/* Reads the list of that name in every account, with the account as the target. */
+static enum err read_lists(const struct server_field_walk *walk, const struct conf_value *accounts,
+                           const char *name, server_field_fn read)
 {
-    struct reading reading = {.config = config, .diag = diag};
     enum err err = ERR_OK;
-    for (unsigned is_import = 0; is_import < 2; is_import++) {
-        for (const struct conf_pair *pair = accounts->pairs; !err && pair; pair = pair->next) {
-            const struct conf_value *value =
-                conf_get(&pair->value, is_import ? "imports" : "exports");
-            struct nats_account *account = nats_config_account(config, pair->key);
-            if (!value || !account)
-                continue;
-            err = is_import ? read_imports(&reading, account, value)
-                            : read_exports(&reading, account, value);
-        }
+    for (const struct conf_pair *pair = accounts->pairs; !err && pair; pair = pair->next) {
+        const struct conf_value *value = conf_get(&pair->value, name);
+        struct nats_account *account = nats_config_account(walk->settings->nats, pair->key);
+        if (!value || !account)
+            continue;
+        if (value->type != CONF_ARRAY)
+            return conf_complain(walk->diag, &value->place, "%s must be an array", name);
+        err = server_field_read_each(walk, value, read, account);
     }
     return err;
+}
+
+enum err server_settings_nats_imports(const struct server_field_walk *walk,
+                                      const struct conf_value *accounts)
+{
+    enum err err = read_lists(walk, accounts, "exports", read_export);
+    return err ? err : read_lists(walk, accounts, "imports", read_import);
 }

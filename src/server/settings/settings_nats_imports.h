@@ -2,15 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "lib/conf/conf.h"
-#include "nats/auth/config.h"
+#include "server/settings/field.h"
 
 /* accounts is the accounts map; its accounts must already be in config. On ERR_INVALID, diag has
  * file, line and message. */
-NODISCARD enum err server_settings_nats_imports(struct nats_config *config,
-                                                const struct conf_value *accounts,
-                                                struct diag *diag);
-/* Reads the msg_trace of an account. */
-NODISCARD enum err server_settings_nats_imports_trace(struct nats_config *config,
-                                                      const struct conf_value *value,
-                                                      struct nats_account *out, struct diag *diag);
+NODISCARD enum err server_settings_nats_imports(const struct server_field_walk *walk,
+                                                const struct conf_value *accounts);
+/* Reads the msg_trace of the account that is the target. */
+NODISCARD enum err server_settings_nats_imports_trace(const struct server_field_walk *walk,
+                                                      const struct conf_value *value);

@@ -93,13 +93,18 @@ static enum err read_mapping(struct reading *reading, const struct conf_pair *pa
     return err == ERR_INVALID ? conf_complain(reading->diag, &pair->place, "%s", why.text) : err;
 }
 
-enum err server_settings_nats_mappings(struct nats_config *config, const struct conf_value *value,
-                                       struct slice account, struct nats_mapping **list,
-                                       struct diag *diag)
+enum err server_settings_nats_mappings(const struct server_field_walk *walk,
+                                       const struct conf_value *value)
 {
-    struct reading reading = {.config = config, .diag = diag, .account = account};
+    struct nats_config *config = walk->settings->nats;
+    struct nats_account *account = walk->target;
+    struct nats_mapping **list = account ? &account->mappings : &config->mappings;
+    struct reading reading = {.config = config,
+                              .diag = walk->diag,
+                              .account =
+                                  account ? account->name : SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL)};
     if (value->type != CONF_MAP)
-        return conf_complain(diag, &value->place, "mappings must be a map");
+        return conf_complain(walk->diag, &value->place, "mappings must be a map");
     for (const struct conf_pair *pair = value->pairs; pair; pair = pair->next) {
         enum err err = pair->is_used ? ERR_OK : read_mapping(&reading, pair, list);
         if (err)

@@ -2,11 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "lib/conf/conf.h"
-#include "nats/auth/config.h"
+#include "server/settings/field.h"
 
-/* Everything is copied into config's arena. On ERR_INVALID, diag has file, line and message. */
-NODISCARD enum err server_settings_nats_mappings(struct nats_config *config,
-                                                 const struct conf_value *value,
-                                                 struct slice account, struct nats_mapping **list,
-                                                 struct diag *diag);
+/* Reads the mappings of the target, which is a struct nats_account, or NULL for $G. */
+NODISCARD enum err server_settings_nats_mappings(const struct server_field_walk *walk,
+                                                 const struct conf_value *value);

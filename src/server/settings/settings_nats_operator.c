@@ -13,42 +13,30 @@
 #define TIMEOUT_MS  1900
 #define TIME_MAX_MS (INT64_C(366) * 86400000)
 
-static bool is_one_of(struct slice key, const char *const *names)
+static enum err save_unless_false(const struct server_field_walk *walk,
+                                  const struct conf_value *value)
 {
-    while (*names && !conf_key_equal(key, *names))
-        names++;
-    return *names != NULL;
+    const struct conf_value **out = walk->target;
+    *out = server_field_is_false(value) ? NULL : value;
+    return ERR_OK;
 }
 
-enum err server_settings_nats_operator(struct server_settings *settings,
+enum err server_settings_nats_operator(const struct server_field_walk *walk,
                                        const struct conf_pair *pair)
 {
-    static const char *const operators[] = {"operator",       "operators",     "roots", "root",
-                                            "root_operators", "root_operator", NULL};
-    static const char *const resolvers[] = {"resolver", "account_resolver", "accounts_resolver",
-                                            NULL};
-    static const char *const preloads[] = {"resolver_preload", NULL};
-    static const char *const keys[] = {"trusted", "trusted_keys", NULL};
-    static const char *const tls[] = {"resolver_tls", NULL};
-    struct server_settings_operator *mode = &settings->nats_operator;
-    bool is_false = pair->value.type == CONF_BOOL && !pair->value.boolean;
-    if (is_one_of(pair->key, operators))
-        mode->tokens = &pair->value;
-    else if (is_one_of(pair->key, keys))
-        mode->keys = &pair->value;
-    else if (is_one_of(pair->key, resolvers))
-        mode->resolver = &pair->value;
-    else if (is_one_of(pair->key, preloads))
-        mode->preload = &pair->value;
-    else if (is_one_of(pair->key, tls))
-        mode->tls = &pair->value;
-    else if (conf_key_equal(pair->key, "default_sentinel"))
-        mode->sentinel = is_false ? NULL : &pair->value;
-    else if (conf_key_equal(pair->key, "resolver_pinned_accounts"))
-        mode->pins = is_false ? NULL : &pair->value;
-    else
-        return ERR_NOT_FOUND;
-    return ERR_OK;
+    struct server_settings_operator *mode = &walk->settings->nats_operator;
+    const struct server_field fields[] = {
+        {{"operator", "operators", "roots", "root", "root_operators", "root_operator"},
+         .later = &mode->tokens},
+        {{"trusted", "trusted_keys"}, .later = &mode->keys},
+        {{"resolver", "account_resolver", "accounts_resolver"}, .later = &mode->resolver},
+        {{"resolver_preload"}, .later = &mode->preload},
+        {{"resolver_tls"}, .later = &mode->tls},
+        {{"default_sentinel"}, .read = save_unless_false, .target = &mode->sentinel},
+        {{"resolver_pinned_accounts"}, .read = save_unless_false, .target = &mode->pins},
+        {.names = {NULL}},
+    };
+    return server_field_read_pair(walk, fields, pair);
 }
 
 static enum err add_location(const struct conf_value *value, enum err err, struct diag *diag)
@@ -83,9 +71,10 @@ static enum err read_token(struct server_settings *settings, struct slice *token
     return err;
 }
 
-static enum err trust(struct server_settings *settings, const struct conf_value *value,
-                      struct diag *diag)
+static enum err trust(const struct server_field_walk *walk, const struct conf_value *value)
 {
+    struct server_settings *settings = walk->settings;
+    struct diag *diag = walk->diag;
     if (settings->nats_operator.keys)
         return add_location(value, nats_operator_trust_key(settings->nats, value->text, diag),
                             diag);
@@ -380,34 +369,18 @@ static enum err add_accounts(struct server_settings *settings, struct diag *diag
     return err;
 }
 
-/* Reads resolver_pinned_accounts, which is one key or a list of them. */
-static enum err read_pins(struct nats_config *config, const struct conf_value *value,
-                          struct diag *diag)
+static enum err read_pin(const struct server_field_walk *walk, const struct conf_value *value)
 {
-    const struct conf_item single = {.value = *value};
-    const struct conf_item *first = value->type == CONF_ARRAY ? value->items : &single;
     uint8_t bytes[SECURITY_NKEY_BYTES];
-    size_t count = 1;
-    for (const struct conf_item *item = first; item; item = item->next)
-        count++;
-    struct slice *pins = arena_alloc_array(&config->arena, count, sizeof(*pins));
-    if (!pins)
-        return ERR_NO_MEMORY;
-    config->pins = pins;
-    for (const struct conf_item *item = first; item; item = item->next) {
-        if (!security_nkey_decode(item->value.text, SECURITY_NKEY_ACCOUNT, bytes))
-            return conf_complain(diag, &item->value.place,
-                                 "a pinned account key is not a valid public account nkey");
-        pins[config->pin_count] = arena_copy(&config->arena, item->value.text);
-        if (!pins[config->pin_count++].data)
-            return ERR_NO_MEMORY;
-    }
-    return ERR_OK;
+    if (!security_nkey_decode(value->text, SECURITY_NKEY_ACCOUNT, bytes))
+        return conf_complain(walk->diag, &value->place,
+                             "a pinned account key is not a valid public account nkey");
+    return server_field_read_text(walk, value, walk->target);
 }
 
 enum err server_settings_nats_operator_finish(struct server_settings *settings, struct diag *diag)
 {
-    const struct nats_config *config = settings->nats;
+    struct nats_config *config = settings->nats;
     const struct server_settings_operator *mode = &settings->nats_operator;
     const struct conf_value *tokens = mode->tokens ? mode->tokens : mode->keys;
     if (!tokens && mode->sentinel)
@@ -431,14 +404,13 @@ enum err server_settings_nats_operator_finish(struct server_settings *settings, 
         diag_set(diag, "%s", message);
         return ERR_INVALID;
     }
-    enum err err = ERR_OK;
-    if (tokens->type != CONF_ARRAY)
-        err = trust(settings, tokens, diag);
-    for (const struct conf_item *item = tokens->type == CONF_ARRAY ? tokens->items : NULL;
-         !err && item; item = item->next)
-        err = trust(settings, &item->value, diag);
+    const struct server_field_walk walk = {settings, .diag = diag};
+    struct server_field_list pins = {read_pin, .item_size = sizeof(*config->pins)};
+    enum err err = server_field_read_each(&walk, tokens, trust, NULL);
     if (!err && mode->pins)
-        err = read_pins(settings->nats, mode->pins, diag);
+        err = server_field_read_list(&walk, mode->pins, &pins);
+    config->pins = pins.items;
+    config->pin_count = pins.count;
     if (!err && mode->sentinel)
         err = add_location(mode->sentinel,
                            nats_operator_set_sentinel(settings->nats, mode->sentinel->text, diag),
