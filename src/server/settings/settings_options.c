@@ -16,9 +16,10 @@ struct option {
     const char *name;
     const char *short_name; /* or NULL */
     enum option_value value;
-    bool is_early; /* selects the action or a file, so it is applied first */
     enum err (*apply)(struct server_settings_load *load, struct slice value);
     const char *setting; /* the setting that it assigns, or NULL */
+    const char *key;     /* for set_nats_key() and set_tls_key() */
+    bool is_early;       /* selects the action or a file, so it is applied first */
 };
 
 /* --- the values of options and top-level keys ------------------------------------------------- */
@@ -210,58 +211,28 @@ static enum err set_nats_listen(struct server_settings_load *load, struct slice 
 }
 
 static const struct option options[] = {
-    {"--config", "-c", VALUE_NEEDED, true, set_file, NULL},
-    {"--kafka-config", NULL, VALUE_NEEDED, true, set_kafka_file, NULL},
-    {"--kafka-env", NULL, VALUE_NONE, true, set_kafka_variables, NULL},
-    {"--check", NULL, VALUE_MAY_BE, true, set_check, NULL},
-    {"--version", "-v", VALUE_NONE, true, set_version, NULL},
-    {"--help", "-h", VALUE_NONE, true, set_help, NULL},
-    {"--data", NULL, VALUE_NEEDED, false, set_data, "data"},
-    {"--listen", NULL, VALUE_NEEDED, false, set_listen, "listeners"},
-    {"--cores", NULL, VALUE_NEEDED, false, set_cores, "cores"},
-    {"--memory", NULL, VALUE_NEEDED, false, set_memory, "memory"},
-    {"--log-level", NULL, VALUE_NEEDED, false, set_log_level, "log_level"},
-    {"--recover", NULL, VALUE_NEEDED, false, set_recover, NULL},
-    {"--before", NULL, VALUE_NEEDED, false, set_before, NULL},
-    {"--from", NULL, VALUE_NEEDED, false, set_from, NULL},
-    {"--ledger", NULL, VALUE_NEEDED, false, set_ledger, NULL},
-    {"--decrypt", NULL, VALUE_NONE, false, set_decrypt, NULL},
-    {"--nats-listen", NULL, VALUE_NEEDED, false, set_nats_listen, "listen"},
+    {"--config", "-c", VALUE_NEEDED, .apply = set_file, .is_early = true},
+    {"--kafka-config", NULL, VALUE_NEEDED, .apply = set_kafka_file, .is_early = true},
+    {"--kafka-env", NULL, VALUE_NONE, .apply = set_kafka_variables, .is_early = true},
+    {"--check", NULL, VALUE_MAY_BE, .apply = set_check, .is_early = true},
+    {"--version", "-v", VALUE_NONE, .apply = set_version, .is_early = true},
+    {"--help", "-h", VALUE_NONE, .apply = set_help, .is_early = true},
+    {"--data", NULL, VALUE_NEEDED, .apply = set_data, .setting = "data"},
+    {"--listen", NULL, VALUE_NEEDED, .apply = set_listen, .setting = "listeners"},
+    {"--cores", NULL, VALUE_NEEDED, .apply = set_cores, .setting = "cores"},
+    {"--memory", NULL, VALUE_NEEDED, .apply = set_memory, .setting = "memory"},
+    {"--log-level", NULL, VALUE_NEEDED, .apply = set_log_level, .setting = "log_level"},
+    {"--recover", NULL, VALUE_NEEDED, .apply = set_recover},
+    {"--before", NULL, VALUE_NEEDED, .apply = set_before},
+    {"--from", NULL, VALUE_NEEDED, .apply = set_from},
+    {"--ledger", NULL, VALUE_NEEDED, .apply = set_ledger},
+    {"--decrypt", NULL, VALUE_NONE, .apply = set_decrypt},
+    {"--nats-listen", NULL, VALUE_NEEDED, .apply = set_nats_listen, .setting = "listen"},
 };
 
-static enum err set_nats_key(struct server_settings_load *load, const char *key, struct slice value)
+static enum err set_nats_key(struct server_settings_load *load, struct slice value)
 {
-    return server_settings_nats_set(load->settings, key, value, load->diag);
-}
-
-static enum err set_nats_port(struct server_settings_load *load, struct slice value)
-{
-    return set_nats_key(load, "port", value);
-}
-
-static enum err set_nats_host(struct server_settings_load *load, struct slice value)
-{
-    return set_nats_key(load, "host", value);
-}
-
-static enum err set_nats_name(struct server_settings_load *load, struct slice value)
-{
-    return set_nats_key(load, "server_name", value);
-}
-
-static enum err set_nats_http(struct server_settings_load *load, struct slice value)
-{
-    return set_nats_key(load, "http_port", value);
-}
-
-static enum err set_nats_https(struct server_settings_load *load, struct slice value)
-{
-    return set_nats_key(load, "https_port", value);
-}
-
-static enum err set_tls(struct server_settings_load *load, struct slice value)
-{
-    return server_settings_nats_tls_option(load->settings, NULL, value, load->diag);
+    return server_settings_nats_set(load->settings, load->key, value, load->diag);
 }
 
 static enum err set_tls_verify(struct server_settings_load *load, struct slice value)
@@ -269,34 +240,9 @@ static enum err set_tls_verify(struct server_settings_load *load, struct slice v
     return server_settings_nats_tls_option(load->settings, "verify", SLICE_NULL, load->diag);
 }
 
-static enum err set_tls_certificate(struct server_settings_load *load, struct slice value)
-{
-    return server_settings_nats_tls_option(load->settings, "cert_file", value, load->diag);
-}
-
 static enum err set_tls_key(struct server_settings_load *load, struct slice value)
 {
-    return server_settings_nats_tls_option(load->settings, "key_file", value, load->diag);
-}
-
-static enum err set_tls_authorities(struct server_settings_load *load, struct slice value)
-{
-    return server_settings_nats_tls_option(load->settings, "ca_file", value, load->diag);
-}
-
-static enum err set_nats_pid(struct server_settings_load *load, struct slice value)
-{
-    return set_nats_key(load, "pid_file", value);
-}
-
-static enum err set_nats_log(struct server_settings_load *load, struct slice value)
-{
-    return set_nats_key(load, "log_file", value);
-}
-
-static enum err set_nats_ports(struct server_settings_load *load, struct slice value)
-{
-    return set_nats_key(load, "ports_file_dir", value);
+    return server_settings_nats_tls_option(load->settings, load->key, value, load->diag);
 }
 
 static enum err set_nats_user(struct server_settings_load *load, struct slice value)
@@ -362,59 +308,64 @@ static enum err set_nothing(struct server_settings_load *load, struct slice valu
 }
 
 static const struct option nats_options[] = {
-    {"--config", "-c", VALUE_NEEDED, true, set_file, NULL},
-    {"--version", "-v", VALUE_NONE, true, set_version, NULL},
-    {"--help", "-h", VALUE_NONE, true, set_help, NULL},
-    {"--t", "-t", VALUE_NONE, true, set_test, NULL},
-    {"--signal", "-sl", VALUE_NEEDED, true, set_signal, NULL},
-    {"--port", "-p", VALUE_NEEDED, false, set_nats_port, "listen"},
-    {"--addr", "-a", VALUE_NEEDED, false, set_nats_host, "listen"},
-    {"--net", NULL, VALUE_NEEDED, false, set_nats_host, "listen"},
-    {"--name", "-n", VALUE_NEEDED, false, set_nats_name, "server_name"},
-    {"--server_name", NULL, VALUE_NEEDED, false, set_nats_name, "server_name"},
-    {"--http_port", "-m", VALUE_NEEDED, false, set_nats_http, "http"},
-    {"--https_port", "-ms", VALUE_NEEDED, false, set_nats_https, "http"},
-    {"--tls", NULL, VALUE_NONE, false, set_tls, NULL},
-    {"--tlsverify", NULL, VALUE_NONE, false, set_tls_verify, NULL},
-    {"--tlscert", NULL, VALUE_NEEDED, false, set_tls_certificate, NULL},
-    {"--tlskey", NULL, VALUE_NEEDED, false, set_tls_key, NULL},
-    {"--tlscacert", NULL, VALUE_NEEDED, false, set_tls_authorities, NULL},
-    {"--pid", "-P", VALUE_NEEDED, false, set_nats_pid, "pid_file"},
-    {"--ports_file_dir", NULL, VALUE_NEEDED, false, set_nats_ports, "ports_file_dir"},
-    {"--log", "-l", VALUE_NEEDED, false, set_nats_log, "log_file"},
-    {"--user", NULL, VALUE_NEEDED, false, set_nats_user, NULL},
-    {"--pass", NULL, VALUE_NEEDED, false, set_nats_password, NULL},
-    {"--auth", NULL, VALUE_NEEDED, false, set_nats_token, NULL},
-    {"--debug", "-D", VALUE_NONE, false, set_debug, "log_level"},
-    {"--jetstream", "-js", VALUE_NONE, false, set_jetstream, NULL},
-    {"--store_dir", "-sd", VALUE_NEEDED, false, set_data, "data"},
-    {"--data", NULL, VALUE_NEEDED, false, set_data, "data"},
-    {"--cores", NULL, VALUE_NEEDED, false, set_cores, "cores"},
-    {"--memory", NULL, VALUE_NEEDED, false, set_memory, "memory"},
-    {"--recover", NULL, VALUE_NEEDED, false, set_recover, NULL},
-    {"--before", NULL, VALUE_NEEDED, false, set_before, NULL},
-    {"--from", NULL, VALUE_NEEDED, false, set_from, NULL},
-    {"--ledger", NULL, VALUE_NEEDED, false, set_ledger, NULL},
-    {"--decrypt", NULL, VALUE_NONE, false, set_decrypt, NULL},
-    {"--logtime", "-T", VALUE_NONE, false, set_nothing, NULL},
-    {"--logtime_utc", NULL, VALUE_NONE, false, set_nothing, NULL},
-    {"--trace", "-V", VALUE_NONE, false, set_trace, "log_level"},
-    {"--VV", NULL, VALUE_NONE, false, set_trace, "log_level"},
-    {"--DV", NULL, VALUE_NONE, false, set_trace, "log_level"},
-    {"--DVV", NULL, VALUE_NONE, false, set_trace, "log_level"},
-    {"--syslog", "-s", VALUE_NONE, false, set_ignored, NULL},
-    {"--remote_syslog", "-r", VALUE_NEEDED, false, set_ignored, NULL},
-    {"--log_size_limit", NULL, VALUE_NEEDED, false, set_ignored, NULL},
-    {"--max_traced_msg_len", NULL, VALUE_NEEDED, false, set_ignored, NULL},
-    {"--profile", NULL, VALUE_NEEDED, false, set_ignored, NULL},
-    {"--cluster_name", NULL, VALUE_NEEDED, false, set_cluster, NULL},
-    {"--cluster_advertise", NULL, VALUE_NEEDED, false, set_cluster, NULL},
-    {"--client_advertise", NULL, VALUE_NEEDED, false, set_cluster, NULL},
-    {"--no_advertise", NULL, VALUE_NONE, false, set_cluster, NULL},
-    {"--cluster", NULL, VALUE_NEEDED, false, set_cluster, NULL},
-    {"--cluster_listen", NULL, VALUE_NEEDED, false, set_cluster, NULL},
-    {"--routes", NULL, VALUE_NEEDED, false, set_cluster, NULL},
-    {"--connect_retries", NULL, VALUE_NEEDED, false, set_cluster, NULL},
+    {"--config", "-c", VALUE_NEEDED, .apply = set_file, .is_early = true},
+    {"--version", "-v", VALUE_NONE, .apply = set_version, .is_early = true},
+    {"--help", "-h", VALUE_NONE, .apply = set_help, .is_early = true},
+    {"--t", "-t", VALUE_NONE, .apply = set_test, .is_early = true},
+    {"--signal", "-sl", VALUE_NEEDED, .apply = set_signal, .is_early = true},
+    {"--port", "-p", VALUE_NEEDED, .apply = set_nats_key, .setting = "listen", .key = "port"},
+    {"--addr", "-a", VALUE_NEEDED, .apply = set_nats_key, .setting = "listen", .key = "host"},
+    {"--net", NULL, VALUE_NEEDED, .apply = set_nats_key, .setting = "listen", .key = "host"},
+    {"--name", "-n", VALUE_NEEDED, .apply = set_nats_key, .setting = "server_name",
+     .key = "server_name"},
+    {"--server_name", NULL, VALUE_NEEDED, .apply = set_nats_key, .setting = "server_name",
+     .key = "server_name"},
+    {"--http_port", "-m", VALUE_NEEDED, .apply = set_nats_key, .setting = "http",
+     .key = "http_port"},
+    {"--https_port", "-ms", VALUE_NEEDED, .apply = set_nats_key, .setting = "http",
+     .key = "https_port"},
+    {"--tls", NULL, VALUE_NONE, .apply = set_tls_key},
+    {"--tlsverify", NULL, VALUE_NONE, .apply = set_tls_verify},
+    {"--tlscert", NULL, VALUE_NEEDED, .apply = set_tls_key, .key = "cert_file"},
+    {"--tlskey", NULL, VALUE_NEEDED, .apply = set_tls_key, .key = "key_file"},
+    {"--tlscacert", NULL, VALUE_NEEDED, .apply = set_tls_key, .key = "ca_file"},
+    {"--pid", "-P", VALUE_NEEDED, .apply = set_nats_key, .setting = "pid_file", .key = "pid_file"},
+    {"--ports_file_dir", NULL, VALUE_NEEDED, .apply = set_nats_key, .setting = "ports_file_dir",
+     .key = "ports_file_dir"},
+    {"--log", "-l", VALUE_NEEDED, .apply = set_nats_key, .setting = "log_file", .key = "log_file"},
+    {"--user", NULL, VALUE_NEEDED, .apply = set_nats_user},
+    {"--pass", NULL, VALUE_NEEDED, .apply = set_nats_password},
+    {"--auth", NULL, VALUE_NEEDED, .apply = set_nats_token},
+    {"--debug", "-D", VALUE_NONE, .apply = set_debug, .setting = "log_level"},
+    {"--jetstream", "-js", VALUE_NONE, .apply = set_jetstream},
+    {"--store_dir", "-sd", VALUE_NEEDED, .apply = set_data, .setting = "data"},
+    {"--data", NULL, VALUE_NEEDED, .apply = set_data, .setting = "data"},
+    {"--cores", NULL, VALUE_NEEDED, .apply = set_cores, .setting = "cores"},
+    {"--memory", NULL, VALUE_NEEDED, .apply = set_memory, .setting = "memory"},
+    {"--recover", NULL, VALUE_NEEDED, .apply = set_recover},
+    {"--before", NULL, VALUE_NEEDED, .apply = set_before},
+    {"--from", NULL, VALUE_NEEDED, .apply = set_from},
+    {"--ledger", NULL, VALUE_NEEDED, .apply = set_ledger},
+    {"--decrypt", NULL, VALUE_NONE, .apply = set_decrypt},
+    {"--logtime", "-T", VALUE_NONE, .apply = set_nothing},
+    {"--logtime_utc", NULL, VALUE_NONE, .apply = set_nothing},
+    {"--trace", "-V", VALUE_NONE, .apply = set_trace, .setting = "log_level"},
+    {"--VV", NULL, VALUE_NONE, .apply = set_trace, .setting = "log_level"},
+    {"--DV", NULL, VALUE_NONE, .apply = set_trace, .setting = "log_level"},
+    {"--DVV", NULL, VALUE_NONE, .apply = set_trace, .setting = "log_level"},
+    {"--syslog", "-s", VALUE_NONE, .apply = set_ignored},
+    {"--remote_syslog", "-r", VALUE_NEEDED, .apply = set_ignored},
+    {"--log_size_limit", NULL, VALUE_NEEDED, .apply = set_ignored},
+    {"--max_traced_msg_len", NULL, VALUE_NEEDED, .apply = set_ignored},
+    {"--profile", NULL, VALUE_NEEDED, .apply = set_ignored},
+    {"--cluster_name", NULL, VALUE_NEEDED, .apply = set_cluster},
+    {"--cluster_advertise", NULL, VALUE_NEEDED, .apply = set_cluster},
+    {"--client_advertise", NULL, VALUE_NEEDED, .apply = set_cluster},
+    {"--no_advertise", NULL, VALUE_NONE, .apply = set_cluster},
+    {"--cluster", NULL, VALUE_NEEDED, .apply = set_cluster},
+    {"--cluster_listen", NULL, VALUE_NEEDED, .apply = set_cluster},
+    {"--routes", NULL, VALUE_NEEDED, .apply = set_cluster},
+    {"--connect_retries", NULL, VALUE_NEEDED, .apply = set_cluster},
 };
 
 /* nats-server options that Leat does not implement. They are rejected unless set to false. */
@@ -610,6 +561,7 @@ enum err server_settings_options_apply(struct server_settings_load *load, bool e
         if (option->is_early != early)
             continue;
         load->place = (struct conf_place){.file = option->name};
+        load->key = option->key;
         err = option->apply(load, value);
         if (!err && option->setting)
             server_diagnostics_origin(report, option->setting, &load->place);

@@ -10,6 +10,7 @@ struct server_settings_load {
     const struct server_settings_input *input;
     struct diag *diag;
     struct conf_place place; /* origin of the value being applied */
+    const char *key;         /* of the file, if the option being applied stands for one */
     struct slice nats_user;
     struct slice nats_password;
     struct slice nats_token;
