@@ -278,6 +278,8 @@ static enum err read_lists(const struct server_field_walk *walk, const struct co
 {
     enum err err = ERR_OK;
     for (const struct conf_pair *pair = accounts->pairs; !err && pair; pair = pair->next) {
+        if (pair->value.type != CONF_MAP) /* a variable */
+            continue;
         const struct conf_value *value = conf_get(&pair->value, name);
         struct nats_account *account = nats_config_account(walk->settings->nats, pair->key);
         if (!value || !account)

@@ -40,12 +40,12 @@ static enum err add_target(struct reading *reading, const struct conf_value *val
 
 static enum err read_target(struct reading *reading, const struct conf_value *value)
 {
-    const struct conf_value *subject = conf_get(value, "destination");
-    const struct conf_value *weight = conf_get(value, "weight");
-    int64_t percent;
     if (value->type != CONF_MAP)
         return conf_complain(reading->diag, &value->place,
                              "Expected an entry for the mapping destination");
+    const struct conf_value *subject = conf_get(value, "destination");
+    const struct conf_value *weight = conf_get(value, "weight");
+    int64_t percent;
     if (!subject)
         subject = conf_get(value, "dest");
     for (const struct conf_pair *pair = value->pairs; pair; pair = pair->next)

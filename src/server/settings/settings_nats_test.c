@@ -387,6 +387,29 @@ static void test_refused_imports(void **state)
     assert_refused("accounts {A: {msg_trace: \"a.*\"}}", "must not have wildcards");
 }
 
+static void test_value_in_place_of_a_block(void **state)
+{
+    assert_refused("authorization: 5", "authorization must be a map");
+    assert_refused("tls {certs: [a]}", "each entry of 'certs' needs a cert_file and a key_file");
+    assert_refused("mappings {a: [b]}", "Expected an entry for the mapping destination");
+}
+
+static void test_variables_in_blocks(void **state)
+{
+    struct fixture fixture;
+    const struct nats_config *config = load_file(
+        &fixture,
+        "accounts {most: 7, A: {limits: {max_conn: $most}}}\n"
+        "mqtt {port: 1883, leat_max_queued: $port, authorization {user: a, token: $user}}");
+    assert_int_equal(nats_config_account(config, SLICE_LITERAL("A"))->connections_max, 7);
+    assert_true(config->mqtt.is_on);
+    assert_int_equal(config->mqtt.queued_max, 1883);
+    assert_null(config->mqtt.access.user.name.data);
+    assert_true(slice_equal_text(config->mqtt.access.token, "a"));
+    server_settings_deinit(&fixture.settings);
+    assert_refused("jetstream {most: 7, max_mem: $most}", "'jetstream' has no setting 'most'");
+}
+
 static void test_refused(void **state)
 {
     assert_refused("no_auth_user: x", "not one of the users");
@@ -460,6 +483,8 @@ int main(void)
         cmocka_unit_test(test_a_cluster_block_without_routes),
         cmocka_unit_test(test_jetstream),
         cmocka_unit_test(test_callouts),
+        cmocka_unit_test(test_value_in_place_of_a_block),
+        cmocka_unit_test(test_variables_in_blocks),
         cmocka_unit_test(test_refused),
         cmocka_unit_test(test_refused_imports),
         cmocka_unit_test(test_kafka_is_not_left_open_by_chance),

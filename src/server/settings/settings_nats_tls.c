@@ -35,9 +35,10 @@ static enum err apply_path(const struct server_field_walk *walk, const struct co
 static enum err read_pair(const struct server_field_walk *walk, const struct conf_value *map,
                           struct server_tls_key *out)
 {
-    const struct conf_value *certificate = conf_get(map, "cert_file");
-    const struct conf_value *key = conf_get(map, "key_file");
-    if (map->type != CONF_MAP || !certificate || !key)
+    bool is_map = map->type == CONF_MAP;
+    const struct conf_value *certificate = is_map ? conf_get(map, "cert_file") : NULL;
+    const struct conf_value *key = is_map ? conf_get(map, "key_file") : NULL;
+    if (!certificate || !key)
         return conf_complain(walk->diag, &map->place,
                              "each entry of 'certs' needs a cert_file and a key_file");
     enum err err = copy_path(walk, certificate, &out->certificates_file);
