@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/account.h"
 
+#include "lib/base/hex.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/security/principal.h"
 
@@ -22,11 +23,8 @@ static bool is_plain(uint8_t byte)
 
 static size_t escape_byte(uint8_t byte, uint8_t *out)
 {
-    static const char digits[] = "0123456789ABCDEF";
     out[0] = '_';
-    out[1] = (uint8_t)digits[byte >> 4];
-    out[2] = (uint8_t)digits[byte & 15];
-    return 3;
+    return 1 + hex_write(slice_make(&byte, 1), HEX_UPPER, out + 1);
 }
 
 size_t broker_account_escape(struct slice name, uint8_t *out)
@@ -40,26 +38,16 @@ size_t broker_account_escape(struct slice name, uint8_t *out)
     return size;
 }
 
-static bool is_digit(uint8_t byte)
-{
-    return (byte >= '0' && byte <= '9') || (byte >= 'A' && byte <= 'F');
-}
-
-static unsigned digit(uint8_t byte)
-{
-    return (unsigned)(byte <= '9' ? byte - '0' : byte - 'A' + 10);
-}
-
 size_t broker_account_unescape(struct slice name, uint8_t *out)
 {
     size_t size = 0;
     for (size_t i = 0; i < name.size; i++) {
-        const uint8_t *at = name.data + i;
-        if (*at == '_' && i + 2 < name.size && is_digit(at[1]) && is_digit(at[2])) {
-            out[size++] = (uint8_t)(digit(at[1]) << 4 | digit(at[2]));
+        int escaped = name.data[i] == '_' ? hex_byte_at(name, i + 1, HEX_UPPER) : -1;
+        if (escaped >= 0) {
+            out[size++] = (uint8_t)escaped;
             i += 2;
         } else {
-            out[size++] = *at;
+            out[size++] = name.data[i];
         }
     }
     return size;

@@ -7,6 +7,7 @@
 #include "cli/mask_detect.h"
 #include "cli/sql.h"
 #include "cli/term/doc.h"
+#include "lib/base/hex.h"
 #include "lib/base/map.h"
 #include "schema/mask/rules.h"
 #include "schema/schemas/json.h"
@@ -161,11 +162,7 @@ static struct slice unhex(struct scan *scan, struct slice digits)
     uint8_t *bytes = arena_alloc_array(&scan->row, digits.size / 2 + 1, 1);
     if (!bytes)
         cli_out_of_memory();
-    for (size_t i = 0; i < digits.size; i++) {
-        int c = digits.data[i];
-        bytes[i / 2] = (uint8_t)(bytes[i / 2] << 4 | ((c & 15) + (c > '9' ? 9 : 0)));
-    }
-    return slice_make(bytes, digits.size / 2);
+    return slice_make(bytes, hex_read(digits, HEX_ANY, bytes) ? digits.size / 2 : 0);
 }
 
 /* Parses JSON. Other bytes become a string. */

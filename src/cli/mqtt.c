@@ -4,19 +4,11 @@
 
 #include "cli/mask.h"
 #include "cli/term/doc.h"
+#include "lib/base/percent.h"
 #include "lib/json/json.h"
 
 #define LIST   "GET /api/v1/mqtt/sessions?after="
 #define DELETE "POST /api/v1/mqtt/sessions/delete?client="
-
-static void value_add(struct text *out, struct slice value)
-{
-    for (size_t i = 0; i < value.size; i++) {
-        uint8_t c = value.data[i];
-        bool is_plain = (c >= '0' && c <= '9') || ((c | 32) >= 'a' && (c | 32) <= 'z') || c == '-';
-        text_add_format(out, is_plain ? "%c" : "%%%02X", c);
-    }
-}
 
 /* Sends a request whose query ends with the name of a value. */
 static enum cli_exit call(struct cli *cli, const char *start, struct slice value,
@@ -26,9 +18,9 @@ static enum cli_exit call(struct cli *cli, const char *start, struct slice value
     struct cli_http http;
     struct slice response;
     text_add_text(&request, start);
-    value_add(&request, value);
+    percent_add(&request, value, "-");
     text_add_text(&request, "&account=");
-    value_add(&request, slice_text(cli_flags_text(&cli->flags, CLI_FLAG_ACCOUNT, "$G")));
+    percent_add(&request, slice_text(cli_flags_text(&cli->flags, CLI_FLAG_ACCOUNT, "$G")), "-");
     if (request.failed)
         cli_out_of_memory();
     enum cli_exit result = cli_http_init(cli, &http);

@@ -2,9 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/registry.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 
+#include "lib/base/hex.h"
+#include "lib/base/percent.h"
 #include "schema/schemas/decode.h"
 
 /* Limits on the references of a schema, as in the server's registry. */
@@ -68,11 +69,8 @@ enum cli_exit cli_registry_call(struct cli_registry *registry, const char *reque
 
 const char *cli_registry_escape(struct cli *cli, struct slice text)
 {
-    char *escaped = cli_alloc(cli, text.size + 1, 3);
-    for (size_t i = 0, size = 0; i < text.size; i++) {
-        bool is_plain = isalnum(text.data[i]) || text.data[i] == '-' || text.data[i] == '_';
-        size += (size_t)snprintf(escaped + size, 4, is_plain ? "%c" : "%%%02X", text.data[i]);
-    }
+    char *escaped = cli_alloc(cli, text.size + 1, PERCENT_ESCAPE_SIZE);
+    escaped[percent_write(text, "-_", escaped)] = 0;
     return escaped;
 }
 
@@ -194,7 +192,7 @@ static enum cli_exit known_find(struct cli_registry *registry, const struct sche
     text_clear(path);
     text_add_text(path, id->number < 0 ? "/schemas/guids/" : "/schemas/ids/");
     if (id->number < 0)
-        schemas_decode_uuid_write(path, id->guid);
+        hex_add_uuid(path, id->guid);
     else
         text_add_format(path, "%d", id->number);
     text_add_format(path, "?subject=%.*s-%s", (int)topic.size, (const char *)topic.data,

@@ -14,19 +14,19 @@
 #include "kafka/handlers.h"
 #include "lib/base/crc32c.h"
 #include "lib/base/exposition.h"
+#include "lib/base/hex.h"
 #include "lib/record/codec.h"
 #include "lib/wire/otlp.h"
 #include "state/telemetry/telemetry.h"
 
 #define METRIC_PREFIX       "leat_client_"
 #define DECOMPRESSED_FACTOR 8 /* of telemetry.max.bytes */
-#define UUID_HEX_SIZE       36
 #define PORT_TEXT_SIZE      6
 
 /* Who asks, by all that it can be selected by. */
 struct who {
     struct telemetry_client client;
-    char id[UUID_HEX_SIZE + 1];
+    char id[HEX_UUID_SIZE + 1];
     char address[INET6_ADDRSTRLEN];
     char port[PORT_TEXT_SIZE];
 };
@@ -40,19 +40,6 @@ struct subscription {
 };
 
 /* --- who is it, and what shall it push -------------------------------------------------------- */
-
-static void uuid_text(const struct uuid *uuid, char out[UUID_HEX_SIZE + 1])
-{
-    static const char digits[] = "0123456789abcdef";
-    size_t at = 0;
-    for (size_t i = 0; i < sizeof(uuid->bytes); i++) {
-        if (i == 4 || i == 6 || i == 8 || i == 10)
-            out[at++] = '-';
-        out[at++] = digits[uuid->bytes[i] >> 4];
-        out[at++] = digits[uuid->bytes[i] & 15];
-    }
-    out[at] = '\0';
-}
 
 static void peer_text(const struct sockaddr_storage *peer, struct who *who)
 {
@@ -74,7 +61,7 @@ static void peer_text(const struct sockaddr_storage *peer, struct who *who)
 static void who_fill(struct kafka_request *request, const struct uuid *id, struct who *who)
 {
     const struct kafka_software *software = kafka_conn_software(request->conn);
-    uuid_text(id, who->id);
+    hex_write_uuid(id->bytes, who->id);
     peer_text(conn_peer_address(kafka_conn_conn(request->conn)), who);
     who->client = (struct telemetry_client){
         .keys = {slice_text(who->id), request->frame.header.client_id, slice_text(software->name),
@@ -241,8 +228,7 @@ static void add_attribute(struct text *out, const struct wire_otlp_attribute *at
         return;
     default:
         text_add_text(out, "=\"");
-        for (size_t i = 0; i < attribute->text.size; i++)
-            text_add_format(out, "%02x", attribute->text.data[i]);
+        hex_add(out, attribute->text);
         text_add_text(out, "\"");
     }
 }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/base/digits.h"
 #include "lib/base/hash.h"
+#include "lib/base/hex.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/wire/mqtt_headers.h"
 #include "lib/wire/mqtt_topic.h"
@@ -150,10 +151,9 @@ static uint8_t *put_origin(uint8_t *at, const struct mqtt *mqtt, struct slice ac
 {
     uint64_t key[2] = {mqtt->cluster_hash, 0};
     key[1] = hash_siphash(key, account);
-    uint64_t hash = hash_siphash(key, subject);
-    for (int shift = 60; shift >= 0; shift -= 4)
-        *at++ = (uint8_t) "0123456789abcdef"[hash >> shift & 15];
-    return at;
+    uint8_t hash[8];
+    be64_put(hash, hash_siphash(key, subject));
+    return at + hex_write(slice_make(hash, sizeof(hash)), HEX_LOWER, at);
 }
 
 struct slice mqtt_message_mark(const struct mqtt *mqtt, struct slice account, struct slice subject,

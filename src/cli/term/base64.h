@@ -5,7 +5,6 @@
 #include "lib/base/arena.h"
 #include "lib/base/text.h"
 
-void cli_base64_add_hex(struct text *out, struct slice bytes);
 /* The bytes in the arena; padding may be there or not. False: it is none, or no memory. */
 NODISCARD bool cli_base64_decode(struct slice text, struct arena *arena, struct slice *out);
 NODISCARD bool cli_base64_decode_hex(struct slice text, struct arena *arena, struct slice *out);

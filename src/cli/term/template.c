@@ -8,6 +8,7 @@
 #include "cli/term/stamp.h"
 #include "lib/base/base64.h"
 #include "lib/base/endian.h"
+#include "lib/base/hex.h"
 #include "lib/json/json.h"
 
 struct parsing {
@@ -42,17 +43,6 @@ static enum err end_literal(struct parsing *p)
     return ERR_OK;
 }
 
-static int hex_digit(struct parsing *p)
-{
-    if (p->at >= p->text.size)
-        return -1;
-    uint8_t c = p->text.data[p->at++];
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 static enum err parse_escape(struct parsing *p)
 {
     static const char from[] = "ntr0e\\%{}";
@@ -63,12 +53,11 @@ static enum err parse_escape(struct parsing *p)
         p->literal[p->literal_size++] = (uint8_t)to[found - from];
         return ERR_OK;
     }
-    if (c == 'x') {
-        int high = hex_digit(p), low = hex_digit(p);
-        if (high >= 0 && low >= 0) {
-            p->literal[p->literal_size++] = (uint8_t)(high << 4 | low);
-            return ERR_OK;
-        }
+    int byte = c == 'x' ? hex_byte_at(p->text, p->at, HEX_ANY) : -1;
+    if (byte >= 0) {
+        p->literal[p->literal_size++] = (uint8_t)byte;
+        p->at += 2;
+        return ERR_OK;
     }
     diag_set(p->diag, "unknown escape \\%c; valid escapes are \\n \\t \\r \\0 \\e \\\\ \\xNN",
              c ? c : ' ');
@@ -288,7 +277,7 @@ static void render_bytes(const struct cli_template_piece *piece, struct slice by
                          struct text *out)
 {
     if (piece->as == CLI_TEMPLATE_HEX)
-        cli_base64_add_hex(out, bytes);
+        hex_add(out, bytes);
     else if (piece->as == CLI_TEMPLATE_BASE64 || piece->as == CLI_TEMPLATE_BASE64_RAW)
         base64_add(out, bytes, piece->as == CLI_TEMPLATE_BASE64 ? BASE64_PADDED : BASE64_BARE);
     else if (piece->as == CLI_TEMPLATE_JSON && !bytes.data)

@@ -6,10 +6,10 @@
 // each is NAME:VALUE in hexadecimal, or NAME alone for a null value, and ends with a comma.
 #include "http/produce/publish.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 
 #include "http/produce/writer.h"
+#include "lib/base/hex.h"
 #include "lib/json/json.h"
 
 struct headers {
@@ -45,11 +45,10 @@ static enum err read_headers(struct headers *headers, struct slice rest)
 static struct slice hex_take(uint8_t **at, const uint8_t *end)
 {
     uint8_t *out = *at;
-    size_t size = 0;
-    for (; end - *at >= 2 && isxdigit((*at)[0]) && isxdigit((*at)[1]); *at += 2) {
-        const char pair[] = {(char)(*at)[0], (char)(*at)[1], 0};
-        out[size++] = (uint8_t)strtoul(pair, NULL, 16);
-    }
+    size_t size = hex_span(slice_make(out, (size_t)(end - out)), HEX_ANY) / 2;
+    bool is_read = hex_read(slice_make(out, 2 * size), HEX_ANY, out);
+    CHECK(is_read);
+    *at += 2 * size;
     return slice_make(out, size);
 }
 

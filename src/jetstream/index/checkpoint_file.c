@@ -19,6 +19,8 @@
 
 #include <stdlib.h>
 
+#include "lib/base/hex.h"
+
 #define STEP_SIZE   ((size_t)8 << 20) /* bytes written or verified per step */
 #define STEP_PIECES 4096
 #define MAP_SIZE    ((size_t)1 << 20) /* bytes of new pieces that justify a new mapping */
@@ -428,8 +430,7 @@ bool jetstream_checkpoint_file_init(struct jetstream_checkpoint_file *file, stru
     *file = (struct jetstream_checkpoint_file){.os = os, .shadow = {.os = os, .fd = -1}};
     struct text *path = &file->names[0];
     text_add_format(path, "%s/" JETSTREAM_CHECKPOINT_DIR "/", data_dir);
-    for (size_t i = 0; i < sizeof(topic->bytes); i++)
-        text_add_format(path, "%02x", topic->bytes[i]);
+    hex_add(path, slice_make(topic->bytes, sizeof(topic->bytes)));
     for (size_t i = 1; i < JETSTREAM_CHECKPOINT_FILE_NAMES && !file->names[i - 1].failed; i++)
         text_add_format(&file->names[i], "%s-", file->names[i - 1].data);
     return !file->names[JETSTREAM_CHECKPOINT_FILE_NAMES - 1].failed &&
@@ -438,19 +439,9 @@ bool jetstream_checkpoint_file_init(struct jetstream_checkpoint_file *file, stru
 
 bool jetstream_checkpoint_file_is_name(const char *name, uint8_t out_id[sizeof(struct uuid)])
 {
-    size_t size = sizeof(struct uuid);
-    const char *end = name + size * 2;
-    for (size_t i = 0; i < size; i++) {
-        unsigned byte = 0;
-        for (size_t j = 0; j < 2; j++) {
-            char digit = name[i * 2 + j];
-            if (!(digit >= '0' && digit <= '9') && !(digit >= 'a' && digit <= 'f'))
-                return false;
-            byte = byte << 4 | (unsigned)(digit <= '9' ? digit - '0' : digit - 'a' + 10);
-        }
-        out_id[i] = (uint8_t)byte;
-    }
-    return strspn(end, "-") == strlen(end);
+    const size_t size = 2 * sizeof(struct uuid);
+    return strlen(name) >= size && hex_read(slice_make(name, size), HEX_LOWER, out_id) &&
+           strspn(name + size, "-") == strlen(name + size);
 }
 
 bool jetstream_checkpoint_file_exists(const struct jetstream_checkpoint_file *file)

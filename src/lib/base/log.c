@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "lib/base/date.h"
+#include "lib/base/hex.h"
 #include "lib/base/text.h"
 
 #define LOG_ESCAPE_SIZE_MAX 16 /* four bytes as \xNN */
@@ -33,7 +34,6 @@ static size_t escape(struct slice from, bool plain, char out[LOG_ESCAPE_SIZE_MAX
         memcpy(out, from.data, from.size);
         return from.size;
     }
-    static const char hex[] = "0123456789abcdef";
     size_t size = 0;
     for (size_t i = 0; i < from.size; i++) {
         uint8_t byte = from.data[i];
@@ -43,8 +43,7 @@ static size_t escape(struct slice from, bool plain, char out[LOG_ESCAPE_SIZE_MAX
             continue;
         }
         out[size++] = 'x';
-        out[size++] = hex[byte >> 4];
-        out[size++] = hex[byte & 15];
+        size += hex_write(slice_make(&byte, 1), HEX_LOWER, out + size);
     }
     return size;
 }

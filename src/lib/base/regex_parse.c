@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "lib/base/hex.h"
 #include "lib/base/regex.h"
 #include "lib/base/regex_class.h"
 #include "lib/base/text.h"
@@ -156,22 +157,14 @@ static bool is_rune_next(const struct parser *p)
 
 /* --- escapes --- */
 
-static int hex_of(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 static uint32_t escape_hex(struct parser *p)
 {
     uint32_t value = 0;
     unsigned digits = 0;
     bool is_long = take_if(p, "{");
-    while (p->rest.size > 0 && hex_of(p->rest.data[0]) >= 0 && value <= 0x10ffff &&
+    while (p->rest.size > 0 && hex_digit(p->rest.data[0]) >= 0 && value <= 0x10ffff &&
            (is_long || digits < 2)) {
-        value = value * 16 + (uint32_t)hex_of(take(p));
+        value = value * 16 + (uint32_t)hex_digit(take(p));
         digits++;
     }
     if (digits == 0 || value > 0x10ffff || (!is_long && digits != 2) ||

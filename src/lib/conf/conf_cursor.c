@@ -2,8 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/conf/conf_cursor.h"
 
-#include <ctype.h>
-
+#include "lib/base/hex.h"
 #include "lib/base/text.h"
 #include "lib/conf/conf_encoding.h"
 
@@ -83,13 +82,6 @@ void conf_cursor_skip_blank(struct conf_cursor *cursor)
     }
 }
 
-static int hex_value(uint8_t digit)
-{
-    if (isdigit(digit))
-        return digit - '0';
-    return isxdigit(digit) ? tolower(digit) - 'a' + 10 : -1;
-}
-
 /* The byte that the escape after a backslash means, or -1; *out_size is how long the escape is. */
 static int unescape(struct slice escape, size_t *out_size)
 {
@@ -110,12 +102,8 @@ static int unescape(struct slice escape, size_t *out_size)
     default:
         return -1;
     }
-    if (escape.size < 3)
-        return -1;
-    int high = hex_value(escape.data[1]);
-    int low = hex_value(escape.data[2]);
     *out_size = 3;
-    return high < 0 || low < 0 ? -1 : high * 16 + low;
+    return hex_byte_at(escape, 1, HEX_ANY);
 }
 
 /* Copies size raw bytes from here into arena, escapes resolved, and moves past them. */

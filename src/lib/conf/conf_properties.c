@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/conf/conf_properties.h"
 
-#include <ctype.h>
 #include <strings.h>
 
+#include "lib/base/hex.h"
 #include "lib/conf/conf_encoding.h"
 
 #define SEED        UINT64_C(0x6c65617463666731)
@@ -176,16 +176,11 @@ static struct slice value_of(struct slice line, size_t at)
 /* Returns the value of the four digits after "\u", or -1. */
 static int32_t unit_at(struct slice text, size_t at)
 {
-    int32_t unit = 0;
-    if (text.size < at + ESCAPE_SIZE)
+    uint64_t unit;
+    if (text.size < at + ESCAPE_SIZE ||
+        !hex_read_number(slice_make(text.data + at, ESCAPE_SIZE), HEX_ANY, &unit))
         return -1;
-    for (size_t i = at; i < at + ESCAPE_SIZE; i++) {
-        int digit = text.data[i];
-        if (!isxdigit(digit))
-            return -1;
-        unit = unit * 16 + (isdigit(digit) ? digit - '0' : tolower(digit) - 'a' + 10);
-    }
-    return unit;
+    return (int32_t)unit;
 }
 
 /* Decodes a code point, which may be a surrogate pair. *at points after "\u" and is advanced past

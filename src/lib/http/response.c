@@ -2,8 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/http/response.h"
 
-#include <ctype.h>
-
+#include "lib/base/hex.h"
 #include "lib/base/text.h"
 #include "lib/http/head.h"
 
@@ -108,15 +107,11 @@ static enum http_response_next read_head(struct http_response *response, struct 
 /* Parses hexadecimal digits, optionally followed by a chunk extension. */
 static bool read_chunk_size(struct slice line, uint64_t *out)
 {
-    size_t i = 0;
-    for (*out = 0; i < line.size && isxdigit(line.data[i]); i++) {
-        if (i == 15)
-            return false;
-        *out = *out << 4 | (uint64_t)(isdigit(line.data[i]) ? line.data[i] - '0'
-                                                            : tolower(line.data[i]) - 'a' + 10);
-    }
-    struct slice rest = http_head_trim(slice_make(line.data + i, line.size - i));
-    return i > 0 && (rest.size == 0 || (rest.data[0] == ';' && !has_controls(rest)));
+    size_t count = hex_span(line, HEX_ANY);
+    if (count > 15 || !hex_read_number(slice_make(line.data, count), HEX_ANY, out))
+        return false;
+    struct slice rest = http_head_trim(slice_make(line.data + count, line.size - count));
+    return rest.size == 0 || (rest.data[0] == ';' && !has_controls(rest));
 }
 
 static enum http_response_next read_chunk_line(struct http_response *response, struct slice *input)

@@ -2,14 +2,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <strings.h>
 
+#include "lib/base/hex.h"
 #include "lib/base/point.h"
 #include "lib/iceberg/merge.h"
 #include "lib/iceberg/partition.h"
 #include "lib/iceberg/trash.h"
 #include "lib/json/json.h"
 
-#define ROUNDS_MAX    8
-#define UUID_HEX_SIZE 36
+#define ROUNDS_MAX 8
 
 void iceberg_add_current(const struct iceberg_table *table, struct text *out)
 {
@@ -111,8 +111,7 @@ static void uuid_add(struct os *os, struct text *out)
     uint8_t random[16];
     os->ops->random(os, random, sizeof(random));
     const struct uuid uuid = uuid_from_random(random);
-    for (size_t i = 0; i < sizeof(uuid.bytes); i++)
-        text_add_format(out, "%s%02x", i >= 4 && i <= 10 && i % 2 == 0 ? "-" : "", uuid.bytes[i]);
+    hex_add_uuid(out, uuid.bytes);
 }
 
 /* Records the writer, its columns and its partitioning in the table's metadata, unless they are
@@ -143,8 +142,8 @@ static enum err claim(struct iceberg_table *table, const struct iceberg_writer *
         iceberg_table_add_location(table, &identity);
     }
     if (table->version == 0 && !identity.failed) {
-        next.uuid = slice_make(identity.data, UUID_HEX_SIZE);
-        next.location = slice_make(identity.data + UUID_HEX_SIZE, identity.size - UUID_HEX_SIZE);
+        next.uuid = slice_make(identity.data, HEX_UUID_SIZE);
+        next.location = slice_make(identity.data + HEX_UUID_SIZE, identity.size - HEX_UUID_SIZE);
     }
     for (size_t i = 0; i < writer->column_count; i++)
         next.column_id_last = MAX(next.column_id_last, (int64_t)writer->columns[i].id);

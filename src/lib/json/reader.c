@@ -1,5 +1,6 @@
 // The JSON tokenizer and the decoding of strings.
 // SPDX-License-Identifier: Apache-2.0
+#include "lib/base/hex.h"
 #include "lib/json/json.h"
 
 enum state {
@@ -49,15 +50,6 @@ static bool is_digit(int byte)
     return byte >= '0' && byte <= '9';
 }
 
-/* Returns -1 if the byte is not a hexadecimal digit. */
-static int hex_value(int byte)
-{
-    if (is_digit(byte))
-        return byte - '0';
-    byte |= 0x20;
-    return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
-}
-
 /* Reads the escape after a backslash. Returns its UTF-16 code unit, or -1 after an error. */
 static int32_t read_escape(struct json_reader *reader)
 {
@@ -74,7 +66,7 @@ static int32_t read_escape(struct json_reader *reader)
     }
     int32_t unit = 0;
     for (int i = 0; i < 4; i++, reader->position++) {
-        int digit = hex_value(peek(reader));
+        int digit = hex_digit(peek(reader));
         if (digit < 0) {
             reader->error = "in \\u hexadecimal character escape";
             return -1;

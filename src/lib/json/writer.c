@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/base/base64.h"
 #include "lib/base/digits.h"
+#include "lib/base/hex.h"
 #include "lib/json/json.h"
 
 /* Like text_add(), but inline while the text has capacity, because most pieces are a few bytes. */
@@ -52,13 +53,13 @@ static void add_escape(struct text *out, int32_t point, enum json_style style)
         add(out, SLICE_LITERAL("\xef\xbf\xbd"));
         return;
     }
-    const char *hex = style == JSON_JAVA ? "0123456789ABCDEF" : "0123456789abcdef";
     const char *found = point < 0x80 ? memchr(bytes, point, sizeof(bytes) - 1) : NULL;
     char escape[6] = {'\\', 'u'};
     if (found)
         escape[1] = letters[found - bytes];
-    for (size_t i = 5; i >= 2; i--, point >>= 4)
-        escape[i] = hex[point & 0xf];
+    uint8_t unit[2];
+    be16_put(unit, (uint16_t)point);
+    hex_write(slice_make(unit, 2), style == JSON_JAVA ? HEX_UPPER : HEX_LOWER, escape + 2);
     text_add(out, slice_make(escape, found ? 2 : sizeof(escape)));
 }
 

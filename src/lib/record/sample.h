@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "lib/base/slice.h"
+#include "lib/base/hex.h"
 
 /* The same four records plain, and as a transactional gzip batch of producer 4242, epoch 7, first
  * sequence 99. */
@@ -32,17 +32,12 @@ struct sample {
     size_t size;
 };
 
-static inline uint8_t sample_digit(char digit)
-{
-    return (uint8_t)(digit <= '9' ? digit - '0' : digit - 'a' + 10);
-}
-
 static inline struct sample sample_from_hex(const char *hex)
 {
     struct sample sample = {.size = strlen(hex) / 2};
     CHECK(sample.size <= SAMPLE_SIZE_MAX);
-    for (size_t i = 0; i < sample.size; i++)
-        sample.bytes[i] = (uint8_t)(sample_digit(hex[2 * i]) << 4 | sample_digit(hex[2 * i + 1]));
+    bool is_read = hex_read(slice_text(hex), HEX_LOWER, sample.bytes);
+    CHECK(is_read);
     return sample;
 }
 

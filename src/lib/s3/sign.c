@@ -7,28 +7,15 @@
 #include <stdio.h>
 
 #include "lib/base/date.h"
+#include "lib/base/hex.h"
+#include "lib/base/percent.h"
 #include "lib/http/head.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
 
 void s3_sign_encode(struct text *out, struct slice text, bool keeps_slashes)
 {
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i];
-        bool is_plain = ((byte | 0x20) >= 'a' && (byte | 0x20) <= 'z') ||
-                        (byte >= '0' && byte <= '9') || (byte && strchr("-._~", byte)) ||
-                        (byte == '/' && keeps_slashes);
-        if (is_plain)
-            text_add(out, slice_make(&text.data[i], 1));
-        else
-            text_add_format(out, "%%%02X", byte);
-    }
-}
-
-static void add_hex(struct text *out, const uint8_t digest[SHA256_DIGEST_LENGTH])
-{
-    for (size_t i = 0; i < SHA256_DIGEST_LENGTH; i++)
-        text_add_format(out, "%02x", digest[i]);
+    percent_add(out, text, keeps_slashes ? PERCENT_UNRESERVED "/" : PERCENT_UNRESERVED);
 }
 
 static void add_names(struct text *out, struct slice headers)
@@ -86,14 +73,14 @@ void s3_sign(struct text *out, const struct s3_sign_request *request,
 
     text_clear(&text);
     text_add_format(&text, ALGORITHM "\n%s\n%s\n", stamp, scope);
-    add_hex(&text, digest);
+    hex_add(&text, slice_make(digest, sizeof(digest)));
     out->failed |=
         names.failed || text.failed || !compute(secret, scope, text_slice(&text), digest);
     text_add_format(out, "authorization:" ALGORITHM " Credential=%s/%s,SignedHeaders=", secret->id,
                     scope);
     text_add(out, text_slice(&names));
     text_add_text(out, ",Signature=");
-    add_hex(out, digest);
+    hex_add(out, slice_make(digest, sizeof(digest)));
     text_add_text(out, "\n");
     text_deinit(&names);
     text_deinit(&text);

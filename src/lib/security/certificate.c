@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/security/certificate.h"
 
+#include "lib/base/hex.h"
 #include "lib/json/json.h"
 
 #include <arpa/inet.h>
@@ -77,8 +78,7 @@ static void add_encoded(const X509_NAME_ENTRY *entry, struct text *out)
                                           .value.asn1_string = X509_NAME_ENTRY_get_data(entry)},
                              &bytes);
     text_add_format(out, "%s=#", number);
-    for (int i = 0; i < size; i++)
-        text_add_format(out, "%02x", bytes[i]);
+    hex_add(out, slice_make(bytes, (size_t)MAX(size, 0)));
     OPENSSL_free(bytes);
 }
 
@@ -345,11 +345,10 @@ static int next_byte(struct slice value, size_t *position)
 {
     const uint8_t *at = value.data + *position;
     size_t left = value.size - *position;
-    int high = left >= 3 && at[0] == '\\' ? OPENSSL_hexchar2int(at[1]) : -1;
-    int low = high >= 0 ? OPENSSL_hexchar2int(at[2]) : -1;
-    size_t size = low >= 0 ? 3 : left >= 2 && at[0] == '\\' ? 2 : 1;
+    int byte = at[0] == '\\' ? hex_byte_at(value, *position + 1, HEX_ANY) : -1;
+    size_t size = byte >= 0 ? 3 : left >= 2 && at[0] == '\\' ? 2 : 1;
     *position += size;
-    return low >= 0 ? high << 4 | low : at[size - 1];
+    return byte >= 0 ? byte : at[size - 1];
 }
 
 /* Returns the attribute's type and reduces *attribute to its value. */

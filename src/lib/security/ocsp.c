@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "lib/base/base64.h"
+#include "lib/base/percent.h"
 
 /* --- requests --------------------------------------------------------------------------------- */
 
@@ -16,11 +17,7 @@ static void add_base64(struct slice bytes, struct text *out)
     uint8_t *text = OPENSSL_malloc(base64_size(bytes.size));
     size_t size = text ? base64_write(bytes, BASE64_PADDED, text) : 0;
     out->failed |= !text;
-    for (size_t i = 0; i < size; i++)
-        if (strchr("+/=", text[i]))
-            text_add_format(out, "%%%02X", text[i]);
-        else
-            text_add(out, slice_make(&text[i], 1));
+    percent_add(out, slice_make(text, size), "");
     OPENSSL_free(text);
 }
 

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "lib/base/hex.h"
 #include "lib/json/json.h"
 #include "lib/security/certificate.h"
 #include "lib/security/mapping.h"
@@ -65,8 +66,7 @@ static void add_digest(struct json_writer *w, const char *key,
                        const uint8_t digest[SECURITY_TLS_PIN_SIZE])
 {
     json_raw(w, key, SLICE_LITERAL("\""));
-    for (size_t i = 0; i < SECURITY_TLS_PIN_SIZE; i++)
-        text_add_format(w->out, "%02x", digest[i]);
+    hex_add(w->out, slice_make(digest, SECURITY_TLS_PIN_SIZE));
     text_add_text(w->out, "\"");
 }
 

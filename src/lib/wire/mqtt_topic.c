@@ -4,12 +4,12 @@
 
 #include <stdlib.h>
 
+#include "lib/base/hex.h"
+#include "lib/base/percent.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/wire/mqtt.h"
 
 #define SHARE "$share/"
-
-static const char digits[] = "0123456789ABCDEF";
 
 bool wire_mqtt_topic_is_name(struct slice topic)
 {
@@ -80,14 +80,6 @@ static bool is_blank(uint8_t byte)
            byte == 127;
 }
 
-static uint8_t *put_hex(uint8_t *at, uint8_t byte)
-{
-    at[0] = '%';
-    at[1] = (uint8_t)digits[byte >> 4];
-    at[2] = (uint8_t)digits[byte & 15];
-    return at + 3;
-}
-
 uint8_t *wire_mqtt_topic_put_subject(uint8_t *at, struct slice topic)
 {
     const uint8_t *token = at;
@@ -103,7 +95,7 @@ uint8_t *wire_mqtt_topic_put_subject(uint8_t *at, struct slice topic)
             *at++ = '/';
         } else if (is_blank(byte) || ((byte == '*' || byte == '>') && is_whole_level(topic, i))) {
             *at++ = '/';
-            at = put_hex(at, byte);
+            at = percent_put(at, byte);
         } else {
             *at++ = byte == '+' ? '*' : byte == '#' ? '>' : byte;
         }
@@ -116,9 +108,9 @@ uint8_t *wire_mqtt_topic_put_subject(uint8_t *at, struct slice topic)
 /* Returns the byte that the text begins by escaping, or 0. */
 static uint8_t escaped(const uint8_t *text, size_t size)
 {
-    const char *high = size >= 4 && text[1] == '%' ? memchr(digits, text[2], 16) : NULL;
-    const char *low = high ? memchr(digits, text[3], 16) : NULL;
-    uint8_t byte = low ? (uint8_t)((high - digits) << 4 | (low - digits)) : 0;
+    uint8_t byte;
+    if (size < 4 || text[1] != '%' || !hex_read(slice_make(text + 2, 2), HEX_UPPER, &byte))
+        return 0;
     return is_blank(byte) || byte == '*' || byte == '>' ? byte : 0;
 }
 
@@ -127,7 +119,7 @@ uint8_t *wire_mqtt_topic_put_topic(uint8_t *at, struct slice subject)
     for (size_t i = 0; i < subject.size; i++) {
         uint8_t byte = subject.data[i];
         if (byte == '+' || byte == '#') {
-            at = put_hex(at, byte);
+            at = percent_put(at, byte);
             continue;
         }
         if (byte != '/') {
@@ -140,7 +132,7 @@ uint8_t *wire_mqtt_topic_put_topic(uint8_t *at, struct slice subject)
             *at++ = hidden ? hidden : '.';
             i += hidden ? 3 : 1;
         } else if (next != '.' || (i > 0 && subject.data[i - 1] != '.')) {
-            at = put_hex(at, '/'); /* a further level would not match the filter */
+            at = percent_put(at, '/'); /* a further level would not match the filter */
         }
     }
     return at;

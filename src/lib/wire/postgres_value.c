@@ -16,6 +16,7 @@
 #include <stdlib.h>
 
 #include "lib/base/date.h"
+#include "lib/base/hex.h"
 #include "lib/wire/postgres.h"
 
 #define PLACES_MAX     1000
@@ -216,19 +217,10 @@ void wire_postgres_value_add_float(struct text *out, double number)
 
 /* --- bytes and times -------------------------------------------------------------------------- */
 
-static void add_hex(struct text *out, struct slice bytes)
-{
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < bytes.size; i++) {
-        const char pair[] = {digits[bytes.data[i] >> 4], digits[bytes.data[i] & 15]};
-        text_add(out, slice_make(pair, sizeof(pair)));
-    }
-}
-
 void wire_postgres_value_add_bytea(struct text *out, struct slice bytes)
 {
     text_add_text(out, "\\x");
-    add_hex(out, bytes);
+    hex_add(out, bytes);
 }
 
 /* The year before 1 is 1 BC. */
@@ -342,11 +334,6 @@ static bool decode_numeric(struct text *out, struct slice value)
     return true;
 }
 
-static int hex_digit(uint8_t byte)
-{
-    return isdigit(byte) ? byte - '0' : isxdigit(byte) ? tolower(byte) - 'a' + 10 : -1;
-}
-
 static bool is_octal(const uint8_t *at)
 {
     return at[0] >= '0' && at[0] <= '3' && at[1] >= '0' && at[1] <= '7' && at[2] >= '0' &&
@@ -362,9 +349,8 @@ static bool decode_bytea(struct text *out, struct slice text)
         size_t left = text.size - at;
         uint8_t byte = from[0];
         if (is_hex) {
-            if (left < 2 || hex_digit(from[0]) < 0 || hex_digit(from[1]) < 0)
+            if (left < 2 || !hex_read(slice_make(from, 2), HEX_ANY, &byte))
                 return false;
-            byte = (uint8_t)(hex_digit(from[0]) * 16 + hex_digit(from[1]));
             at += 2;
         } else if (byte != '\\' || (left >= 2 && from[1] == '\\')) {
             at += byte == '\\' ? 2 : 1;
@@ -430,15 +416,6 @@ static bool decode_clock(struct text *out, uint32_t type, const uint8_t *data)
     return true;
 }
 
-static void decode_uuid(struct text *out, const uint8_t *data)
-{
-    static const size_t sizes[] = {4, 2, 2, 2, 6};
-    for (size_t i = 0; i < COUNT_OF(sizes); data += sizes[i++]) {
-        text_add_text(out, i > 0 ? "-" : "");
-        add_hex(out, slice_make(data, sizes[i]));
-    }
-}
-
 static bool decode_fixed(struct text *out, uint32_t type, const uint8_t *data)
 {
     union {
@@ -472,7 +449,7 @@ static bool decode_fixed(struct text *out, uint32_t type, const uint8_t *data)
         wire_postgres_value_add_float(out, number.real);
         return true;
     case WIRE_POSTGRES_UUID:
-        decode_uuid(out, data);
+        hex_add_uuid(out, data);
         return true;
     case WIRE_POSTGRES_TIME:
     case WIRE_POSTGRES_TIMETZ:
@@ -535,9 +512,8 @@ static bool decode_array(struct text *out, uint32_t element_type, struct slice v
 static void add_uuids(struct text *out, struct slice text)
 {
     for (size_t at = 0, size; at < text.size; at += size) {
-        for (size = 0; at + size < text.size && isxdigit(text.data[at + size]);)
-            size++;
         const uint8_t *from = text.data + at;
+        size = hex_span(slice_make(from, text.size - at), HEX_ANY);
         size = MAX(size, (size_t)1);
         if (size == 32)
             text_add_format(out, "%.8s-%.4s-%.4s-%.4s-%.12s", from, from + 8, from + 12, from + 16,

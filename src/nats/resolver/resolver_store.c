@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/hex.h"
 #include "nats/auth/operator.h"
 #include "nats/delivery/state.h"
 #include "nats/resolver/resolver_dir.h"
@@ -265,8 +266,7 @@ static const char *deletion_add(struct job *job, struct slice token, const struc
     if (!deletion)
         return err_text(ERR_NO_MEMORY);
     nats_claims_digest(jwt->json, digest); /* a token has several spellings with one signature */
-    for (size_t i = 0; i < KEY_SIZE / 2; i++)
-        (void)snprintf(deletion->id + 2 * i, 3, "%02x", digest[i]);
+    hex_write(slice_make(digest, KEY_SIZE / 2), HEX_LOWER, deletion->id);
     deletion->issued_s = jwt->issued_s;
     text_add(&deletion->token, token);
     for (const struct json_node *at = accounts->first; at; at = at->next)

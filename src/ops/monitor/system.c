@@ -5,10 +5,10 @@
 // page's query parameters.
 #include "ops/monitor/system.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
 
+#include "lib/base/percent.h"
 #include "lib/base/subject.h"
 #include "lib/base/units.h"
 #include "lib/json/json.h"
@@ -250,15 +250,6 @@ static void on_page(void *arg, int status, struct slice page)
 
 /* --- options ---------------------------------------------------------------------------------- */
 
-static void add_escaped(struct text *out, struct slice value)
-{
-    for (size_t i = 0; i < value.size; i++)
-        if (isalnum(value.data[i]) || (value.data[i] && strchr("-._~", value.data[i])))
-            text_add(out, slice_make(value.data + i, 1));
-        else
-            text_add_format(out, "%%%02X", value.data[i]);
-}
-
 /* Returns the query parameter for a JSON option, or NULL if the name is the same. */
 static const char *query_name(const char *path, struct slice name)
 {
@@ -293,7 +284,7 @@ static void add_option(struct text *out, const char *path, struct slice name, st
         value = slice_text(states[value.data[0] - '0']);
     if (slice_equal_text(name, "subscriptions_detail"))
         value = SLICE_LITERAL("detail");
-    add_escaped(out, value);
+    percent_add(out, value, PERCENT_UNRESERVED);
 }
 
 /* Returns true if a server filter option matches this server. */

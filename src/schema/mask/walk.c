@@ -7,6 +7,7 @@
 #include <math.h>
 #include <openssl/evp.h>
 
+#include "lib/base/hex.h"
 #include "lib/base/varint.h"
 
 #define HASH_SIZE 16 /* of the 32 bytes of HMAC-SHA-256 */
@@ -46,7 +47,6 @@ static bool last_replace(struct mask_walk *walk, size_t count, struct mask_scala
 static bool hash_replace(struct mask_walk *walk, struct mask_scalar *scalar)
 {
     uint8_t digest[2 * HASH_SIZE];
-    char digits[2 * HASH_SIZE];
     size_t size;
     if (scalar->kind == MASK_SCALAR_REAL || scalar->kind == MASK_SCALAR_BOOLEAN)
         return false;
@@ -57,11 +57,7 @@ static bool hash_replace(struct mask_walk *walk, struct mask_scalar *scalar)
         return false;
     }
     scalar->integer = (int64_t)(be64_get(digest) >> (scalar->kind == MASK_SCALAR_INT32 ? 33 : 1));
-    for (size_t i = 0; i < HASH_SIZE; i++) {
-        digits[2 * i] = "0123456789abcdef"[digest[i] >> 4];
-        digits[2 * i + 1] = "0123456789abcdef"[digest[i] & 15];
-    }
-    text_add(&walk->result, slice_make(digits, sizeof(digits)));
+    hex_add(&walk->result, slice_make(digest, HASH_SIZE));
     scalar->text = text_slice(&walk->result);
     return true;
 }

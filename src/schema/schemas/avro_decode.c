@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <math.h>
 
+#include "lib/base/hex.h"
 #include "lib/base/varint.h"
 #include "schema/schemas/avro.h"
 #include "schema/schemas/decode.h"
@@ -145,7 +146,7 @@ static bool bytes_write(struct text *out, const struct schemas_avro_type *type, 
         return big_decimal_write(out, bytes);
     case SCHEMAS_AVRO_UUID:
         text_add_text(out, "\"");
-        schemas_decode_uuid_write(out, bytes.data);
+        hex_add_uuid(out, bytes.data);
         text_add_text(out, "\"");
         return true;
     case SCHEMAS_AVRO_DURATION:

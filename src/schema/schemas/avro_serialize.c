@@ -1,7 +1,7 @@
 // Converts JSON to binary Avro. It accepts the forms that avro_decode.c writes.
 // SPDX-License-Identifier: Apache-2.0
-#include <ctype.h>
 
+#include "lib/base/hex.h"
 #include "lib/base/varint.h"
 #include "schema/schemas/avro.h"
 #include "schema/schemas/encode.h"
@@ -112,19 +112,7 @@ static bool decimal_write(struct schemas_encoder *encoder, TYPE *type,
 
 static bool uuid_read(const struct json_node *value, uint8_t out[16])
 {
-    size_t count = 0;
-    if (value->kind != JSON_STRING || value->text.size != 36)
-        return false;
-    for (size_t i = 0; i < value->text.size; i++) {
-        uint8_t c = value->text.data[i];
-        if (i == 8 || i == 13 || i == 18 || i == 23 ? c != '-' : !isxdigit(c))
-            return false;
-        if (c == '-')
-            continue;
-        out[count / 2] = (uint8_t)(out[count / 2] << 4 | (c <= '9' ? c - '0' : (c | 0x20) - 87));
-        count++;
-    }
-    return true;
+    return value->kind == JSON_STRING && hex_read_uuid(value->text, out);
 }
 
 static bool duration_write(struct schemas_encoder *encoder, const struct json_node *value)

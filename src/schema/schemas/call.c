@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "schema/schemas/call.h"
 
+#include "lib/base/percent.h"
+
 void schemas_call_fail(struct schemas_call *call, enum schemas_code code, const char *message,
                        struct slice name)
 {
@@ -17,38 +19,15 @@ void schemas_call_fail(struct schemas_call *call, enum schemas_code code, const 
 
 /* --- query and body --------------------------------------------------------------------------- */
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-static struct slice decode(struct arena *arena, struct slice text, bool is_query)
+static struct slice decode(struct arena *arena, struct slice text, enum percent_form form)
 {
     uint8_t *out = arena_alloc(arena, text.size + 1);
-    size_t size = 0;
-    for (size_t i = 0; i < text.size && out; i++) {
-        int high = -1;
-        int low = -1;
-        if (text.data[i] == '%' && text.size - i > 2) {
-            high = hex_digit(text.data[i + 1]);
-            low = hex_digit(text.data[i + 2]);
-        }
-        if (high >= 0 && low >= 0) {
-            out[size++] = (uint8_t)(high << 4 | low);
-            i += 2;
-        } else {
-            out[size++] = is_query && text.data[i] == '+' ? ' ' : text.data[i];
-        }
-    }
-    return out ? slice_make(out, size) : SLICE_NULL;
+    return out ? percent_read(text, form, out) : SLICE_NULL;
 }
 
 struct slice schemas_call_decode(struct schemas_call *call, struct slice text)
 {
-    return decode(call->arena, text, false);
+    return decode(call->arena, text, PERCENT_PATH);
 }
 
 struct slice schemas_call_query_next(struct schemas_call *call, struct slice *query,
@@ -65,7 +44,7 @@ struct slice schemas_call_query_next(struct schemas_call *call, struct slice *qu
         if (slice_equal_text(slice_make(pair.data, size), name))
             return decode(call->arena,
                           equals ? slice_make(equals + 1, pair.size - size - 1) : slice_text(""),
-                          true);
+                          PERCENT_QUERY);
     }
     return SLICE_NULL;
 }

@@ -26,12 +26,6 @@ bool schemas_decode_id_take(struct slice *bytes, struct schemas_decode_id *out)
     return true;
 }
 
-void schemas_decode_uuid_write(struct text *out, const uint8_t uuid[SCHEMAS_DECODE_UUID_SIZE])
-{
-    for (size_t i = 0; i < SCHEMAS_DECODE_UUID_SIZE; i++)
-        text_add_format(out, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "", uuid[i]);
-}
-
 void schemas_decode_mark(struct text *marks, struct text *out, struct schemas_mark mark)
 {
     if (!marks || (!mark.kind && !mark.lacks_zone))

@@ -23,8 +23,6 @@ static inline bool schemas_decode_id_equal(const struct schemas_decode_id *a,
     return a->number == b->number &&
            (a->number >= 0 || memcmp(a->guid, b->guid, sizeof(a->guid)) == 0);
 }
-/* Writes the standard hyphenated form, without quotes. */
-void schemas_decode_uuid_write(struct text *out, const uint8_t uuid[SCHEMAS_DECODE_UUID_SIZE]);
 
 /* --- helpers for the per-type decoders --- */
 /* Marks the value that will be written to out next. marks may be NULL. */

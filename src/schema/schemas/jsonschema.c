@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "schema/schemas/jsonschema.h"
 
+#include "lib/base/percent.h"
 #include "schema/schemas/jsonschema_ids.h"
 
 #define NODE struct schemas_jsonschema_node
@@ -54,13 +55,6 @@ static NODE *node_new(struct parser *parser, enum schemas_jsonschema_kind kind,
 
 /* --- references ------------------------------------------------------------------------------- */
 
-static int hex_digit(uint8_t c)
-{
-    const char *digits = "0123456789abcdef";
-    const char *at = c ? strchr(digits, c | 0x20) : NULL;
-    return at ? (int)(at - digits) : -1;
-}
-
 /* Decodes one segment of a JSON pointer in a URL, with escapes such as %20, ~0 and ~1. */
 static struct slice step_decode(struct arena *arena, struct slice step)
 {
@@ -68,11 +62,9 @@ static struct slice step_decode(struct arena *arena, struct slice step)
     size_t size = 0;
     for (size_t i = 0; i < step.size && out; i++) {
         uint8_t c = step.data[i];
-        bool has_digits = c == '%' && i + 2 < step.size;
-        int high = has_digits ? hex_digit(step.data[i + 1]) : -1;
-        int low = has_digits ? hex_digit(step.data[i + 2]) : -1;
-        if (high >= 0 && low >= 0) {
-            c = (uint8_t)(high << 4 | low);
+        int escaped = percent_byte_at(step, i);
+        if (escaped >= 0) {
+            c = (uint8_t)escaped;
             i += 2;
         } else if (c == '~' && i + 1 < step.size) {
             c = step.data[++i] == '1' ? '/' : '~';

@@ -1,5 +1,6 @@
 // Finds schemas by id and GUID, and lists schemas and contexts.
 // SPDX-License-Identifier: Apache-2.0
+#include "lib/base/hex.h"
 #include "schema/schemas/candidate.h"
 #include "schema/schemas/decode.h"
 
@@ -32,7 +33,7 @@ void schemas_routes_schema_write(struct schemas_call *call, const struct schemas
         format = SLICE_LITERAL("serialized");
     json_key(call->json, "guid");
     text_add_text(call->out, "\"");
-    schemas_decode_uuid_write(call->out, schema->guid);
+    hex_add_uuid(call->out, schema->guid);
     text_add_text(call->out, "\"");
     json_text(call->json, "schemaType", schemas_parsed_type_name(schema->type));
     json_raw(call->json, "references", schema->references);
@@ -147,17 +148,13 @@ static bool guid_read(struct slice text, uint8_t out[SCHEMAS_DIGEST_SIZE])
     uint8_t digits[2 * SCHEMAS_DIGEST_SIZE];
     size_t count = 0;
     for (size_t i = 0; i < text.size; i++) {
-        const char *hex = "0123456789abcdef";
-        const char *at = text.data[i] ? strchr(hex, text.data[i] | 0x20) : NULL;
         if (text.data[i] == '-')
             continue;
-        if (!at || count == sizeof(digits))
+        if (count == sizeof(digits))
             return false;
-        digits[count++] = (uint8_t)(at - hex);
+        digits[count++] = text.data[i];
     }
-    for (size_t i = 0; i < SCHEMAS_DIGEST_SIZE && count == sizeof(digits); i++)
-        out[i] = (uint8_t)(digits[2 * i] << 4 | digits[2 * i + 1]);
-    return count == sizeof(digits);
+    return count == sizeof(digits) && hex_read(slice_make(digits, count), HEX_ANY, out);
 }
 
 static const struct schemas_schema *guid_find(struct schemas_call *call, bool with_ids)

@@ -2,9 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_nats_cluster.h"
 
-#include <ctype.h>
-#include <stdlib.h>
-
+#include "lib/base/percent.h"
 #include "server/settings/settings_nats.h"
 #include "server/settings/settings_nats_auth.h"
 #include "server/settings/settings_nats_tls.h"
@@ -26,17 +24,7 @@ static struct slice after(struct slice text, const uint8_t *at)
 static enum err decode(const struct server_field_walk *walk, struct slice text, struct slice *out)
 {
     uint8_t *copied = arena_alloc_array(&walk->settings->nats->arena, text.size + 1, 1);
-    size_t size = 0;
-    for (size_t i = 0; copied && i < text.size; i++) {
-        bool is_escape = text.data[i] == '%' && i + 2 < text.size && isxdigit(text.data[i + 1]) &&
-                         isxdigit(text.data[i + 2]);
-        char digits[3] = {0};
-        if (is_escape)
-            memcpy(digits, text.data + i + 1, 2);
-        copied[size++] = is_escape ? (uint8_t)strtoul(digits, NULL, 16) : text.data[i];
-        i += is_escape ? 2 : 0;
-    }
-    *out = slice_make(copied, size);
+    *out = copied ? percent_read(text, PERCENT_PATH, copied) : SLICE_NULL;
     return copied ? ERR_OK : ERR_NO_MEMORY;
 }
 

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_nats_tls.h"
 
+#include "lib/base/hex.h"
 #include "lib/conf/conf_scalar.h"
 #include "lib/http/url.h"
 #include "nats/auth/config_leaf.h"
@@ -97,24 +98,9 @@ static enum err apply_map(const struct server_field_walk *walk, const struct con
     return err ? err : apply_required(walk, value, reading->tls);
 }
 
-static int hex_digit(uint8_t byte)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char *found = byte ? strchr(digits, byte) : NULL;
-    return found ? (int)(found - digits) : -1;
-}
-
 static bool read_pin(struct slice text, uint8_t out[SECURITY_TLS_PIN_SIZE])
 {
-    if (text.size != SECURITY_TLS_PIN_SIZE * 2)
-        return false;
-    for (size_t i = 0; i < SECURITY_TLS_PIN_SIZE; i++) {
-        int high = hex_digit(text.data[2 * i]), low = hex_digit(text.data[2 * i + 1]);
-        if (high < 0 || low < 0)
-            return false;
-        out[i] = (uint8_t)(high << 4 | low);
-    }
-    return true;
+    return text.size == SECURITY_TLS_PIN_SIZE * 2 && hex_read(text, HEX_LOWER, out);
 }
 
 static enum err apply_pins(const struct server_field_walk *walk, const struct conf_value *value)

@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 
 #include "lib/base/base64.h"
+#include "lib/base/hex.h"
 #include "sql/function/call.h"
 
 /* OpenSSL knows each digest by the name of its function. */
@@ -19,9 +20,8 @@ void function_bytes_digest(struct function_call *call)
         function_call_fail(call, "OpenSSL could not compute the digest");
         return;
     }
-    for (size_t i = 0; i < size * 2; i++)
-        text[i] = (uint8_t) "0123456789abcdef"[digest[i / 2] >> (i % 2 ? 0 : 4) & 15];
-    function_call_give_text(call, slice_make(text, size * 2));
+    size = hex_write(slice_make(digest, size), HEX_LOWER, text);
+    function_call_give_text(call, slice_make(text, size));
 }
 
 void function_bytes_to_base64(struct function_call *call)

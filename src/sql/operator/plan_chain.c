@@ -3,6 +3,7 @@
 //
 // A saved chain is a list of values (values.c) in the order in which chain_code() visits them. It
 // has the generated SQL, so a later planner cannot change the state of a query that is running.
+#include "lib/base/hex.h"
 #include "sql/operator/chain_core.h"
 #include "sql/operator/plan_code.h"
 
@@ -297,8 +298,7 @@ static void signature_add(struct operator_planner *planner, struct slice saved)
     if (planner->version > OPERATOR_PLAN_STAGED)
         text_add_format(&planner->signature, "4 %d %u ", options->ttl_ms > 0, options->parallelism);
     text_add_text(&planner->signature, "chain x'");
-    for (size_t i = 0; i < saved.size; i++)
-        text_add_format(&planner->signature, "%02x", saved.data[i]);
+    hex_add(&planner->signature, saved);
     text_add_text(&planner->signature, "';");
 }
 

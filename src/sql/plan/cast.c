@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "lib/base/hex.h"
 #include "sql/function/decimal.h"
 #include "sql/function/time.h"
 #include "sql/plan/state.h"
@@ -159,8 +160,7 @@ static bool fold_decimal(struct binder *binder, struct syntax_expr *expr,
     }
     function_decimal_pack(unscaled, bytes);
     text_add_text(&binder->scratch, "x'");
-    for (size_t i = 0; i < sizeof(bytes); i++)
-        text_add_format(&binder->scratch, "%02x", bytes[i]);
+    hex_add(&binder->scratch, slice_make(bytes, sizeof(bytes)));
     text_add_text(&binder->scratch, "'");
     plan_node_replace(expr, plan_node_literal(binder, plan_node_take_text(binder)));
     return true;

@@ -6,6 +6,7 @@
 // so a conversion is a change of the tree, which replaces the operand in place.
 #include <ctype.h>
 
+#include "lib/base/hex.h"
 #include "sql/plan/state.h"
 
 static void bind_node(struct binder *binder, struct syntax_expr *expr);
@@ -186,11 +187,6 @@ static bool converts_literals(const struct syntax_expr *list)
     return false;
 }
 
-static int digit_value(uint8_t digit)
-{
-    return isdigit(digit) ? digit - '0' : tolower(digit) - 'a' + 10;
-}
-
 /* A key is text if it is UTF-8 without a zero byte, so a blob with such bytes must become text to
  * equal it. */
 static void match_key(struct binder *binder, struct syntax_expr *operands)
@@ -203,12 +199,12 @@ static void match_key(struct binder *binder, struct syntax_expr *operands)
         if (!is_blob_literal(blob))
             continue;
         has_blob = true;
-        const uint8_t *digits = blob->text.data + 2;
-        size_t size = (blob->text.size - 3) / 2, at = 0;
+        struct slice digits = slice_make(blob->text.data + 2, blob->text.size - 3);
+        size_t size = digits.size / 2;
         uint8_t *bytes = plan_node_array(binder, size + 1, 1);
-        for (; at < size && isxdigit(digits[0]) && isxdigit(digits[1]); at++, digits += 2)
-            bytes[at] = (uint8_t)(digit_value(digits[0]) * 16 + digit_value(digits[1]));
-        if (*digits == '\'' && !memchr(bytes, 0, size) && text_is_utf8(slice_make(bytes, size)))
+        bool is_closed = blob->text.data[blob->text.size - 1] == '\'';
+        if (is_closed && hex_read(digits, HEX_ANY, bytes) && !memchr(bytes, 0, size) &&
+            text_is_utf8(slice_make(bytes, size)))
             plan_node_replace(blob, plan_node_quoted(binder, slice_make(bytes, size)));
     }
     if (has_blob)

@@ -5,6 +5,7 @@
 // valid in both keeps SQLite's meaning, with a warning. The operands are bound.
 #include <ctype.h>
 
+#include "lib/base/hex.h"
 #include "sql/plan/state.h"
 
 #define OTHERS_MAX 100 /* SQLite limits the arguments of a function */
@@ -302,7 +303,7 @@ void plan_idiom_call(struct binder *binder, struct syntax_expr *call)
 static bool is_hexadecimal(struct slice text)
 {
     return text.size >= 2 && text.size % 2 == 0 && memcmp(text.data, "\\x", 2) == 0 &&
-           strspn((const char *)text.data + 2, "0123456789abcdefABCDEF") == text.size - 2;
+           hex_span(slice_make(text.data + 2, text.size - 2), HEX_ANY) == text.size - 2;
 }
 
 void plan_idiom_bytes(struct binder *binder, struct syntax_expr *expr)

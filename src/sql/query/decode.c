@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "lib/base/hex.h"
 #include "sql/query/json.h"
 
 #define KEY_HEADER   "__key_schema_id"
@@ -192,7 +193,7 @@ bool query_decode_header(const struct record_header *header, struct text *out)
         return false;
     text_add_text(out, "\"");
     if (id.number < 0)
-        schemas_decode_uuid_write(out, id.guid);
+        hex_add_uuid(out, id.guid);
     else
         text_add_format(out, "%d", id.number);
     text_add_text(out, "\"");

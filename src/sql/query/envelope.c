@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "lib/base/base64.h"
+#include "lib/base/hex.h"
 #include "schema/schemas/decode.h"
 #include "sql/query/json.h"
 
@@ -91,8 +92,7 @@ static void uuid_add(struct slice placeholder, struct text *out)
     digest[6] = (digest[6] & 0x0f) | 0x30;
     digest[8] = (digest[8] & 0x3f) | 0x80;
     text_add_text(out, "[\"");
-    for (size_t i = 0; i < 16; i++)
-        text_add_format(out, "%s%02x", i >= 4 && i <= 10 && i % 2 == 0 ? "-" : "", digest[i]);
+    hex_add_uuid(out, digest);
     text_add_text(out, "\"]\n");
 }
 

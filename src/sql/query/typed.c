@@ -2,10 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/query/typed.h"
 
-#include <ctype.h>
-#include <stdlib.h>
-
 #include "lib/base/base64.h"
+#include "lib/base/hex.h"
 
 _Static_assert(FUNCTION_DECIMAL_TEXT_SIZE >= FUNCTION_TIME_TEXT_SIZE, "one buffer takes both");
 
@@ -207,24 +205,16 @@ static struct slice hex_of(struct slice text, struct text *scratch)
     }
     if (text.size == 0)
         return text;
-    if (scratch->failed || text.size % 2 != 0)
+    if (scratch->failed ||
+        !hex_read(slice_make(scratch->data, text.size), HEX_ANY, (uint8_t *)scratch->data))
         return SLICE_NULL;
-    for (size_t i = 0; i < text.size; i += 2) {
-        const char pair[] = {scratch->data[i], scratch->data[i + 1], 0};
-        if (!isxdigit((uint8_t)pair[0]) || !isxdigit((uint8_t)pair[1]))
-            return SLICE_NULL;
-        scratch->data[i / 2] = (char)strtoul(pair, NULL, 16);
-    }
     return slice_make(scratch->data, text.size / 2);
 }
 
 /* Such text is also valid base64, which would give other bytes. */
 static bool looks_like_hex(struct slice text)
 {
-    for (size_t i = 0; i < text.size; i++)
-        if (!isxdigit(text.data[i]) || isupper(text.data[i]))
-            return false;
-    return text.size > 0;
+    return text.size > 0 && hex_span(text, HEX_LOWER) == text.size;
 }
 
 static struct slice bytes_of(const struct query_typed_input *input, struct slice text,

@@ -8,6 +8,7 @@
 
 #include "lib/base/base64.h"
 #include "lib/base/digits.h"
+#include "lib/base/hex.h"
 #include "lib/json/json.h"
 #include "sql/function/function.h"
 #include "sql/query/decode.h"
@@ -74,12 +75,8 @@ struct query_value query_value_headers(struct slice whole, struct text *scratch)
 
 static void add_hex(struct text *out, struct slice bytes)
 {
-    static const char digits[] = "0123456789abcdef";
     text_add_text(out, bytes.data ? "\"" : "null");
-    for (size_t i = 0; bytes.data && i < bytes.size; i++) {
-        const char pair[] = {digits[bytes.data[i] >> 4], digits[bytes.data[i] & 15]};
-        text_add(out, slice_make(pair, sizeof(pair)));
-    }
+    hex_add(out, slice_or_empty(bytes));
     text_add_text(out, bytes.data ? "\"" : "");
 }
 

@@ -3,11 +3,12 @@
 #include <stdio.h>
 
 #include "lib/base/endian.h"
+#include "lib/base/hex.h"
 #include "state/membership/classic.h"
 
 /* What of a client's or instance's name goes into a member id, in bytes. */
 #define MEMBER_ID_PREFIX_MAX 1024
-#define MEMBER_ID_SUFFIX     37 /* "-" and a random UUID */
+#define MEMBER_ID_SUFFIX     (1 + HEX_UUID_SIZE) /* "-" and a random UUID */
 
 const char *membership_classic_state_name(enum group_state state)
 {
@@ -119,10 +120,8 @@ static struct slice member_id_make(struct group *group, const struct group_join 
     be64_put(r + 8, group->env->random(group->env));
     r[6] = (uint8_t)((r[6] & 0x0f) | 0x40);
     r[8] = (uint8_t)((r[8] & 0x3f) | 0x80);
-    snprintf(text + size, MEMBER_ID_SUFFIX + 1,
-             "-%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x", r[0], r[1],
-             r[2], r[3], r[4], r[5], r[6], r[7], r[8], r[9], r[10], r[11], r[12], r[13], r[14],
-             r[15]);
+    text[size] = '-';
+    hex_write_uuid(r, text + size + 1);
     return slice_make(text, size + MEMBER_ID_SUFFIX);
 }
 

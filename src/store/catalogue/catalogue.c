@@ -32,6 +32,7 @@
 
 #include "lib/base/crc32c.h"
 #include "lib/base/endian.h"
+#include "lib/base/hex.h"
 #include "store/catalogue/catalogue_state.h"
 
 static void commit_task_run(struct core *core, struct core_task *task);
@@ -51,12 +52,8 @@ uint64_t catalogue_number(const char *name, const char *kind)
     uint64_t number = 0;
     if (strlen(name) != size + 17 || memcmp(name, kind, size) != 0 || name[size] != '-')
         return 0;
-    for (const char *at = name + size + 1; *at; at++) {
-        bool is_digit = *at >= '0' && *at <= '9';
-        if (!is_digit && !(*at >= 'a' && *at <= 'f'))
-            return 0;
-        number = number << 4 | (uint64_t)(is_digit ? *at - '0' : *at - 'a' + 10);
-    }
+    if (!hex_read_number(slice_text(name + size + 1), HEX_LOWER, &number))
+        return 0;
     return number < UINT64_MAX / 2 ? number : 0;
 }
 

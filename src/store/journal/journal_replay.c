@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/hex.h"
 #include "store/disk/sync_dir.h"
 #include "store/journal/journal_state.h"
 
@@ -72,16 +73,8 @@ static bool grow(void **array, size_t count, size_t *capacity, size_t size)
 
 static bool number_parse(const char *name, uint64_t *out)
 {
-    uint64_t number = 0;
-    for (unsigned i = 0; i < 16; i++) {
-        char c = name[i];
-        bool is_digit = c >= '0' && c <= '9';
-        if (!is_digit && !(c >= 'a' && c <= 'f'))
-            return false;
-        number = number << 4 | (uint64_t)(is_digit ? c - '0' : c - 'a' + 10);
-    }
-    *out = number;
-    return strcmp(name + 16, ".jnl") == 0 && number > 0 && number < UINT64_MAX / 2;
+    return strlen(name) > 16 && hex_read_number(slice_make(name, 16), HEX_LOWER, out) &&
+           strcmp(name + 16, ".jnl") == 0 && *out > 0 && *out < UINT64_MAX / 2;
 }
 
 static void list_found(void *arg, const char *name, bool is_directory)
