@@ -7,6 +7,7 @@
 #include <zstd.h>
 
 #include "lib/base/varint.h"
+#include "lib/base/wide.h"
 #include "lib/parquet/format.h"
 #include "lib/parquet/thrift.h"
 
@@ -113,9 +114,7 @@ static bool value_take(struct cursor *cursor, enum parquet_type type, struct par
     if (!bytes_take(&cursor->values, cursor->format.width, &bytes))
         return false;
     if (physical == FIXED_LEN_BYTE_ARRAY) {
-        out->unscaled = bytes.data[0] < 0x80 ? 0 : -1;
-        for (size_t i = 0; i < bytes.size; i++)
-            out->unscaled = out->unscaled * 256 + bytes.data[i];
+        out->unscaled = wide_read_int128(bytes);
         return true;
     }
     /* The bits of a double are copied as an integer. */

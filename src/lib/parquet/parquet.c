@@ -12,6 +12,7 @@
 #include <zstd.h>
 
 #include "lib/base/varint.h"
+#include "lib/base/wide.h"
 #include "lib/parquet/format.h"
 #include "lib/parquet/thrift.h"
 
@@ -346,10 +347,8 @@ static struct parquet_format decimal_format(unsigned precision)
         return (struct parquet_format){.physical = INT32, .width = 4};
     if (precision <= INT64_DIGITS_MAX)
         return (struct parquet_format){.physical = INT64, .width = 8};
-    unsigned __int128 limit = 1;
+    __int128 limit = wide_power_of_ten((int)precision);
     size_t width = 1;
-    for (unsigned i = 0; i < precision; i++)
-        limit *= 10;
     while (limit >> (8 * width - 1) > 0)
         width++;
     return (struct parquet_format){.physical = FIXED_LEN_BYTE_ARRAY, .width = width};

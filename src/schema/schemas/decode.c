@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/wide.h"
 #include "schema/schemas/json.h"
 
 /* Decimals with a larger scale get an exponent instead of leading zeros. */
@@ -72,29 +73,17 @@ void schemas_decode_float_write(struct text *marks, struct text *out, float numb
 }
 
 /* Writes the digits of the absolute value backwards from `end`, and returns the first digit. */
-static char *digits_write(struct slice unscaled, bool is_negative, char *end)
+static char *digits_write(struct slice unscaled, char *end)
 {
-    uint8_t bytes[SCHEMAS_DECODE_DECIMAL_SIZE_MAX];
-    unsigned carry = is_negative;
-    for (size_t i = unscaled.size; i > 0; i--) {
-        carry += is_negative ? unscaled.data[i - 1] ^ 0xffu : unscaled.data[i - 1];
-        bytes[i - 1] = (uint8_t)carry;
-        carry >>= 8;
-    }
+    uint64_t words[SCHEMAS_DECODE_DECIMAL_SIZE_MAX / 8 + 2];
+    size_t count = unscaled.size / 8 + 2;
     char *at = end;
-    size_t first = 0;
+    wide_read(words, count, unscaled);
     do {
-        uint64_t rest = 0;
-        for (size_t i = first; i < unscaled.size; i++) {
-            rest = rest << 8 | bytes[i];
-            bytes[i] = (uint8_t)(rest / UINT64_C(10000000000000000));
-            rest %= UINT64_C(10000000000000000);
-        }
+        uint64_t rest = (uint64_t)wide_magnitude(wide_divide(words, count, wide_power_of_ten(16)));
         for (int i = 0; i < 16; i++, rest /= 10)
             *--at = (char)('0' + rest % 10);
-        while (first < unscaled.size && bytes[first] == 0)
-            first++;
-    } while (first < unscaled.size);
+    } while (wide_sign(words, count) != 0);
     while (at + 1 < end && *at == '0')
         at++;
     return at;
@@ -109,7 +98,7 @@ void schemas_decode_decimal_write(struct text *out, struct slice unscaled, int32
         return;
     }
     bool is_negative = unscaled.size > 0 && unscaled.data[0] >= 0x80;
-    char *at = digits_write(unscaled, is_negative, end);
+    char *at = digits_write(unscaled, end);
     int32_t places = scale > 0 && scale <= SCALE_PLAIN_MAX ? scale : 0;
     while (end - at <= places)
         *--at = '0';

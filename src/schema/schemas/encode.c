@@ -11,6 +11,7 @@
 
 #include "lib/base/base64.h"
 #include "lib/base/nearest.h"
+#include "lib/base/wide.h"
 #include "schema/schemas/decode.h"
 
 #define DEPTH_MAX      300
@@ -210,24 +211,17 @@ bool schemas_encode_bytes(struct schemas_encoder *encoder, const struct json_nod
 static struct slice unscaled_make(struct arena *arena, const char *digits, size_t count,
                                   bool is_negative)
 {
-    size_t size = count / 2 + 2;
-    uint8_t *bytes = arena_alloc_array(arena, size, 1);
+    uint64_t words[DIGITS_MAX / 19 + 2] = {0}; /* a word holds 19 digits */
+    size_t word_count = count / 19 + 2;
+    for (size_t i = 0; i < count; i++) {
+        wide_multiply(words, word_count, 10);
+        wide_add_product(words, word_count, digits[i] - '0', is_negative ? -1 : 1, 0);
+    }
+    size_t size = wide_size(words, word_count);
+    uint8_t *bytes = arena_alloc(arena, size);
     if (!bytes)
         return SLICE_NULL;
-    for (size_t i = 0; i < count; i++) {
-        unsigned carry = (unsigned)(digits[i] - '0');
-        for (size_t at = size; at-- > 0; carry >>= 8) {
-            carry += bytes[at] * 10u;
-            bytes[at] = (uint8_t)carry;
-        }
-    }
-    unsigned carry = 1;
-    for (size_t at = size; is_negative && at-- > 0; carry >>= 8) {
-        carry += bytes[at] ^ 0xffu;
-        bytes[at] = (uint8_t)carry;
-    }
-    for (; size > 1 && bytes[0] == (bytes[1] >= 0x80 ? 0xff : 0); size--)
-        bytes++;
+    wide_write(words, size, bytes);
     return slice_make(bytes, size);
 }
 

@@ -6,6 +6,7 @@
 
 #include "lib/base/date.h"
 #include "lib/base/varint.h"
+#include "lib/base/wide.h"
 #include "schema/schemas/encode.h"
 #include "schema/schemas/protobuf.h"
 
@@ -424,9 +425,7 @@ static bool duration_write(struct writer *writer, const struct json_node *value)
     if (!has_unit || !schemas_encode_decimal(writer->encoder, &number, &scale, &decimal) ||
         decimal.precision > 21)
         return schemas_encode_expected(writer->encoder, "a duration such as \"1.5s\"", value);
-    __int128 nanos = decimal.unscaled.data[0] >= 0x80 ? -1 : 0;
-    for (size_t i = 0; i < decimal.unscaled.size; i++)
-        nanos = nanos * 256 + decimal.unscaled.data[i];
+    __int128 nanos = wide_read_int128(decimal.unscaled);
     nonzero_write(writer->out, 1, (int64_t)(nanos / NANOS));
     nonzero_write(writer->out, 2, (int64_t)(nanos % NANOS));
     return true;

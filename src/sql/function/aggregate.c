@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <math.h>
 
+#include "lib/base/wide.h"
 #include "sql/function/call.h"
 
 #define POINT     1126 /* bits after the point: 1074 of the smallest double, and its mantissa */
@@ -9,27 +10,12 @@
 
 /* --- variance --------------------------------------------------------------------------------- */
 
-/* The sums are fixed-point numbers in two's complement, with the lowest word first. */
+/* The sums are wide numbers with a fixed point. That of the squares is at 2 * POINT. */
 struct moments {
     int64_t count, infinite_count;
     uint64_t sum[SUM_WORDS];
     uint64_t squares[2 * SUM_WORDS];
 };
-
-/* Adds sign * value * 2^shift. */
-static void words_add(uint64_t *words, size_t count, unsigned __int128 value, size_t shift,
-                      int sign)
-{
-    unsigned bits = shift % 64;
-    const uint64_t parts[] = {(uint64_t)value << bits, (uint64_t)(value >> (64 - bits)),
-                              (uint64_t)(value >> 64 >> (64 - bits))};
-    __int128 carry = 0;
-    for (size_t i = 0, at = shift / 64; at < count && (i < 3 || carry != 0); i++, at++) {
-        carry += (__int128)words[at] + (i < 3 ? (__int128)parts[i] * sign : 0);
-        words[at] = (uint64_t)carry;
-        carry >>= 64;
-    }
-}
 
 static void moments_step(struct function_call *call, void *state, int weight)
 {
@@ -51,30 +37,25 @@ static void moments_step(struct function_call *call, void *state, int weight)
         mantissa = (int64_t)ldexp(frexp(real, &exponent), 53);
         exponent -= 53;
     }
-    unsigned __int128 magnitude = mantissa < 0 ? -(uint64_t)mantissa : (uint64_t)mantissa;
     size_t shift = (size_t)exponent + POINT;
-    words_add(moments->sum, SUM_WORDS, magnitude, shift, mantissa < 0 ? -weight : weight);
-    words_add(moments->squares, COUNT_OF(moments->squares), magnitude * magnitude, 2 * shift,
-              weight);
+    wide_add_product(moments->sum, SUM_WORDS, mantissa, weight, shift);
+    wide_add_product(moments->squares, COUNT_OF(moments->squares), (__int128)mantissa * mantissa,
+                     weight, 2 * shift);
 }
 
 /* Returns count * squares - sum * sum, which is count times the sum of the squared deviations. */
 static long double moments_spread(const struct moments *moments)
 {
-    uint64_t sum[SUM_WORDS] = {0}, spread[2 * SUM_WORDS] = {0};
-    bool is_negative = moments->sum[SUM_WORDS - 1] >> 63;
-    for (size_t i = 0; i < SUM_WORDS; i++)
-        sum[i] = is_negative ? ~moments->sum[i] : moments->sum[i];
-    words_add(sum, SUM_WORDS, is_negative, 0, 1);
-    for (size_t i = 0; i < COUNT_OF(spread); i++)
-        if (moments->squares[i])
-            words_add(spread, COUNT_OF(spread),
-                      (unsigned __int128)moments->squares[i] * (uint64_t)moments->count, i * 64, 1);
+    uint64_t sum[SUM_WORDS], spread[2 * SUM_WORDS];
+    memcpy(sum, moments->sum, sizeof(sum));
+    if (wide_sign(sum, SUM_WORDS) < 0)
+        wide_negate(sum, SUM_WORDS);
+    memcpy(spread, moments->squares, sizeof(spread));
+    wide_multiply(spread, COUNT_OF(spread), (uint64_t)moments->count);
     for (size_t i = 0; i < SUM_WORDS; i++)
         for (size_t j = 0; j < SUM_WORDS && sum[i]; j++)
             if (sum[j])
-                words_add(spread, COUNT_OF(spread), (unsigned __int128)sum[i] * sum[j],
-                          (i + j) * 64, -1);
+                wide_add_product(spread, COUNT_OF(spread), sum[i], -(__int128)sum[j], (i + j) * 64);
     long double result = 0;
     for (int i = 0; i < 2 * SUM_WORDS; i++)
         result += spread[i] ? ldexpl(spread[i], i * 64 - 2 * POINT) : 0;
@@ -122,7 +103,7 @@ const struct function_aggregate_ops function_aggregate_truths = {sizeof(struct t
 /* --- decimals --------------------------------------------------------------------------------- */
 
 struct total {
-    struct function_decimal_sum sum;
+    uint64_t sum[4]; /* a wide number, which 2^63 values cannot overflow */
     int64_t count;
 };
 
@@ -132,16 +113,16 @@ static void total_step(struct function_call *call, void *state, int weight)
     __int128 value = 0;
     if (function_call_type(call, 0) == SQLITE_NULL || !function_number_unscaled(call, 0, &value))
         return;
-    function_decimal_sum_add(&total->sum, value * weight);
+    wide_add_product(total->sum, COUNT_OF(total->sum), value, weight, 0);
     total->count += weight;
 }
 
 static void total_value(struct function_call *call, void *state)
 {
-    const struct syntax_data_type type = {.precision = FUNCTION_DECIMAL_DIGITS_MAX};
     const struct total *total = state;
     __int128 sum = 0;
-    if (!function_decimal_sum_divide(&total->sum, 0, 1, type, &sum))
+    if (!wide_to_int128(total->sum, COUNT_OF(total->sum), &sum) ||
+        !wide_fits_digits(sum, FUNCTION_DECIMAL_DIGITS_MAX))
         function_call_fail(call, "decimal overflow: a sum has more than 38 digits");
     else if (total->count > 0)
         function_call_give_decimal(call, sum);

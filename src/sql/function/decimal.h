@@ -33,11 +33,6 @@ enum function_decimal_rounding {
     FUNCTION_DECIMAL_CEILING,
 };
 
-/* A sum that cannot overflow while values are added and removed. Zero bytes are the empty sum. */
-struct function_decimal_sum {
-    uint64_t words[4]; /* in two's complement, the lowest first */
-};
-
 void function_decimal_pack(__int128 unscaled, uint8_t out[FUNCTION_DECIMAL_SIZE]);
 /* Returns false if the blob has another size or more than 38 digits. */
 NODISCARD bool function_decimal_unpack(struct slice blob, __int128 *out);
@@ -63,12 +58,6 @@ NODISCARD bool function_decimal_round(struct function_decimal value, int64_t dig
 NODISCARD bool function_decimal_compute(enum function_decimal_operator operation,
                                         struct function_decimal a, struct function_decimal b,
                                         struct syntax_data_type type, __int128 *out);
-/* To remove a value, add its negation. */
-void function_decimal_sum_add(struct function_decimal_sum *sum, __int128 unscaled);
-/* Divides a sum of values of the given scale by count, which is 1 for the sum itself. */
-NODISCARD bool function_decimal_sum_divide(const struct function_decimal_sum *sum, int scale,
-                                           int64_t count, struct syntax_data_type type,
-                                           __int128 *out);
 
 /* Returns -1, 0 or 1. */
 int function_decimal_compare(struct function_decimal a, struct function_decimal b);

@@ -6,6 +6,7 @@
 //   'm' group call ordered-argument [form]  ->  count argument
 #include <math.h>
 
+#include "lib/base/wide.h"
 #include "sql/function/decimal.h"
 #include "sql/operator/chain_group.h"
 
@@ -249,10 +250,10 @@ static const char *decimal_result(const struct operator_totals *totals,
 {
     uint8_t bytes[FUNCTION_DECIMAL_SIZE];
     __int128 unscaled = 0;
-    bool fits = operator_sum_integer(sum, &unscaled);
-    function_decimal_pack(unscaled, bytes);
-    if (!fits || !function_decimal_unpack(slice_make(bytes, sizeof(bytes)), &unscaled))
+    if (!operator_sum_integer(sum, &unscaled) ||
+        !wide_fits_digits(unscaled, FUNCTION_DECIMAL_DIGITS_MAX))
         return "The query failed: a sum has more than 38 digits.";
+    function_decimal_pack(unscaled, bytes);
     *out = keep(totals, query_value_blob(slice_make(bytes, sizeof(bytes))));
     return NULL;
 }

@@ -1,8 +1,8 @@
 // Adds numbers in a fixed-point format that is wide enough for every real.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A floating-point sum cannot be retracted from: 1 + 1e20 - 1e20 is 0. The limbs are a number in
-// two's complement, least significant first, with room for 2^63 of the greatest terms.
+// A floating-point sum cannot be retracted from: 1 + 1e20 - 1e20 is 0. The limbs are a wide number
+// (lib/base/wide.h), with room for 2^63 of the greatest terms.
 //
 // A stored sum is a list of values (values.c): the number of reals; if that is not 0, the numbers
 // of positive and negative infinities; the position of the first byte that is not zero, counted
@@ -11,35 +11,18 @@
 
 #include <math.h>
 
+#include "lib/base/wide.h"
+
 #define POINT_LIMB    17 /* has the units; the least real is 2^-1074 */
-#define POINT_BIT     (POINT_LIMB * 64)
+#define POINT_BIT     (POINT_LIMB * INT64_C(64))
 #define POINT_BYTE    (POINT_LIMB * INT64_C(8))
 #define SIZE          (OPERATOR_SUM_LIMBS * INT64_C(8))
 #define FRACTION_BITS 52
 #define EXPONENT_MIN  (-1074)
 
-static void add_at(uint64_t *limbs, size_t index, unsigned __int128 amount, bool is_negative)
-{
-    for (; amount > 0 && index < OPERATOR_SUM_LIMBS; index++) {
-        uint64_t low = (uint64_t)amount;
-        bool carries = is_negative ? __builtin_sub_overflow(limbs[index], low, &limbs[index])
-                                   : __builtin_add_overflow(limbs[index], low, &limbs[index]);
-        amount = (amount >> 64) + carries;
-    }
-}
-
-static void add_product(uint64_t *limbs, size_t index, __int128 term, int64_t weight)
-{
-    unsigned __int128 magnitude = term < 0 ? -(unsigned __int128)term : (unsigned __int128)term;
-    unsigned __int128 times = weight < 0 ? -(uint64_t)weight : (uint64_t)weight;
-    bool is_negative = (term < 0) != (weight < 0);
-    add_at(limbs, index, (uint64_t)magnitude * times, is_negative);
-    add_at(limbs, index + 1, (magnitude >> 64) * times, is_negative);
-}
-
 void operator_sum_add_integer(struct operator_sum *sum, __int128 integer, int64_t weight)
 {
-    add_product(sum->limbs, POINT_LIMB, integer, weight);
+    wide_add_product(sum->limbs, OPERATOR_SUM_LIMBS, integer, weight, POINT_BIT);
 }
 
 static void count_add(int64_t *count, int64_t weight)
@@ -60,34 +43,24 @@ void operator_sum_add_real(struct operator_sum *sum, double real, int64_t weight
     __int128 term = bits & ((UINT64_C(1) << FRACTION_BITS) - 1);
     if (exponent > 0)
         term += INT64_C(1) << FRACTION_BITS;
-    int position = POINT_BIT + EXPONENT_MIN + MAX(exponent - 1, 0);
-    term <<= position % 64;
-    add_product(sum->limbs, (size_t)position / 64, real < 0 ? -term : term, weight);
-}
-
-static uint64_t sign_of(uint64_t limb)
-{
-    return limb >> 63 ? UINT64_MAX : 0;
+    size_t position = (size_t)(POINT_BIT + EXPONENT_MIN + MAX(exponent - 1, 0));
+    wide_add_product(sum->limbs, OPERATOR_SUM_LIMBS, real < 0 ? -term : term, weight, position);
 }
 
 bool operator_sum_integer(const struct operator_sum *sum, __int128 *out)
 {
-    const uint64_t *limbs = sum->limbs + POINT_LIMB;
-    for (size_t i = 2; i < OPERATOR_SUM_LIMBS - POINT_LIMB; i++)
-        if (limbs[i] != sign_of(limbs[1]))
-            return false;
-    *out = (__int128)((unsigned __int128)limbs[1] << 64 | limbs[0]);
-    return true;
+    return wide_to_int128(sum->limbs + POINT_LIMB, OPERATOR_SUM_LIMBS - POINT_LIMB, out);
 }
 
 double operator_sum_real(const struct operator_sum *sum)
 {
     if (sum->infinity_counts[0] || sum->infinity_counts[1])
         return !sum->infinity_counts[1] ? INFINITY : !sum->infinity_counts[0] ? -INFINITY : NAN;
-    uint64_t sign = sign_of(sum->limbs[OPERATOR_SUM_LIMBS - 1]), limbs[OPERATOR_SUM_LIMBS];
-    for (size_t i = 0; i < OPERATOR_SUM_LIMBS; i++)
-        limbs[i] = sum->limbs[i] ^ sign;
-    add_at(limbs, 0, sign & 1, false);
+    uint64_t limbs[OPERATOR_SUM_LIMBS];
+    bool is_negative = wide_sign(sum->limbs, OPERATOR_SUM_LIMBS) < 0;
+    memcpy(limbs, sum->limbs, sizeof(limbs));
+    if (is_negative)
+        wide_negate(limbs, OPERATOR_SUM_LIMBS);
     int top = OPERATOR_SUM_LIMBS - 1;
     while (top > 1 && limbs[top] == 0)
         top--;
@@ -96,27 +69,20 @@ double operator_sum_real(const struct operator_sum *sum)
     unsigned __int128 head = (unsigned __int128)limbs[top] << 64 | limbs[top - 1];
     for (int i = 0; i < top - 1; i++)
         head |= limbs[i] != 0;
-    double real = ldexp((double)head, (top - 1) * 64 - POINT_BIT);
-    return sign ? -real : real;
+    double real = ldexp((double)head, (top - 1 - POINT_LIMB) * 64);
+    return is_negative ? -real : real;
 }
 
 void operator_sum_put(struct text *out, const struct operator_sum *sum)
 {
-    uint64_t sign = sign_of(sum->limbs[OPERATOR_SUM_LIMBS - 1]);
-    int64_t low = 0, high = OPERATOR_SUM_LIMBS;
+    int64_t low = 0, high = (int64_t)wide_size(sum->limbs, OPERATOR_SUM_LIMBS);
     uint8_t bytes[SIZE];
-    while (low < high && sum->limbs[low] == 0)
-        low++;
-    while (high > low + 1 && sum->limbs[high - 1] == sign && sign_of(sum->limbs[high - 2]) == sign)
-        high--;
-    for (int64_t i = low; i < high; i++)
+    for (size_t i = 0; i < OPERATOR_SUM_LIMBS; i++)
         le64_put(bytes + i * 8, sum->limbs[i]);
-    low *= 8;
-    high *= 8;
+    while (low + 8 <= high && sum->limbs[low / 8] == 0)
+        low += 8;
     while (low < high && bytes[low] == 0)
         low++;
-    while (high > low + 1 && bytes[high - 1] == (uint8_t)sign && bytes[high - 2] >> 7 == (sign & 1))
-        high--;
     const struct query_value values[] = {
         query_value_integer(sum->infinity_counts[0]), query_value_integer(sum->infinity_counts[1]),
         query_value_integer(low < high ? low - POINT_BYTE : 0),

@@ -4,6 +4,7 @@
 
 #include "lib/base/base64.h"
 #include "lib/base/hex.h"
+#include "lib/base/wide.h"
 
 _Static_assert(FUNCTION_DECIMAL_TEXT_SIZE >= FUNCTION_TIME_TEXT_SIZE, "one buffer takes both");
 
@@ -167,15 +168,11 @@ static struct slice base64_of(struct slice json, struct text *scratch)
 static bool decimal_of_bytes(struct slice bytes, int64_t scale, struct syntax_data_type type,
                              __int128 *out)
 {
-    uint8_t blob[FUNCTION_DECIMAL_SIZE];
-    struct function_decimal value = {.scale = (int)scale};
-    if (bytes.size == 0 || bytes.size > sizeof(blob) || scale < 0 ||
+    if (bytes.size == 0 || bytes.size > FUNCTION_DECIMAL_SIZE || scale < 0 ||
         scale > FUNCTION_DECIMAL_DIGITS_MAX)
         return false;
-    memset(blob, bytes.data[0] >= 0x80 ? 0xff : 0, sizeof(blob));
-    memcpy(blob + sizeof(blob) - bytes.size, bytes.data, bytes.size);
-    blob[0] ^= 0x80;
-    return function_decimal_unpack(slice_make(blob, sizeof(blob)), &value.unscaled) &&
+    const struct function_decimal value = {wide_read_int128(bytes), (int)scale};
+    return wide_fits_digits(value.unscaled, FUNCTION_DECIMAL_DIGITS_MAX) &&
            function_decimal_rescale(value, type, out);
 }
 
