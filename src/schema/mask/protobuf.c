@@ -1,25 +1,16 @@
 // Masks a Protobuf message so that it stays valid under its schema, and drops unknown fields.
 // SPDX-License-Identifier: Apache-2.0
-#include "schema/schemas/protobuf.h"
-
-#include "lib/base/varint.h"
 #include "schema/mask/walk.h"
 #include "schema/schemas/decode.h"
+#include "schema/schemas/protobuf_wire.h"
 
 #define BLOCK const struct schemas_protobuf_block
 #define FIELD const struct schemas_protobuf_field
 #define TYPE  const struct schemas_protobuf_type
+#define ENTRY struct schemas_protobuf_entry
 
-enum wire { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
-
-/* A field on the wire, or an element of a packed field. */
-struct entry {
-    uint64_t number; /* 0 for an element, which has no tag */
-    enum wire wire;
-    uint64_t bits;
-    struct slice bytes;
-    bool is_required; /* null is written as zero instead of being omitted */
-};
+/* The largest field number that Protobuf allows. */
+#define NUMBER_MAX ((1 << 29) - 1)
 
 struct rewriter {
     struct mask_walk *walk;
@@ -29,109 +20,59 @@ struct rewriter {
 static bool message_rewrite(struct rewriter *r, const struct mask_node *node, BLOCK *block,
                             struct slice in);
 
-/* --- the wire format -------------------------------------------------------------------------- */
+/* --- output ----------------------------------------------------------------------------------- */
 
-static bool varint_take(struct slice *in, uint64_t *out)
-{
-    size_t used = varint_u64_get(in->data, in->size, out);
-    *in = slice_make(in->data + used, in->size - used);
-    return used > 0;
-}
-
-/* Reads a value of the entry's wire type. Groups are not supported. */
-static bool value_take(struct slice *in, struct entry *entry)
-{
-    uint64_t size = entry->wire == WIRE_FIXED64 ? 8 : 4;
-    if (entry->wire == WIRE_VARINT)
-        return varint_take(in, &entry->bits);
-    if (entry->wire == WIRE_BYTES ? !varint_take(in, &size)
-                                  : entry->wire != WIRE_FIXED64 && entry->wire != WIRE_FIXED32)
-        return false;
-    if (size > in->size)
-        return false;
-    entry->bytes = slice_make(in->data, (size_t)size);
-    if (entry->wire != WIRE_BYTES)
-        entry->bits = size == 8 ? le64_get(in->data) : le32_get(in->data);
-    *in = slice_make(in->data + size, in->size - (size_t)size);
-    return true;
-}
-
-static bool entry_take(struct slice *in, struct entry *out)
-{
-    uint64_t tag;
-    if (!varint_take(in, &tag) || tag >> 3 == 0 || tag > UINT32_MAX)
-        return false;
-    *out = (struct entry){.number = tag >> 3, .wire = (enum wire)(tag & 7)};
-    return value_take(in, out);
-}
-
-static void tag_write(struct mask_walk *walk, const struct entry *entry)
+static void tag_write(struct mask_walk *walk, const ENTRY *entry)
 {
     if (entry->number > 0)
-        mask_walk_varint_add(walk, entry->number << 3 | entry->wire);
+        schemas_protobuf_add_tag(walk->out, entry->number, entry->wire);
 }
 
-static void entry_write(struct mask_walk *walk, const struct entry *entry)
+static void entry_write(struct mask_walk *walk, const ENTRY *entry)
 {
-    uint8_t fixed[8];
-    le64_put(fixed, entry->bits);
-    tag_write(walk, entry);
-    if (entry->wire == WIRE_VARINT) {
-        mask_walk_varint_add(walk, entry->bits);
-    } else if (entry->wire == WIRE_BYTES) {
-        mask_walk_varint_add(walk, entry->bytes.size);
-        text_add(walk->out, entry->bytes);
+    if (entry->wire == SCHEMAS_PROTOBUF_WIRE_SIZED) {
+        schemas_protobuf_add_bytes(walk->out, entry->number, entry->bytes);
     } else {
-        text_add(walk->out, slice_make(fixed, entry->wire == WIRE_FIXED64 ? 8 : 4));
+        tag_write(walk, entry);
+        schemas_protobuf_add_bits(walk->out, entry->wire, entry->bits);
     }
 }
 
-/* Inserts the size of everything that was written since `start` before it. */
 static bool size_insert(struct mask_walk *walk, size_t start)
 {
-    uint8_t prefix[VARINT_U64_SIZE_MAX];
-    size_t size = walk->out->size - start;
-    size_t used = varint_u64_put(prefix, size);
-    text_add(walk->out, slice_make(prefix, used));
-    if (mask_walk_is_full(walk))
-        return false;
-    memmove(walk->out->data + start + used, walk->out->data + start, size);
-    memcpy(walk->out->data + start, prefix, used);
-    return true;
+    schemas_protobuf_insert_size(walk->out, start);
+    return !mask_walk_is_full(walk);
 }
 
 /* --- scalars ---------------------------------------------------------------------------------- */
 
-enum sign { SIGNED, UNSIGNED, ZIGZAG };
-
-static const struct {
-    enum wire wire;
-    enum mask_scalar_kind scalar;
-    enum sign sign;
-} KINDS[] = {
-    [SCHEMAS_PROTOBUF_UNKNOWN] = {WIRE_BYTES, MASK_SCALAR_TEXT, SIGNED},
-    [SCHEMAS_PROTOBUF_DOUBLE] = {WIRE_FIXED64, MASK_SCALAR_REAL, SIGNED},
-    [SCHEMAS_PROTOBUF_FLOAT] = {WIRE_FIXED32, MASK_SCALAR_REAL, SIGNED},
-    [SCHEMAS_PROTOBUF_INT64] = {WIRE_VARINT, MASK_SCALAR_INT64, SIGNED},
-    [SCHEMAS_PROTOBUF_UINT64] = {WIRE_VARINT, MASK_SCALAR_INT64, UNSIGNED},
-    [SCHEMAS_PROTOBUF_INT32] = {WIRE_VARINT, MASK_SCALAR_INT32, SIGNED},
-    [SCHEMAS_PROTOBUF_FIXED64] = {WIRE_FIXED64, MASK_SCALAR_INT64, UNSIGNED},
-    [SCHEMAS_PROTOBUF_FIXED32] = {WIRE_FIXED32, MASK_SCALAR_INT32, UNSIGNED},
-    [SCHEMAS_PROTOBUF_BOOL] = {WIRE_VARINT, MASK_SCALAR_BOOLEAN, SIGNED},
-    [SCHEMAS_PROTOBUF_STRING] = {WIRE_BYTES, MASK_SCALAR_TEXT, SIGNED},
-    [SCHEMAS_PROTOBUF_GROUP] = {WIRE_BYTES, MASK_SCALAR_TEXT, SIGNED},
-    [SCHEMAS_PROTOBUF_MESSAGE] = {WIRE_BYTES, MASK_SCALAR_TEXT, SIGNED},
-    [SCHEMAS_PROTOBUF_BYTES] = {WIRE_BYTES, MASK_SCALAR_TEXT, SIGNED},
-    [SCHEMAS_PROTOBUF_UINT32] = {WIRE_VARINT, MASK_SCALAR_INT32, UNSIGNED},
-    [SCHEMAS_PROTOBUF_ENUM] = {WIRE_VARINT, MASK_SCALAR_INT32, SIGNED},
-    [SCHEMAS_PROTOBUF_SFIXED32] = {WIRE_FIXED32, MASK_SCALAR_INT32, SIGNED},
-    [SCHEMAS_PROTOBUF_SFIXED64] = {WIRE_FIXED64, MASK_SCALAR_INT64, SIGNED},
-    [SCHEMAS_PROTOBUF_SINT32] = {WIRE_VARINT, MASK_SCALAR_INT32, ZIGZAG},
-    [SCHEMAS_PROTOBUF_SINT64] = {WIRE_VARINT, MASK_SCALAR_INT64, ZIGZAG},
+static const enum mask_scalar_kind KINDS[] = {
+    [SCHEMAS_PROTOBUF_STRING] = MASK_SCALAR_TEXT,
+    [SCHEMAS_PROTOBUF_BYTES] = MASK_SCALAR_TEXT,
+    [SCHEMAS_PROTOBUF_FLOAT] = MASK_SCALAR_REAL,
+    [SCHEMAS_PROTOBUF_DOUBLE] = MASK_SCALAR_REAL,
+    [SCHEMAS_PROTOBUF_INT32] = MASK_SCALAR_INT32,
+    [SCHEMAS_PROTOBUF_INT64] = MASK_SCALAR_INT64,
+    [SCHEMAS_PROTOBUF_UINT32] = MASK_SCALAR_INT32,
+    [SCHEMAS_PROTOBUF_UINT64] = MASK_SCALAR_INT64,
+    [SCHEMAS_PROTOBUF_SINT32] = MASK_SCALAR_INT32,
+    [SCHEMAS_PROTOBUF_SINT64] = MASK_SCALAR_INT64,
+    [SCHEMAS_PROTOBUF_FIXED32] = MASK_SCALAR_INT32,
+    [SCHEMAS_PROTOBUF_FIXED64] = MASK_SCALAR_INT64,
+    [SCHEMAS_PROTOBUF_SFIXED32] = MASK_SCALAR_INT32,
+    [SCHEMAS_PROTOBUF_SFIXED64] = MASK_SCALAR_INT64,
+    [SCHEMAS_PROTOBUF_BOOL] = MASK_SCALAR_BOOLEAN,
 };
 
+static struct slice digits_of(struct mask_walk *walk, enum schemas_protobuf_kind kind,
+                              uint64_t bits)
+{
+    return mask_walk_digits(walk, schemas_protobuf_integer_of(kind, bits),
+                            !schemas_protobuf_is_unsigned(kind));
+}
+
 static bool symbol_write(struct mask_walk *walk, const struct mask_node *node, TYPE *type,
-                         struct entry entry)
+                         ENTRY entry)
 {
     FIELD *symbol = node->method == MASK_CONST && type->block ? type->block->fields : NULL;
     while (symbol && !slice_equal(symbol->name, node->constant))
@@ -145,30 +86,24 @@ static bool symbol_write(struct mask_walk *walk, const struct mask_node *node, T
 
 /* Returns false without writing if the value becomes null. */
 static bool scalar_write(struct mask_walk *walk, const struct mask_node *node, TYPE *type,
-                         struct entry entry)
+                         ENTRY entry)
 {
-    struct mask_scalar scalar = {.kind = KINDS[type->kind].scalar, .text = entry.bytes};
-    enum sign sign = KINDS[type->kind].sign;
+    struct mask_scalar scalar = {.kind = KINDS[type->kind], .text = entry.bytes};
     if (type->kind == SCHEMAS_PROTOBUF_ENUM)
         return symbol_write(walk, node, type, entry);
     if (node->method == MASK_NULL || !schemas_protobuf_scalar(type->kind))
         return false;
-    if (scalar.kind == MASK_SCALAR_INT32 || scalar.kind == MASK_SCALAR_INT64) {
-        uint64_t bits = sign == ZIGZAG ? entry.bits >> 1 ^ -(entry.bits & 1) : entry.bits;
-        if (scalar.kind == MASK_SCALAR_INT32 && sign == SIGNED)
-            bits = (uint64_t)(int64_t)(int32_t)bits;
-        scalar.text = mask_walk_digits(walk, bits, sign != UNSIGNED);
-    }
-    if (!mask_walk_replace(walk, node, &scalar) || (sign == UNSIGNED && scalar.integer < 0))
+    if (scalar.kind == MASK_SCALAR_INT32 || scalar.kind == MASK_SCALAR_INT64)
+        scalar.text = digits_of(walk, type->kind, entry.bits);
+    if (!mask_walk_replace(walk, node, &scalar) ||
+        (schemas_protobuf_is_unsigned(type->kind) && scalar.integer < 0))
         return false;
     if (scalar.kind == MASK_SCALAR_REAL) {
         tag_write(walk, &entry);
-        mask_walk_real_add(walk, scalar.real, entry.bytes.size);
+        mask_walk_real_add(walk, scalar.real, type->kind == SCHEMAS_PROTOBUF_FLOAT ? 4 : 8);
         return true;
     }
-    entry.bits = (uint64_t)scalar.integer;
-    if (sign == ZIGZAG)
-        entry.bits = entry.bits << 1 ^ -(entry.bits >> 63);
+    entry.bits = schemas_protobuf_bits_of(type->kind, (uint64_t)scalar.integer);
     entry.bytes = scalar.text;
     entry_write(walk, &entry);
     return true;
@@ -215,15 +150,16 @@ static bool is_entered(const struct mask_node *node, BLOCK *block)
     return node->other && !slice_equal_text(known_name(block), "Any");
 }
 
-static bool value_rewrite(struct rewriter *r, const struct mask_node *node, TYPE *type,
-                          struct entry entry)
+/* A required value that becomes null is written as zero instead of being omitted. */
+static bool value_rewrite(struct rewriter *r, const struct mask_node *node, TYPE *type, ENTRY entry,
+                          bool is_required)
 {
-    if (entry.wire != KINDS[type->kind].wire || mask_walk_is_full(r->walk))
+    if (entry.wire != schemas_protobuf_wire_of(type->kind) || mask_walk_is_full(r->walk))
         return false;
     mask_walk_visit(r->walk, node);
     if (type->kind == SCHEMAS_PROTOBUF_MESSAGE && type->block) {
         bool is_null = !is_entered(node, type->block);
-        if (is_null && !entry.is_required)
+        if (is_null && !is_required)
             return true;
         tag_write(r->walk, &entry);
         size_t start = r->walk->out->size;
@@ -232,7 +168,7 @@ static bool value_rewrite(struct rewriter *r, const struct mask_node *node, TYPE
     }
     if (node->method == MASK_KEEP) {
         entry_write(r->walk, &entry);
-    } else if (!scalar_write(r->walk, node, type, entry) && entry.is_required) {
+    } else if (!scalar_write(r->walk, node, type, entry) && is_required) {
         FIELD *symbol = type->block ? type->block->fields : NULL;
         entry.bits = symbol ? (uint64_t)symbol->number : 0;
         entry.bytes = SLICE_NULL;
@@ -242,86 +178,82 @@ static bool value_rewrite(struct rewriter *r, const struct mask_node *node, TYPE
 }
 
 static bool packed_rewrite(struct rewriter *r, const struct mask_node *node, TYPE *type,
-                           struct entry entry)
+                           ENTRY entry)
 {
     tag_write(r->walk, &entry);
     size_t start = r->walk->out->size;
     while (entry.bytes.size > 0) {
-        struct entry element = {.wire = KINDS[type->kind].wire, .is_required = true};
-        if (!value_take(&entry.bytes, &element) || !value_rewrite(r, node, type, element))
+        ENTRY element = {.wire = schemas_protobuf_wire_of(type->kind)};
+        if (!schemas_protobuf_take_value(&entry.bytes, &element) ||
+            !value_rewrite(r, node, type, element, true))
             return false;
     }
     return size_insert(r->walk, start);
 }
 
 /* Returns a map's key as a path names it. */
-static struct slice key_text(struct mask_walk *walk, TYPE *type, const struct entry *key)
+static struct slice key_text(struct mask_walk *walk, TYPE *type, const ENTRY *key)
 {
-    enum sign sign = KINDS[type->kind].sign;
-    uint64_t bits = sign == ZIGZAG ? key->bits >> 1 ^ -(key->bits & 1) : key->bits;
-    if (key->wire == WIRE_BYTES)
+    if (key->wire == SCHEMAS_PROTOBUF_WIRE_SIZED)
         return slice_or_empty(key->bytes);
     if (type->kind == SCHEMAS_PROTOBUF_BOOL)
-        return slice_text(bits ? "true" : "false");
-    if (KINDS[type->kind].scalar == MASK_SCALAR_INT32 && sign == SIGNED)
-        bits = (uint64_t)(int64_t)(int32_t)bits;
-    struct slice digits = mask_walk_digits(walk, bits, sign != UNSIGNED);
+        return slice_text(key->bits ? "true" : "false");
+    struct slice digits = digits_of(walk, type->kind, key->bits);
     walk->out->failed |= walk->input.failed;
     return digits;
 }
 
 /* Rewrites one pair of a map. The last key on the wire applies to every value in the pair. */
-static bool pair_rewrite(struct rewriter *r, const struct mask_node *node, FIELD *field,
-                         struct entry pair)
+static bool pair_rewrite(struct rewriter *r, const struct mask_node *node, FIELD *field, ENTRY pair)
 {
-    struct entry key = {.number = 1, .wire = KINDS[field->key.kind].wire};
-    struct entry entry;
-    if (pair.wire != WIRE_BYTES)
+    ENTRY key = {.number = 1, .wire = schemas_protobuf_wire_of(field->key.kind)};
+    ENTRY entry;
+    if (pair.wire != SCHEMAS_PROTOBUF_WIRE_SIZED)
         return false;
     for (struct slice rest = pair.bytes; rest.size > 0;) {
-        if (!entry_take(&rest, &entry) || (entry.number == 1 && entry.wire != key.wire))
+        if (!schemas_protobuf_take_entry(&rest, NUMBER_MAX, &entry) ||
+            (entry.number == 1 && entry.wire != key.wire))
             return false;
         key = entry.number == 1 ? entry : key;
     }
     node = mask_rules_member(node, key_text(r->walk, &field->key, &key));
     tag_write(r->walk, &pair);
     size_t start = r->walk->out->size;
-    while (pair.bytes.size > 0 && entry_take(&pair.bytes, &entry)) {
-        entry.is_required = true;
+    while (pair.bytes.size > 0 && schemas_protobuf_take_entry(&pair.bytes, NUMBER_MAX, &entry)) {
         if (entry.number == 1)
             entry_write(r->walk, &entry);
-        else if (entry.number == 2 && !value_rewrite(r, node, &field->type, entry))
+        else if (entry.number == 2 && !value_rewrite(r, node, &field->type, entry, true))
             return false;
     }
     return size_insert(r->walk, start);
 }
 
 static bool field_rewrite(struct rewriter *r, const struct mask_node *node, FIELD *field,
-                          struct entry entry)
+                          ENTRY entry)
 {
     bool is_kept = node->method == MASK_KEEP;
     mask_walk_visit(r->walk, node);
     if (field->key.name.data)
         return !(is_kept || node->other) || pair_rewrite(r, node, field, entry);
-    entry.is_required = field->label >= SCHEMAS_PROTOBUF_REQUIRED; /* or an element of a list */
     if (field->label != SCHEMAS_PROTOBUF_REPEATED)
-        return value_rewrite(r, node, &field->type, entry);
+        return value_rewrite(r, node, &field->type, entry,
+                             field->label == SCHEMAS_PROTOBUF_REQUIRED);
     if (!is_kept && !node->element)
         return true;
     node = is_kept ? node : node->element;
-    if (entry.wire == WIRE_BYTES && KINDS[field->type.kind].wire != WIRE_BYTES)
+    if (entry.wire == SCHEMAS_PROTOBUF_WIRE_SIZED && schemas_protobuf_is_number(field->type.kind))
         return packed_rewrite(r, node, &field->type, entry);
-    return value_rewrite(r, node, &field->type, entry);
+    return value_rewrite(r, node, &field->type, entry, true);
 }
 
 /* Fields usually arrive in the schema's order, so the search begins at the previous one. */
-static FIELD *field_find(BLOCK *block, FIELD *previous, uint64_t number)
+static FIELD *field_find(BLOCK *block, FIELD *previous, int64_t number)
 {
     for (FIELD *field = previous; field; field = field->next)
-        if ((uint64_t)field->number == number)
+        if (field->number == number)
             return field;
     for (FIELD *field = block->fields; field != previous; field = field->next)
-        if ((uint64_t)field->number == number)
+        if (field->number == number)
             return field;
     return NULL;
 }
@@ -336,8 +268,8 @@ static bool message_rewrite(struct rewriter *r, const struct mask_node *node, BL
         return false;
     while (in.size > 0) {
         struct schemas_protobuf_field memory;
-        struct entry entry;
-        if (!entry_take(&in, &entry))
+        ENTRY entry;
+        if (!schemas_protobuf_take_entry(&in, NUMBER_MAX, &entry))
             return false;
         FIELD *field = field_find(block, previous, entry.number);
         if (!field)

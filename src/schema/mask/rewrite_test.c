@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "schema/mask/rewrite_fixture.h"
+#include "schema/mask/walk.h"
 
 /* An apostrophe stands for a quotation mark. The hashes are those of Python's hmac module. */
 static const struct {
@@ -169,6 +170,7 @@ static void values_are_masked(void **state)
 }
 
 #define AVRO_LIST "{'type':'array','items':'string'}"
+#define AVRO_MAP  "{'type':'map','values':'int'}"
 #define MESSAGE   "syntax='proto3';message M{string a=1;map<string,string> m=2;M k=3;}"
 #define NESTED                                                                                     \
     "syntax='proto3';message O{map<string,string> t=1;message A{string a=1;}message B{string "     \
@@ -188,6 +190,13 @@ static void unusual_encodings_hide_nothing(void **state)
         {SCHEMAS_AVRO, AVRO_LIST, SLICE_LITERAL("\0x"), SLICE_NULL},
         {SCHEMAS_AVRO, "{'type':'array','items':'null'}", SLICE_LITERAL("\xfe\xff\xff\xff\x7f\0"),
          SLICE_NULL},
+        /* a map in two blocks, a truncated key, and an int of 33 bits */
+        {SCHEMAS_AVRO, AVRO_MAP, SLICE_LITERAL("\1\6\2a\2\2\2b\4\0"),
+         SLICE_LITERAL("\2\2a\0\2\2b\4\0")},
+        {SCHEMAS_AVRO, AVRO_MAP, SLICE_LITERAL("\2\4"), SLICE_NULL},
+        {SCHEMAS_AVRO, AVRO_MAP, SLICE_LITERAL("\2\2b\x80\x80\x80\x80\x10\0"), SLICE_NULL},
+        /* a field number of 30 bits */
+        {SCHEMAS_PROTOBUF, MESSAGE, SLICE_LITERAL("\0\x80\x80\x80\x80\x10\1"), SLICE_NULL},
         /* a repeated occurrence, unknown fields, a key after its value, a wrong wire type */
         {SCHEMAS_PROTOBUF, MESSAGE, SLICE_LITERAL("\0\n\1x\n\1y"), SLICE_LITERAL("\0")},
         {SCHEMAS_PROTOBUF, MESSAGE, SLICE_LITERAL("\0\x22\1x\x1a\3\x22\1y"),
@@ -209,6 +218,22 @@ static void unusual_encodings_hide_nothing(void **state)
         struct slice masked = mask_fixture_payload(&f, rows[i].clear);
         if (!masked.data != !rows[i].masked.data || !slice_equal(masked, rows[i].masked))
             fail_msg("row %zu", i);
+        mask_fixture_deinit(&f);
+    }
+}
+
+static void kept_avro_values_have_the_depth_limit(void **state)
+{
+    for (size_t depth = MASK_WALK_DEPTH_MAX - 1; depth <= MASK_WALK_DEPTH_MAX; depth++) {
+        uint8_t links[MASK_WALK_DEPTH_MAX] = {0}; /* the last one is null */
+        struct mask_fixture f;
+        memset(links, 2, depth - 1);
+        start(&f, "a=null");
+        f.type = SCHEMAS_AVRO;
+        f.schema =
+            quoted(&f, "{'type':'record','name':'R','fields':[{'name':'k','type':['null','R']}]}");
+        struct slice masked = mask_fixture_payload(&f, slice_make(links, depth));
+        assert_int_equal(masked.size, depth < MASK_WALK_DEPTH_MAX ? depth : 0);
         mask_fixture_deinit(&f);
     }
 }
@@ -367,6 +392,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(values_are_masked),
         cmocka_unit_test(unusual_encodings_hide_nothing),
+        cmocka_unit_test(kept_avro_values_have_the_depth_limit),
         cmocka_unit_test(keys_and_headers_are_masked),
         cmocka_unit_test(a_schema_id_in_a_header_is_unparsable),
         cmocka_unit_test(batches_keep_their_fields),

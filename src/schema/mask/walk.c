@@ -8,7 +8,6 @@
 #include <openssl/evp.h>
 
 #include "lib/base/hex.h"
-#include "lib/base/varint.h"
 
 #define HASH_SIZE 16 /* of the 32 bytes of HMAC-SHA-256 */
 
@@ -95,10 +94,4 @@ void mask_walk_real_add(struct mask_walk *walk, double real, size_t size)
     memcpy(&half_bits, &half, sizeof(half_bits));
     le64_put(bytes, size == sizeof(bytes) ? bits : half_bits);
     text_add(walk->out, slice_make(bytes, size));
-}
-
-void mask_walk_varint_add(struct mask_walk *walk, uint64_t value)
-{
-    uint8_t bytes[VARINT_U64_SIZE_MAX];
-    text_add(walk->out, slice_make(bytes, varint_u64_put(bytes, value)));
 }

@@ -60,7 +60,6 @@ NODISCARD bool mask_walk_replace(struct mask_walk *walk, const struct mask_node 
 struct slice mask_walk_digits(struct mask_walk *walk, uint64_t bits, bool is_signed);
 /* Appends a float (4 bytes) or a double (8 bytes) in little-endian order. */
 void mask_walk_real_add(struct mask_walk *walk, double real, size_t size);
-void mask_walk_varint_add(struct mask_walk *walk, uint64_t value);
 
 /* Each function below appends the masked form of a payload to walk->out. It returns false, leaving
  * partial output, if the payload is unparsable or mask_walk_is_full(). */

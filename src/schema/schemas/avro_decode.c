@@ -1,16 +1,13 @@
 // Converts binary Avro to JSON. A union is written as its value, without the branch name.
 // SPDX-License-Identifier: Apache-2.0
-#include <math.h>
-
 #include "lib/base/hex.h"
-#include "lib/base/varint.h"
-#include "schema/schemas/avro.h"
+#include "schema/schemas/avro_wire.h"
 #include "schema/schemas/decode.h"
 
 #define DEPTH_MAX 100
 
 struct reader {
-    struct slice rest;
+    struct schemas_avro_input in;
     struct text *out;
     struct text *marks;
     size_t items_left; /* elements can be empty, so the input size does not bound their count */
@@ -20,116 +17,43 @@ struct reader {
 
 static bool type_read(struct reader *reader, const struct schemas_avro_type *type);
 
-static bool long_read(struct reader *reader, int64_t *out)
+static bool members_read(struct reader *reader, const struct schemas_avro_type *type)
 {
-    size_t used = varint_i64_get(reader->rest.data, reader->rest.size, out);
-    reader->rest = slice_make(reader->rest.data + used, reader->rest.size - used);
-    return used > 0;
-}
-
-static bool bytes_take(struct reader *reader, int64_t size, struct slice *out)
-{
-    if (size < 0 || (uint64_t)size > reader->rest.size)
-        return false;
-    *out = slice_make(reader->rest.data, (size_t)size);
-    reader->rest = slice_make(reader->rest.data + size, reader->rest.size - (size_t)size);
-    return true;
-}
-
-static bool bytes_read(struct reader *reader, struct slice *out)
-{
-    int64_t size;
-    return long_read(reader, &size) && bytes_take(reader, size, out);
-}
-
-/* Reads blocks of elements. Each starts with a count; if it is negative, a byte size follows. */
-static bool blocks_read(struct reader *reader, const struct schemas_avro_type *type)
-{
-    bool is_map = type->kind == SCHEMAS_AVRO_MAP;
-    bool is_first = true;
-    int64_t count;
-    int64_t size;
-    text_add_text(reader->out, is_map ? "{" : "[");
-    for (;;) {
-        if (!long_read(reader, &count) || count == INT64_MIN ||
-            (count < 0 && !long_read(reader, &size)))
+    struct schemas_avro_members members = {.container = type};
+    bool is_array = type->kind == SCHEMAS_AVRO_ARRAY;
+    text_add_text(reader->out, is_array ? "[" : "{");
+    for (bool is_first = true; schemas_avro_next(&reader->in, &members); is_first = false) {
+        if ((uint64_t)members.block_count > reader->items_left)
             return false;
-        count = count < 0 ? -count : count;
-        if (count == 0)
-            break;
-        if ((uint64_t)count > reader->items_left)
-            return false;
-        reader->items_left -= (size_t)count;
-        for (; count > 0; count--, is_first = false) {
-            struct slice key;
-            text_add_text(reader->out, is_first ? "" : ",");
-            if (is_map && !bytes_read(reader, &key))
-                return false;
-            if (is_map) {
-                json_quote(reader->out, key, JSON_PLAIN);
-                text_add_text(reader->out, ":");
-            }
-            if (!type_read(reader, type->branches[0]))
-                return false;
+        reader->items_left -= (size_t)members.block_count;
+        text_add_text(reader->out, is_first ? "" : ",");
+        if (!is_array) {
+            json_quote(reader->out, members.name, JSON_PLAIN);
+            text_add_text(reader->out, ":");
         }
-    }
-    text_add_text(reader->out, is_map ? "}" : "]");
-    return true;
-}
-
-static bool record_read(struct reader *reader, const struct schemas_avro_type *type)
-{
-    text_add_text(reader->out, "{");
-    for (size_t i = 0; i < type->count; i++) {
-        text_add_text(reader->out, i > 0 ? "," : "");
-        json_quote(reader->out, type->fields[i].name, JSON_PLAIN);
-        text_add_text(reader->out, ":");
-        if (!type_read(reader, type->fields[i].type))
+        if (!type_read(reader, members.type))
             return false;
     }
-    text_add_text(reader->out, "}");
-    return true;
+    text_add_text(reader->out, is_array ? "]" : "}");
+    return members.is_complete;
 }
 
-static bool enum_read(struct reader *reader, const struct schemas_avro_type *type)
+static void symbol_write(struct text *out, const struct schemas_avro_type *type, int64_t index)
 {
     const struct json_node *symbol = json_get(type->json, "symbols")->first;
-    int64_t place;
-    if (!long_read(reader, &place) || place < 0 || (uint64_t)place >= type->names.count)
-        return false;
-    while (place-- > 0)
+    while (index-- > 0)
         symbol = symbol->next;
-    json_quote(reader->out, symbol->text, JSON_PLAIN);
-    return true;
-}
-
-static bool float_read(struct reader *reader, bool is_double)
-{
-    struct slice bytes;
-    double number;
-    float half;
-    if (!bytes_take(reader, is_double ? 8 : 4, &bytes))
-        return false;
-    if (is_double) {
-        uint64_t bits = le64_get(bytes.data);
-        memcpy(&number, &bits, sizeof(number));
-        schemas_decode_double_write(reader->marks, reader->out, number);
-    } else {
-        uint32_t bits = le32_get(bytes.data);
-        memcpy(&half, &bits, sizeof(half));
-        schemas_decode_float_write(reader->marks, reader->out, half);
-    }
-    return true;
+    json_quote(out, symbol->text, JSON_PLAIN);
 }
 
 /* The encoding is the unscaled value as bytes, then the scale. */
 static bool big_decimal_write(struct text *out, struct slice bytes)
 {
-    struct reader inner = {.rest = bytes};
+    struct schemas_avro_input inner = {.rest = bytes};
     struct slice unscaled;
     int64_t scale;
-    if (!bytes_read(&inner, &unscaled) || !long_read(&inner, &scale) || scale != (int32_t)scale ||
-        inner.rest.size > 0)
+    if (!schemas_avro_take_bytes(&inner, &unscaled) || !schemas_avro_take_long(&inner, &scale) ||
+        scale != (int32_t)scale || inner.rest.size > 0)
         return false;
     schemas_decode_decimal_write(out, unscaled, (int32_t)scale);
     return true;
@@ -163,7 +87,8 @@ static bool variable_decimal_read(struct reader *reader)
 {
     struct slice unscaled;
     int64_t scale;
-    if (!long_read(reader, &scale) || scale != (int32_t)scale || !bytes_read(reader, &unscaled))
+    if (!schemas_avro_take_long(&reader->in, &scale) || scale != (int32_t)scale ||
+        !schemas_avro_take_bytes(&reader->in, &unscaled))
         return false;
     schemas_decode_decimal_write(reader->out, unscaled, (int32_t)scale);
     return true;
@@ -171,64 +96,55 @@ static bool variable_decimal_read(struct reader *reader)
 
 static bool scalar_read(struct reader *reader, const struct schemas_avro_type *type)
 {
-    struct slice bytes;
-    int64_t number;
+    struct schemas_avro_scalar scalar;
+    if (!schemas_avro_take_scalar(&reader->in, type, &scalar))
+        return false;
+    if (type->kind == SCHEMAS_AVRO_ENUM) { /* a symbol has no logical type to mark */
+        symbol_write(reader->out, type, scalar.number);
+        return true;
+    }
     schemas_decode_mark(reader->marks, reader->out, type->mark);
     switch (type->kind) {
     case SCHEMAS_AVRO_NULL:
         text_add_text(reader->out, "null");
         return true;
     case SCHEMAS_AVRO_BOOLEAN:
-        if (!bytes_take(reader, 1, &bytes) || bytes.data[0] > 1)
-            return false;
-        text_add_text(reader->out, bytes.data[0] ? "true" : "false");
+        text_add_text(reader->out, scalar.number ? "true" : "false");
         return true;
     case SCHEMAS_AVRO_INT:
     case SCHEMAS_AVRO_LONG:
-        if (!long_read(reader, &number))
-            return false;
         if (reader->names_times && type->logical == SCHEMAS_AVRO_TIME)
             json_quote(reader->out, json_get_string(type->json, "logicalType"), JSON_PLAIN);
         else
-            text_add_format(reader->out, "%lld", (long long)number);
+            text_add_format(reader->out, "%lld", (long long)scalar.number);
         return true;
     case SCHEMAS_AVRO_FLOAT:
+        schemas_decode_float_write(reader->marks, reader->out, le32_get(scalar.bytes.data));
+        return true;
     case SCHEMAS_AVRO_DOUBLE:
-        return float_read(reader, type->kind == SCHEMAS_AVRO_DOUBLE);
+        schemas_decode_double_write(reader->marks, reader->out, le64_get(scalar.bytes.data));
+        return true;
     default:
-        if (type->kind == SCHEMAS_AVRO_FIXED ? !bytes_take(reader, type->size, &bytes)
-                                             : !bytes_read(reader, &bytes))
-            return false;
-        return bytes_write(reader->out, type, bytes);
+        return bytes_write(reader->out, type, scalar.bytes);
     }
 }
 
 static bool type_read(struct reader *reader, const struct schemas_avro_type *type)
 {
     int64_t branch;
-    bool is_read = false;
+    bool is_read;
     if (++reader->depth > DEPTH_MAX || reader->out->failed ||
         reader->out->size > SCHEMAS_DECODE_SIZE_MAX)
         return false;
-    switch (type->kind) {
-    case SCHEMAS_AVRO_UNION:
-        is_read = long_read(reader, &branch) && branch >= 0 && (uint64_t)branch < type->count &&
+    if (type->kind == SCHEMAS_AVRO_UNION)
+        is_read = schemas_avro_take_index(&reader->in, type->count, &branch) &&
                   type_read(reader, type->branches[branch]);
-        break;
-    case SCHEMAS_AVRO_RECORD:
-        is_read = type->logical == SCHEMAS_AVRO_VARIABLE_DECIMAL ? variable_decimal_read(reader)
-                                                                 : record_read(reader, type);
-        break;
-    case SCHEMAS_AVRO_ARRAY:
-    case SCHEMAS_AVRO_MAP:
-        is_read = blocks_read(reader, type);
-        break;
-    case SCHEMAS_AVRO_ENUM:
-        is_read = enum_read(reader, type);
-        break;
-    default:
+    else if (!schemas_avro_is_container(type))
         is_read = scalar_read(reader, type);
-    }
+    else if (type->logical == SCHEMAS_AVRO_VARIABLE_DECIMAL)
+        is_read = variable_decimal_read(reader);
+    else
+        is_read = members_read(reader, type);
     reader->depth--;
     return is_read;
 }
@@ -237,12 +153,12 @@ bool schemas_avro_decode(const struct schemas_avro *avro, const struct schemas_d
                          struct text *out)
 {
     struct slice payload = input->payload;
-    struct reader reader = {.rest = payload,
+    struct reader reader = {.in.rest = payload,
                             .out = out,
                             .marks = input->marks,
                             .items_left = payload.size + 1000,
                             .names_times = input->names_times};
     if (avro->root->kind == SCHEMAS_AVRO_BYTES) /* Confluent's serializers omit the size */
         return bytes_write(out, avro->root, payload);
-    return type_read(&reader, avro->root) && reader.rest.size == 0;
+    return type_read(&reader, avro->root) && reader.in.rest.size == 0;
 }

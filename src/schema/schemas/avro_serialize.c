@@ -2,8 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 #include "lib/base/hex.h"
-#include "lib/base/varint.h"
-#include "schema/schemas/avro.h"
+#include "schema/schemas/avro_wire.h"
 #include "schema/schemas/encode.h"
 
 #define TYPE          const struct schemas_avro_type
@@ -16,15 +15,13 @@ static bool type_write(struct schemas_encoder *encoder, TYPE *type, const struct
 
 static bool long_write(struct schemas_encoder *encoder, int64_t number)
 {
-    uint8_t bytes[VARINT_U64_SIZE_MAX];
-    text_add(encoder->out, slice_make(bytes, varint_i64_put(bytes, number)));
+    schemas_avro_add_long(encoder->out, number);
     return true;
 }
 
 static bool sized_write(struct schemas_encoder *encoder, struct slice bytes)
 {
-    long_write(encoder, (int64_t)bytes.size);
-    text_add(encoder->out, bytes);
+    schemas_avro_add_bytes(encoder->out, bytes);
     return true;
 }
 

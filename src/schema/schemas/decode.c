@@ -48,7 +48,7 @@ void schemas_decode_bytes_write(struct text *out, struct slice bytes)
     json_end(w);
 }
 
-void schemas_decode_double_write(struct text *marks, struct text *out, double number)
+static void real_write(struct text *marks, struct text *out, double number)
 {
     if (isnan(number))
         schemas_decode_mark(marks, out, (struct schemas_mark){.kind = SCHEMAS_MARK_NAN});
@@ -58,12 +58,21 @@ void schemas_decode_double_write(struct text *marks, struct text *out, double nu
         schemas_json_write_double(out, number);
 }
 
-void schemas_decode_float_write(struct text *marks, struct text *out, float number)
+void schemas_decode_double_write(struct text *marks, struct text *out, uint64_t bits)
+{
+    double number;
+    memcpy(&number, &bits, sizeof(number));
+    real_write(marks, out, number);
+}
+
+void schemas_decode_float_write(struct text *marks, struct text *out, uint32_t bits)
 {
     char digits[32];
     int precision = 0;
+    float number;
+    memcpy(&number, &bits, sizeof(number));
     if (!isfinite(number)) {
-        schemas_decode_double_write(marks, out, (double)number);
+        real_write(marks, out, (double)number);
         return;
     }
     do {

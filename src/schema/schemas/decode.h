@@ -29,10 +29,10 @@ static inline bool schemas_decode_id_equal(const struct schemas_decode_id *a,
 void schemas_decode_mark(struct text *marks, struct text *out, struct schemas_mark mark);
 /* Writes valid UTF-8 as a JSON string, and other bytes as {"base64": "..."}. */
 void schemas_decode_bytes_write(struct text *out, struct slice bytes);
-/* Writes the shortest digits that round-trip. Infinities are 9e999 and -9e999; NaN is null,
- * with a mark. */
-void schemas_decode_double_write(struct text *marks, struct text *out, double number);
-void schemas_decode_float_write(struct text *marks, struct text *out, float number);
+/* Writes the IEEE 754 number with these bits in the shortest digits that round-trip. Infinities are
+ * 9e999 and -9e999; NaN is null, with a mark. */
+void schemas_decode_double_write(struct text *marks, struct text *out, uint64_t bits);
+void schemas_decode_float_write(struct text *marks, struct text *out, uint32_t bits);
 /* Writes unscaled / 10^scale as a number with all its digits. unscaled is big-endian, in two's
  * complement. A value over SCHEMAS_DECODE_DECIMAL_SIZE_MAX bytes is written as bytes, because
  * the cost of the conversion is quadratic. */

@@ -3,20 +3,15 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "lib/base/varint.h"
 #include "schema/schemas/decode.h"
 #include "schema/schemas/json.h"
-#include "schema/schemas/protobuf.h"
+#include "schema/schemas/protobuf_wire.h"
 
 #define DEPTH_MAX 100
+/* Field numbers above the 29 bits that Protobuf allows are tolerated up to this. */
+#define NUMBER_MAX INT32_MAX
 
-/* A field on the wire. */
-struct entry {
-    int64_t number;
-    size_t place;
-    uint64_t value;
-    struct slice bytes; /* null for a numeric value */
-};
+#define ENTRY struct schemas_protobuf_entry
 
 struct reader {
     const struct schemas_protobuf *file;
@@ -29,76 +24,39 @@ struct reader {
 };
 
 struct entries {
-    struct entry *list;
+    ENTRY *list;
     size_t count;
 };
 
 static bool message_write(struct reader *reader, const struct schemas_protobuf_block *block,
                           struct slice in);
 
-/* --- the wire format -------------------------------------------------------------------------- */
-
-static bool entry_read(struct slice *in, struct entry *out)
-{
-    uint64_t tag;
-    size_t used = varint_u64_get(in->data, in->size, &tag);
-    size_t more = 0;
-    uint64_t size = 0;
-    if (used == 0 || tag >> 3 == 0 || tag >> 3 > INT32_MAX)
-        return false;
-    *out = (struct entry){.number = (int64_t)(tag >> 3)};
-    struct slice rest = slice_make(in->data + used, in->size - used);
-    switch (tag & 7) {
-    case 0:
-        more = varint_u64_get(rest.data, rest.size, &out->value);
-        break;
-    case 1:
-    case 5:
-        more = (tag & 7) == 1 ? 8 : 4;
-        if (rest.size < more)
-            return false;
-        out->value = more == 8 ? le64_get(rest.data) : le32_get(rest.data);
-        break;
-    case 2:
-        more = varint_u64_get(rest.data, rest.size, &size);
-        if (more == 0 || size > rest.size - more)
-            return false;
-        out->bytes = slice_make(rest.data + more, (size_t)size);
-        break;
-    default:
-        return false;
-    }
-    more += (size_t)size;
-    *in = slice_make(rest.data + more, rest.size - more);
-    return more > 0;
-}
+/* --- entries ---------------------------------------------------------------------------------- */
 
 static int compare(const void *a, const void *b)
 {
-    const struct entry *one = a;
-    const struct entry *two = b;
+    const ENTRY *one = a;
+    const ENTRY *two = b;
     if (one->number != two->number)
         return one->number < two->number ? -1 : 1;
-    return (one->place > two->place) - (one->place < two->place);
+    return (one->start > two->start) - (one->start < two->start);
 }
 
 /* Reads all entries, stably sorted by field number. */
 static bool entries_read(struct reader *reader, struct slice in, struct entries *out)
 {
     struct slice rest = in;
-    struct entry entry;
+    ENTRY entry;
     size_t count = 0;
     for (; rest.size > 0; count++)
-        if (!entry_read(&rest, &entry))
+        if (!schemas_protobuf_take_entry(&rest, NUMBER_MAX, &entry))
             return false;
     *out = (struct entries){.list = arena_alloc_array(&reader->arena, count, sizeof(entry))};
     reader->lacks_memory |= !out->list;
     if (!out->list)
         return false;
-    while (in.size > 0 && entry_read(&in, &out->list[out->count])) {
-        out->list[out->count].place = out->count;
+    while (in.size > 0 && schemas_protobuf_take_entry(&in, NUMBER_MAX, &out->list[out->count]))
         out->count++;
-    }
     if (count > 1)
         qsort(out->list, count, sizeof(entry), compare);
     return true;
@@ -126,50 +84,26 @@ static struct entries entries_of(const struct entries *entries, int64_t number)
 }
 
 /* Returns the last entry, which wins for a singular field; all zero if there is none. */
-static struct entry last_of(const struct entries *entries, int64_t number)
+static ENTRY last_of(const struct entries *entries, int64_t number)
 {
     struct entries found = entries_of(entries, number);
-    return found.count > 0 ? found.list[found.count - 1] : (struct entry){0};
+    return found.count > 0 ? found.list[found.count - 1] : (ENTRY){0};
 }
 
 /* --- values ----------------------------------------------------------------------------------- */
 
-static void number_write(struct reader *reader, enum schemas_protobuf_kind kind, uint64_t value)
+static void number_write(struct reader *reader, enum schemas_protobuf_kind kind, uint64_t bits)
 {
-    double real;
-    float half;
-    uint32_t bits = (uint32_t)value;
-    int64_t number = (int64_t)value;
-    switch (kind) {
-    case SCHEMAS_PROTOBUF_DOUBLE:
-        memcpy(&real, &value, sizeof(real));
-        schemas_decode_double_write(reader->marks, reader->out, real);
-        return;
-    case SCHEMAS_PROTOBUF_FLOAT:
-        memcpy(&half, &bits, sizeof(half));
-        schemas_decode_float_write(reader->marks, reader->out, half);
-        return;
-    case SCHEMAS_PROTOBUF_BOOL:
-        text_add_text(reader->out, value ? "true" : "false");
-        return;
-    case SCHEMAS_PROTOBUF_UINT64:
-    case SCHEMAS_PROTOBUF_FIXED64:
-    case SCHEMAS_PROTOBUF_UINT32:
-    case SCHEMAS_PROTOBUF_FIXED32:
-        text_add_format(reader->out, "%llu", (unsigned long long)value);
-        return;
-    case SCHEMAS_PROTOBUF_SINT32:
-    case SCHEMAS_PROTOBUF_SINT64:
-        number = (int64_t)(value >> 1) ^ -(int64_t)(value & 1);
-        break;
-    case SCHEMAS_PROTOBUF_INT32:
-    case SCHEMAS_PROTOBUF_SFIXED32:
-        number = (int32_t)bits;
-        break;
-    default:
-        break;
-    }
-    text_add_format(reader->out, "%lld", (long long)number);
+    if (kind == SCHEMAS_PROTOBUF_DOUBLE)
+        schemas_decode_double_write(reader->marks, reader->out, bits);
+    else if (kind == SCHEMAS_PROTOBUF_FLOAT)
+        schemas_decode_float_write(reader->marks, reader->out, (uint32_t)bits);
+    else if (kind == SCHEMAS_PROTOBUF_BOOL)
+        text_add_text(reader->out, bits ? "true" : "false");
+    else if (schemas_protobuf_is_unsigned(kind))
+        text_add_format(reader->out, "%" PRIu64, bits);
+    else
+        text_add_format(reader->out, "%" PRId64, (int64_t)schemas_protobuf_integer_of(kind, bits));
 }
 
 static void enum_write(struct reader *reader, const struct schemas_protobuf_type *type,
@@ -187,7 +121,7 @@ static void enum_write(struct reader *reader, const struct schemas_protobuf_type
 }
 
 static bool value_write(struct reader *reader, const struct schemas_protobuf_type *type,
-                        const struct entry *entry)
+                        const ENTRY *entry)
 {
     bool is_number = !entry->bytes.data;
     switch (type->kind) {
@@ -205,10 +139,10 @@ static bool value_write(struct reader *reader, const struct schemas_protobuf_typ
         schemas_decode_bytes_write(reader->out, entry->bytes);
         return true;
     case SCHEMAS_PROTOBUF_ENUM:
-        enum_write(reader, type, entry->value);
+        enum_write(reader, type, entry->bits);
         return is_number;
     default:
-        number_write(reader, type->kind, entry->value);
+        number_write(reader, type->kind, entry->bits);
         return is_number;
     }
 }
@@ -219,45 +153,23 @@ static bool value_write(struct reader *reader, const struct schemas_protobuf_typ
 static bool packed_write(struct reader *reader, const struct schemas_protobuf_type *type,
                          struct slice in, bool *is_first)
 {
-    enum schemas_protobuf_kind kind = type->kind;
-    size_t fixed = 0;
-    if (kind == SCHEMAS_PROTOBUF_DOUBLE || kind == SCHEMAS_PROTOBUF_FIXED64 ||
-        kind == SCHEMAS_PROTOBUF_SFIXED64)
-        fixed = 8;
-    if (kind == SCHEMAS_PROTOBUF_FLOAT || kind == SCHEMAS_PROTOBUF_FIXED32 ||
-        kind == SCHEMAS_PROTOBUF_SFIXED32)
-        fixed = 4;
+    ENTRY element = {.wire = schemas_protobuf_wire_of(type->kind)};
     while (in.size > 0) {
-        struct entry entry = {0};
-        size_t used = fixed;
-        if (fixed > in.size)
-            return false;
-        if (fixed > 0)
-            entry.value = fixed == 8 ? le64_get(in.data) : le32_get(in.data);
-        else
-            used = varint_u64_get(in.data, in.size, &entry.value);
         text_add_text(reader->out, *is_first ? "" : ",");
         *is_first = false;
-        if (used == 0 || !value_write(reader, type, &entry))
+        if (!schemas_protobuf_take_value(&in, &element) || !value_write(reader, type, &element))
             return false;
-        in = slice_make(in.data + used, in.size - used);
     }
     return true;
 }
 
-static bool is_number_kind(enum schemas_protobuf_kind kind)
-{
-    return kind != SCHEMAS_PROTOBUF_STRING && kind != SCHEMAS_PROTOBUF_BYTES &&
-           kind != SCHEMAS_PROTOBUF_MESSAGE;
-}
-
 static bool list_write(struct reader *reader, const struct schemas_protobuf_field *field,
-                       const struct entry *entries, size_t count)
+                       const ENTRY *entries, size_t count)
 {
     bool is_first = true;
     text_add_text(reader->out, "[");
     for (size_t i = 0; i < count; i++) {
-        if (entries[i].bytes.data && is_number_kind(field->type.kind)) {
+        if (entries[i].bytes.data && schemas_protobuf_is_number(field->type.kind)) {
             if (!packed_write(reader, &field->type, entries[i].bytes, &is_first))
                 return false;
             continue;
@@ -273,7 +185,7 @@ static bool list_write(struct reader *reader, const struct schemas_protobuf_fiel
 
 static void default_write(struct reader *reader, const struct schemas_protobuf_type *type)
 {
-    if (is_number_kind(type->kind) && type->kind != SCHEMAS_PROTOBUF_ENUM)
+    if (schemas_protobuf_is_number(type->kind) && type->kind != SCHEMAS_PROTOBUF_ENUM)
         number_write(reader, type->kind, 0);
     else if (type->kind == SCHEMAS_PROTOBUF_ENUM)
         enum_write(reader, type, 0);
@@ -282,7 +194,7 @@ static void default_write(struct reader *reader, const struct schemas_protobuf_t
 }
 
 static bool map_write(struct reader *reader, const struct schemas_protobuf_field *field,
-                      const struct entry *entries, size_t count)
+                      const ENTRY *entries, size_t count)
 {
     text_add_text(reader->out, "{");
     for (size_t i = 0; i < count; i++) {
@@ -292,7 +204,7 @@ static bool map_write(struct reader *reader, const struct schemas_protobuf_field
         size_t key = first_of(&pair, 1);
         size_t value = first_of(&pair, 2);
         bool has_key = key < pair.count && pair.list[key].number == 1;
-        bool is_text = !is_number_kind(field->key.kind);
+        bool is_text = !schemas_protobuf_is_number(field->key.kind);
         text_add_text(reader->out, i > 0 ? "," : "");
         text_add_text(reader->out, is_text ? "" : "\"");
         if (!has_key)
@@ -366,12 +278,12 @@ static bool choice_write(struct reader *reader, const struct schemas_protobuf_bl
                          const struct entries *entries)
 {
     const struct schemas_protobuf_field *chosen = NULL;
-    size_t place = 0;
+    const uint8_t *start = NULL;
     for (const struct schemas_protobuf_field *field = block->fields; field; field = field->next) {
-        struct entry entry = last_of(entries, field->number);
-        if (entry.number > 0 && entry.place >= place) {
+        ENTRY entry = last_of(entries, field->number);
+        if (entry.number > 0 && (!chosen || entry.start >= start)) {
             chosen = field;
-            place = entry.place;
+            start = entry.start;
         }
     }
     if (!chosen)
@@ -390,10 +302,10 @@ static bool time_write(struct reader *reader, const struct schemas_protobuf_bloc
     const struct schemas_mark mark = {.kind = SCHEMAS_MARK_TIME,
                                       .precision = 9,
                                       .scale = 3,
-                                      .rest_ns = (uint32_t)(last_of(entries, 2).value % 1000000)};
+                                      .rest_ns = (uint32_t)(last_of(entries, 2).bits % 1000000)};
     schemas_decode_mark(reader->marks, reader->out, mark);
     /* Unsigned arithmetic is also correct for negative seconds. */
-    uint64_t milliseconds = last_of(entries, 1).value * 1000 + last_of(entries, 2).value / 1000000;
+    uint64_t milliseconds = last_of(entries, 1).bits * 1000 + last_of(entries, 2).bits / 1000000;
     text_add_format(reader->out, "%" PRId64, (int64_t)milliseconds);
     return true;
 }
@@ -402,8 +314,8 @@ static bool time_write(struct reader *reader, const struct schemas_protobuf_bloc
 static bool duration_write(struct reader *reader, const struct schemas_protobuf_block *block,
                            const struct entries *entries)
 {
-    int64_t seconds = (int64_t)last_of(entries, 1).value;
-    int64_t nanoseconds = (int32_t)last_of(entries, 2).value;
+    int64_t seconds = (int64_t)last_of(entries, 1).bits;
+    int64_t nanoseconds = (int32_t)last_of(entries, 2).bits;
     int64_t fraction = nanoseconds < 0 ? -nanoseconds : nanoseconds;
     int places = 9;
     if (fraction >= 1000000000)
@@ -475,7 +387,7 @@ static bool decimal_write(struct reader *reader, const struct schemas_protobuf_b
                           const struct entries *entries)
 {
     schemas_decode_decimal_write(reader->out, slice_or_empty(last_of(entries, 1).bytes),
-                                 (int32_t)last_of(entries, 3).value);
+                                 (int32_t)last_of(entries, 3).bits);
     return true;
 }
 
@@ -632,7 +544,7 @@ static bool block_fits(struct reader *reader, const struct schemas_protobuf_bloc
         return false;
     for (const struct schemas_protobuf_field *field = block->fields; field; field = field->next) {
         struct entries own = entries_of(&entries, field->number);
-        bool is_number = !field->key.name.data && is_number_kind(field->type.kind);
+        bool is_number = !field->key.name.data && schemas_protobuf_is_number(field->type.kind);
         bool may_be_bytes = !is_number || field->label == SCHEMAS_PROTOBUF_REPEATED;
         for (size_t i = 0; i < own.count; i++)
             count += own.list[i].bytes.data ? may_be_bytes : is_number;

@@ -1,35 +1,13 @@
 // Writes a FileDescriptorProto. Custom options are dropped.
 // SPDX-License-Identifier: Apache-2.0
-#include "lib/base/varint.h"
-#include "schema/schemas/protobuf.h"
 #include "schema/schemas/protobuf_options.h"
-
-/* --- the wire format -------------------------------------------------------------------------- */
-
-static void put_varint(struct text *out, uint64_t value)
-{
-    uint8_t bytes[VARINT_U64_SIZE_MAX];
-    text_add(out, slice_make(bytes, varint_u64_put(bytes, value)));
-}
-
-static void put_number(struct text *out, unsigned field, int64_t value)
-{
-    put_varint(out, (uint64_t)field << 3);
-    put_varint(out, (uint64_t)value);
-}
-
-static void put_bytes(struct text *out, unsigned field, struct slice bytes)
-{
-    put_varint(out, (uint64_t)field << 3 | 2);
-    put_varint(out, bytes.size);
-    text_add(out, bytes);
-}
+#include "schema/schemas/protobuf_wire.h"
 
 /* Writes a nested message and frees its buffer. */
 static void put_message(struct text *out, unsigned field, struct text *take_message)
 {
     out->failed |= take_message->failed;
-    put_bytes(out, field, text_slice(take_message));
+    schemas_protobuf_add_bytes(out, field, text_slice(take_message));
     text_deinit(take_message);
 }
 
@@ -79,10 +57,12 @@ static void put_options(struct text *out, unsigned field, enum schemas_protobuf_
         if (known->type == SCHEMAS_PROTOBUF_OPTION_STRING)
             put_quoted(&inner, (unsigned)known->number, one->value);
         else if (known->type == SCHEMAS_PROTOBUF_OPTION_BOOL)
-            put_number(&inner, (unsigned)known->number, slice_equal_text(one->value, "true"));
+            schemas_protobuf_add_integer(&inner, (unsigned)known->number,
+                                         slice_equal_text(one->value, "true"));
         else
-            put_number(&inner, (unsigned)known->number,
-                       (int64_t)schemas_protobuf_options_word(known->name, one->value));
+            schemas_protobuf_add_integer(
+                &inner, (unsigned)known->number,
+                (int64_t)schemas_protobuf_options_word(known->name, one->value));
     }
     if (inner.size > 0)
         put_message(out, field, &inner);
@@ -95,7 +75,7 @@ static void put_options(struct text *out, unsigned field, enum schemas_protobuf_
 static void put_type(struct text *out, const struct schemas_protobuf_type *type)
 {
     struct text name;
-    put_number(out, 5, type->kind);
+    schemas_protobuf_add_integer(out, 5, type->kind);
     if (type->kind != SCHEMAS_PROTOBUF_MESSAGE && type->kind != SCHEMAS_PROTOBUF_ENUM)
         return;
     text_init(&name);
@@ -124,9 +104,9 @@ static void put_entry_field(struct text *out, const char *name, int number,
 {
     struct text field;
     text_init(&field);
-    put_bytes(&field, 1, slice_text(name));
-    put_number(&field, 3, number);
-    put_number(&field, 4, 1);
+    schemas_protobuf_add_bytes(&field, 1, slice_text(name));
+    schemas_protobuf_add_integer(&field, 3, number);
+    schemas_protobuf_add_integer(&field, 4, 1);
     put_type(&field, type);
     put_message(out, 2, &field);
 }
@@ -143,7 +123,7 @@ static void put_entry(struct text *out, const struct schemas_protobuf_field *fie
     put_message(&entry, 1, &name);
     put_entry_field(&entry, "key", 1, &field->key);
     put_entry_field(&entry, "value", 2, &field->type);
-    put_number(&options, 7, 1);
+    schemas_protobuf_add_integer(&options, 7, 1);
     put_message(&entry, 7, &options);
     put_message(out, 3, &entry);
 }
@@ -158,7 +138,7 @@ static void put_field(struct text *out, unsigned number, const struct schemas_pr
 {
     struct text inner;
     text_init(&inner);
-    put_bytes(&inner, 1, field->name);
+    schemas_protobuf_add_bytes(&inner, 1, field->name);
     if (number != 2) { /* an extension (6 in a message, 7 in a file) names its extendee */
         struct text name;
         text_init(&name);
@@ -166,9 +146,12 @@ static void put_field(struct text *out, unsigned number, const struct schemas_pr
         text_add(&name, block->full);
         put_message(&inner, 2, &name);
     }
-    put_number(&inner, 3, field->number);
+    schemas_protobuf_add_integer(&inner, 3, field->number);
     bool is_repeated = field->label == SCHEMAS_PROTOBUF_REPEATED || field->key.name.data;
-    put_number(&inner, 4, is_repeated ? 3 : field->label == SCHEMAS_PROTOBUF_REQUIRED ? 2 : 1);
+    schemas_protobuf_add_integer(&inner, 4,
+                                 is_repeated                                 ? 3
+                                 : field->label == SCHEMAS_PROTOBUF_REQUIRED ? 2
+                                                                             : 1);
     if (field->key.name.data) {
         struct text name;
         text_init(&name);
@@ -176,7 +159,7 @@ static void put_field(struct text *out, unsigned number, const struct schemas_pr
         text_add(&name, block->full);
         text_add_text(&name, ".");
         add_entry_name(&name, field->name);
-        put_number(&inner, 5, SCHEMAS_PROTOBUF_MESSAGE);
+        schemas_protobuf_add_integer(&inner, 5, SCHEMAS_PROTOBUF_MESSAGE);
         put_message(&inner, 6, &name);
     } else {
         put_type(&inner, &field->type);
@@ -189,9 +172,9 @@ static void put_field(struct text *out, unsigned number, const struct schemas_pr
     }
     put_options(&inner, 8, SCHEMAS_PROTOBUF_OF_FIELD, field->options);
     if (place.oneof >= 0)
-        put_number(&inner, 9, place.oneof);
+        schemas_protobuf_add_integer(&inner, 9, place.oneof);
     if (place.is_synthetic)
-        put_number(&inner, 17, 1);
+        schemas_protobuf_add_integer(&inner, 17, 1);
     put_message(out, number, &inner);
 }
 
@@ -244,8 +227,8 @@ static void put_ranges(struct text *out, const struct schemas_protobuf_range *ra
             continue;
         }
         text_init(&inner);
-        put_number(&inner, 1, range->first);
-        put_number(&inner, 2, range->last + beyond);
+        schemas_protobuf_add_integer(&inner, 1, range->first);
+        schemas_protobuf_add_integer(&inner, 2, range->last + beyond);
         put_message(out, numbers, &inner);
     }
 }
@@ -254,12 +237,12 @@ static void put_enum(struct text *out, unsigned number, const struct schemas_pro
 {
     struct text inner;
     text_init(&inner);
-    put_bytes(&inner, 1, block->name);
+    schemas_protobuf_add_bytes(&inner, 1, block->name);
     for (const struct schemas_protobuf_field *field = block->fields; field; field = field->next) {
         struct text value;
         text_init(&value);
-        put_bytes(&value, 1, field->name);
-        put_number(&value, 2, field->number);
+        schemas_protobuf_add_bytes(&value, 1, field->name);
+        schemas_protobuf_add_integer(&value, 2, field->number);
         put_options(&value, 3, SCHEMAS_PROTOBUF_OF_VALUE, field->options);
         put_message(&inner, 2, &value);
     }
@@ -281,7 +264,7 @@ static void put_block(struct text *out, unsigned number, const struct schemas_pr
 {
     struct text inner;
     text_init(&inner);
-    put_bytes(&inner, 1, block->name);
+    schemas_protobuf_add_bytes(&inner, 1, block->name);
     put_fields(&inner, block, is_proto3);
     for (const struct schemas_protobuf_block *one = block->messages; one; one = one->next)
         put_block(&inner, 3, one, is_proto3);
@@ -306,7 +289,7 @@ static void put_method(struct text *out, const struct schemas_protobuf_method *m
 {
     struct text inner;
     text_init(&inner);
-    put_bytes(&inner, 1, method->name);
+    schemas_protobuf_add_bytes(&inner, 1, method->name);
     for (unsigned i = 0; i < 2; i++) {
         struct text name;
         text_init(&name);
@@ -316,9 +299,9 @@ static void put_method(struct text *out, const struct schemas_protobuf_method *m
     }
     put_options(&inner, 4, SCHEMAS_PROTOBUF_OF_METHOD, method->options);
     if (method->streams_input)
-        put_number(&inner, 5, 1);
+        schemas_protobuf_add_integer(&inner, 5, 1);
     if (method->streams_output)
-        put_number(&inner, 6, 1);
+        schemas_protobuf_add_integer(&inner, 6, 1);
     put_message(out, 2, &inner);
 }
 
@@ -327,11 +310,11 @@ void schemas_protobuf_encode(const struct schemas_protobuf *file, struct slice n
 {
     bool is_proto3 = file->syntax.data && slice_equal_text(file->syntax, "proto3");
     int64_t number = 0;
-    put_bytes(out, 1, name);
+    schemas_protobuf_add_bytes(out, 1, name);
     if (file->package.data)
-        put_bytes(out, 2, file->package);
+        schemas_protobuf_add_bytes(out, 2, file->package);
     for (const struct schemas_protobuf_import *one = file->imports; one; one = one->next)
-        put_bytes(out, 3, one->path);
+        schemas_protobuf_add_bytes(out, 3, one->path);
     for (const struct schemas_protobuf_block *one = file->root.messages; one; one = one->next)
         put_block(out, 4, one, is_proto3);
     for (const struct schemas_protobuf_block *one = file->root.enums; one; one = one->next)
@@ -339,7 +322,7 @@ void schemas_protobuf_encode(const struct schemas_protobuf *file, struct slice n
     for (const struct schemas_protobuf_service *one = file->services; one; one = one->next) {
         struct text inner;
         text_init(&inner);
-        put_bytes(&inner, 1, one->name);
+        schemas_protobuf_add_bytes(&inner, 1, one->name);
         for (const struct schemas_protobuf_method *method = one->methods; method;
              method = method->next)
             put_method(&inner, method);
@@ -350,7 +333,7 @@ void schemas_protobuf_encode(const struct schemas_protobuf *file, struct slice n
     put_options(out, 8, SCHEMAS_PROTOBUF_OF_FILE, file->options);
     for (const struct schemas_protobuf_import *one = file->imports; one; one = one->next, number++)
         if (one->is_public)
-            put_number(out, 10, number);
+            schemas_protobuf_add_integer(out, 10, number);
     if (file->syntax.data)
-        put_bytes(out, 12, file->syntax);
+        schemas_protobuf_add_bytes(out, 12, file->syntax);
 }

@@ -5,10 +5,9 @@
 #include <stdlib.h>
 
 #include "lib/base/date.h"
-#include "lib/base/varint.h"
 #include "lib/base/wide.h"
 #include "schema/schemas/encode.h"
-#include "schema/schemas/protobuf.h"
+#include "schema/schemas/protobuf_wire.h"
 
 #define BLOCK const struct schemas_protobuf_block
 #define FIELD const struct schemas_protobuf_field
@@ -17,8 +16,6 @@
 /* A google.protobuf.Timestamp is within the years 1 to 9999. */
 #define SECONDS_MIN INT64_C(-62135596800)
 #define SECONDS_MAX INT64_C(253402300799)
-
-enum wire { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_SIZED = 2, WIRE_FIXED32 = 5 };
 
 struct writer {
     struct schemas_encoder *encoder;
@@ -34,66 +31,20 @@ struct assignment {
 
 static bool message_write(struct writer *writer, BLOCK *block, const struct json_node *value);
 
-/* --- the wire format -------------------------------------------------------------------------- */
-
-static void varint_write(struct text *out, uint64_t number)
-{
-    uint8_t bytes[VARINT_U64_SIZE_MAX];
-    text_add(out, slice_make(bytes, varint_u64_put(bytes, number)));
-}
-
-static void tag_write(struct text *out, int64_t number, enum wire wire)
-{
-    varint_write(out, (uint64_t)number << 3 | wire);
-}
-
-/* Inserts the size of the bytes from `start` on before them. */
-static void size_insert(struct text *out, size_t start)
-{
-    size_t size = out->size - start;
-    varint_write(out, size);
-    if (out->failed)
-        return;
-    memmove(out->data + out->size - size, out->data + start, size);
-    (void)varint_u64_put((uint8_t *)out->data + start, size);
-}
-
-static enum wire wire_of(enum schemas_protobuf_kind kind)
-{
-    switch (kind) {
-    case SCHEMAS_PROTOBUF_DOUBLE:
-    case SCHEMAS_PROTOBUF_FIXED64:
-    case SCHEMAS_PROTOBUF_SFIXED64:
-        return WIRE_FIXED64;
-    case SCHEMAS_PROTOBUF_FLOAT:
-    case SCHEMAS_PROTOBUF_FIXED32:
-    case SCHEMAS_PROTOBUF_SFIXED32:
-        return WIRE_FIXED32;
-    case SCHEMAS_PROTOBUF_STRING:
-    case SCHEMAS_PROTOBUF_BYTES:
-    case SCHEMAS_PROTOBUF_MESSAGE:
-        return WIRE_SIZED;
-    default:
-        return WIRE_VARINT;
-    }
-}
-
 /* --- values ----------------------------------------------------------------------------------- */
 
 static bool integer_write(struct writer *writer, enum schemas_protobuf_kind kind,
                           const struct json_node *value)
 {
-    const char *name = schemas_protobuf_scalar(kind);
-    bool is_long = strstr(name, "64") != NULL;
+    bool is_long = strstr(schemas_protobuf_scalar(kind), "64") != NULL;
     struct json_node number = *value;
-    uint8_t bytes[8];
     uint64_t bits;
     int64_t integer;
     /* Protobuf's JSON mapping has integers in strings. */
     if (value->kind == JSON_STRING &&
         (text_parse_i64(value->text, &integer) || text_parse_u64(value->text, &bits)))
         number.kind = JSON_NUMBER;
-    if (name[0] == 'u' || name[0] == 'f') {
+    if (schemas_protobuf_is_unsigned(kind)) {
         if (number.kind != JSON_NUMBER || !text_parse_u64(number.text, &bits) ||
             (!is_long && bits > UINT32_MAX))
             return schemas_encode_expected(
@@ -104,13 +55,8 @@ static bool integer_write(struct writer *writer, enum schemas_protobuf_kind kind
     } else {
         return false;
     }
-    if (kind == SCHEMAS_PROTOBUF_SINT32 || kind == SCHEMAS_PROTOBUF_SINT64)
-        bits = bits << 1 ^ -(bits >> 63);
-    le64_put(bytes, bits);
-    if (wire_of(kind) == WIRE_VARINT)
-        varint_write(writer->out, bits);
-    else
-        text_add(writer->out, slice_make(bytes, is_long ? 8 : 4));
+    schemas_protobuf_add_bits(writer->out, schemas_protobuf_wire_of(kind),
+                              schemas_protobuf_bits_of(kind, bits));
     return true;
 }
 
@@ -120,7 +66,7 @@ static bool enum_write(struct writer *writer, BLOCK *block, const struct json_no
         if (value->kind == JSON_STRING
                 ? slice_equal(symbol->name, value->text)
                 : value->kind == JSON_NULL && slice_equal_text(symbol->name, "NULL_VALUE")) {
-            varint_write(writer->out, (uint64_t)symbol->number);
+            schemas_protobuf_add_varint(writer->out, (uint64_t)symbol->number);
             return true;
         }
     }
@@ -136,14 +82,14 @@ static bool value_write(struct writer *writer, const struct schemas_protobuf_typ
     struct schemas_encoder *encoder = writer->encoder;
     size_t start = writer->out->size;
     struct slice bytes;
-    if (wire_of(type->kind) != WIRE_SIZED)
+    if (schemas_protobuf_is_number(type->kind))
         value = schemas_encode_cell(encoder, value);
     switch (type->kind) {
     case SCHEMAS_PROTOBUF_DOUBLE:
     case SCHEMAS_PROTOBUF_FLOAT:
         return schemas_encode_real(encoder, value, type->kind == SCHEMAS_PROTOBUF_DOUBLE);
     case SCHEMAS_PROTOBUF_BOOL:
-        varint_write(writer->out, value->kind == JSON_TRUE);
+        schemas_protobuf_add_varint(writer->out, value->kind == JSON_TRUE);
         return value->kind == JSON_TRUE || value->kind == JSON_FALSE ||
                schemas_encode_expected(encoder, "true or false", value);
     case SCHEMAS_PROTOBUF_ENUM:
@@ -158,7 +104,7 @@ static bool value_write(struct writer *writer, const struct schemas_protobuf_typ
             return false;
         if (!type->block)
             text_add(writer->out, bytes);
-        size_insert(writer->out, start);
+        schemas_protobuf_insert_size(writer->out, start);
         return true;
     default:
         return schemas_protobuf_scalar(type->kind)
@@ -175,15 +121,15 @@ static bool entry_write(struct writer *writer, FIELD *field, const struct json_n
     bool flag;
     if (field->key.kind == SCHEMAS_PROTOBUF_BOOL && text_parse_bool(member->key, &flag))
         key.kind = flag ? JSON_TRUE : JSON_FALSE;
-    tag_write(writer->out, field->number, WIRE_SIZED);
+    schemas_protobuf_add_tag(writer->out, field->number, SCHEMAS_PROTOBUF_WIRE_SIZED);
     size_t start = writer->out->size;
-    tag_write(writer->out, 1, wire_of(field->key.kind));
+    schemas_protobuf_add_tag(writer->out, 1, schemas_protobuf_wire_of(field->key.kind));
     if (!value_write(writer, &field->key, &key))
         return false;
-    tag_write(writer->out, 2, wire_of(field->type.kind));
+    schemas_protobuf_add_tag(writer->out, 2, schemas_protobuf_wire_of(field->type.kind));
     if (!value_write(writer, &field->type, member))
         return false;
-    size_insert(writer->out, start);
+    schemas_protobuf_insert_size(writer->out, start);
     return true;
 }
 
@@ -193,7 +139,7 @@ static bool is_packed(BLOCK *block, FIELD *field)
     for (const struct schemas_protobuf_option *at = field->options; at; at = at->next)
         if (slice_equal_text(at->name, "packed"))
             packs = slice_equal_text(at->value, "true");
-    return packs && !field->key.name.data && wire_of(field->type.kind) != WIRE_SIZED;
+    return packs && !field->key.name.data && schemas_protobuf_is_number(field->type.kind);
 }
 
 static bool repeated_write(struct writer *writer, FIELD *field, const struct json_node *value,
@@ -205,19 +151,20 @@ static bool repeated_write(struct writer *writer, FIELD *field, const struct jso
     if (value->kind != (is_map ? JSON_OBJECT : JSON_ARRAY))
         return schemas_encode_expected(writer->encoder, is_map ? "an object" : "an array", value);
     if (packs && value->first)
-        tag_write(writer->out, field->number, WIRE_SIZED);
+        schemas_protobuf_add_tag(writer->out, field->number, SCHEMAS_PROTOBUF_WIRE_SIZED);
     size_t start = writer->out->size;
     for (const struct json_node *item = value->first; item; item = item->next) {
         if (!schemas_encode_enter(writer->encoder, item->key, index++, &mark))
             return false;
         if (!is_map && !packs)
-            tag_write(writer->out, field->number, wire_of(field->type.kind));
+            schemas_protobuf_add_tag(writer->out, field->number,
+                                     schemas_protobuf_wire_of(field->type.kind));
         if (is_map ? !entry_write(writer, field, item) : !value_write(writer, &field->type, item))
             return false;
         schemas_encode_leave(writer->encoder, mark);
     }
     if (packs && value->first)
-        size_insert(writer->out, start);
+        schemas_protobuf_insert_size(writer->out, start);
     return true;
 }
 
@@ -231,7 +178,7 @@ static bool field_write(struct writer *writer, BLOCK *block, const struct assign
         return repeated_write(writer, field,
                               schemas_encode_cell(writer->encoder, assignment->value),
                               is_packed(block, field));
-    tag_write(out, field->number, wire_of(field->type.kind));
+    schemas_protobuf_add_tag(out, field->number, schemas_protobuf_wire_of(field->type.kind));
     size_t at = out->size;
     if (!value_write(writer, &field->type, assignment->value))
         return false;
@@ -368,17 +315,8 @@ static bool wrapped_write(struct writer *writer, BLOCK *block, int64_t number,
 
 static void nonzero_write(struct text *out, int64_t number, int64_t value)
 {
-    if (value == 0)
-        return;
-    tag_write(out, number, WIRE_VARINT);
-    varint_write(out, (uint64_t)value);
-}
-
-static void bytes_write(struct text *out, int64_t number, struct slice bytes)
-{
-    tag_write(out, number, WIRE_SIZED);
-    varint_write(out, bytes.size);
-    text_add(out, bytes);
+    if (value != 0)
+        schemas_protobuf_add_integer(out, number, value);
 }
 
 static bool timestamp_write(struct writer *writer, const struct json_node *value)
@@ -434,12 +372,12 @@ static bool duration_write(struct writer *writer, const struct json_node *value)
 static bool mask_write(struct writer *writer, struct slice paths)
 {
     for (size_t at = 0; at < paths.size; at++) {
-        tag_write(writer->out, 1, WIRE_SIZED);
+        schemas_protobuf_add_tag(writer->out, 1, SCHEMAS_PROTOBUF_WIRE_SIZED);
         size_t start = writer->out->size;
         for (; at < paths.size && paths.data[at] != ','; at++)
             text_add_format(writer->out, "%s%c", isupper(paths.data[at]) ? "_" : "",
                             tolower(paths.data[at]));
-        size_insert(writer->out, start);
+        schemas_protobuf_insert_size(writer->out, start);
     }
     return true;
 }
@@ -449,7 +387,7 @@ static bool decimal_write(struct writer *writer, const struct json_node *value)
     struct schemas_encode_decimal decimal;
     if (!schemas_encode_decimal(writer->encoder, value, NULL, &decimal))
         return false;
-    bytes_write(writer->out, 1, decimal.unscaled);
+    schemas_protobuf_add_bytes(writer->out, 1, decimal.unscaled);
     nonzero_write(writer->out, 2, (int64_t)decimal.precision);
     nonzero_write(writer->out, 3, decimal.scale);
     return true;
@@ -467,8 +405,8 @@ static bool any_write(struct writer *writer, const struct json_node *value)
     struct schemas_protobuf_type type = {.kind = SCHEMAS_PROTOBUF_MESSAGE,
                                          .block = inner && !inner->is_enum ? inner : NULL};
     const struct json_node *content = json_get(value, "value");
-    bytes_write(writer->out, 1, url);
-    tag_write(writer->out, 2, WIRE_SIZED);
+    schemas_protobuf_add_bytes(writer->out, 1, url);
+    schemas_protobuf_add_tag(writer->out, 2, SCHEMAS_PROTOBUF_WIRE_SIZED);
     bool is_wrapped = !type.block || schemas_protobuf_decode_is_mapped(inner);
     if (is_wrapped && !content)
         return schemas_encode_fail(writer->encoder, "this \"@type\" needs the member \"value\"");
@@ -497,7 +435,7 @@ static bool message_write(struct writer *writer, BLOCK *block, const struct json
     if (slice_equal_text(block->full, "google.protobuf.FieldMask") && value->kind == JSON_STRING)
         return mask_write(writer, value->text);
     if (slice_equal_text(block->full, "google.type.Decimal") && cell->kind == JSON_NUMBER) {
-        bytes_write(writer->out, 1, cell->text);
+        schemas_protobuf_add_bytes(writer->out, 1, cell->text);
         return true;
     }
     bool is_choice = slice_equal_text(block->full, "google.protobuf.Value");
@@ -552,10 +490,10 @@ bool schemas_protobuf_serialize(const struct schemas_protobuf *file, struct slic
     (void)indexes_find(&file->root, block, &indexes);
     /* The indexes are zigzag varints. The first message has the short form of an empty list. */
     size_t count = block == file->root.messages ? 0 : indexes.size / sizeof(index);
-    varint_write(encoder->out, count << 1);
+    schemas_protobuf_add_varint(encoder->out, count << 1);
     while (count-- > 0) {
         memcpy(&index, indexes.data + count * sizeof(index), sizeof(index));
-        varint_write(encoder->out, (uint64_t)index << 1);
+        schemas_protobuf_add_varint(encoder->out, (uint64_t)index << 1);
     }
     encoder->out->failed |= indexes.failed;
     text_deinit(&indexes);
