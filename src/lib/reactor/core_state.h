@@ -4,6 +4,7 @@
 
 #include "lib/base/map.h"
 #include "lib/base/ring.h"
+#include "lib/os/pool.h"
 #include "lib/reactor/conn.h"
 
 #define CORE_EVENTS_MAX     256        /* fetched in one turn */
@@ -82,8 +83,7 @@ struct core_conns {
 
 /* A helper thread of one core, started on first use. */
 struct core_helper {
-    struct os_queue *queue; /* NULL: not started */
-    uint64_t thread;
+    struct os_pool pool;
     bool has_failed;
 };
 
@@ -158,9 +158,7 @@ struct reactor {
     bool is_open;
     _Atomic bool stopping;
     _Atomic bool over; /* the loops have ended: work runs inline */
-    struct os_queue *bulk_queue;
-    uint64_t *bulk_threads;
-    unsigned bulk_count;
+    struct os_pool bulk;
     _Atomic int bulk_state;
     struct reactor_conns conns;
     struct balance *balance; /* balance.c */

@@ -1,7 +1,6 @@
 // Blocking work: helper threads started on first use, or inline when there are none.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "lib/reactor/core_state.h"
 
@@ -17,14 +16,6 @@ static void work_run(struct os_work *node)
     struct core *core = work->core;
     work->run(work);
     core_send_from_outside(core, &work->message);
-}
-
-static void helper_main(void *arg)
-{
-    struct os_queue *queue = arg;
-    struct os_work *work;
-    while ((work = os_queue_pop(queue)))
-        work->run(work);
 }
 
 static void inline_push(struct core *core, struct core_work *work)
@@ -52,49 +43,36 @@ void core_work_run_inline(struct core *core)
 }
 
 /* NULL: no thread can be had; the work runs inline. */
-static struct os_queue *own_queue(struct core *core, enum core_lane lane)
+static struct os_pool *own_pool(struct core *core, enum core_lane lane)
 {
     struct core_helper *helper = &core->helpers[lane];
-    if (helper->queue || helper->has_failed)
-        return helper->queue;
-    char name[16];
-    (void)snprintf(name, sizeof(name), "%s-%u", lane == CORE_LANE_SYNC ? "sync" : "names",
-                   core->id);
-    helper->queue = os_queue_new(core->os);
-    int error = -1;
-    if (helper->queue)
-        error = core->os->ops->thread_start(core->os, name, helper_main, helper->queue,
-                                            &helper->thread);
-    if (error == 0)
-        return helper->queue;
-    log_error(core_logger(core), "reactor", "cannot start a worker thread; %s will block core=%u",
-              lane == CORE_LANE_SYNC ? "journal commits" : "host name lookups", core->id);
-    if (helper->queue)
-        os_queue_free(helper->queue);
-    helper->queue = NULL;
-    helper->has_failed = true;
-    return NULL;
+    if (helper->pool.thread_count == 0 && !helper->has_failed) {
+        char name[16];
+        (void)snprintf(name, sizeof(name), "%s-%u", lane == CORE_LANE_SYNC ? "sync" : "names",
+                       core->id);
+        helper->pool.os = core->os;
+        helper->has_failed = os_pool_start_thread(&helper->pool, name, NULL) != ERR_OK;
+        if (helper->has_failed)
+            log_error(core_logger(core), "reactor",
+                      "cannot start a worker thread; %s will block core=%u",
+                      lane == CORE_LANE_SYNC ? "journal commits" : "host name lookups", core->id);
+    }
+    return helper->has_failed ? NULL : &helper->pool;
 }
 
 static bool bulk_start(struct reactor *reactor)
 {
-    struct os *os = reactor->options.os;
-    reactor->bulk_queue = os_queue_new(os);
-    reactor->bulk_threads = calloc(reactor->options.helper_count, sizeof(uint64_t));
-    if (!reactor->bulk_queue || !reactor->bulk_threads)
-        return false;
+    reactor->bulk.os = reactor->options.os;
     for (unsigned i = 0; i < reactor->options.helper_count; i++) {
         char name[16];
         (void)snprintf(name, sizeof(name), "bulk-%u", i);
-        if (os->ops->thread_start(os, name, helper_main, reactor->bulk_queue,
-                                  &reactor->bulk_threads[reactor->bulk_count]) == 0)
-            reactor->bulk_count++;
+        (void)!os_pool_start_thread(&reactor->bulk, name, NULL); /* fewer threads suffice */
     }
-    return reactor->bulk_count > 0;
+    return reactor->bulk.thread_count > 0;
 }
 
 /* NULL: no thread can be had, or another core is starting them just now; runs inline. */
-static struct os_queue *bulk_queue(struct core *core)
+static struct os_pool *bulk_pool(struct core *core)
 {
     struct reactor *reactor = core->reactor;
     int state = REACTOR_BULK_NONE;
@@ -105,49 +83,29 @@ static struct os_queue *bulk_queue(struct core *core)
                       "cannot start worker threads; cold reads will block");
         atomic_store(&reactor->bulk_state, state);
     }
-    return state == REACTOR_BULK_ON ? reactor->bulk_queue : NULL;
+    return state == REACTOR_BULK_ON ? &reactor->bulk : NULL;
 }
 
 void core_work_submit(struct core *core, enum core_lane lane, struct core_work *work)
 {
-    struct os_queue *queue = NULL;
+    struct os_pool *pool = NULL;
     CHECK(lane < CORE_LANE_COUNT);
     work->core = core;
     work->work.run = work_run;
     work->message.run = work_done;
     metric_add(&core->metrics.works, 1);
     if (core->reactor->options.helper_count > 0 && !atomic_load(&core->reactor->over))
-        queue = lane == CORE_LANE_BULK ? bulk_queue(core) : own_queue(core, lane);
-    if (queue)
-        os_queue_push(queue, &work->work);
+        pool = lane == CORE_LANE_BULK ? bulk_pool(core) : own_pool(core, lane);
+    if (pool)
+        os_pool_submit(pool, &work->work);
     else
         inline_push(core, work);
 }
 
-static void helper_stop(struct core_helper *helper, struct os *os)
-{
-    if (!helper->queue)
-        return;
-    os_queue_close(helper->queue);
-    os->ops->thread_join(os, helper->thread);
-    os_queue_free(helper->queue);
-    helper->queue = NULL;
-}
-
 void core_work_stop(struct reactor *reactor)
 {
-    struct os *os = reactor->options.os;
     for (unsigned i = 0; i < reactor->options.core_count; i++)
         for (unsigned lane = 0; lane < CORE_LANE_BULK && reactor->cores[i]; lane++)
-            helper_stop(&reactor->cores[i]->helpers[lane], os);
-    if (reactor->bulk_queue) {
-        os_queue_close(reactor->bulk_queue);
-        for (unsigned i = 0; i < reactor->bulk_count; i++)
-            os->ops->thread_join(os, reactor->bulk_threads[i]);
-        os_queue_free(reactor->bulk_queue);
-        reactor->bulk_queue = NULL;
-    }
-    free(reactor->bulk_threads);
-    reactor->bulk_threads = NULL;
-    reactor->bulk_count = 0;
+            os_pool_stop(&reactor->cores[i]->helpers[lane].pool);
+    os_pool_stop(&reactor->bulk);
 }

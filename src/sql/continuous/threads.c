@@ -4,8 +4,6 @@
 
 #include <stdlib.h>
 
-#include "lib/os/priority.h"
-
 #define THREADS_MIN  2   /* so that one slow step does not stop all queries */
 #define SLOW_MAX     256 /* further slow jobs count like others */
 #define URGENT_EXTRA 1   /* threads that only urgent jobs can use */
@@ -14,52 +12,36 @@
 #define HELD_SHARE   32 /* held output may use 1/n of the memory budget */
 #define JOB_NS       (QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000))
 
-struct continuous_thread {
-    struct os_queue *queue;
-    struct query_reply_queue replies;
-    uint64_t id;
-};
-
-static void job_run(struct continuous_thread *thread, struct continuous_job *job)
+static void job_run(void *context, struct os_work *work)
 {
+    struct query_reply_queue *replies = context;
+    struct continuous_job *job = CONTAINER_OF(work, struct continuous_job, work);
     struct query_meter *meter = &job->meter;
-    job->replies = &thread->replies;
+    job->replies = replies;
     meter->err = ERR_OK;
     meter->slice_ns = SLICE_NS;
     meter->deadline_ns = meter->os->ops->mono_ns(meter->os) + JOB_NS;
     job->err = job->run(job);
     query_meter_settle(meter->memory);
-    core_send_from_outside(thread->replies.core, &job->message);
+    core_send_from_outside(replies->core, &job->message);
 }
 
-static void thread_main(void *arg)
+static void replies_close(struct query_reply_queue *replies)
 {
-    struct continuous_thread *thread = arg;
-    struct os_work *work;
-    os_priority_lower();
-    while ((work = os_queue_pop(thread->queue)))
-        job_run(thread, CONTAINER_OF(work, struct continuous_job, work));
-}
-
-static void replies_close(struct continuous_thread *thread)
-{
-    query_core_call_queue_stop(&thread->replies);
-    bool is_closed = query_core_call_queue_close(&thread->replies);
+    query_core_call_queue_stop(replies);
+    bool is_closed = query_core_call_queue_close(replies);
     CHECK(is_closed);
 }
 
 static bool thread_start(struct continuous_threads *threads)
 {
-    struct continuous_thread *thread = &threads->list[threads->count];
-    struct os *os = core_os(threads->core);
-    thread->queue = threads->queue;
-    if (query_core_call_queue_open(&thread->replies, threads->core))
+    struct query_reply_queue *replies = &threads->replies[threads->pool.thread_count];
+    if (query_core_call_queue_open(replies, threads->core))
         return false;
-    if (os->ops->thread_start(os, "continuous", thread_main, thread, &thread->id) != 0) {
-        replies_close(thread);
+    if (os_pool_start_thread(&threads->pool, "continuous", replies)) {
+        replies_close(replies);
         return false;
     }
-    threads->count++;
     return true;
 }
 
@@ -68,7 +50,9 @@ static void timer_run(struct core *core, struct core_timer *timer);
 void continuous_threads_init(struct continuous_threads *threads, struct core *core)
 {
     *threads = (struct continuous_threads){
-        .core = core, .count_max = MAX(reactor_core_count(core_reactor(core)), THREADS_MIN)};
+        .core = core,
+        .pool = {.os = core_os(core), .run = job_run, .has_low_priority = true},
+        .count_max = MAX(reactor_core_count(core_reactor(core)), THREADS_MIN)};
     core_timer_init(&threads->timer, timer_run);
     list_init(&threads->running);
     list_init(&threads->urgent);
@@ -77,32 +61,24 @@ void continuous_threads_init(struct continuous_threads *threads, struct core *co
 
 enum err continuous_threads_start(struct continuous_threads *threads, struct query *query)
 {
-    if (threads->count > 0)
+    if (threads->pool.thread_count > 0)
         return ERR_OK;
-    if (!threads->list)
-        threads->list =
-            calloc(threads->count_max + SLOW_MAX + URGENT_EXTRA, sizeof(*threads->list));
-    if (!threads->queue)
-        threads->queue = os_queue_new(core_os(threads->core));
-    return threads->list && threads->queue && query_host_get(query, &threads->host) &&
-                   thread_start(threads)
+    if (!threads->replies)
+        threads->replies =
+            calloc(threads->count_max + SLOW_MAX + URGENT_EXTRA, sizeof(*threads->replies));
+    return threads->replies && query_host_get(query, &threads->host) && thread_start(threads)
                ? ERR_OK
                : ERR_NO_MEMORY;
 }
 
 void continuous_threads_deinit(struct continuous_threads *threads)
 {
-    struct os *os = core_os(threads->core);
+    size_t count = threads->pool.thread_count;
     core_timer_cancel(threads->core, &threads->timer);
-    if (threads->queue)
-        os_queue_close(threads->queue);
-    for (size_t i = 0; i < threads->count; i++) {
-        os->ops->thread_join(os, threads->list[i].id);
-        replies_close(&threads->list[i]);
-    }
-    if (threads->queue)
-        os_queue_free(threads->queue);
-    free(threads->list);
+    os_pool_stop(&threads->pool);
+    for (size_t i = 0; i < count; i++)
+        replies_close(&threads->replies[i]);
+    free(threads->replies);
 }
 
 /* Gives jobs to the threads that are free. */
@@ -117,7 +93,7 @@ static void dispatch(struct continuous_threads *threads)
         size_t count_max = threads->count_max + threads->slow_count +
                            (jobs == &threads->urgent ? URGENT_EXTRA : 0);
         if (threads->running_count >= count_max ||
-            (threads->running_count == threads->count && !thread_start(threads))) {
+            (threads->running_count == threads->pool.thread_count && !thread_start(threads))) {
             if (!core_timer_is_set(&threads->timer))
                 core_timer_set(threads->core, &threads->timer,
                                core_now_ns(threads->core) + SLICE_NS);
@@ -128,7 +104,7 @@ static void dispatch(struct continuous_threads *threads)
         job->is_slow = false;
         list_push_back(&threads->running, &job->node);
         threads->running_count++;
-        os_queue_push(threads->queue, &job->work);
+        os_pool_submit(&threads->pool, &job->work);
     }
 }
 

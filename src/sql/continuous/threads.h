@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "lib/os/pool.h"
 #include "sql/query/core_call.h"
 #include "sql/query/host.h"
 
@@ -26,13 +27,12 @@ struct continuous_job {
 struct continuous_threads {
     struct core *core;
     struct query_host host; /* valid after continuous_threads_start() */
-    struct os_queue *queue;
-    struct continuous_thread *list;
-    size_t count;
-    size_t count_max;     /* of steps that run and are not slow */
-    size_t running_count; /* jobs on threads */
-    size_t slow_count;    /* among them */
-    struct list running;  /* the others, oldest first */
+    struct os_pool pool;
+    struct query_reply_queue *replies; /* one for each thread */
+    size_t count_max;                  /* of steps that run and are not slow */
+    size_t running_count;              /* jobs on threads */
+    size_t slow_count;                 /* among them */
+    struct list running;               /* the others, oldest first */
     struct core_timer timer;
     struct list urgent;
     struct list waiting;

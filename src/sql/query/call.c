@@ -293,7 +293,7 @@ static bool produce_rows(struct query_call *call)
         else
             return false;
         if (now_ns - start_ns >= SLICE_NS) {
-            os_queue_push(call->work_queue, &call->work);
+            os_pool_submit(call->pool, &call->work);
             return false;
         }
     }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "lib/base/list.h"
+#include "lib/os/pool.h"
 #include "sql/query/engine.h"
 #include "sql/query/output.h"
 
@@ -22,11 +23,11 @@ enum query_call_chunk {
 };
 
 struct query_call {
-    struct os_work work;         /* queued for the thread, or running on it */
-    struct os_queue *work_queue; /* the thread's work queue */
-    size_t *worker_count;        /* core 0: number of queries on the thread */
-    bool has_chunk_arrived;      /* core 0: a chunk is waiting for query_continue() */
-    bool has_dropped_output;     /* core 0: a chunk was dropped after cancellation */
+    struct os_work work;     /* queued for the thread, or running on it */
+    struct os_pool *pool;    /* has only that thread */
+    size_t *worker_count;    /* core 0: number of queries on the thread */
+    bool has_chunk_arrived;  /* core 0: a chunk is waiting for query_continue() */
+    bool has_dropped_output; /* core 0: a chunk was dropped after cancellation */
     bool is_subscription;
     struct query *query;
     struct query_tails *tails;

@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "lib/os/priority.h"
 #include "sql/query/call.h"
 #include "sql/query/host.h"
 #include "sql/query/key_index.h"
@@ -14,12 +13,11 @@
 
 #define ABANDON_NS UINT64_C(2000000000) /* how long shutdown waits for cancelled queries */
 
-/* A query thread and its queries. A query never moves to another thread. */
+/* A query thread and its queries. A query never moves to another thread, so each has its own pool.
+ */
 struct worker {
-    struct query *query;
     struct query_reply_queue replies;
-    struct os_queue *work_queue; /* NULL until the thread is started */
-    uint64_t thread;
+    struct os_pool pool;
     size_t count; /* number of queries on the thread */
 };
 
@@ -53,8 +51,6 @@ enum err query_open(const struct query_options *options, struct query **out)
     query->options = *options;
     query->core = reactor_core(options->reactor, 0);
     query->memory.budget = reactor_budget(options->reactor);
-    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
-        query->workers[i].query = query;
     list_init(&query->calls);
     query_tail_open(&query->tails, query->core);
     query_key_index_open(&query->keys, query->core, query->memory.budget);
@@ -65,28 +61,19 @@ enum err query_open(const struct query_options *options, struct query **out)
 
 /* --- threads ---------------------------------------------------------------------------------- */
 
-static void thread_main(void *arg)
+static void call_run(void *context, struct os_work *work)
 {
-    struct worker *worker = arg;
-    struct os_work *work;
-    os_priority_lower();
-    while ((work = os_queue_pop(worker->work_queue)))
-        query_call_run(CONTAINER_OF(work, struct query_call, work));
+    query_call_run(CONTAINER_OF(work, struct query_call, work));
 }
 
-static enum err worker_start(struct worker *worker)
+static enum err worker_start(struct worker *worker, struct core *core)
 {
-    struct core *core = worker->query->core;
-    struct os *os = core_os(core);
     enum err err = query_core_call_queue_open(&worker->replies, core);
     if (err)
         return err;
-    worker->work_queue = os_queue_new(os);
-    if (worker->work_queue &&
-        os->ops->thread_start(os, "query", thread_main, worker, &worker->thread) == 0)
+    worker->pool = (struct os_pool){.os = core_os(core), .run = call_run, .has_low_priority = true};
+    if (os_pool_start_thread(&worker->pool, "query", NULL) == ERR_OK)
         return ERR_OK;
-    os_queue_free(worker->work_queue);
-    worker->work_queue = NULL;
     query_core_call_queue_stop(&worker->replies);
     return query_core_call_queue_close(&worker->replies) ? ERR_NO_MEMORY : ERR_BUSY;
 }
@@ -127,7 +114,7 @@ static struct worker *worker_find(struct query *query)
         struct worker *worker = &query->workers[i];
         if (best && best->count == 0)
             break;
-        if (!worker->work_queue && worker_start(worker))
+        if (worker->pool.thread_count == 0 && worker_start(worker, query->core))
             break;
         if (!best || worker->count < best->count)
             best = worker;
@@ -202,7 +189,7 @@ struct query_call *query_start(struct query *query, const struct query_request *
         .request = *request,
         .caller = *request->caller,
         .end_message.run = call_has_ended,
-        .work_queue = worker->work_queue,
+        .pool = &worker->pool,
         .worker_count = &worker->count,
         .replies = &worker->replies,
         .meter = {.os = core_os(query->core), .memory = &query->memory},
@@ -225,7 +212,7 @@ struct query_call *query_start(struct query *query, const struct query_request *
     query->subscription_count += is_subscription;
     worker->count++;
     broker_hold(query->core);
-    os_queue_push(worker->work_queue, &call->work);
+    os_pool_submit(&worker->pool, &call->work);
     return call;
 }
 
@@ -246,7 +233,7 @@ void query_continue(struct query_call *call)
         return;
     call->has_chunk_arrived = false;
     if (atomic_exchange(&call->chunk_state, QUERY_CALL_FREE) == QUERY_CALL_AWAITED)
-        os_queue_push(call->work_queue, &call->work);
+        os_pool_submit(call->pool, &call->work);
 }
 
 void query_cancel(struct query_call *call)
@@ -299,13 +286,10 @@ void query_refuse(struct query *query)
 /* Returns false if the thread's memory is still in use. */
 static bool worker_stop(struct worker *worker)
 {
-    struct os *os = core_os(worker->query->core);
-    if (!worker->work_queue)
+    if (worker->pool.thread_count == 0)
         return true;
     query_core_call_queue_stop(&worker->replies);
-    os_queue_close(worker->work_queue);
-    os->ops->thread_join(os, worker->thread);
-    os_queue_free(worker->work_queue);
+    os_pool_stop(&worker->pool);
     return query_core_call_queue_close(&worker->replies);
 }
 

@@ -233,7 +233,7 @@ static void tail_wake(struct query_tail *tail)
         topic->source.looked_ms += waited_ms;
     call->tail = NULL;
     free(tail);
-    os_queue_push(call->work_queue, &call->work);
+    os_pool_submit(call->pool, &call->work);
 }
 
 static void watch_done(struct broker_call *done)
@@ -387,7 +387,7 @@ void query_tail_suspend(struct query_call *call)
     struct query_tail *tail = calloc(1, sizeof(*tail) + count * sizeof(*tail->watches));
     if (!tail) {
         fail_for_memory(call);
-        os_queue_push(call->work_queue, &call->work);
+        os_pool_submit(call->pool, &call->work);
         return;
     }
     tail->message.run = tail_arrives;

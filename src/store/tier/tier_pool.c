@@ -4,23 +4,19 @@
 
 #include <stdlib.h>
 
-#include "lib/os/priority.h"
+#include "lib/os/pool.h"
 
 #define THREAD_COUNT  12
 #define COUNTER_COUNT (sizeof(struct s3_counts) / sizeof(uint64_t))
 
 struct worker {
     struct tier_pool *pool;
-    enum tier_lane lane;
     struct s3_client *client;
-    uint64_t thread;
-    bool is_started;
     _Atomic uint64_t counters[COUNTER_COUNT]; /* the fields of the client's s3_counts */
 };
 
 struct tier_pool {
-    struct os *os;
-    struct os_queue *queues[TIER_LANE_COUNT];
+    struct os_pool lanes[TIER_LANE_COUNT];
     struct worker workers[THREAD_COUNT];
     _Atomic bool is_stopped;
 };
@@ -31,43 +27,33 @@ static void job_return(struct core *core, struct core_message *message)
     job->done(job);
 }
 
-static void worker_main(void *arg)
+static void job_run(void *context, struct os_work *work)
 {
-    struct worker *worker = arg;
-    struct os_work *work;
+    struct worker *worker = context;
+    struct tier_job *job = CONTAINER_OF(work, struct tier_job, work);
     uint64_t counters[COUNTER_COUNT];
-    if (worker->lane == TIER_LANE_COPY)
-        os_priority_lower();
-    while ((work = os_queue_pop(worker->pool->queues[worker->lane]))) {
-        struct tier_job *job = CONTAINER_OF(work, struct tier_job, work);
-        job->diag.text[0] = 0;
-        job->err =
-            tier_pool_is_stopped(worker->pool) ? ERR_CANCELLED : job->run(job, worker->client);
-        if (job->err && !job->diag.text[0])
-            diag_set(&job->diag, "%s",
-                     job->err == ERR_NO_MEMORY ? err_text(job->err)
-                                               : s3_client_error(worker->client));
-        memcpy(counters, s3_client_counts(worker->client), sizeof(counters));
-        for (size_t i = 0; i < COUNTER_COUNT; i++)
-            atomic_store_explicit(&worker->counters[i], counters[i], memory_order_relaxed);
-        job->message.run = job_return;
-        core_send_from_outside(job->core, &job->message);
-    }
+    job->diag.text[0] = 0;
+    job->err = tier_pool_is_stopped(worker->pool) ? ERR_CANCELLED : job->run(job, worker->client);
+    if (job->err && !job->diag.text[0])
+        diag_set(&job->diag, "%s",
+                 job->err == ERR_NO_MEMORY ? err_text(job->err) : s3_client_error(worker->client));
+    memcpy(counters, s3_client_counts(worker->client), sizeof(counters));
+    for (size_t i = 0; i < COUNTER_COUNT; i++)
+        atomic_store_explicit(&worker->counters[i], counters[i], memory_order_relaxed);
+    job->message.run = job_return;
+    core_send_from_outside(job->core, &job->message);
 }
 
 static enum err worker_start(struct tier_pool *pool, size_t index, const struct s3_options *options)
 {
     static const char *const names[] = {"bucket-read", "bucket-list", "bucket-copy"};
     struct worker *worker = &pool->workers[index];
+    enum tier_lane lane = index < 2 ? TIER_LANE_COPY : index < 4 ? TIER_LANE_LIST : TIER_LANE_READ;
     worker->pool = pool;
-    worker->lane = index < 2 ? TIER_LANE_COPY : index < 4 ? TIER_LANE_LIST : TIER_LANE_READ;
     worker->client = s3_client_open(options);
     if (!worker->client)
         return ERR_NO_MEMORY;
-    int error = pool->os->ops->thread_start(pool->os, names[worker->lane], worker_main, worker,
-                                            &worker->thread);
-    worker->is_started = error == 0;
-    return error ? err_from_errno(-error) : ERR_OK;
+    return os_pool_start_thread(&pool->lanes[lane], names[lane], worker);
 }
 
 enum err tier_pool_open(const struct s3_options *options, struct tier_pool **out)
@@ -76,11 +62,9 @@ enum err tier_pool_open(const struct s3_options *options, struct tier_pool **out
     enum err err = ERR_OK;
     if (!pool)
         return ERR_NO_MEMORY;
-    pool->os = options->os;
-    for (size_t i = 0; i < TIER_LANE_COUNT && !err; i++) {
-        pool->queues[i] = os_queue_new(pool->os);
-        err = pool->queues[i] ? ERR_OK : ERR_NO_MEMORY;
-    }
+    for (size_t i = 0; i < TIER_LANE_COUNT; i++)
+        pool->lanes[i] = (struct os_pool){
+            .os = options->os, .run = job_run, .has_low_priority = i == TIER_LANE_COPY};
     for (size_t i = 0; i < THREAD_COUNT && !err; i++)
         err = worker_start(pool, i, options);
     if (err)
@@ -94,12 +78,11 @@ void tier_pool_stop(struct tier_pool *pool)
 {
     if (!pool || atomic_exchange(&pool->is_stopped, true))
         return;
-    for (size_t i = 0; i < TIER_LANE_COUNT && pool->queues[i]; i++)
-        os_queue_close(pool->queues[i]);
     for (size_t i = 0; i < THREAD_COUNT && pool->workers[i].client; i++)
         s3_client_cancel(pool->workers[i].client);
-    for (size_t i = 0; i < THREAD_COUNT && pool->workers[i].is_started; i++)
-        pool->os->ops->thread_join(pool->os, pool->workers[i].thread);
+    os_pool_stop(&pool->lanes[TIER_LANE_COPY]);
+    os_pool_stop(&pool->lanes[TIER_LANE_LIST]);
+    os_pool_stop(&pool->lanes[TIER_LANE_READ]);
 }
 
 void tier_pool_close(struct tier_pool *pool)
@@ -109,8 +92,6 @@ void tier_pool_close(struct tier_pool *pool)
     tier_pool_stop(pool);
     for (size_t i = 0; i < THREAD_COUNT; i++)
         s3_client_close(pool->workers[i].client);
-    for (size_t i = 0; i < TIER_LANE_COUNT && pool->queues[i]; i++)
-        os_queue_free(pool->queues[i]);
     free(pool);
 }
 
@@ -124,7 +105,7 @@ void tier_pool_submit(struct tier_pool *pool, struct core *core, enum tier_lane 
 {
     CHECK(!tier_pool_is_stopped(pool));
     job->core = core;
-    os_queue_push(pool->queues[lane], &job->work);
+    os_pool_submit(&pool->lanes[lane], &job->work);
 }
 
 void tier_pool_forward(struct tier_pool *pool, struct core *from, struct tier_job *job)
