@@ -5,8 +5,6 @@
 #include "broker/mask.h"
 #include "sql/continuous/change.h"
 #include "sql/continuous/follow.h"
-#include "sql/continuous/format.h"
-#include "sql/continuous/lake.h"
 #include "sql/continuous/port.h"
 #include "sql/continuous/rights.h"
 #include "sql/continuous/task.h"
@@ -206,10 +204,11 @@ static enum err plan_make(struct planning *planning, const struct operator_plan_
                           struct syntax_error *error)
 {
     struct continuous_change *change = planning->change;
+    const struct continuous_sink_ops *sink = continuous_sink_of(&change->draft, NULL);
     planning->uses_schemas = continuous_follow_plan_is_kept(change);
     enum err err = operator_plan_new(request, &change->plan, error);
-    if (planning->uses_schemas || !continuous_lake_is(&change->draft) || request->meter->err ||
-        (err ? err != ERR_INVALID : !continuous_lake_untyped(change->plan)))
+    if (planning->uses_schemas || request->meter->err || !sink->needs_schemas ||
+        !sink->needs_schemas(change, err))
         return err;
     operator_plan_free(change->plan);
     change->plan = NULL;
@@ -220,6 +219,7 @@ static enum err plan_make(struct planning *planning, const struct operator_plan_
 static enum err plan_run(struct continuous_job *job)
 {
     struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
+    const struct continuous_sink_ops *sink = continuous_sink_of(&change->draft, NULL);
     struct planning planning = {.change = change,
                                 .engine = {.options = change->continuous->threads.host.options,
                                            .replies = job->replies,
@@ -248,8 +248,8 @@ static enum err plan_run(struct continuous_job *job)
         err = operator_plan_inherit(&change->plan, change->query->plan, &job->meter);
         change->diag = job->meter.diag;
     }
-    if (!err && continuous_lake_is(&change->draft))
-        err = continuous_follow_plan_end(change, planning.typed);
+    if (!err && sink->planned)
+        err = sink->planned(change, planning.typed);
     continuous_follow_plan_release(planning.typed);
     while (planning.engine.topics) {
         struct query_topic *topic = planning.engine.topics;
@@ -302,23 +302,6 @@ enum err continuous_create_dead_topic(struct continuous_change *change)
                          &draft->dead);
 }
 
-/* Finds the target of a sink. A bucket may be named without the prefix of its stream. */
-static enum err target_find(struct continuous_change *change, struct continuous_topic *out)
-{
-    struct core *core = change->continuous->core;
-    char bucket[sizeof("KV_") + BROKER_TOPIC_NAME_SIZE_MAX];
-    enum err err = continuous_change_name(change, change->statement.target, out);
-    if (err || continuous_lake_is(&change->draft) ||
-        broker_topic_find(core, BROKER_SCOPE_BOTH, out->stored))
-        return err;
-    struct continuous_topic stream;
-    (void)snprintf(bucket, sizeof(bucket), "KV_%s", out->name);
-    err = continuous_change_name(change, slice_text(bucket), &stream);
-    if (!err && broker_topic_find(core, BROKER_SCOPE_BOTH, stream.stored))
-        *out = stream;
-    return err;
-}
-
 /* Chooses the id and the hidden name of a topic that only the query's tasks use. */
 static bool hidden_reserve(struct continuous_change *change, const char *suffix,
                            struct continuous_topic *out)
@@ -341,7 +324,7 @@ static enum err topics_choose(struct continuous_change *change)
          !hidden_reserve(change, ".by-key", &draft->by_key)))
         return fail_with_diag(change, ERR_NO_MEMORY);
     if (change->statement.object == SYNTAX_SINK)
-        return target_find(change, &draft->target);
+        return continuous_sink_of(draft, NULL)->resolve(change);
     return topic_reserve(change, change->statement.name,
                          "A view creates its own topic; CREATE SINK writes to an existing one.",
                          &draft->target);
@@ -352,9 +335,9 @@ static enum err topics_choose(struct continuous_change *change)
 static bool feeds(const struct continuous_definition *writer,
                   const struct continuous_definition *reader)
 {
+    bool is_readable = continuous_sink_of(writer, NULL)->is_readable;
     for (size_t i = 0; i < reader->input_count; i++)
-        if ((!continuous_lake_is(writer) &&
-             slice_equal(reader->inputs[i].stored, writer->target.stored)) ||
+        if ((is_readable && slice_equal(reader->inputs[i].stored, writer->target.stored)) ||
             slice_equal(reader->inputs[i].stored, writer->dead.stored))
             return true;
     return false;
@@ -388,47 +371,6 @@ static enum err check_cycles(struct continuous_change *change)
     return ERR_OK;
 }
 
-/* The four earlier operators have always been allowed to write their changes to any target. */
-static enum err check_changes(struct continuous_change *change)
-{
-    const struct continuous_topic *target = &change->draft.target;
-    const struct operator_summary *summary = operator_plan_summary(change->plan);
-    const struct broker_topic *topic =
-        broker_topic_find(change->continuous->core, BROKER_SCOPE_BOTH, target->stored);
-    if (!summary->is_changing || strcmp(summary->kind, "chain") != 0 ||
-        change->statement.options.envelope == SYNTAX_ENVELOPE_DEBEZIUM ||
-        continuous_input_keeps_latest(topic, target->name) ||
-        (!topic->stream_config && strstr(topic->config->cleanup_policy, "compact")))
-        return ERR_OK;
-    change->result.offset = change->statement.target_offset;
-    return continuous_change_fail(change, ERR_INVALID,
-                                  "The rows of this query change, but %s is neither a compacted "
-                                  "topic nor a bucket. Set its cleanup.policy to compact, or add "
-                                  "WITH (envelope = 'debezium') to write change events.",
-                                  target->name);
-}
-
-static enum err check_target(struct continuous_change *change)
-{
-    const struct continuous_topic *target = &change->draft.target;
-    const struct broker_topic *topic =
-        broker_topic_find(change->continuous->core, BROKER_SCOPE_BOTH, target->stored);
-    const char *refusal = topic ? continuous_topics_refusal(topic) : NULL;
-    if (change->statement.object == SYNTAX_VIEW ||
-        (topic && !refusal && !topic->internal && !continuous_view_of(change->continuous, topic)))
-        return ERR_OK;
-    change->result.offset = change->statement.target_offset;
-    if (refusal)
-        return continuous_change_fail(change, ERR_INVALID,
-                                      "The stream %s %s, so a query cannot write to it.",
-                                      target->name, refusal);
-    change->result.fault = topic ? SYNTAX_FAULT_OTHER : SYNTAX_FAULT_NO_TABLE;
-    return continuous_change_fail(change, ERR_INVALID,
-                                  topic ? "The topic %s belongs to a view, and only that writes it."
-                                        : "There is no topic, stream or bucket %s.",
-                                  target->name);
-}
-
 /* A replacement inherits the state, and with it the masks under which the query was created. */
 static enum err check_rights(struct continuous_change *change)
 {
@@ -447,7 +389,6 @@ static enum err check_rights(struct continuous_change *change)
 
 static enum err check(struct continuous_change *change)
 {
-    bool is_lake = continuous_lake_is(&change->draft);
     change->draft.plan = operator_plan_saved(change->plan);
     enum err err = change->query ? continuous_replace_check(change) : topics_choose(change);
     if (!err)
@@ -455,11 +396,7 @@ static enum err check(struct continuous_change *change)
     if (!err)
         err = check_rights(change);
     if (!err)
-        err = is_lake ? continuous_lake_check(change) : check_target(change);
-    if (!err && change->statement.object == SYNTAX_SINK && !is_lake)
-        err = check_changes(change);
-    if (!err && change->statement.object == SYNTAX_SINK && !is_lake)
-        err = continuous_change_check_shared(change, &change->draft.target);
+        err = continuous_sink_find(change->continuous->core, &change->draft)->check(change);
     for (size_t i = 0; i < change->draft.input_count && !err; i++)
         err = continuous_change_check_shared(change, &change->draft.inputs[i]);
     return err ? err : check_cycles(change);
@@ -493,10 +430,7 @@ static void plan_done(struct continuous_job *job, enum err err)
         const char *note = operator_plan_summary(change->plan)->note;
         if (!change->result.message.text[0])
             diag_set(&change->result.message, "%s", note ? note : "");
-        if (continuous_lake_is(&change->draft))
-            continuous_lake_create(change);
-        else
-            continuous_format_begin(change);
+        continuous_sink_of(&change->draft, NULL)->create(change);
         return;
     }
     continuous_change_end(change);

@@ -58,6 +58,15 @@ bool continuous_definition_follows(const struct continuous_definition *definitio
     return followed_bits(definition) != 0;
 }
 
+const char *continuous_definition_newer_part(const struct continuous_definition *definition)
+{
+    const struct syntax_options *options = &definition->statement.options;
+    return options->partition_by                       ? "The option partition_by"
+           : options->has_adopt                        ? "The option adopt"
+           : continuous_definition_follows(definition) ? "Types from the schema registry"
+                                                       : NULL;
+}
+
 /* --- writing ---------------------------------------------------------------------------------- */
 
 static void id_encode(struct json_writer *w, const char *key, const struct uuid *id)

@@ -16,9 +16,10 @@
 //
 // A partitioned table gets one file for each partition in a commit, and the record names them all.
 //
-// The record CONTINUOUS_LAKE_KEY is a list of values (operator/values.c): the version, the number
-// and the id of the files, and then the rows, the size and the metrics of each. Version 1 has one
-// file without a partition. In version 2, each file begins with its specification and partition.
+// The record CONTINUOUS_TASK_KEY_FILES is a list of values (operator/values.c): the version, the
+// number and the id of the files, and then the rows, the size and the metrics of each. Version 1
+// has one file without a partition. In version 2, each file begins with its specification and
+// partition.
 #include "sql/continuous/lake.h"
 
 #include <stdlib.h>
@@ -60,7 +61,6 @@ struct continuous_lake {
     uint64_t tidy_from_ns;
     /* The held steps */
     struct continuous_lake_parts parts; /* none if there are no steps */
-    bool is_holding;
     uint64_t begun_ns;
     size_t charged_size;
     struct continuous_progress progress; /* after the last of them */
@@ -101,7 +101,7 @@ static struct iceberg_file *last_add(struct continuous_lake *lake, struct iceber
 
 /* --- on core 0 -------------------------------------------------------------------------------- */
 
-enum err continuous_lake_open(struct continuous_task *task)
+static enum err lake_open(struct continuous_task *task)
 {
     const struct continuous *continuous = task->query->continuous;
     const struct continuous_definition *definition = task->query->definition;
@@ -140,30 +140,34 @@ enum err continuous_lake_open(struct continuous_task *task)
     return refusal ? continuous_task_fail(task, CONTINUOUS_HALT_ERROR, "%s", refusal) : ERR_OK;
 }
 
-void continuous_lake_cancel(struct continuous_task *task)
+static void lake_cancel(struct continuous_task *task)
 {
     if (task->lake && task->lake->client)
         s3_client_cancel(task->lake->client);
 }
 
-void continuous_lake_discard(struct continuous_task *task)
+static void held_discard(struct continuous_task *task)
 {
-    struct continuous_lake *lake = task->lake;
-    if (!lake)
-        return;
-    continuous_lake_parts_clear(&lake->parts);
+    continuous_lake_parts_clear(&task->lake->parts);
     charge_set(task, 0);
-    lake->is_holding = false;
+    task->is_holding = false;
 }
 
-void continuous_lake_close(struct continuous_task *task)
+static void lake_discard(struct continuous_task *task)
+{
+    if (!task->lake)
+        return;
+    held_discard(task);
+    last_clear(task->lake);
+}
+
+static void lake_close(struct continuous_task *task)
 {
     struct continuous_lake *lake = task->lake;
     if (!lake)
         return;
-    continuous_lake_discard(task);
+    lake_discard(task);
     s3_client_close(lake->client);
-    last_clear(lake);
     text_deinit(&lake->record);
     text_deinit(&lake->positions);
     arena_deinit(&lake->arena);
@@ -171,20 +175,15 @@ void continuous_lake_close(struct continuous_task *task)
     task->lake = NULL;
 }
 
-bool continuous_lake_is_holding(const struct continuous_task *task)
+static bool lake_is_unsettled(const struct continuous_task *task)
 {
-    return task->lake && task->lake->is_holding;
+    return !task->lake->is_settled;
 }
 
-bool continuous_lake_is_unsettled(const struct continuous_task *task)
-{
-    return task->lake && !task->lake->is_settled;
-}
-
-uint64_t continuous_lake_due_ns(const struct continuous_task *task)
+static uint64_t lake_due_ns(const struct continuous_task *task)
 {
     const struct continuous_lake *lake = task->lake;
-    int64_t due_ms = lake ? MIN(lake->table.change_ms, lake->table.trash_ms) : ICEBERG_NEVER;
+    int64_t due_ms = MIN(lake->table.change_ms, lake->table.trash_ms);
     if (due_ms == ICEBERG_NEVER)
         return UINT64_MAX;
     int64_t left_ms = MIN(MAX(due_ms - core_wall_ms(task->core), 0), TIDY_WAIT_MS_MAX);
@@ -196,7 +195,7 @@ uint64_t continuous_lake_due_ns(const struct continuous_task *task)
     return MAX(core_now_ns(task->core) + (uint64_t)left_ms * NS_PER_MS, lake->tidy_from_ns);
 }
 
-void continuous_lake_tidied(struct continuous_task *task)
+static void lake_tidied(struct continuous_task *task)
 {
     struct continuous_lake *lake = task->lake;
     uint64_t pause_ns = lake->tidy_err ? TIDY_PAUSE_NS : 0;
@@ -235,13 +234,12 @@ static enum err record_encode(struct continuous_lake *lake)
     return lake->record.failed ? ERR_NO_MEMORY : ERR_OK;
 }
 
-enum err continuous_lake_restore(struct continuous_task *task, struct slice value)
+static enum err lake_restore(struct continuous_task *task, struct slice key, struct slice value)
 {
     struct continuous_lake *lake = task->lake;
     struct iceberg_file head = {.partition = ICEBERG_PARTITION_NULL};
-    if (lake)
-        last_clear(lake);
-    if (!lake || !value.data)
+    last_clear(lake);
+    if (!value.data)
         return ERR_OK;
     int64_t version = operator_values_take_integer(&value);
     head.number = operator_values_take_integer(&value);
@@ -264,9 +262,13 @@ enum err continuous_lake_restore(struct continuous_task *task, struct slice valu
                                                                         : ERR_CORRUPT;
 }
 
-struct slice continuous_lake_record(const struct continuous_task *task)
+static enum err lake_save(struct continuous_task *task, int64_t wall_ms)
 {
-    return task->lake && task->lake->last ? text_slice(&task->lake->record) : SLICE_NULL;
+    const uint8_t key = CONTINUOUS_TASK_KEY_FILES;
+    if (!task->lake->last)
+        return ERR_OK;
+    return continuous_output_state(task, wall_ms, slice_make(&key, 1),
+                                   text_slice(&task->lake->record));
 }
 
 /* ERR_FENCED is retried, because it also reaches a deposed task or one with an old definition. */
@@ -278,7 +280,8 @@ static enum err table_fail(struct continuous_task *task, enum err err)
                                 task->lake->table.diag.text);
 }
 
-enum err continuous_lake_settle(struct continuous_task *task)
+/* Makes the last files part of the table. */
+static enum err settle(struct continuous_task *task)
 {
     struct continuous_lake *lake = task->lake;
     enum err err = iceberg_settle(&lake->table, &lake->writer);
@@ -289,7 +292,13 @@ enum err continuous_lake_settle(struct continuous_task *task)
     return err ? table_fail(task, err) : ERR_OK;
 }
 
-enum err continuous_lake_tidy(struct continuous_task *task)
+static void lake_deliver(struct continuous_task *task)
+{
+    continuous_task_submit(task, settle);
+}
+
+/* Merges some files of the settled table, or deletes some. A failure does not fail the task. */
+static enum err lake_tidy(struct continuous_task *task)
 {
     struct continuous_lake *lake = task->lake;
     _Atomic bool *is_tidying = &task->query->continuous->is_tidying;
@@ -304,9 +313,9 @@ enum err continuous_lake_tidy(struct continuous_task *task)
 
 /* --- steps ------------------------------------------------------------------------------------ */
 
-bool continuous_lake_fits(const struct continuous_task *task)
+static bool lake_fits(const struct continuous_task *task)
 {
-    return !task->lake || continuous_lake_parts_fit(&task->lake->writer, &task->result);
+    return continuous_lake_parts_fit(&task->lake->writer, &task->result);
 }
 
 /* Moves the rows and the positions out of the step's result. */
@@ -354,7 +363,7 @@ static bool has_room(struct continuous_task *task)
 
 static enum err hold(struct continuous_task *task)
 {
-    const struct operator_mark mark = {CONTINUOUS_LAKE_UNCOMMITTED, task->mark.time_ms};
+    const struct operator_mark mark = {CONTINUOUS_TASK_UNCOMMITTED, task->mark.time_ms};
     enum err err = continuous_output_build(task);
     if (!err)
         err = continuous_step_fail(task, operator_commit(task->evaluator, mark));
@@ -396,7 +405,7 @@ static enum err flush(struct continuous_task *task)
 {
     struct continuous_lake *lake = task->lake;
     enum err err = parts_upload(task);
-    continuous_lake_discard(task);
+    held_discard(task);
     if (err)
         return err;
     lake->change = (struct operator_change){SLICE_LITERAL("p"), text_slice(&lake->positions)};
@@ -421,16 +430,48 @@ static enum err flush_before_halt(struct continuous_task *task)
     return flush(task);
 }
 
-enum err continuous_lake_step(struct continuous_task *task, enum err err, bool is_whole)
+static enum err lake_write(struct continuous_task *task, enum err err,
+                           const struct continuous_reads *reads)
 {
-    struct continuous_lake *lake = task->lake;
     if (err)
-        return lake->is_holding && task->failure >= CONTINUOUS_HALT_ERROR ? flush_before_halt(task)
+        return task->is_holding && task->failure >= CONTINUOUS_HALT_ERROR ? flush_before_halt(task)
                                                                           : err;
+    if (!task->is_holding && task->result.output_count == 0) /* no file is needed */
+        return continuous_step_end(task);
+    bool is_whole = continuous_step_is_whole(task, reads);
     err = result_take(task);
     if (err)
         return err;
-    lake->is_holding = !is_whole && task->has_moved && has_room(task);
-    SOMETIMES("continuous: a step is held for a larger file", lake->is_holding);
-    return lake->is_holding ? hold(task) : flush(task);
+    task->is_holding = !is_whole && task->has_moved && has_room(task);
+    SOMETIMES("continuous: a step is held for a larger file", task->is_holding);
+    return task->is_holding ? hold(task) : flush(task);
 }
+
+static const char *lake_kind(const struct continuous_topic *target)
+{
+    return "iceberg";
+}
+
+const struct continuous_sink_ops continuous_lake_ops = {
+    .kind = lake_kind,
+    .needs_schemas = continuous_lake_needs_schemas,
+    .planned = continuous_follow_plan_end,
+    .resolve = continuous_lake_resolve,
+    .authorize = continuous_lake_authorize,
+    .check = continuous_lake_check,
+    .create = continuous_lake_create,
+    .open = lake_open,
+    .must_deliver = lake_is_unsettled,
+    .deliver = lake_deliver,
+    .cancel = lake_cancel,
+    .discard = lake_discard,
+    .close = lake_close,
+    .fits = lake_fits,
+    .write = lake_write,
+    .save = lake_save,
+    .saved_key = CONTINUOUS_TASK_KEY_FILES,
+    .restore = lake_restore,
+    .tidy_due_ns = lake_due_ns,
+    .tidy = lake_tidy,
+    .tidied = lake_tidied,
+};

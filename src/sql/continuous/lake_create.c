@@ -1,6 +1,7 @@
 // Checks a sink into an Iceberg table, the bucket and the table before the sink is stored.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/registry/node.h"
+#include "broker/tenant.h"
 #include "cluster/describe.h"
 #include "lib/s3/probe.h"
 #include "sql/continuous/change.h"
@@ -31,15 +32,6 @@ const char *continuous_lake_warning(const struct continuous *continuous,
     return NULL;
 }
 
-const char *continuous_lake_newer_part(const struct continuous_definition *definition)
-{
-    const struct syntax_options *options = &definition->statement.options;
-    return options->partition_by                       ? "The option partition_by"
-           : options->has_adopt                        ? "The option adopt"
-           : continuous_definition_follows(definition) ? "Types from the schema registry"
-                                                       : NULL;
-}
-
 struct slice continuous_lake_cluster_id(const struct continuous *continuous)
 {
     const struct cluster *cluster = continuous->options.cluster;
@@ -68,7 +60,8 @@ struct parquet_column *continuous_lake_columns(const struct operator_plan *plan,
     return columns;
 }
 
-const char *continuous_lake_untyped(const struct operator_plan *plan)
+/* Returns the name of a column that has no type, or NULL. */
+static const char *untyped_find(const struct operator_plan *plan)
 {
     const struct query_fields *fields = operator_plan_fields(plan);
     for (size_t i = 0; i < fields->count; i++) {
@@ -77,6 +70,29 @@ const char *continuous_lake_untyped(const struct operator_plan *plan)
             return fields->list[i].name;
     }
     return NULL;
+}
+
+bool continuous_lake_needs_schemas(const struct continuous_change *change, enum err err)
+{
+    /* An invalid statement may name a field that only a schema has. */
+    return err ? err == ERR_INVALID : untyped_find(change->plan) != NULL;
+}
+
+enum err continuous_lake_resolve(struct continuous_change *change)
+{
+    return continuous_change_name(change, change->statement.target, &change->draft.target);
+}
+
+/* Direct access to the bucket bypasses ACLs and masks. */
+enum err continuous_lake_authorize(struct core *core, const struct broker_caller *caller,
+                                   struct diag *diag)
+{
+    if (!caller->principal->permissions &&
+        broker_tenant_allows_server(core, caller, SECURITY_ACL_ALTER))
+        return ERR_OK;
+    diag_set(diag, "%.*s may not write Iceberg tables, which needs Alter on the cluster.",
+             (int)caller->principal->name.size, (const char *)caller->principal->name.data);
+    return ERR_ACCESS;
 }
 
 const char *continuous_lake_partition(const struct syntax_options *options,
@@ -104,7 +120,7 @@ const char *continuous_lake_partition(const struct syntax_options *options,
 static enum err plan_check(struct continuous_change *change)
 {
     const struct query_fields *fields = operator_plan_fields(change->plan);
-    const char *untyped = continuous_lake_untyped(change->plan);
+    const char *untyped = untyped_find(change->plan);
     if (operator_plan_summary(change->plan)->is_changing)
         return continuous_change_fail(
             change, ERR_INVALID,
@@ -141,7 +157,7 @@ enum err continuous_lake_check(struct continuous_change *change)
         refusal = continuous_lake_warning(change->continuous, &change->statement);
     if (refusal)
         return continuous_change_fail(change, ERR_INVALID, "%s", refusal);
-    const char *part = continuous_lake_newer_part(&change->draft);
+    const char *part = continuous_definition_newer_part(&change->draft);
     struct diag why;
     if (part && !change->request.addition &&
         broker_registry_node_check_level(change->continuous->core, CONTINUOUS_LAKE_LEVEL,
@@ -149,7 +165,8 @@ enum err continuous_lake_check(struct continuous_change *change)
         return continuous_change_fail(change, ERR_INVALID, "%s %s.", part, why.text);
     list_for_each (node, &change->continuous->queries) {
         const struct continuous_query *other = LIST_ENTRY(node, struct continuous_query, node);
-        if (other == change->query || !continuous_lake_is(other->definition) ||
+        if (other == change->query ||
+            continuous_sink_of(other->definition, NULL) != &continuous_lake_ops ||
             !slice_equal(other->definition->target.stored, change->draft.target.stored))
             continue;
         change->result.offset = change->statement.target_offset;

@@ -4,12 +4,10 @@
 
 #include <inttypes.h>
 
-#include "broker/subject.h"
 #include "broker/tenant.h"
 #include "lib/base/exposition.h"
 #include "lib/base/units.h"
 #include "lib/json/json.h"
-#include "sql/continuous/lake.h"
 #include "sql/continuous/rights.h"
 #include "sql/continuous/shared.h"
 #include "sql/continuous/task.h"
@@ -144,7 +142,8 @@ static void creation_add(struct query_rows *rows, const struct continuous_defini
 
 static void version_add(struct query_rows *rows, const struct continuous_definition *definition)
 {
-    bool is_new = continuous_lake_newer_part(definition) || definition->statement.is_after_0_4 ||
+    bool is_new = continuous_definition_newer_part(definition) ||
+                  definition->statement.is_after_0_4 ||
                   operator_plan_is_after_0_4(definition->plan);
     const char *version = continuous_definition_is_legacy(definition) ? "0.3"
                           : is_new                                    ? "0.5"
@@ -172,20 +171,12 @@ static void sources_add(struct query_rows *rows, const struct continuous_definit
     text_deinit(&text);
 }
 
-static const char *target_kind(struct core *core, const struct continuous_topic *target)
-{
-    uint8_t memory[BROKER_SUBJECT_BUCKET_SIZE_MAX];
-    const struct broker_topic *topic = broker_topic_find(core, BROKER_SCOPE_BOTH, target->stored);
-    if (!topic || !topic->stream_config)
-        return "topic";
-    return broker_subject_bucket(slice_text(target->name), memory).data ? "bucket" : "stream";
-}
-
 static void query_add(struct query_rows *rows, struct continuous_query *query)
 {
     const struct continuous_definition *definition = query->definition;
     const struct syntax_statement *statement = &definition->statement;
     struct core *core = query->continuous->core;
+    const struct continuous_sink_ops *sink = continuous_sink_find(core, definition);
     struct summary summary = summary_of(query);
     int32_t node = continuous_status_node(query, 0);
     bool has_dead = statement->options.on_error == SYNTAX_DEAD_LETTER;
@@ -195,9 +186,7 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     query_rows_add_text(rows, statement->text);
     sources_add(rows, definition);
     query_rows_add_text(rows, slice_text(definition->target.name));
-    query_rows_add_text(rows, slice_text(statement->options.connector
-                                             ? "iceberg"
-                                             : target_kind(core, &definition->target)));
+    query_rows_add_text(rows, slice_text(sink->kind(&definition->target)));
     query_rows_add_text(rows, slice_text(states[summary.state]));
     query_rows_add_text(rows, slice_text(reason_for(query, &summary, query_rows_caller(rows))));
     number_add(rows, node >= 0, node);

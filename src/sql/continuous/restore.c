@@ -2,12 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The file's mark points at the last progress record, not after it. A start therefore always reads
-// the progress and the outbox, which the file does not contain.
+// the progress and what the sink has saved, which the file does not contain.
 #include <errno.h>
 #include <malloc.h>
 
 #include "lib/base/point.h"
-#include "sql/continuous/lake.h"
 #include "sql/continuous/task.h"
 #include "sql/query/skim.h"
 
@@ -122,7 +121,8 @@ static void begin(struct continuous_task *task)
         task->progress.topic_ids[i] = task->inputs[i].stored->id;
     continuous_output_clear(task);
     continuous_revision_clear(&task->revision);
-    (void)!continuous_lake_restore(task, SLICE_NULL);
+    if (task->sink->discard)
+        task->sink->discard(task);
 }
 
 static enum err file_reset(struct continuous_task *task)
@@ -182,7 +182,7 @@ static enum err file_open(struct continuous_task *task)
         return continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
                                     "The state file cannot be opened: %s", diag.text);
     begin(task);
-    bool is_useless = task->mark.offset == CONTINUOUS_LAKE_UNCOMMITTED ||
+    bool is_useless = task->mark.offset == CONTINUOUS_TASK_UNCOMMITTED ||
                       wall_ms(task) - task->mark.time_ms > table_age_max_ms(task) ||
                       FAULT_POINT("continuous: the state file is discarded");
     return is_useless ? file_reset(task) : ERR_OK;
@@ -204,10 +204,8 @@ static enum err record_apply(struct continuous_task *task, const struct record *
                              int64_t offset)
 {
     uint8_t kind = record->key.size > 0 ? record->key.data[0] : 0;
-    if (kind == CONTINUOUS_TASK_KEY_OUTBOX)
-        return damage_fail(task, continuous_output_restore(task, record->key, record->value));
-    if (kind == CONTINUOUS_LAKE_KEY && task->lake)
-        return damage_fail(task, continuous_lake_restore(task, record->value));
+    if (kind == task->sink->saved_key)
+        return damage_fail(task, task->sink->restore(task, record->key, record->value));
     if (kind == CONTINUOUS_TASK_KEY_PROGRESS)
         return damage_fail(task, continuous_revision_restore(task, record->value, offset));
     struct slice key = continuous_revision_own_key(task, record);

@@ -7,7 +7,6 @@
 #include "broker/mask.h"
 #include "broker/subject.h"
 #include "broker/tenant.h"
-#include "sql/continuous/lake.h"
 #include "sql/continuous/task.h"
 
 struct continuous_creator continuous_rights_creator(const struct broker_caller *caller)
@@ -100,17 +99,12 @@ enum err continuous_rights_check(const struct continuous *continuous,
                                  const struct continuous_definition *definition,
                                  const struct broker_caller *caller, struct diag *diag)
 {
+    const struct continuous_sink_ops *sink = continuous_sink_of(definition, NULL);
     for (size_t i = 0; i < definition->input_count; i++)
         if (!may_read(continuous, caller, definition->inputs[i].stored))
             return deny(caller, "read", &definition->inputs[i], diag);
-    /* Direct access to the bucket bypasses ACLs and masks. */
-    if (continuous_lake_is(definition) &&
-        (caller->principal->permissions ||
-         !broker_tenant_allows_server(continuous->core, caller, SECURITY_ACL_ALTER))) {
-        diag_set(diag, "%.*s may not write Iceberg tables, which needs Alter on the cluster.",
-                 (int)caller->principal->name.size, (const char *)caller->principal->name.data);
+    if (sink->authorize && sink->authorize(continuous->core, caller, diag))
         return ERR_ACCESS;
-    }
     if (!may_write(continuous, caller, &definition->target))
         return deny(caller, "write to", &definition->target, diag);
     if (definition->statement.options.on_error == SYNTAX_DEAD_LETTER &&

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "lib/base/units.h"
-#include "sql/continuous/lake.h"
 #include "sql/continuous/task.h"
 
 /* The code of the server and of its libraries, and its stacks, which no budget counts. */
@@ -120,8 +119,13 @@ enum operator_on_idle continuous_step_on_idle(const struct continuous_task *task
     return task->progress.is_clocked ? OPERATOR_IDLE_ADVANCE : OPERATOR_IDLE_UNKNOWN;
 }
 
-/* With on_error = 'pause', the records before a bad one are committed first. A step for too
- * many partitions of a table is shortened in the same way. */
+static bool sink_fits(const struct continuous_task *task)
+{
+    return !task->sink->fits || task->sink->fits(task);
+}
+
+/* With on_error = 'pause', the records before a bad one are committed first. A step that is too
+ * large for the sink is shortened in the same way. */
 enum err continuous_step_evaluate(struct continuous_task *task, struct continuous_reads *reads,
                                   const struct operator_revision *revision)
 {
@@ -140,7 +144,7 @@ enum err continuous_step_evaluate(struct continuous_task *task, struct continuou
         enum err err = operator_step(task->evaluator, &step, &task->result);
         const struct operator_dead_letter *bad =
             !err && pauses && task->result.dead_letter_count > 0 ? task->result.dead_letters : NULL;
-        if (err || (!bad && (continuous_lake_fits(task) || !reads_halve(reads))))
+        if (err || (!bad && (sink_fits(task) || !reads_halve(reads))))
             return continuous_step_fail(task, err);
         if (bad && !read_cut(reads, bad))
             return continuous_task_fail(
@@ -175,6 +179,12 @@ static enum err commit(struct continuous_task *task)
     return err;
 }
 
+enum err continuous_step_end(struct continuous_task *task)
+{
+    /* A step that only copies a table changes nothing but the file. */
+    return task->has_moved ? continuous_output_build(task) : commit(task);
+}
+
 enum err continuous_step_run(struct continuous_task *task)
 {
     const struct operator_result *result = &task->result;
@@ -200,10 +210,7 @@ enum err continuous_step_run(struct continuous_task *task)
     task->has_moved = (!is_live && task->has_moved) || ends_skipping || ends_backfill ||
                       result->change_count > 0 || result->output_count > 0 ||
                       result->dead_letter_count > 0;
-    if (continuous_lake_is_holding(task) || (task->lake && !err && result->output_count > 0))
-        err = continuous_lake_step(task, err, !err && continuous_step_is_whole(task, &reads));
-    else if (!err) /* a step that only copies a table changes nothing but the file */
-        err = task->has_moved ? continuous_output_build(task) : commit(task);
+    err = task->sink->write(task, err, &reads);
     continuous_input_release(task, &reads);
     return err;
 }

@@ -17,7 +17,7 @@
 //
 // A stream takes no transactions. Its batches are committed to the state topic as an outbox, and
 // then appended one at a time (DELIVER), so that the stream recognizes a repeat by its sequence. A
-// file for an Iceberg table is likewise committed first and added afterwards; see lake.c.
+// file for an Iceberg table is likewise committed first and added afterwards; see sink.h.
 //
 // A user's SQL may run for long, so it runs on a thread (STEP). Rights, topics and transactions
 // belong to core 0 (LOOK, COMMIT). The task alternates between the two with at most one job or call
@@ -38,7 +38,6 @@
 #include "lib/base/backoff.h"
 #include "lib/base/point.h"
 #include "lib/base/units.h"
-#include "sql/continuous/lake.h"
 #include "sql/continuous/rights.h"
 #include "sql/continuous/shared.h"
 
@@ -126,7 +125,8 @@ static void job_done(struct continuous_job *job, enum err err)
     continuous_task_done(task, err);
 }
 
-static void submit(struct continuous_task *task, enum err (*work)(struct continuous_task *task))
+void continuous_task_submit(struct continuous_task *task,
+                            enum err (*work)(struct continuous_task *task))
 {
     task->work = work;
     task->is_busy = true;
@@ -220,7 +220,8 @@ static void stop(struct continuous_task *task, bool must_restart)
     task->must_stop = true;
     task->must_restart = must_restart;
     atomic_store(&task->job.meter.is_cancelled, true);
-    continuous_lake_cancel(task);
+    if (task->sink->cancel)
+        task->sink->cancel(task);
     /* The timer runs advance(), so that nothing happens within a topic listener. */
     core_timer_set(task->core, &task->timer, 0);
 }
@@ -230,14 +231,15 @@ static bool close_next(struct continuous_task *task)
 {
     task->stage = CONTINUOUS_STAGE_CLOSE;
     core_timer_cancel(task->core, &task->timer);
-    continuous_lake_discard(task);
+    if (task->sink->discard)
+        task->sink->discard(task);
     continuous_output_clear(task);
     held_update(task);
     continuous_step_repay(task);
     if (task->port.is_in_transaction)
         call(task, continuous_port_claim);
     else if (task->evaluator)
-        submit(task, evaluator_close);
+        continuous_task_submit(task, evaluator_close);
     else if (task->port.armed_count > 0)
         continuous_port_unwatch(task);
     else
@@ -361,11 +363,11 @@ static uint64_t poll_ns(const struct continuous_task *task)
 }
 
 /* Returns the stage that is due, or sets the timer. While both are due, the steps of a sink
- * alternate with the tidying of its table. */
+ * alternate with the tidying of its target. */
 static enum continuous_stage wait_for_step(struct continuous_task *task)
 {
     uint64_t at_ns = due_ns(task), now_ns = core_now_ns(task->core);
-    uint64_t tidy_ns = continuous_lake_due_ns(task);
+    uint64_t tidy_ns = task->sink->tidy_due_ns ? task->sink->tidy_due_ns(task) : UINT64_MAX;
     task->has_tidied = tidy_ns <= now_ns && !task->has_tidied && task->look_ns != 0;
     if (task->has_tidied)
         return CONTINUOUS_STAGE_TIDY;
@@ -417,13 +419,10 @@ static bool stage_begin(struct continuous_task *task)
         call(task, continuous_port_claim);
         return false;
     case CONTINUOUS_STAGE_RESTORE:
-        submit(task, continuous_restore_run);
+        continuous_task_submit(task, continuous_restore_run);
         return false;
     case CONTINUOUS_STAGE_DELIVER:
-        if (task->lake)
-            submit(task, continuous_lake_settle);
-        else
-            call(task, continuous_port_deliver);
+        call(task, task->sink->deliver);
         return false;
     case CONTINUOUS_STAGE_LOOK:
         look(task);
@@ -431,20 +430,20 @@ static bool stage_begin(struct continuous_task *task)
     case CONTINUOUS_STAGE_STEP:
         stall_watch(task);
         continuous_step_borrow(task);
-        submit(task, continuous_step_run);
+        continuous_task_submit(task, continuous_step_run);
         return false;
     case CONTINUOUS_STAGE_COMMIT:
         if (continuous_status_announce(task->query->continuous->shared, task))
             call(task, continuous_port_commit);
         return false;
     case CONTINUOUS_STAGE_FINISH:
-        submit(task, continuous_step_finish);
+        continuous_task_submit(task, continuous_step_finish);
         return false;
     case CONTINUOUS_STAGE_TRIM:
         call(task, continuous_port_trim);
         return false;
     case CONTINUOUS_STAGE_TIDY:
-        submit(task, continuous_lake_tidy);
+        continuous_task_submit(task, task->sink->tidy);
         return false;
     case CONTINUOUS_STAGE_WAIT:
         task->stage = wait_for_step(task);
@@ -475,12 +474,12 @@ void continuous_task_measured(struct continuous_task *task, int64_t growth)
 /* A step counts when its output has reached the target. */
 static enum continuous_stage step_end(struct continuous_task *task)
 {
-    if (!list_empty(&task->outbox))
-        return CONTINUOUS_STAGE_DELIVER;
-    continuous_output_clear(task);
-    held_update(task);
-    continuous_step_repay(task);
-    if (continuous_lake_is_unsettled(task))
+    if (list_empty(&task->outbox)) { /* otherwise the memory is still in use */
+        continuous_output_clear(task);
+        held_update(task);
+        continuous_step_repay(task);
+    }
+    if (task->sink->must_deliver(task))
         return CONTINUOUS_STAGE_DELIVER;
     if (task->is_stepping)
         continuous_task_note_step(task);
@@ -527,7 +526,7 @@ static enum continuous_stage stage_after(struct continuous_task *task)
         /* Readers must know that output is out of order before they can see it. */
         task->is_behind |= task->stage == CONTINUOUS_STAGE_STEP && continuous_frontier_follow(task);
         task->status.is_behind |= task->is_behind;
-        if (continuous_lake_is_holding(task)) {
+        if (task->is_holding) {
             task->is_polling = false;
             return CONTINUOUS_STAGE_LOOK;
         }
@@ -538,7 +537,7 @@ static enum continuous_stage stage_after(struct continuous_task *task)
     case CONTINUOUS_STAGE_COMMIT:
         return CONTINUOUS_STAGE_FINISH;
     case CONTINUOUS_STAGE_TIDY:
-        continuous_lake_tidied(task);
+        task->sink->tidied(task);
         return CONTINUOUS_STAGE_WAIT;
     default:
         return step_end(task);

@@ -5,6 +5,7 @@
 #include "sql/continuous/follow.h"
 #include "sql/continuous/port.h"
 #include "sql/continuous/revision.h"
+#include "sql/continuous/sink.h"
 #include "sql/continuous/state.h"
 #include "sql/query/decode.h"
 
@@ -12,10 +13,15 @@
 #define CONTINUOUS_TASK_RATE_SECONDS 10
 
 /* The first byte of the runtime's own keys in the state topic. Each step ends with its progress and
- * then its outbox, whose keys go on with a big-endian 32-bit number and whose values are batches.
+ * then what its sink saves. The keys of an outbox go on with a big-endian 32-bit number, and the
+ * values are batches. The last files of an Iceberg table are described in lake.c.
  */
 #define CONTINUOUS_TASK_KEY_PROGRESS 'r'
 #define CONTINUOUS_TASK_KEY_OUTBOX   'o'
+#define CONTINUOUS_TASK_KEY_FILES    't'
+
+/* The mark of a state file that has steps which are not committed; see is_holding. */
+#define CONTINUOUS_TASK_UNCOMMITTED INT64_MAX
 
 /* Why a task does not run, and what makes it run again. A change to one of its topics does so in
  * each case. */
@@ -124,6 +130,7 @@ struct continuous_partition {
 /* A topic that the task writes. */
 struct continuous_destination {
     const struct broker_topic *topic; /* a reference; NULL if it is missing or not needed */
+    bool uses_outbox;                 /* its batches go there instead of into the transaction */
     struct continuous_slot {
         struct continuous_batch *batch; /* the last one of this step */
         int32_t sequence;
@@ -140,7 +147,7 @@ enum continuous_stage {
     CONTINUOUS_STAGE_COMMIT,
     CONTINUOUS_STAGE_FINISH,
     CONTINUOUS_STAGE_TRIM,
-    CONTINUOUS_STAGE_TIDY, /* of an Iceberg table */
+    CONTINUOUS_STAGE_TIDY, /* of the target */
     CONTINUOUS_STAGE_WAIT,
     CONTINUOUS_STAGE_CLOSE,  /* after a halt, or in order to stop */
     CONTINUOUS_STAGE_HALTED, /* only follows the lag and the rights */
@@ -151,6 +158,7 @@ struct continuous_task {
     struct core *core;
     uint32_t index;
     enum operator_stage role;
+    const struct continuous_sink_ops *sink; /* chosen at each start */
     /* Core 0 owns these at all times. */
     struct continuous_status status;
     struct continuous_published published;
@@ -190,7 +198,7 @@ struct continuous_task {
     struct continuous_destination dead;
     struct continuous_destination state;
     struct continuous_destination by_key;
-    struct continuous_lake *lake; /* replaces the target of a sink into an Iceberg table */
+    struct continuous_lake *lake;                /* private to lake.c, which has no target topic */
     struct continuous_follow_addition *addition; /* of a failed step, or NULL */
     size_t cache_size;
     size_t step_size;
@@ -211,6 +219,7 @@ struct continuous_task {
     size_t rotation;               /* gives partitions with equal watermarks their turns */
     struct operator_result result; /* of the last step; only its numbers stay valid */
     bool has_moved;                /* the last step changed something */
+    bool is_holding;               /* the sink keeps steps, to commit them with later ones */
     struct list batches;           /* of the step's transaction */
     struct list outbox;            /* batches for a stream, which takes no transactions */
     size_t output_size;            /* of both lists, charged to the budget */
@@ -238,6 +247,9 @@ void continuous_task_wake(struct continuous_task *task);
 void continuous_task_measured(struct continuous_task *task, int64_t growth);
 /* Keeps partitions from becoming idle for a while, because producers may not have reached them. */
 void continuous_task_disturb(struct continuous_task *task);
+/* Runs the work on a thread, and then calls continuous_task_done() with its result. */
+void continuous_task_submit(struct continuous_task *task,
+                            enum err (*work)(struct continuous_task *task));
 /* Ends the pending call. An error without continuous_task_fail() counts as a shortage. */
 void continuous_task_done(struct continuous_task *task, enum err err);
 /* Records why the job or call fails, on the thread that runs it. Returns an error. */
@@ -245,8 +257,11 @@ enum err continuous_task_fail(struct continuous_task *task, enum continuous_halt
                               const char *format, ...) PRINTF_LIKE(3, 4);
 
 /* --- topics.c: on core 0 --- */
-/* Finds the task's topics; missing ones are left out. Errors: ERR_NO_MEMORY. */
+/* Finds the task's topics, of which missing ones are left out, and opens its sink. Errors:
+ * ERR_NO_MEMORY, and those of the sink. */
 NODISCARD enum err continuous_topics_open(struct continuous_task *task);
+/* Sets task.target, for a sink that writes a topic. Errors: ERR_NO_MEMORY. */
+NODISCARD enum err continuous_topics_open_target(struct continuous_task *task);
 void continuous_topics_close(struct continuous_task *task);
 /* Fails the task if a topic is missing. */
 NODISCARD enum err continuous_topics_check(struct continuous_task *task);
@@ -309,6 +324,9 @@ NODISCARD enum err continuous_step_evaluate(struct continuous_task *task,
 /* Returns true if the operator has taken all records that the last look found. */
 bool continuous_step_is_whole(const struct continuous_task *task,
                               const struct continuous_reads *reads);
+/* Ends a step whose rows the sink has taken: builds its transaction, or finishes it if it needs
+ * none. */
+NODISCARD enum err continuous_step_end(struct continuous_task *task);
 NODISCARD enum err continuous_step_finish(struct continuous_task *task);
 /* Reports an error of the operator as the task's failure. */
 enum err continuous_step_fail(struct continuous_task *task, enum err err);
@@ -357,8 +375,21 @@ NODISCARD enum err continuous_reread_check(struct continuous_input *input);
 void continuous_reread_note(struct continuous_task *task);
 
 /* --- output.c --- */
-/* Turns task.result into batches and adds it to the progress. For a step that is held, it only adds
- * to the batches of dead letters. On a thread. */
+/* Adds a record to the step's batches. On a thread, like the next four.
+ * Errors: ERR_TOO_LARGE if the record alone exceeds max.message.bytes, ERR_NO_MEMORY. */
+NODISCARD enum err continuous_output_add(struct continuous_task *task,
+                                         const struct continuous_destination *destination,
+                                         uint32_t partition, const struct build_record *record);
+/* Adds a dead letter, or counts it as skipped. */
+NODISCARD enum err continuous_output_dead_letter(struct continuous_task *task,
+                                                 const struct build_record *record);
+/* Adds a record for the task's partition of the state topic. */
+NODISCARD enum err continuous_output_state(struct continuous_task *task, int64_t wall_ms,
+                                           struct slice key, struct slice value);
+/* Adds such a record for each batch of the outbox. */
+NODISCARD enum err continuous_output_save(struct continuous_task *task, int64_t wall_ms);
+/* Completes the batches with all of task.result but its rows, and adds it to the progress. For a
+ * step that is held, it only adds to the batches of dead letters. */
 NODISCARD enum err continuous_output_build(struct continuous_task *task);
 /* Returns the memory of the task's batches. */
 size_t continuous_output_size(struct continuous_task *task);

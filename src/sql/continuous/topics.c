@@ -4,20 +4,24 @@
 
 #include "broker/stream_config.h"
 #include "lib/json/json.h"
-#include "sql/continuous/lake.h"
 #include "sql/continuous/task.h"
 
 /* --- opening and closing ---------------------------------------------------------------------- */
 
 /* A topic that the query has created is found by its id, and any other by its name. */
+static const struct broker_topic *destination_find(struct core *core,
+                                                   const struct continuous_topic *stored)
+{
+    if (!uuid_is_zero(&stored->id))
+        return broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &stored->id);
+    return stored->stored.data ? broker_topic_find(core, BROKER_SCOPE_CLUSTER, stored->stored)
+                               : NULL;
+}
+
 static bool destination_open(struct core *core, const struct continuous_topic *stored,
                              struct continuous_destination *out)
 {
-    const struct broker_topic *topic = NULL;
-    if (!uuid_is_zero(&stored->id))
-        topic = broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &stored->id);
-    else if (stored->stored.data)
-        topic = broker_topic_find(core, BROKER_SCOPE_CLUSTER, stored->stored);
+    const struct broker_topic *topic = destination_find(core, stored);
     if (!topic)
         return true;
     out->topic = broker_topic_ref(topic);
@@ -94,14 +98,18 @@ static bool inputs_open(struct continuous_task *task)
 enum err continuous_topics_open(struct continuous_task *task)
 {
     const struct continuous_definition *definition = task->query->definition;
+    task->sink = continuous_sink_of(definition, destination_find(task->core, &definition->target));
     if (!inputs_open(task) || !destination_open(task->core, &definition->dead, &task->dead) ||
         !destination_open(task->core, &definition->state, &task->state) ||
         !destination_open(task->core, &definition->by_key, &task->by_key))
         return ERR_NO_MEMORY;
-    if (continuous_lake_is(definition))
-        return continuous_lake_open(task);
-    return destination_open(task->core, &definition->target, &task->target) ? ERR_OK
-                                                                            : ERR_NO_MEMORY;
+    return task->sink->open(task);
+}
+
+enum err continuous_topics_open_target(struct continuous_task *task)
+{
+    const struct continuous_topic *stored = &task->query->definition->target;
+    return destination_open(task->core, stored, &task->target) ? ERR_OK : ERR_NO_MEMORY;
 }
 
 void continuous_topics_close(struct continuous_task *task)
@@ -118,7 +126,8 @@ void continuous_topics_close(struct continuous_task *task)
     task->input_count = task->partition_count = 0;
     continuous_revision_clear(&task->revision);
     continuous_follow_clear(task);
-    continuous_lake_close(task);
+    if (task->sink->close)
+        task->sink->close(task);
     destination_close(&task->target);
     destination_close(&task->dead);
     destination_close(&task->state);
@@ -167,17 +176,9 @@ enum err continuous_topics_check(struct continuous_task *task)
     if (!task->state.topic || (task->role != OPERATOR_WHOLE && !task->by_key.topic))
         return continuous_task_fail(
             task, halt, "The state topic is missing. Drop the query and create it again.");
-    if (!task->target.topic && definition->statement.object == SYNTAX_VIEW)
-        return continuous_task_fail(
-            task, halt, "The topic of the view was deleted. Drop the view and create it again.");
-    if (!task->target.topic && !task->lake)
-        return continuous_task_fail(
-            task, halt, "The target %s was deleted. The query continues when it is created again.",
-            definition->target.name);
-    const char *refusal = task->lake ? NULL : continuous_topics_refusal(task->target.topic);
-    if (refusal)
-        return continuous_task_fail(task, halt, "The stream %s %s, so a query cannot write to it.",
-                                    definition->target.name, refusal);
+    enum err err = task->sink->admit ? task->sink->admit(task) : ERR_OK;
+    if (err)
+        return err;
     if (!task->dead.topic && definition->statement.options.on_error == SYNTAX_DEAD_LETTER)
         return continuous_task_fail(task, halt,
                                     "The dead-letter topic was deleted. RESUME creates it again.");
