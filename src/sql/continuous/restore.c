@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The file's mark points at the last progress record, not after it. A start therefore always reads
-// the progress and what the sink has saved, which the file does not contain.
+// the progress and the sink's records, which the file does not contain.
 #include <errno.h>
 #include <malloc.h>
 

@@ -23,7 +23,7 @@ struct building {
     struct slice subject;              /* the target's only subject, if that has no wildcard */
 };
 
-/* Puts headers before those of the record. Returns false if out of memory. */
+/* Prepends headers to the record's headers. Returns false if out of memory. */
 static bool headers_prepend(struct building *building, struct build_record *record,
                             const struct record_header *first, size_t count)
 {
@@ -152,7 +152,7 @@ static uint32_t partition_of(const struct continuous_task *task,
 {
     uint32_t count = task->target.topic->partition_count;
     const struct continuous_definition *definition = task->query->definition;
-    /* A row must replace the previous one of its key, also after partitions were added. */
+    /* A row must replace the previous row of its key, also after partitions were added. */
     if (definition->statement.object == SYNTAX_VIEW &&
         operator_plan_summary(task->query->plan)->is_changing)
         count = MIN(count, (uint32_t)definition->partition_count);

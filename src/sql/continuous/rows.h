@@ -4,7 +4,7 @@
 
 #include "sql/continuous/task.h"
 
-/* What the target demands of each row. on_error applies to a row that breaks a rule. */
+/* The target's rules for each row. on_error applies to a row that breaks a rule. */
 struct continuous_rows_rules {
     bool limits_timestamps;   /* by message.timestamp.before.max.ms and after.max.ms */
     bool needs_keys;          /* the target is compacted */

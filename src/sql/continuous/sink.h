@@ -15,8 +15,8 @@ struct continuous_follow_topic;
 struct continuous_reads;
 struct continuous_task;
 
-/* An optional operation may be NULL. One that returns an error has failed the change or the task
- * with the reason, unless the error is a shortage. */
+/* An optional operation may be NULL. An operation that returns an error has failed the change or
+ * the task with the reason, unless the error is a shortage. */
 struct continuous_sink_ops {
     bool is_readable; /* queries can read the target by its name */
     /* Returns the kind of the target, for sys.queries. */

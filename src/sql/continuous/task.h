@@ -13,7 +13,7 @@
 #define CONTINUOUS_TASK_RATE_SECONDS 10
 
 /* The first byte of the runtime's own keys in the state topic. Each step ends with its progress and
- * then what its sink saves. The keys of an outbox go on with a big-endian 32-bit number, and the
+ * then the sink's records. The keys of an outbox go on with a big-endian 32-bit number, and the
  * values are batches. The last files of an Iceberg table are described in lake.c.
  */
 #define CONTINUOUS_TASK_KEY_PROGRESS 'r'
@@ -258,7 +258,7 @@ enum err continuous_task_fail(struct continuous_task *task, enum continuous_halt
 
 /* --- topics.c: on core 0 --- */
 /* Finds the task's topics, of which missing ones are left out, and opens its sink. Errors:
- * ERR_NO_MEMORY, and those of the sink. */
+ * ERR_NO_MEMORY, or the sink's error. */
 NODISCARD enum err continuous_topics_open(struct continuous_task *task);
 /* Sets task.target, for a sink that writes a topic. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err continuous_topics_open_target(struct continuous_task *task);
