@@ -16,7 +16,7 @@
 
 enum { THREADS = 4, SUBMITTERS = 2, ITEMS = 2000, NICE_MAX = 19 };
 
-/* What a work has seen of the thread that ran it. */
+/* A work that records the properties of its thread. */
 struct item {
     struct os_work work;
     unsigned run_count;
