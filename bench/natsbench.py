@@ -161,16 +161,19 @@ class Waiting(Publish):
     """One client waits for each acknowledgement. The floor's time for a message is that of one
     write with its sync, and of one PING with its PONG between the tool and leatd."""
 
+    round_trip_s = 0.0
+
+    def for_side(self, side: str) -> Load:
+        return self if side == "leatd" else Publish(self.arguments, self.count)
+
     def verify(self, tool: Tool, count: int) -> None:
         super().verify(tool, count)
         found = json.loads(tool.run("rtt", "--json", str(count)))
-        self.round_trips_s.append(found[0]["results"][0]["rtt"] / 1e9)
+        self.round_trip_s = found[0]["results"][0]["rtt"] / 1e9
 
     def measure(self, bench: Any) -> dict[str, dict[str, float]]:
-        self.round_trips_s: list[float] = []
         out = super().measure(bench)
-        round_trip_s = self.round_trips_s[list(out).index("leatd")]
-        return {**out, "floor": {"records_s": 1 / (floors.sync_s(bench) + round_trip_s)}}
+        return {**out, "floor": {"records_s": 1 / (floors.sync_s(bench) + self.round_trip_s)}}
 
 
 def baseline_side(bench: Any) -> str:

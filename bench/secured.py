@@ -95,11 +95,14 @@ class Secured(perf.Perf):
                 produce, f"compression.type={codec} batch.size={BATCH_BYTES} linger.ms=5")
             primes[part] = functools.partial(
                 produce, f"compression.type={codec} max.request.size=16384")
-        consume = functools.partial(brokers.consume, "json-none", count)
+        # The consumers have their own topic. Otherwise a round's producer would pay for the replay
+        # of the round before, after which Leat writes through the page cache for a minute.
+        brokers.create("json-read", PARTITIONS)
+        brokers.produce("json-read", PARTITIONS, count, f"batch.size={BATCH_BYTES} linger.ms=5")
+        consume = functools.partial(brokers.consume, "json-read", count)
         loads["consume"] = consume
         loads[f"{GROUP_COUNT} groups"] = functools.partial(consume, group_count=GROUP_COUNT)
         primes["consume"] = functools.partial(consume, "--fetch-size 16384")
-        loads["produce"]()
         return brokers.warmed(loads, primes)
 
     def floor_s_gb(self, bench: Any, part: str) -> float:
