@@ -160,8 +160,11 @@ def floor_cell(pair: Pair, pairs: Sequence[Pair]) -> str:
     """Returns Leat's CPU time divided by the floor's, or else its time for a message."""
     for floor in pairs:
         if (floor.name, floor.part, floor.side) == (pair.name, pair.part, "floor"):
-            return (f"{floor.ratio(CPU):.1f} (CPU)" if floor.ratio(CPU) else
-                    f"{1 / (floor.ratio(RATE) or 1):.2f} (latency)")
+            if floor.ratio(CPU):
+                return f"CPU {ratio_cell(floor, CPU)}"
+            times = [1 / each for each in floor.ratios(RATE)]
+            return (f"latency {1 / (floor.ratio(RATE) or 1):.2f} "
+                    f"[{min(times):.2f}, {max(times):.2f}]")
     return "-"
 
 

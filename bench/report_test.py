@@ -84,8 +84,8 @@ class ReportTest(unittest.TestCase):
     def test_the_floor_is_beside_the_peer(self) -> None:
         self.publish(run_of("natsbench-async", {**sides(500, 2), "floor": {"cpu_s_m": 0.5}}),
                      run_of("natsbench-sync-1", {**sides(500, 2), "floor": {"records_s": 600}}))
-        self.assertEqual(re.findall(r"([\d.]+) \((\w+)\) \|$", self.readme.read_text(), re.M),
-                         [("4.0", "CPU"), ("1.20", "latency")])
+        self.assertEqual(re.findall(r"\| (\w+ [\d.]+ \[.*]) \|$", self.readme.read_text(), re.M),
+                         ["CPU 4.00 [4.00, 4.00]", "latency 1.20 [1.20, 1.20]"])
 
     def test_doubts_are_published(self) -> None:
         self.publish(run_of("natsbench-async", sides(1, 1, is_stable=False), warnings=["BUSY"]))
