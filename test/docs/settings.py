@@ -23,12 +23,6 @@ READS = re.compile(rf"(?:conf_key_equal\([\w>.-]*key|conf_get\([^,]+)((?:,\s*{NA
 EXPLAINED = re.compile(rf'\{{({NAME}),\s*((?:"[^"]* [^"]*"\s*)+)\}}')
 # Words that READS finds although they are values.
 NO_SETTINGS = {"catalogue", "journal", "logs"}
-# Keys and aliases of the block leafnodes that nats-server has, and that the page does not list.
-UNLISTED = {"creds", "deny_export", "deny_import", "dont_randomize", "jetstream_cluster_migrate",
-            "js_cluster_migrate", "leafnode_advertise", "local", "minimum_version", "no_randomize",
-            "proxy", "reconnect_delay", "reconnect_interval", "websocket_compress",
-            "websocket_compression", "websocket_no_masking", "ws_compress", "ws_compression",
-            "ws_no_masking"}
 INTRODUCTION = """# Settings
 
 [configuration.md](../configuration.md) describes the files, variables and options that set these
@@ -142,7 +136,7 @@ def check_complete(page):
     for path in (tables.ROOT / "src" / ROOM).glob("*.def"):
         read |= {f'"{row[1]}"' for row in rows(path) if row[0].endswith(("_KNOWN", "_NUMBER"))}
     read = {name.strip('"') for name in read}
-    if missing := read - set(re.findall(r"`([\w.]+)[`:]", page)) - NO_SETTINGS - UNLISTED:
+    if missing := read - set(re.findall(r"`([\w.]+)[`:]", page)) - NO_SETTINGS:
         raise AssertionError(f"describe these keys in src/{ROOM}/keys.def: {sorted(missing)}")
     described = {row[1] for row in rows(f"{ROOM}/keys.def") if row[0] != "SECTION"}
     if gone := {name for name in described - read if f'"{name}"' not in text}:
