@@ -104,7 +104,8 @@ class ReportTest(unittest.TestCase):
                 rounds.repetition(lambda: sides(next(rates), 1), row, lambda: next(ticks))
         self.assertEqual([each["leatd"]["records_s"] for each in row["repetitions"]], [2, 5, 6])
         self.publish(run)
-        self.assertIn("Steal time: at most 10.0%. Discarded rounds: 3 of natsbench-async.",
+        self.assertIn("Rounds discarded for steal time: 3 of natsbench-async. "
+                      "Kept above 5%: natsbench-async (10.0%).",
                       self.readme.read_text())
 
     def test_check_finds_an_edit_in_each_file(self) -> None:

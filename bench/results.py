@@ -15,6 +15,8 @@ from collections.abc import Iterator
 from collections.abc import Sequence
 from typing import Any
 
+import rounds
+
 Run = dict[str, Any]
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
@@ -127,12 +129,14 @@ def conditions(bench: Any, versions: list[str]) -> Run:
 
 
 def steal_notes(runs: Sequence[Run]) -> list[str]:
-    """Returns a sentence about the steal time, if the runs have recorded it."""
+    """Returns a note about the steal time, if the runs have recorded it."""
     rows = [(name, row) for run in runs for name, row in run["rows"].items() if row.get("steal")]
     discarded = ", ".join(f"{len(row['discarded'])} of {name}"
                           for name, row in rows if row["discarded"])
-    return [f"Steal time: at most {max(max(row['steal']) for _, row in rows):.1%}. "
-            f"Discarded rounds: {discarded or 'none'}."] if rows else []
+    kept = ", ".join(f"{name} ({max(row['steal']):.1%})"
+                     for name, row in rows if max(row["steal"]) > rounds.STEAL_MAX)
+    return [f"Rounds discarded for steal time: {discarded or 'none'}. "
+            f"Kept above {rounds.STEAL_MAX:.0%}: {kept or 'none'}."] if rows else []
 
 
 def number(value: float | None, digits: int) -> str:
