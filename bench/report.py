@@ -24,13 +24,18 @@ PUBLISHED = {
     ("perf-secured", "produce"): True, ("perf-secured", "produce, lz4"): False,
     ("perf-secured", "produce, zstd"): False, ("perf-secured", "consume"): True,
     ("perf-secured", "3 groups"): False,
-    ("perf-slow-sync", "produce, 1 partition"): False,
+    ("perf-copy", "transactional copy"): False, ("perf-slow-sync", "produce, 1 partition"): False,
+    ("perf-neighbour", "produce, 1 partition"): False,
+    ("perf-3-nodes", "produce, 1 partition"): False,
     ("steady-1-node", "20,000/s, 100 partitions"): True,
     ("steady-1-node", "1,000/s, 100 partitions"): False,
     ("natsbench-async", ""): True, ("natsbench-async-slow-sync", ""): False,
     ("natsbench-async-neighbour", ""): False, ("natsbench-sync-1", ""): True,
     ("natsbench-sync-32", ""): False, ("natsbench-consume", ""): True,
-    ("natsbench-kv-put", ""): False, ("natsbench-kv-get", ""): True}
+    ("natsbench-kv-put", ""): True, ("natsbench-kv-get", ""): True,
+    ("replicated-loads", "js pub async"): True,
+    ("replicated-loads", "js pub sync, 32 clients"): False,
+    ("replicated-loads", "kv put, 16 clients"): False}
 REPETITIONS_MIN = 3
 SPREAD_MAX = 1.25  # a ratio repeats if no repetition differs from it by more than this factor
 LABEL_PX, PANEL_PX, LINE_PX, TOP_PX = 420, 290, 22, 58
