@@ -97,11 +97,13 @@ class Secured(perf.Perf):
                 produce, f"compression.type={codec} max.request.size=16384")
         # The consumers have their own topic. Otherwise a round's producer would pay for the replay
         # of the round before, after which Leat writes through the page cache for a minute.
-        brokers.create("json-read", PARTITIONS)
-        brokers.produce("json-read", PARTITIONS, count, f"batch.size={BATCH_BYTES} linger.ms=5")
+        groups = f"{GROUP_COUNT} groups"
+        if bench.has_part("consume") or bench.has_part(groups):
+            brokers.create("json-read", PARTITIONS)
+            brokers.produce("json-read", PARTITIONS, count, f"batch.size={BATCH_BYTES} linger.ms=5")
         consume = functools.partial(brokers.consume, "json-read", count)
         loads["consume"] = consume
-        loads[f"{GROUP_COUNT} groups"] = functools.partial(consume, group_count=GROUP_COUNT)
+        loads[groups] = functools.partial(consume, group_count=GROUP_COUNT)
         primes["consume"] = functools.partial(consume, "--fetch-size 16384")
         return brokers.warmed(loads, primes)
 
