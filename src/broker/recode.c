@@ -158,7 +158,7 @@ static void recode_start(struct core *core)
         struct broker_recode *recode =
             LIST_ENTRY(list_pop_front(&here->recodes), struct broker_recode, node);
         here->recode_count++;
-        core_work_submit(core, CORE_LANE_BULK, &recode->work);
+        core_work_submit(core, CORE_LANE_COMPUTE, &recode->work);
     }
 }
 

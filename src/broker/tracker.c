@@ -106,7 +106,7 @@ static void records_take(struct broker_tracker *tracker)
                                              : ERR_OK;
     tracker->work = (struct core_work){.run = batches_deliver, .done = batches_delivered};
     if (tracker->ops->uses_worker && tracker->batches.size > 0) {
-        core_work_submit(tracker->core, CORE_LANE_BULK, &tracker->work);
+        core_work_submit(tracker->core, CORE_LANE_COMPUTE, &tracker->work);
         return;
     }
     batches_deliver(&tracker->work);

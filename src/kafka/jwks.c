@@ -257,7 +257,7 @@ static void fetch_done(void *arg, const struct http_result *result)
     }
     keys->is_working = true;
     keys->work = (struct core_work){.run = read_run, .done = read_done};
-    core_work_submit(home_of(keys), CORE_LANE_BULK, &keys->work);
+    core_work_submit(home_of(keys), CORE_LANE_COMPUTE, &keys->work);
 }
 
 static void get(struct kafka_jwks *keys)
@@ -300,7 +300,7 @@ static void fetch(struct kafka_jwks *keys)
     }
     keys->is_working = true;
     keys->work = (struct core_work){.run = tls_run, .done = tls_done};
-    core_work_submit(home_of(keys), CORE_LANE_BULK, &keys->work);
+    core_work_submit(home_of(keys), CORE_LANE_COMPUTE, &keys->work);
 }
 
 static void timer_run(struct core *core, struct core_timer *timer)

@@ -697,7 +697,7 @@ static void work_next(struct core *core)
     sasl->is_working = true;
     sasl->request->cancel = NULL;
     sasl->work = (struct core_work){.run = work_run, .done = work_done};
-    core_work_submit(core, CORE_LANE_BULK, &sasl->work);
+    core_work_submit(core, CORE_LANE_COMPUTE, &sasl->work);
 }
 
 /* Cancels work that is still queued. */

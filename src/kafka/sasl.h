@@ -47,7 +47,7 @@ struct kafka_sasl;
 struct kafka_sasl_core {
     struct list open; /* logins in progress, oldest first */
     /* Logins that wait for a worker thread. Only one runs at a time, so that the other worker
-     * threads stay free for reads. */
+     * threads stay free for other work. */
     struct list waiting;
     unsigned open_count;
     unsigned open_max;

@@ -144,14 +144,14 @@ static void attempt_run(struct core_work *work)
             attempt->config, nats_login_authenticate(attempt->config, &attempt->given));
 }
 
-/* Runs one check at a time: hashing is slow, and disk reads need the other worker threads. */
+/* Runs one check at a time: hashing is slow, and other work shares the worker threads. */
 static void work_next(struct core *core, struct server_login *login)
 {
     struct list *node = login->is_working ? NULL : list_pop_front(&login->waiting);
     if (!node)
         return;
     login->is_working = true;
-    core_work_submit(core, CORE_LANE_BULK,
+    core_work_submit(core, CORE_LANE_COMPUTE,
                      &LIST_ENTRY(node, struct server_login_attempt, node)->work);
 }
 

@@ -20,6 +20,14 @@ from lib import leatd
 from mqtt import device
 
 SETTINGS = "replica.lag.time.max.ms=600000"  # so that only the node itself can leave the ISR
+LOGIN = {"user": "hashed", "pass": "U*U"}  # a worker thread checks this password
+USERS = """authorization { users [
+    { user: guest, password: g }
+    { user: hashed, password: "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW" }
+] }
+no_auth_user: guest
+kafka { anonymous: true }
+"""
 
 
 def page(port, path):
@@ -42,14 +50,17 @@ class StallTest(placed.Case):
 
     def assert_reported(self, server, port):
         trio.until(lambda: "the disk does not respond" in page(port, "/healthz"))
-        seconds = re.search(r"^leat_disk_stalled_seconds (\d+)", page(port, "/metrics"), re.M)
-        self.assertGreaterEqual(int(seconds[1]), 5)
+        for _ in range(2):  # the first scrape asks for the free space, which blocks another thread
+            seconds = re.search(r"^leat_disk_stalled_seconds (\d+)", page(port, "/metrics"), re.M)
+            self.assertGreaterEqual(int(seconds[1]), 5)
         done = command.run(server.address, "doctor")
         self.assertRegex(done.out, r"problem +broker .* has not responded for \d+ s")
+        with jetstream.Client(server.nats_port, timeout_s=trio.WAIT_S, **LOGIN) as client:
+            self.assertEqual(client.settle(), [])
 
     def test_a_single_server(self):
         port = leatd.free_port()
-        server = jetstream.server(config=f'http: "127.0.0.1:{port}"\n')
+        server = jetstream.server(config=f'http: "127.0.0.1:{port}"\n{USERS}')
         self.addCleanup(server.close)
         stall = self.switch(server, server.start)
         client = self.enterContext(jetstream.Client(server.nats_port, timeout_s=trio.WAIT_S))
@@ -63,7 +74,7 @@ class StallTest(placed.Case):
         trio.until(lambda: json.loads(page(port, "/healthz")) == {"status": "ok"})
 
     def test_a_leader_hands_over_and_returns(self):
-        self.start(cores=2, settings=SETTINGS)
+        self.start(cores=2, settings=SETTINGS, config=USERS)
         node = self.cluster[3]
         stall = self.switch(node, lambda: self.cluster.restart(node))
         client = self.client(1)

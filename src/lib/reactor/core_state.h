@@ -134,7 +134,13 @@ struct core {
     _Atomic(struct core_message *) inbox; /* newest first */
 };
 
-enum reactor_bulk { REACTOR_BULK_NONE, REACTOR_BULK_STARTING, REACTOR_BULK_ON, REACTOR_BULK_OFF };
+enum { REACTOR_LANE_NONE, REACTOR_LANE_STARTING, REACTOR_LANE_ON, REACTOR_LANE_OFF };
+
+/* The threads of a lane that all cores share. */
+struct reactor_lane {
+    struct os_pool pool;
+    _Atomic int state;
+};
 
 /* Counts and drains all connections; core 0, except the flags. */
 struct reactor_conns {
@@ -158,8 +164,8 @@ struct reactor {
     bool is_open;
     _Atomic bool stopping;
     _Atomic bool over; /* the loops have ended: work runs inline */
-    struct os_pool bulk;
-    _Atomic int bulk_state;
+    struct reactor_lane bulk;
+    struct reactor_lane compute;
     struct reactor_conns conns;
     struct balance *balance; /* balance.c */
 };

@@ -60,30 +60,32 @@ static struct os_pool *own_pool(struct core *core, enum core_lane lane)
     return helper->has_failed ? NULL : &helper->pool;
 }
 
-static bool bulk_start(struct reactor *reactor)
+static bool shared_start(struct reactor *reactor, struct os_pool *pool, const char *prefix)
 {
-    reactor->bulk.os = reactor->options.os;
+    pool->os = reactor->options.os;
     for (unsigned i = 0; i < reactor->options.helper_count; i++) {
         char name[16];
-        (void)snprintf(name, sizeof(name), "bulk-%u", i);
-        (void)!os_pool_start_thread(&reactor->bulk, name, NULL); /* fewer threads suffice */
+        (void)snprintf(name, sizeof(name), "%s-%u", prefix, i);
+        (void)!os_pool_start_thread(pool, name, NULL); /* fewer threads suffice */
     }
-    return reactor->bulk.thread_count > 0;
+    return pool->thread_count > 0;
 }
 
 /* NULL: no thread can be had, or another core is starting them just now; runs inline. */
-static struct os_pool *bulk_pool(struct core *core)
+static struct os_pool *shared_pool(struct core *core, enum core_lane lane)
 {
-    struct reactor *reactor = core->reactor;
-    int state = REACTOR_BULK_NONE;
-    if (atomic_compare_exchange_strong(&reactor->bulk_state, &state, REACTOR_BULK_STARTING)) {
-        state = bulk_start(reactor) ? REACTOR_BULK_ON : REACTOR_BULK_OFF;
-        if (state == REACTOR_BULK_OFF)
-            log_error(core_logger(core), "reactor",
-                      "cannot start worker threads; cold reads will block");
-        atomic_store(&reactor->bulk_state, state);
+    bool is_bulk = lane == CORE_LANE_BULK;
+    struct reactor_lane *shared = is_bulk ? &core->reactor->bulk : &core->reactor->compute;
+    int state = REACTOR_LANE_NONE;
+    if (atomic_compare_exchange_strong(&shared->state, &state, REACTOR_LANE_STARTING)) {
+        bool has_started = shared_start(core->reactor, &shared->pool, is_bulk ? "bulk" : "cpu");
+        if (!has_started)
+            log_error(core_logger(core), "reactor", "cannot start worker threads; %s will block",
+                      is_bulk ? "cold reads" : "logins and compression");
+        state = has_started ? REACTOR_LANE_ON : REACTOR_LANE_OFF;
+        atomic_store(&shared->state, state);
     }
-    return state == REACTOR_BULK_ON ? &reactor->bulk : NULL;
+    return state == REACTOR_LANE_ON ? &shared->pool : NULL;
 }
 
 void core_work_submit(struct core *core, enum core_lane lane, struct core_work *work)
@@ -95,7 +97,7 @@ void core_work_submit(struct core *core, enum core_lane lane, struct core_work *
     work->message.run = work_done;
     metric_add(&core->metrics.works, 1);
     if (core->reactor->options.helper_count > 0 && !atomic_load(&core->reactor->over))
-        pool = lane == CORE_LANE_BULK ? bulk_pool(core) : own_pool(core, lane);
+        pool = lane < CORE_LANE_BULK ? own_pool(core, lane) : shared_pool(core, lane);
     if (pool)
         os_pool_submit(pool, &work->work);
     else
@@ -107,5 +109,6 @@ void core_work_stop(struct reactor *reactor)
     for (unsigned i = 0; i < reactor->options.core_count; i++)
         for (unsigned lane = 0; lane < CORE_LANE_BULK && reactor->cores[i]; lane++)
             os_pool_stop(&reactor->cores[i]->helpers[lane].pool);
-    os_pool_stop(&reactor->bulk);
+    os_pool_stop(&reactor->bulk.pool);
+    os_pool_stop(&reactor->compute.pool);
 }

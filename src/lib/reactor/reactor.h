@@ -17,8 +17,8 @@ struct reactor_options {
     struct logger *logger;
     struct budget *budget;
     unsigned core_count;       /* 1 is a complete system */
-    unsigned helper_count;     /* threads for blocking work; 0: core_run_once runs work inline, for
-                                  tests and the simulator */
+    unsigned helper_count;     /* threads of each shared lane; 0: core_run_once runs work inline,
+                                  for tests and the simulator */
     size_t buffers_keep_bytes; /* limit on free buffers kept per core */
     unsigned connections_max;  /* over all listeners; leaves descriptors for files; 0: no limit */
 };
@@ -145,7 +145,10 @@ struct core_work {
 enum core_lane {
     CORE_LANE_SYNC, /* journal commits: one thread per core */
     CORE_LANE_DNS,  /* look-ups of host names, which may take long: one thread per core */
-    CORE_LANE_BULK, /* reads, checksums, compression: shared threads */
+    CORE_LANE_BULK, /* other work on files: shared threads */
+    /* Hashes, compression and reports: shared threads. This work must not touch the data directory,
+     * so that it continues while the disk does not respond. */
+    CORE_LANE_COMPUTE,
     CORE_LANE_COUNT
 };
 void core_work_submit(struct core *core, enum core_lane lane, struct core_work *work);

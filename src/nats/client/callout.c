@@ -149,7 +149,7 @@ static void validate(struct core *core, struct request *request)
 {
     request->now_ms = core_wall_ms(core);
     request->work = (struct core_work){.run = validate_run, .done = validate_done};
-    core_work_submit(core, CORE_LANE_BULK, &request->work);
+    core_work_submit(core, CORE_LANE_COMPUTE, &request->work);
 }
 
 static void account_resolved(struct core *core, struct nats_resolver_wait *wait)
@@ -401,7 +401,7 @@ void nats_callout_request(struct nats_conn *conn, const struct nats_callout *cal
     request->login.is_silent = is_silent;
     nats_connect_wait(conn, &request->login);
     request->work = (struct core_work){.run = sign_run, .done = sign_done};
-    core_work_submit(core, CORE_LANE_BULK, &request->work);
+    core_work_submit(core, CORE_LANE_COMPUTE, &request->work);
 }
 
 /* --- opening and closing ---------------------------------------------------------------------- */

@@ -370,7 +370,7 @@ static void check_done(struct core *core, struct core_work *work);
 static void check_work(struct core *core, struct check *check)
 {
     check->work = (struct core_work){.run = check_run, .done = check_done};
-    core_work_submit(core, CORE_LANE_BULK, &check->work);
+    core_work_submit(core, CORE_LANE_COMPUTE, &check->work);
 }
 
 static void check_free(struct check *check)

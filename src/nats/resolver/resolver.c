@@ -275,7 +275,7 @@ static void build_begin(struct nats_resolver *resolver)
     if (claims && !claims->token.data)
         build->claims[build->count++] = nats_claims_ref(claims);
     resolver->is_building = true;
-    core_work_submit(home_of(resolver), CORE_LANE_BULK, &build->work);
+    core_work_submit(home_of(resolver), CORE_LANE_COMPUTE, &build->work);
 }
 
 /* Resumes waiting logins, either now or after building the pending configuration. */
@@ -496,7 +496,7 @@ static void fetch_done(void *arg, const struct http_result *result)
     nats_resolver_url_observe(&resolver->url, result);
     if (!result->why && keep_token(entry, result->body)) {
         entry->work = (struct core_work){.run = read_run, .done = read_done};
-        core_work_submit(home_of(resolver), CORE_LANE_BULK, &entry->work);
+        core_work_submit(home_of(resolver), CORE_LANE_COMPUTE, &entry->work);
         return;
     }
     log_failure(entry, result->why ? result->why : err_text(ERR_NO_MEMORY));

@@ -97,7 +97,7 @@ void nats_resolver_url_configure(struct nats_resolver_url *url, const struct nat
     }
     url->is_preparing = true;
     url->tls_work = (struct core_work){.run = tls_run, .done = tls_done};
-    core_work_submit(url->core, CORE_LANE_BULK, &url->tls_work);
+    core_work_submit(url->core, CORE_LANE_COMPUTE, &url->tls_work);
 }
 
 void nats_resolver_url_deinit(struct nats_resolver_url *url)

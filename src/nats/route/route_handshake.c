@@ -202,7 +202,7 @@ static void log_in(struct nats_route *route, struct slice user, struct slice pas
     route->login = login;
     set_deadline(route, NATS_ROUTE_HANDSHAKE_MS);
     nats_conn_wait(route->io.client, NATS_WAIT_LOGIN);
-    core_work_submit(route->routes->home->core, CORE_LANE_BULK, &login->work);
+    core_work_submit(route->routes->home->core, CORE_LANE_COMPUTE, &login->work);
 }
 
 void nats_route_handshake_forget(struct nats_route *route)

@@ -526,5 +526,5 @@ void monitor_metrics_respond(struct monitor_pages *pages, enum admin_topics_name
     text_init(&metrics->sorted);
     if (names == ADMIN_TOPICS_LEAT)
         telemetry_report(core, &metrics->pushed);
-    core_work_submit(core, CORE_LANE_BULK, &metrics->work);
+    core_work_submit(core, CORE_LANE_COMPUTE, &metrics->work);
 }

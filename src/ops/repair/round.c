@@ -107,7 +107,7 @@ static void report_count(struct repair_round *round)
     if (round->repair->is_stopping)
         plan_done(round->repair->core, &round->work);
     else
-        core_work_submit(round->repair->core, CORE_LANE_BULK, &round->work);
+        core_work_submit(round->repair->core, CORE_LANE_COMPUTE, &round->work);
 }
 
 /* A broker whose free space is unknown gets no replicas. */

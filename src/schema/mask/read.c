@@ -7,7 +7,7 @@
 #include "schema/mask/state.h"
 #include "state/audit/audit.h"
 
-/* Further jobs wait, so that they do not delay the file reads that share the worker threads. */
+/* Further jobs wait, so that they do not delay the logins that share the worker threads. */
 #define RUNNING_MAX     2
 #define BATCH_SIZE_MAX  ((size_t)64 << 20) /* uncompressed; a larger batch is unparsable */
 #define OUTPUT_SIZE_MAX ((size_t)4 << 20)  /* unless the first batch is larger */
@@ -246,7 +246,7 @@ static void schema_found(struct schemas_reader_find *find, struct schemas_reader
     if (err)
         job_finish(job, err);
     else
-        core_work_submit(job->masks->core, CORE_LANE_BULK, &job->work);
+        core_work_submit(job->masks->core, CORE_LANE_COMPUTE, &job->work);
 }
 
 static void schema_find(struct mask_job *job)
@@ -305,7 +305,7 @@ static void jobs_start(struct masks *masks)
         masks->running_count++;
         masks->has_oversized |= is_oversized(job);
         job->work = (struct core_work){.run = job_run, .done = job_ran};
-        core_work_submit(masks->core, CORE_LANE_BULK, &job->work);
+        core_work_submit(masks->core, CORE_LANE_COMPUTE, &job->work);
     }
 }
 

@@ -137,7 +137,7 @@ static void response_build(struct core_work *work)
 static void response_start(struct schemas *schemas)
 {
     schemas->work = (struct core_work){.run = response_build, .done = response_built};
-    core_work_submit(schemas->core, CORE_LANE_BULK, &schemas->work);
+    core_work_submit(schemas->core, CORE_LANE_COMPUTE, &schemas->work);
 }
 
 /* --- tracking the topic ----------------------------------------------------------------------- */

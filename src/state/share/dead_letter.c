@@ -245,7 +245,7 @@ static void build_start(struct share_letters *letters, const struct store_read *
     letters->batch.size_max = (size_t)letters->target->config->max_message_bytes;
     letters->batch.needs_key = strstr(letters->target->config->cleanup_policy, "compact") != NULL;
     letters->work = (struct core_work){.run = build_run, .done = build_done};
-    core_work_submit(core_of(letters), CORE_LANE_BULK, &letters->work);
+    core_work_submit(core_of(letters), CORE_LANE_COMPUTE, &letters->work);
 }
 
 static void read_done(struct broker_call *call)
