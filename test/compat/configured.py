@@ -16,8 +16,8 @@ GROUP = 32  # Kafka's resource type
 IN_SYNC = "min.insync.replicas"
 # Kafka's controller has no use for these, or would apply them to its own listener.
 ONLY_FOR_BROKERS = re.compile(
-    r"auto\.create\.|connections\.|fetch\.|leat\.|max\.|offsets?\.|producer\.|quota\.|"
-    r"share\.coordinator\.|socket\.|telemetry\.|transaction")
+    r"auto\.create\.|connections\.|errors\.deadletterqueue\.|fetch\.|leat\.|max\.|offsets?\.|"
+    r"producer\.|quota\.|share\.coordinator\.|socket\.|telemetry\.|transaction")
 WRITTEN = {each.name: each.values()[0] for each in TABLES["Kafka broker"]
            if not each.is_fixed() and not each.alias_of() and each.name != "node.id"} | {
     IN_SYNC: 1, "default.replication.factor": 2, "broker.session.timeout.ms": 6000,
