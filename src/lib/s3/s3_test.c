@@ -78,6 +78,8 @@ static enum err perform(struct s3_session *session, struct s3_exchange *exchange
 
 static bool pause_for(struct s3_session *session, uint32_t duration_ms)
 {
+    struct script *script = CONTAINER_OF(session, struct script, session);
+    os_fake_advance(script->fake, duration_ms * UINT64_C(1000000));
     return true;
 }
 
@@ -304,6 +306,18 @@ static void test_the_trash_waits_for_the_marker_and_the_hold(void **state)
     assert_int_equal(s3_trash_delete(script->client, "a", 4000), ERR_ACCESS);
 }
 
+static void test_a_hold_outlasts_an_earlier_check(void **state)
+{
+    struct script *script = *state;
+    PLAY(script, {"/hold", 404, ERROR_OF("NoSuchKey"), ""}, {"PUT", 200, "", ""},
+         {"/hold", 200, "", ""});
+    struct s3_client *restorer = s3_client_open(&script->options);
+    assert_int_equal(s3_trash_check(script->client), ERR_OK);
+    assert_int_equal(s3_trash_hold(restorer), ERR_OK);
+    assert_int_equal(s3_trash_delete(script->client, "a", 0), ERR_BUSY);
+    s3_client_close(restorer);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -319,6 +333,7 @@ int main(void)
         TEST(test_instance_credentials_outlast_a_failed_renewal),
         TEST(test_container_credentials),
         TEST(test_the_trash_waits_for_the_marker_and_the_hold),
+        TEST(test_a_hold_outlasts_an_earlier_check),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

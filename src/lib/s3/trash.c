@@ -34,6 +34,14 @@ enum err s3_trash_check(struct s3_client *client)
     return err ? ERR_OK : ERR_BUSY;
 }
 
+enum err s3_trash_hold(struct s3_client *client)
+{
+    enum err err = s3_put(client, S3_TRASH_HOLD, &(struct s3_body){.data = ""});
+    if (!err && !client->session->ops->pause(client->session, CHECK_NS / NS_PER_MS))
+        err = ERR_CANCELLED;
+    return err;
+}
+
 bool s3_trash_is_held(const struct s3_client *client)
 {
     return client->options.is_held && atomic_load(client->options.is_held);

@@ -12,6 +12,9 @@
 /* Asks the store, and updates the option is_held. Returns ERR_BUSY if the bucket is held, or if the
  * option guard objects. */
 NODISCARD enum err s3_trash_check(struct s3_client *client);
+/* Writes the hold, and waits until the earlier checks of all clients have expired. Until then,
+ * another server could still delete the objects that a restore is about to list. */
+NODISCARD enum err s3_trash_hold(struct s3_client *client);
 /* Returns the result of the last check, without a request. */
 bool s3_trash_is_held(const struct s3_client *client);
 /* marked_ms is the time of a marker in a listing. The second returns 0 once that has aged. */

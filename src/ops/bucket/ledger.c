@@ -83,7 +83,7 @@ static enum err find_run(struct tier_job *job, struct s3_client *client)
 
 static enum err hold_run(struct tier_job *job, struct s3_client *client)
 {
-    return s3_put(client, S3_TRASH_HOLD, &(struct s3_body){.data = ""});
+    return s3_trash_hold(client);
 }
 
 static enum err format_run(struct tier_job *job, struct s3_client *client)
