@@ -26,6 +26,9 @@
 #define NESTED                                                                                     \
     "syntax=\"proto3\";message O{map<string,string> t=1;message A{int32 a=1;}message B{string "    \
     "b=1;}}"
+#define MERGED                                                                                     \
+    "syntax=\"proto2\";message O{map<int32,I> m=1;map<string,int32> s=2;optional I i=3;"           \
+    "oneof x{int32 a=4;I b=5;}}message I{repeated int32 r=1;}"
 
 static const struct {
     enum schemas_type type;
@@ -103,6 +106,16 @@ static const struct {
     {SCHEMAS_PROTOBUF, NESTED, SLICE_LITERAL("\4\0\2\x08\3"), "{\"a\":3}"},
     {SCHEMAS_PROTOBUF, NESTED, SLICE_LITERAL("\4\0\4\n\1x"), "{\"b\":\"x\"}"},
     {SCHEMAS_PROTOBUF, NESTED, SLICE_LITERAL("\4\0\6"), NULL},
+    {SCHEMAS_PROTOBUF, MERGED, SLICE_LITERAL("\0\x1a\2\x08\1\x1a\2\x08\2"),
+     "{\"i\":{\"r\":[1,2]}}"},
+    {SCHEMAS_PROTOBUF, MERGED, SLICE_LITERAL("\0\x2a\0\x20\1"), "{\"a\":1}"},
+    {SCHEMAS_PROTOBUF, MERGED, SLICE_LITERAL("\0\x2a\2\x08\1\x20\1\x2a\2\x08\2\x2a\2\x08\3"),
+     "{\"b\":{\"r\":[2,3]}}"},
+    {SCHEMAS_PROTOBUF, MERGED, SLICE_LITERAL("\0\x12\5\n\1k\x10\1\x12\3\n\1z\x12\5\n\1k\x10\2"),
+     "{\"s\":{\"z\":0,\"k\":2}}"},
+    {SCHEMAS_PROTOBUF, MERGED, SLICE_LITERAL("\0\n\x0c\x08\1\x08\2\x12\2\x08\1\x12\2\x08\2"),
+     "{\"m\":{\"2\":{\"r\":[1,2]}}}"},
+    {SCHEMAS_PROTOBUF, MERGED, SLICE_LITERAL("\0\n\6\x08\0\x12\2\x08\1\n\0"), "{\"m\":{\"0\":{}}}"},
     {SCHEMAS_JSON, "true", SLICE_LITERAL("{\"a\": 1}"), "{\"a\": 1}"},
 };
 

@@ -1,5 +1,8 @@
 // Converts Protobuf messages to JSON, with the field names from the schema.
 // SPDX-License-Identifier: Apache-2.0
+//
+// A field may occur several times, because concatenated messages are a valid message. The parts of
+// a nested message are then merged, and the last scalar, map key or member of a oneof wins.
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -28,8 +31,10 @@ struct entries {
     size_t count;
 };
 
+#define ONE_PART(message) ((struct entries){&(ENTRY){.bytes = (message)}, 1})
+
 static bool message_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                          struct slice in);
+                          struct entries parts);
 
 /* --- entries ---------------------------------------------------------------------------------- */
 
@@ -42,24 +47,32 @@ static int compare(const void *a, const void *b)
     return (one->start > two->start) - (one->start < two->start);
 }
 
-/* Reads all entries, stably sorted by field number. */
-static bool entries_read(struct reader *reader, struct slice in, struct entries *out)
+/* Reads the entries of all parts of a message, stably sorted by field number. */
+static bool entries_merge(struct reader *reader, struct entries parts, struct entries *out)
 {
-    struct slice rest = in;
     ENTRY entry;
     size_t count = 0;
-    for (; rest.size > 0; count++)
-        if (!schemas_protobuf_take_entry(&rest, NUMBER_MAX, &entry))
-            return false;
+    for (size_t i = 0; i < parts.count; i++)
+        for (struct slice in = parts.list[i].bytes; in.size > 0; count++)
+            if (!schemas_protobuf_take_entry(&in, NUMBER_MAX, &entry))
+                return false;
     *out = (struct entries){.list = arena_alloc_array(&reader->arena, count, sizeof(entry))};
     reader->lacks_memory |= !out->list;
     if (!out->list)
         return false;
-    while (in.size > 0 && schemas_protobuf_take_entry(&in, NUMBER_MAX, &out->list[out->count]))
-        out->count++;
+    for (size_t i = 0; i < parts.count; i++) {
+        struct slice in = parts.list[i].bytes;
+        while (in.size > 0 && schemas_protobuf_take_entry(&in, NUMBER_MAX, &out->list[out->count]))
+            out->count++;
+    }
     if (count > 1)
         qsort(out->list, count, sizeof(entry), compare);
     return true;
+}
+
+static bool entries_read(struct reader *reader, struct slice in, struct entries *out)
+{
+    return entries_merge(reader, ONE_PART(in), out);
 }
 
 static size_t first_of(const struct entries *entries, int64_t number)
@@ -88,6 +101,24 @@ static ENTRY last_of(const struct entries *entries, int64_t number)
 {
     struct entries found = entries_of(entries, number);
     return found.count > 0 ? found.list[found.count - 1] : (ENTRY){0};
+}
+
+/* Returns the field's entries, without those that a later member of its oneof has cleared. The
+ * fields of a Value have no oneof here, but clear each other too. */
+static struct entries entries_in_effect(const struct schemas_protobuf_block *block,
+                                        const struct schemas_protobuf_field *field,
+                                        const struct entries *entries)
+{
+    struct entries own = entries_of(entries, field->number);
+    const struct schemas_protobuf_field *other = block->fields;
+    for (; other && own.count > 0; other = other->next) {
+        if (other->oneof != field->oneof || other->number == field->number)
+            continue;
+        const uint8_t *cleared = last_of(entries, other->number).start;
+        while (cleared && own.count > 0 && own.list->start < cleared)
+            own = (struct entries){own.list + 1, own.count - 1};
+    }
+    return own;
 }
 
 /* --- values ----------------------------------------------------------------------------------- */
@@ -135,7 +166,7 @@ static bool value_write(struct reader *reader, const struct schemas_protobuf_typ
         if (is_number)
             return false;
         if (type->block)
-            return message_write(reader, type->block, entry->bytes);
+            return message_write(reader, type->block, ONE_PART(entry->bytes));
         schemas_decode_bytes_write(reader->out, entry->bytes);
         return true;
     case SCHEMAS_PROTOBUF_ENUM:
@@ -193,47 +224,88 @@ static void default_write(struct reader *reader, const struct schemas_protobuf_t
         text_add_text(reader->out, type->kind == SCHEMAS_PROTOBUF_MESSAGE ? "null" : "\"\"");
 }
 
-static bool map_write(struct reader *reader, const struct schemas_protobuf_field *field,
-                      const ENTRY *entries, size_t count)
+static bool singular_write(struct reader *reader, const struct schemas_protobuf_type *type,
+                           struct entries own)
 {
+    const ENTRY *last = own.count > 0 ? &own.list[own.count - 1] : NULL;
+    if (type->kind == SCHEMAS_PROTOBUF_MESSAGE && type->block && (!last || last->bytes.data))
+        return message_write(reader, type->block, own);
+    if (last)
+        return value_write(reader, type, last);
+    default_write(reader, type);
+    return true;
+}
+
+struct map_key {
+    uint64_t number;
+    struct slice text;
+    size_t index; /* of its pair in the map */
+};
+
+static int key_compare(const void *a, const void *b)
+{
+    const struct map_key *one = a;
+    const struct map_key *two = b;
+    if (one->number != two->number)
+        return one->number < two->number ? -1 : 1;
+    int order = slice_compare(one->text, two->text);
+    return order ? order : (one->index > two->index) - (one->index < two->index);
+}
+
+/* Returns the entries of each pair, or NULL. A pair whose key occurs again later has no list. */
+static struct entries *pairs_read(struct reader *reader, enum schemas_protobuf_kind key_kind,
+                                  struct entries own)
+{
+    struct entries *pairs = arena_alloc_array(&reader->arena, own.count, sizeof(*pairs));
+    struct map_key *keys = arena_alloc_array(&reader->arena, own.count, sizeof(*keys));
+    if (!pairs || !keys)
+        return NULL;
+    for (size_t i = 0; i < own.count; i++) {
+        if (!own.list[i].bytes.data || !entries_read(reader, own.list[i].bytes, &pairs[i]))
+            return NULL;
+        ENTRY key = last_of(&pairs[i], 1);
+        uint64_t bits = key_kind == SCHEMAS_PROTOBUF_BOOL ? key.bits != 0 : key.bits;
+        keys[i] = (struct map_key){schemas_protobuf_integer_of(key_kind, bits),
+                                   slice_or_empty(key.bytes), i};
+    }
+    qsort(keys, own.count, sizeof(*keys), key_compare);
+    for (size_t i = 1; i < own.count; i++)
+        if (keys[i - 1].number == keys[i].number && slice_equal(keys[i - 1].text, keys[i].text))
+            pairs[keys[i - 1].index].list = NULL;
+    return pairs;
+}
+
+static bool map_write(struct reader *reader, const struct schemas_protobuf_field *field,
+                      struct entries own)
+{
+    const struct entries *pairs = pairs_read(reader, field->key.kind, own);
+    bool is_text = !schemas_protobuf_is_number(field->key.kind);
+    if (!pairs)
+        return false;
     text_add_text(reader->out, "{");
-    for (size_t i = 0; i < count; i++) {
-        struct entries pair;
-        if (!entries[i].bytes.data || !entries_read(reader, entries[i].bytes, &pair))
-            return false;
-        size_t key = first_of(&pair, 1);
-        size_t value = first_of(&pair, 2);
-        bool has_key = key < pair.count && pair.list[key].number == 1;
-        bool is_text = !schemas_protobuf_is_number(field->key.kind);
-        text_add_text(reader->out, i > 0 ? "," : "");
+    for (size_t i = 0; i < own.count; i++) {
+        if (!pairs[i].list)
+            continue;
         text_add_text(reader->out, is_text ? "" : "\"");
-        if (!has_key)
-            default_write(reader, &field->key);
-        else if (!value_write(reader, &field->key, &pair.list[key]))
+        if (!singular_write(reader, &field->key, entries_of(&pairs[i], 1)))
             return false;
         text_add_text(reader->out, is_text ? ":" : "\":");
-        if (value >= pair.count || pair.list[value].number != 2)
-            default_write(reader, &field->type);
-        else if (!value_write(reader, &field->type, &pair.list[value]))
+        if (!singular_write(reader, &field->type, entries_of(&pairs[i], 2)))
             return false;
+        text_add_text(reader->out, i + 1 < own.count ? "," : "");
     }
     text_add_text(reader->out, "}");
     return true;
 }
 
-/* Writes the field's value. `entries` holds the whole message. */
 static bool field_write(struct reader *reader, const struct schemas_protobuf_field *field,
-                        const struct entries *entries)
+                        struct entries own)
 {
-    struct entries own = entries_of(entries, field->number);
     if (field->key.name.data)
-        return map_write(reader, field, own.list, own.count);
+        return map_write(reader, field, own);
     if (field->label == SCHEMAS_PROTOBUF_REPEATED)
         return list_write(reader, field, own.list, own.count);
-    if (own.count > 0)
-        return value_write(reader, &field->type, &own.list[own.count - 1]);
-    default_write(reader, &field->type);
-    return true;
+    return singular_write(reader, &field->type, own);
 }
 
 /* Writes the members of an object. Absent proto3 fields get their default value. */
@@ -246,13 +318,15 @@ static bool fields_write(struct reader *reader, const struct schemas_protobuf_bl
         bool has_default = block->is_proto3 && !field->oneof &&
                            field->label != SCHEMAS_PROTOBUF_OPTIONAL &&
                            field->type.kind != SCHEMAS_PROTOBUF_MESSAGE;
-        if (!has_default && entries_of(entries, field->number).count == 0)
+        struct entries own = field->oneof ? entries_in_effect(block, field, entries)
+                                          : entries_of(entries, field->number);
+        if (!has_default && own.count == 0)
             continue;
         text_add_text(reader->out, is_first ? "" : ",");
         is_first = false;
         json_quote(reader->out, field->name, JSON_PLAIN);
         text_add_text(reader->out, ":");
-        if (!field_write(reader, field, entries))
+        if (!field_write(reader, field, own))
             return false;
     }
     return true;
@@ -269,8 +343,8 @@ static bool wrapper_write(struct reader *reader, const struct schemas_protobuf_b
                           const struct entries *entries)
 {
     struct schemas_protobuf_field memory;
-    return block->fields &&
-           field_write(reader, schemas_protobuf_fold(block->fields, &memory), entries);
+    return block->fields && field_write(reader, schemas_protobuf_fold(block->fields, &memory),
+                                        entries_of(entries, block->fields->number));
 }
 
 /* A Value is written as its last field on the wire. */
@@ -288,7 +362,7 @@ static bool choice_write(struct reader *reader, const struct schemas_protobuf_bl
     }
     if (!chosen)
         text_add_text(reader->out, "null");
-    return !chosen || field_write(reader, chosen, entries);
+    return !chosen || field_write(reader, chosen, entries_in_effect(block, chosen, entries));
 }
 
 /* Writes milliseconds since the Unix epoch, like record timestamps. */
@@ -374,7 +448,7 @@ static bool any_write(struct reader *reader, const struct schemas_protobuf_block
         schemas_decode_bytes_write(reader->out, bytes);
     } else if (mapping_of(inner)) {
         text_add_text(reader->out, ",\"value\":");
-        is_read = message_write(reader, inner, bytes);
+        is_read = message_write(reader, inner, ONE_PART(bytes));
     } else {
         is_read =
             entries_read(reader, bytes, &fields) && fields_write(reader, inner, &fields, false);
@@ -477,11 +551,11 @@ bool schemas_protobuf_decode_is_mapped(const struct schemas_protobuf_block *bloc
 /* --- messages --------------------------------------------------------------------------------- */
 
 static bool message_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                          struct slice in)
+                          struct entries parts)
 {
     struct entries entries;
     if (reader->depth >= DEPTH_MAX || reader->out->failed ||
-        reader->out->size > SCHEMAS_DECODE_SIZE_MAX || !entries_read(reader, in, &entries))
+        reader->out->size > SCHEMAS_DECODE_SIZE_MAX || !entries_merge(reader, parts, &entries))
         return false;
     mapping_fn mapping = mapping_of(block);
     reader->depth++;
@@ -606,7 +680,7 @@ bool schemas_protobuf_decode(const struct schemas_protobuf *file,
         return false;
     arena_init(&reader.arena, 0);
     const struct schemas_protobuf_block *block = block_choose(&reader, &path, payload);
-    bool is_read = block && message_write(&reader, block, payload);
+    bool is_read = block && message_write(&reader, block, ONE_PART(payload));
     if (input->message)
         *input->message = block;
     arena_deinit(&reader.arena);
