@@ -58,6 +58,12 @@ class DialectTest(sql.SqlCase):
             self.assertIn(words, error["message"])
             self.assertIsNotNone(error["offset"])
 
+    def test_a_substring_of_bytes_follows_postgresql(self):
+        self.check(self.topic([{}]), (
+            (r"hex(substring('\xc3a4ff'::bytea FROM -1 FOR 3))", "C3"),
+            (r"hex(substring('\xc3a4ff'::bytea FROM 2))", "A4FF"),
+            (r"hex(substring('\xc3a4ff'::bytea FROM 9))", "")), dialect="postgres")
+
     def test_the_clock(self):
         t = self.topic([{"ts": NEW_YEAR, "iso": "2020-01-01T01:00:00+01:00"}])
         self.check(t, (

@@ -316,6 +316,7 @@ class TypesTest(LawCase):
                  f"date_trunc('day', ts {zone}) {zone}": "2025-03-29T04:00:00.000000Z",
                  f"(ts {zone} + INTERVAL '1' HOUR) {zone}": "2025-03-30T01:30:00.000000Z",
                  f"ts {zone}": "2025-03-29T20:30:00.000000Z", "round(1234 + id, -2)": 1200,
+                 "round(5.0, -308 - id)": 0,
                  "round(1255.5, -id)": 1260, "round(1.25, id)": decimal.Decimal("1.3"),
                  r"'\x00Ff'::bytea": {"base64": "AP8="}, "to_char(ts, 'HH24:00')": "00:00"}
         select = "SELECT {} FROM " + topic

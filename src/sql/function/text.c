@@ -203,9 +203,15 @@ void function_text_substring(struct function_call *call)
         function_call_fail(call, "substring: the length must not be negative");
     if (call->count > 2 && __builtin_add_overflow(start, length, &end))
         end = INT64_MAX;
-    text = prefix_of(text, MAX(end, (int64_t)1) - 1);
-    function_scan_skip(&text, prefix_of(text, MAX(start, (int64_t)1) - 1).size);
-    function_call_give_text(call, text);
+    int64_t skipped = MAX(start, (int64_t)1) - 1, taken = MAX(end, (int64_t)1) - 1;
+    bool is_bytes = function_call_type(call, 0) == SQLITE_BLOB;
+    text.size = is_bytes ? MIN(text.size, (size_t)taken) : prefix_of(text, taken).size;
+    function_scan_skip(&text,
+                       is_bytes ? MIN(text.size, (size_t)skipped) : prefix_of(text, skipped).size);
+    if (is_bytes && !call->has_failed)
+        sqlite3_result_blob64(call->context, text.data, text.size, SQLITE_TRANSIENT);
+    else
+        function_call_give_text(call, text);
 }
 
 void function_text_starts_with(struct function_call *call)

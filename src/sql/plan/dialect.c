@@ -378,7 +378,9 @@ bool plan_dialect_call(struct binder *binder, struct syntax_expr *call)
             convert_text(binder, argument, BINDER_TYPE(REAL));
         else if (plan_node_is(call->text, "concat concat_ws format"))
             concat_convert(binder, argument);
-    for (size_t i = 0; i < COUNT_OF(variants) && first->type.kind != SYNTAX_BLOB; i++)
+    bool has_variant =
+        first->type.kind != SYNTAX_BLOB || plan_node_is(call->text, "substr substring");
+    for (size_t i = 0; i < COUNT_OF(variants) && has_variant; i++)
         if (plan_node_is(call->text, variants[i][0]))
             make_call(call, variants[i][1]);
     if (plan_node_is(call->text, "round") && count == 1 && is_floating(binder, first))

@@ -273,7 +273,11 @@ void plan_idiom_round(struct binder *binder, struct syntax_expr *call)
     plan_node_enclose(binder, value, SYNTAX_EXPR_BINARY, "/");
     plan_node_append(value, unit_of(binder, digits));
     plan_node_enclose(binder, call, SYNTAX_EXPR_BINARY, "*");
-    plan_node_append(call, unit_of(binder, digits));
+    /* An infinite unit gives the quotient 0, whose product with it would be NULL. */
+    struct syntax_expr *unit = unit_of(binder, digits);
+    plan_node_call(binder, unit, "min");
+    plan_node_append(unit, plan_node_literal(binder, SLICE_LITERAL("1e308")));
+    plan_node_append(call, unit);
     call->type = BINDER_TYPE(REAL);
 }
 
