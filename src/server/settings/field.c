@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/field.h"
 
+#include <ctype.h>
+
 #include "lib/base/nearest.h"
 #include "lib/conf/conf_scalar.h"
 
@@ -50,12 +52,24 @@ enum err server_field_read_optional_text(const struct server_field_walk *walk,
     return value->text.size > 0 ? server_field_read_text(walk, value, out) : ERR_OK;
 }
 
+static bool parse_quoted_size(struct slice text, int64_t *out)
+{
+    static const char units[] = "KMGT";
+    if (text.size < 2 || !isdigit(text.data[text.size - 2]))
+        return false;
+    const char *unit = memchr(units, text.data[--text.size], sizeof(units) - 1);
+    return unit && conf_scalar_integer(text, out) == ERR_OK &&
+           !__builtin_mul_overflow(*out, INT64_C(1024) << 10 * (unit - units), out);
+}
+
 static bool parse_number(const struct conf_value *value, enum server_field_form form, int64_t *out)
 {
     if (form == SERVER_FIELD_TIME)
         return conf_scalar_time_ms(value, 1000, out) == ERR_OK;
     if (form == SERVER_FIELD_DIGITS)
         return conf_scalar_integer(value->text, out) == ERR_OK;
+    if (form == SERVER_FIELD_SIZE && value->type == CONF_STRING)
+        return parse_quoted_size(value->text, out);
     if (value->type != CONF_INTEGER)
         return false;
     *out = value->integer;

@@ -42,6 +42,7 @@ typedef enum err (*server_field_fn)(const struct server_field_walk *walk,
 enum server_field_form {
     SERVER_FIELD_INTEGER,
     SERVER_FIELD_DIGITS, /* an integer that may be quoted */
+    SERVER_FIELD_SIZE,   /* an integer, or a string such as "10G", whose unit is binary */
     SERVER_FIELD_TIME,   /* stored in milliseconds; a bare number counts seconds */
 };
 

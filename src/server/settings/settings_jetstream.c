@@ -32,7 +32,7 @@ static const struct ignored rejected[] = {
      "a key in a TPM is not supported: use encryption { key_credential } with systemd-creds"},
 };
 
-static const struct server_field_range size = {SERVER_FIELD_INTEGER, -1, INT64_MAX,
+static const struct server_field_range size = {SERVER_FIELD_SIZE, -1, INT64_MAX,
                                                .words = "a size such as 10GB, or -1"};
 
 enum err server_settings_jetstream_store_dir(const struct server_field_walk *walk,

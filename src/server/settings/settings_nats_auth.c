@@ -347,7 +347,9 @@ enum err server_settings_nats_auth(const struct server_field_walk *walk,
     enum err err = read_block(walk, "authorization", fields, value);
     if (err)
         return err;
-    bool is_single = auth.user.data || auth.password.data;
+    /* As in nats-server, a password beside a list of users is no login. It may be a variable. */
+    bool has_users = auth.users && auth.users->type == CONF_ARRAY && auth.users->items;
+    bool is_single = auth.user.data || (auth.password.data && !has_users);
     if ((is_single && (auth.users || config->token.data)) || (auth.users && config->token.data))
         return conf_complain(diag, &value->place, "specify only one of user, users and token");
     if (config->has_stored_users && config->token.data)

@@ -314,6 +314,11 @@ static void test_jetstream(void **state)
     (void)load_file(&fixture, "jetstream { store_dir: /x, enabled: false }");
     assert_false(fixture.settings.jetstream.is_on);
     server_settings_deinit(&fixture.settings);
+    (void)load_file(&fixture, "jetstream { max_file: '10G', max_mem: 10G }");
+    assert_int_equal(fixture.settings.jetstream.storage_size_max, INT64_C(10) << 30);
+    assert_int_equal(fixture.settings.jetstream.memory_size_max, INT64_C(10000000000));
+    server_settings_deinit(&fixture.settings);
+    assert_refused("jetstream { max_file: '16777216T' }", "'max_file' must be a size");
     assert_refused("jetstream: perhaps", "enabled, disabled or a block");
     assert_refused("jetstream { tpm { keys_file: k } }", "a key in a TPM is not supported");
     assert_refused("jetstream { max_file_store: much }", "'max_file_store' must be a size");
@@ -407,6 +412,11 @@ static void test_variables_in_blocks(void **state)
     assert_null(config->mqtt.access.user.name.data);
     assert_true(slice_equal_text(config->mqtt.access.token, "a"));
     server_settings_deinit(&fixture.settings);
+    config = load_file(&fixture, "kafka {listen: none}\n"
+                                 "authorization {PASS: b, users: [{user: a, password: $PASS}]}");
+    assert_null(config->single_user);
+    server_settings_deinit(&fixture.settings);
+    assert_refused("authorization {password: b, users: []}", "only one of user, users and token");
     assert_refused("jetstream {most: 7, max_mem: $most}", "'jetstream' has no setting 'most'");
 }
 
