@@ -361,8 +361,9 @@ static void refusal_take(struct cluster_fetch_session *session, struct cluster_r
                   name.text, session->leader, code, reason);
     else if (!replica->err)
         log_info(core_logger(core), "cluster",
-                 "replication of %s is delayed: broker %d returned error %d", name.text,
-                 session->leader, code);
+                 "replication of %s is delayed: broker %d returned error %d%s", name.text,
+                 session->leader, code,
+                 code == KAFKA_NOT_LEADER_OR_FOLLOWER ? ", because it is not the leader" : "");
     replica->refusal = code;
     replica_refused(replica, session);
     if (code == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE) {
@@ -561,10 +562,11 @@ void cluster_fetcher_fetched(void *arg, const void *message, const char *why)
     if (!response || response->error_code != KAFKA_NONE) {
         cluster_fetcher_session_end(session);
         all_unconfirm(session);
-        if (!session->is_failing)
-            log_warn(logger, "cluster", "cannot fetch from broker %d: %s error=%d", session->leader,
-                     response ? "it rejected the request" : why,
-                     response ? response->error_code : 0);
+        if (!session->is_failing && response)
+            log_warn(logger, "cluster", "cannot fetch from broker %d: it returned error %d",
+                     session->leader, response->error_code);
+        else if (!session->is_failing)
+            log_warn(logger, "cluster", "cannot fetch from broker %d: %s", session->leader, why);
         session->is_failing = true;
         round_end(session, FETCHER_RETRY_MS);
         return;
