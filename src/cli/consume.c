@@ -311,7 +311,8 @@ static void take_error(struct consuming *c, const rd_kafka_message_t *message)
     }
     const char *fix =
         err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED
-            ? "an administrator can grant access: leat acl allow USER read TOPIC"
+            ? "an administrator can grant access: leat acl allow USER read TOPIC. That overrides "
+              "any mask, so check leat mask why USER TOPIC first"
         : err == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED
             ? "an administrator can grant access: leat acl allow USER read group:GROUP"
             : NULL;
