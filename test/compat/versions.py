@@ -154,7 +154,7 @@ class Case(procedures.ProcedureCase):
 
     def drop_newer_definitions(self):
         (listing,) = commands(row(TO_03 if upgraded.is_before_04() else TO_04, "sources or"))
-        found = self.node.rows(listing)
+        found = [json.loads(each) for each in self.node.run(listing).splitlines()]
         self.assertCountEqual([each["name"] for each in found], ["keyed", "exact", "later"])
         for each in found:
             kind = each["kind"].replace("view", "materialized view")
