@@ -288,7 +288,7 @@ static void looks_done(struct broker_routed_batch *looks)
             continuous_task_disturb(task);
         partition->leader = leader;
         partition->log_start = look->log_start;
-        partition->stable = look->end;
+        partition->stable = partition->looked = look->end;
         if (partition->position >= 0 && partition->position + 1 < look->end &&
             FAULT_POINT("continuous: the stable end of an input is inside a batch"))
             partition->stable--;
@@ -333,7 +333,7 @@ static void measure_done(struct broker_routed_batch *looks)
     int64_t growth = 0;
     for (size_t i = 0; i < looks->count; i++)
         if (!looks->list[i].err && task->partitions[i].is_read)
-            growth += looks->list[i].end - task->partitions[i].stable;
+            growth += looks->list[i].end - task->partitions[i].looked;
     free(looks->list);
     continuous_task_measured(task, growth);
 }

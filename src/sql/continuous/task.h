@@ -115,7 +115,8 @@ struct continuous_partition {
     int64_t position; /* committed; -1 if the partition is to be read from its beginning */
     /* the results of the last look */
     int64_t log_start;
-    int64_t stable;
+    int64_t stable; /* a step that replays history lowers it meanwhile */
+    int64_t looked; /* the same offset, for core 0 to read during a step */
     int64_t end;
     int32_t leader;
     int64_t goal; /* reread.c */
