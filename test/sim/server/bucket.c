@@ -24,8 +24,9 @@ static struct sim *sim;
 static struct s3_model s3;
 static unsigned fault_kinds;
 static struct archive original, restored;
-static int64_t copied;  /* the end of the archive's objects */
-static int64_t secured; /* the same, without objects that a listing may lack */
+static int64_t copied;     /* the end of the archive's objects */
+static int64_t secured;    /* the same, without objects that a listing may lack */
+static int64_t restorable; /* the same, when the first restore began */
 static uint64_t wipe_count;
 static struct member *sole; /* the unreliable node, if it has the only replica of the archive */
 static struct member *twin; /* a second standalone server, which restores the bucket */
@@ -164,11 +165,13 @@ static void restore(void)
     site_kill(&sim->site, twin->id, false, later_ns(&sim->site, 1000));
     os_fake_snapshot_restore(twin->host.fake, backup ? backup : twin->empty_disk);
     os_fake_crash(twin->host.fake, 0, OS_FAKE_CRASH_LOSE_ALL);
+    /* A repetition may continue the first one's history, without the original's later copies. */
+    restorable = has_restored ? restorable : secured;
     has_restored = true;
     twin->recovers_bucket = !forks;
     must_own = is_described();
     restored.log = original.log;
-    archive_lose(&restored, forks ? backup_end : secured);
+    archive_lose(&restored, forks ? backup_end : restorable);
     if (forks)
         restored_start();
 }
