@@ -245,8 +245,8 @@ class ForgingTest(RepliesCase):
     def test_an_inbox_with_very_many_tokens_does_not_stall_the_server(self):
         name, client = self.stream("admin"), self.dial("app")
         heard(listen(self.dial("eve"), "_INBOX.>"), client)
-        made = client.must(f"CONSUMER.CREATE.{name}", {"stream_name": name, "config": {
-            "deliver_subject": "_INBOX" + ".a" * 200_000}})
+        made = client.must(f"CONSUMER.CREATE.{name}.c", {"stream_name": name, "config": {
+            "deliver_subject": "_INBOX" + ".a" * 200_000, "durable_name": "c"}})
         self.assertFalse(made.get("push_bound"))
         client.must(f"CONSUMER.DELETE.{name}.{made['name']}")
 
