@@ -145,8 +145,12 @@ class RoutesTest(routes.Case):
         file.unlink()
         one.process.send_signal(signal.SIGHUP)
         trio.until(lambda: SHOP.public not in admin.pack())
-        with pushes.Client(one.port, SHOP) as refused:  # the login asks the peer for the account
-            self.assertEqual(refused.until_closed(), VIOLATION)
+
+        def is_refused():
+            """The login asks the peer for the account. One during the reload expires instead."""
+            with pushes.Client(one.port, SHOP) as refused:
+                return refused.until_closed() == VIOLATION
+        trio.until(is_refused)
         self.assertFalse(file.exists())
         self.assertEqual(admin.push(pushes.account(SHOP), 2), "jwt updated")
         enter(self, one.port, SHOP)
