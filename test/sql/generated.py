@@ -153,6 +153,17 @@ class GeneratedTest(continuous.ContinuousCase):
         case.eventually(lambda: difference() == ["missing:"], continuous.TIMEOUT_S, 0.05,
                         what=lambda: f"{select}: {difference()[:20]}: {self.status(name)}")
 
+    def dead_letters(self, name, ids):
+        """A late row that has waited for the next step has only its columns, as an array."""
+        headers = ", ".join(f"_headers ->> 'Leat-{header}' AS h{header}"
+                            for header in ("Topic", "Partition", "Offset", "Reason"))
+        for row in self.rows(f"SELECT {headers}, json_type(_value) AS form, _value ->> 'id' AS id "
+                             f'FROM "{name}.dead"'):
+            topic, partition, offset, reason, form, number = row.values()
+            if (reason, form) != ("late", "array"):
+                self.assertEqual(number, ids[topic, partition, offset], name)
+            yield topic, ids[topic, partition, offset], reason
+
     def run_round(self, kills):
         self.fed, self.bad = 0, collections.defaultdict(list)
         self.create_inputs()
@@ -168,11 +179,12 @@ class GeneratedTest(continuous.ContinuousCase):
                     self.append(client, topic, index, [{"ts": END_MS, "ok": False}])
         for name, (table, select) in pairs.items():
             self.assert_same(name, table, select)
+        ids = {(topic, str(row["_partition"]), str(row["_offset"])): row["id"]
+               for topic in PARTITIONS
+               for row in self.rows(f"SELECT _partition, _offset, id FROM {topic} WHERE NOT ok")}
         for name in pairs:
             topics = WINDOWED.get(name[:-1], "")
-            letters = self.rows("SELECT _headers ->> 'Leat-Topic' AS topic, _value ->> 'id' AS id, "
-                                f"_headers ->> 'Leat-Reason' AS reason FROM \"{name}.dead\"")
-            self.assertCountEqual([tuple(row.values()) for row in letters],
+            self.assertCountEqual(self.dead_letters(name, ids),
                                   [(topic, *bad) for topic in topics for bad in self.bad[topic]],
                                   name)
         for name in ("tumble1", "tumble4"):
