@@ -21,6 +21,10 @@ def unpack_kafka(server):
 
 
 class CopiesTest(contexts.ContextCase):
+    def server(self):
+        """The records of the samples are older than the default retention."""
+        return super().server(settings="log.retention.ms: -1")
+
     def test_a_backup_of_each_release(self):
         for name in make.samples("streams"):
             with self.subTest(name):
