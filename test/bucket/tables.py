@@ -586,6 +586,8 @@ class RefusalsTest(TableCase):
             self.rows(statement)
             self.server.config = config
             self.server.restart()
+            for verb in "PAUSE", "RESUME":  # a cluster's test misses the warnings of its start
+                self.rows(f"ALTER SINK lake {verb}")
             case.eventually(lambda: "query lake: This server encrypts its objects" in "".join(
                 self.server.lines), WAIT_S)
         self.commit()
