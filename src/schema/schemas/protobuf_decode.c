@@ -103,7 +103,7 @@ static ENTRY last_of(const struct entries *entries, int64_t number)
     return found.count > 0 ? found.list[found.count - 1] : (ENTRY){0};
 }
 
-/* Returns the field's entries, without those that a later member of its oneof has cleared. The
+/* Returns the field's entries after the last entry of any other member of its oneof. The
  * fields of a Value have no oneof here, but clear each other too. */
 static struct entries entries_in_effect(const struct schemas_protobuf_block *block,
                                         const struct schemas_protobuf_field *field,

@@ -347,7 +347,7 @@ enum err server_settings_nats_auth(const struct server_field_walk *walk,
     enum err err = read_block(walk, "authorization", fields, value);
     if (err)
         return err;
-    /* As in nats-server, a password beside a list of users is no login. It may be a variable. */
+    /* As in nats-server, a password beside a list of users is ignored. It may be a variable. */
     bool has_users = auth.users && auth.users->type == CONF_ARRAY && auth.users->items;
     bool is_single = auth.user.data || (auth.password.data && !has_users);
     if ((is_single && (auth.users || config->token.data)) || (auth.users && config->token.data))
