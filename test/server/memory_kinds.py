@@ -12,6 +12,7 @@ import struct
 import threading
 import time
 import unittest
+import urllib.error
 import urllib.request
 
 from lib import api
@@ -58,7 +59,17 @@ def takes(kafka, name, version, **fields):
     return codes(ask(kafka, name, version, **fields)) <= {0}
 
 
+def await_sessions(test):
+    """The server loads them in the background, and responds with status 503 meanwhile."""
+    def listing():
+        with contextlib.suppress(urllib.error.HTTPError):
+            return test.page("/api/v1/mqtt/sessions")
+        return None
+    case.eventually(listing, TIMEOUT_S, 0.1)
+
+
 def delete_sessions(test):
+    await_sessions(test)
     while sessions := test.page("/api/v1/mqtt/sessions")["sessions"]:
         for session in sessions:
             urllib.request.urlopen(urllib.request.Request(
@@ -68,6 +79,7 @@ def delete_sessions(test):
 
 
 def delete_retained(test):
+    await_sessions(test)
     operator = test.connect()
     for first in range(0, test.steps * 100, 100):
         for number in range(first, first + 100):
