@@ -92,7 +92,7 @@ class Machine(manual.Machine):
         (self.folder / "leat.conf").write_text(self.config, encoding="utf-8")
 
     def rows(self, line):
-        return [json.loads(each) for each in self.run(line + " --format jsonl").splitlines()]
+        return [json.loads(each) for each in self.run(line).splitlines()]
 
     def runs(self, program):
         return os.path.samefile(f"/proc/{self.process.pid}/exe", program)
@@ -154,7 +154,7 @@ class Case(procedures.ProcedureCase):
 
     def drop_newer_definitions(self):
         (listing,) = commands(row(TO_03 if upgraded.is_before_04() else TO_04, "sources or"))
-        found = [json.loads(each) for each in self.node.run(listing).splitlines()]
+        found = self.node.rows(listing)
         self.assertCountEqual([each["name"] for each in found], ["keyed", "exact", "later"])
         for each in found:
             kind = each["kind"].replace("view", "materialized view")
@@ -183,7 +183,7 @@ class ServerTest(Case):
     def settings(self, show="leat config show KIND NAME --all"):
         return {(owner, each["setting"]): each["value"]
                 for owner in ("topic sales", "group readers", "broker 1")
-                for each in self.node.rows(show.replace("KIND NAME", owner))}
+                for each in self.node.rows(show.replace("KIND NAME", owner) + " --format jsonl")}
 
     def is_listed(self, key):
         return any(fnmatch.fnmatch(key, pattern)
