@@ -75,6 +75,13 @@ class DecodingTest(case.ServerCase):
         self.assertEqual(self.rows("SELECT _value FROM nested"),
                          [['{"a":3}'], ['{"b":4}'], ['{"tags":{"x":"y"},"more":{}}']])
 
+    def test_concatenated_messages_are_merged(self):
+        head, _ = self.register("merged-value", """syntax = "proto3";
+            message M { oneof o { string a = 1; string b = 2; } P p = 3; }
+            message P { int32 x = 1; int32 y = 2; }""", "PROTOBUF")
+        self.produce("merged", head + b"\0" + b"\n\1a\x1a\2\x08\1" + b"\x12\1b\x1a\2\x10\2")
+        self.assertEqual(self.rows("SELECT _value FROM merged"), [['{"p":{"x":1,"y":2},"b":"b"}']])
+
     def test_a_descriptor_matches_and_succeeds_its_text_with_maps(self):
         old, _ = self.register("folded-value", """syntax = "proto3"; message Outer {
             map<string, string> tags = 1; map<string, string> more = 2;

@@ -2,23 +2,26 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "schema/mask/walk.h"
 #include "schema/schemas/decode.h"
-#include "schema/schemas/protobuf_wire.h"
+#include "schema/schemas/protobuf_merge.h"
 
-#define BLOCK const struct schemas_protobuf_block
-#define FIELD const struct schemas_protobuf_field
-#define TYPE  const struct schemas_protobuf_type
-#define ENTRY struct schemas_protobuf_entry
+#define BLOCK       const struct schemas_protobuf_block
+#define FIELD       const struct schemas_protobuf_field
+#define TYPE        const struct schemas_protobuf_type
+#define ENTRY       struct schemas_protobuf_entry
+#define ENTRIES     struct schemas_protobuf_entries
+#define ONLY(entry) ((ENTRIES){&(entry), 1})
 
 /* The largest field number that Protobuf allows. */
 #define NUMBER_MAX ((1 << 29) - 1)
 
 struct rewriter {
     struct mask_walk *walk;
+    struct arena arena;
     unsigned depth;
 };
 
 static bool message_rewrite(struct rewriter *r, const struct mask_node *node, BLOCK *block,
-                            struct slice in);
+                            ENTRIES parts);
 
 /* --- output ----------------------------------------------------------------------------------- */
 
@@ -151,10 +154,14 @@ static bool is_entered(const struct mask_node *node, BLOCK *block)
 }
 
 /* A required value that becomes null is written as zero instead of being omitted. */
-static bool value_rewrite(struct rewriter *r, const struct mask_node *node, TYPE *type, ENTRY entry,
-                          bool is_required)
+static bool value_rewrite(struct rewriter *r, const struct mask_node *node, TYPE *type,
+                          ENTRIES parts, bool is_required)
 {
-    if (entry.wire != schemas_protobuf_wire_of(type->kind) || mask_walk_is_full(r->walk))
+    ENTRY entry = parts.list[parts.count - 1];
+    for (size_t i = 0; i < parts.count; i++)
+        if (parts.list[i].wire != schemas_protobuf_wire_of(type->kind))
+            return false;
+    if (mask_walk_is_full(r->walk))
         return false;
     mask_walk_visit(r->walk, node);
     if (type->kind == SCHEMAS_PROTOBUF_MESSAGE && type->block) {
@@ -163,7 +170,7 @@ static bool value_rewrite(struct rewriter *r, const struct mask_node *node, TYPE
             return true;
         tag_write(r->walk, &entry);
         size_t start = r->walk->out->size;
-        return message_rewrite(r, is_null ? &mask_rules_null : node, type->block, entry.bytes) &&
+        return message_rewrite(r, is_null ? &mask_rules_null : node, type->block, parts) &&
                size_insert(r->walk, start);
     }
     if (node->method == MASK_KEEP) {
@@ -185,7 +192,7 @@ static bool packed_rewrite(struct rewriter *r, const struct mask_node *node, TYP
     while (entry.bytes.size > 0) {
         ENTRY element = {.wire = schemas_protobuf_wire_of(type->kind)};
         if (!schemas_protobuf_take_value(&entry.bytes, &element) ||
-            !value_rewrite(r, node, type, element, true))
+            !value_rewrite(r, node, type, ONLY(element), true))
             return false;
     }
     return size_insert(r->walk, start);
@@ -222,28 +229,29 @@ static bool pair_rewrite(struct rewriter *r, const struct mask_node *node, FIELD
     while (pair.bytes.size > 0 && schemas_protobuf_take_entry(&pair.bytes, NUMBER_MAX, &entry)) {
         if (entry.number == 1)
             entry_write(r->walk, &entry);
-        else if (entry.number == 2 && !value_rewrite(r, node, &field->type, entry, true))
+        else if (entry.number == 2 && !value_rewrite(r, node, &field->type, ONLY(entry), true))
             return false;
     }
     return size_insert(r->walk, start);
 }
 
 static bool field_rewrite(struct rewriter *r, const struct mask_node *node, FIELD *field,
-                          ENTRY entry)
+                          ENTRIES parts)
 {
+    ENTRY entry = parts.list[0];
     bool is_kept = node->method == MASK_KEEP;
     mask_walk_visit(r->walk, node);
     if (field->key.name.data)
         return !(is_kept || node->other) || pair_rewrite(r, node, field, entry);
     if (field->label != SCHEMAS_PROTOBUF_REPEATED)
-        return value_rewrite(r, node, &field->type, entry,
+        return value_rewrite(r, node, &field->type, parts,
                              field->label == SCHEMAS_PROTOBUF_REQUIRED);
     if (!is_kept && !node->element)
         return true;
     node = is_kept ? node : node->element;
     if (entry.wire == SCHEMAS_PROTOBUF_WIRE_SIZED && schemas_protobuf_is_number(field->type.kind))
         return packed_rewrite(r, node, &field->type, entry);
-    return value_rewrite(r, node, &field->type, entry, true);
+    return value_rewrite(r, node, &field->type, parts, true);
 }
 
 /* Fields usually arrive in the schema's order, so the search begins at the previous one. */
@@ -258,29 +266,73 @@ static FIELD *field_find(BLOCK *block, FIELD *previous, int64_t number)
     return NULL;
 }
 
-static bool message_rewrite(struct rewriter *r, const struct mask_node *node, BLOCK *block,
-                            struct slice in)
+struct message {
+    BLOCK *block;
+    ENTRIES parts;
+    ENTRIES merged; /* is read when a field first needs it */
+};
+
+/* Replaces one occurrence of a field with those that are to be written in its place. A reader could
+ * not merge them itself: if the last member of a oneof is omitted, an earlier one would take
+ * effect, also from another part of a nested message. */
+static bool occurrence_merge(struct rewriter *r, struct message *m, FIELD *field, ENTRIES *own)
 {
-    size_t start = r->walk->out->size;
-    bool is_content = is_transparent(block);
-    FIELD *previous = NULL;
-    if (++r->depth > MASK_WALK_DEPTH_MAX)
+    bool is_member = field->oneof || slice_equal_text(known_name(m->block), "Value");
+    bool is_nested = field->type.kind == SCHEMAS_PROTOBUF_MESSAGE && field->type.block &&
+                     field->label != SCHEMAS_PROTOBUF_REPEATED && !field->key.name.data;
+    if (!is_member && !is_nested)
+        return true;
+    enum err err = m->merged.list
+                       ? ERR_OK
+                       : schemas_protobuf_merge(m->parts, NUMBER_MAX, &r->arena, &m->merged);
+    r->walk->out->failed |= err == ERR_NO_MEMORY;
+    if (err)
         return false;
+    ENTRIES all = schemas_protobuf_entries_of(&m->merged, field->number);
+    CHECK(all.count > 0);
+    if (all.list[all.count - 1].start != own->list->start)
+        own->count = 0;
+    else
+        *own = is_member ? schemas_protobuf_in_effect(m->block, field, &m->merged) : all;
+    return true;
+}
+
+static bool part_rewrite(struct rewriter *r, const struct mask_node *node, struct message *m,
+                         struct slice in)
+{
+    bool is_content = is_transparent(m->block);
+    FIELD *previous = NULL;
     while (in.size > 0) {
         struct schemas_protobuf_field memory;
         ENTRY entry;
         if (!schemas_protobuf_take_entry(&in, NUMBER_MAX, &entry))
             return false;
-        FIELD *field = field_find(block, previous, entry.number);
+        FIELD *field = field_find(m->block, previous, entry.number);
         if (!field)
             continue;
         previous = field;
         const struct mask_node *member = is_content ? node : mask_rules_member(node, field->name);
-        if (member->method == MASK_HASH && is_time(block))
+        if (member->method == MASK_HASH && is_time(m->block))
             member = &mask_rules_null;
-        if (!field_rewrite(r, member, schemas_protobuf_fold(field, &memory), entry))
+        ENTRIES own = ONLY(entry);
+        if (!occurrence_merge(r, m, field, &own) ||
+            (own.count > 0 &&
+             !field_rewrite(r, member, schemas_protobuf_fold(field, &memory), own)))
             return false;
     }
+    return true;
+}
+
+static bool message_rewrite(struct rewriter *r, const struct mask_node *node, BLOCK *block,
+                            ENTRIES parts)
+{
+    size_t start = r->walk->out->size;
+    struct message message = {.block = block, .parts = parts};
+    if (++r->depth > MASK_WALK_DEPTH_MAX)
+        return false;
+    for (size_t i = 0; i < parts.count; i++)
+        if (!part_rewrite(r, node, &message, parts.list[i].bytes))
+            return false;
     /* A Value must have one of its kinds, so it gets null_value. */
     if (r->walk->out->size == start && node->method != MASK_KEEP &&
         slice_equal_text(known_name(block), "Value"))
@@ -301,5 +353,10 @@ bool mask_protobuf_rewrite(struct mask_walk *walk, const struct mask_node *node,
         return false;
     text_add(walk->out, slice_make(payload.data, payload.size - message.size));
     mask_walk_visit(walk, node);
-    return message_rewrite(&r, is_entered(node, block) ? node : &mask_rules_null, block, message);
+    ENTRY whole = {.bytes = message};
+    arena_init(&r.arena, 0);
+    bool is_written =
+        message_rewrite(&r, is_entered(node, block) ? node : &mask_rules_null, block, ONLY(whole));
+    arena_deinit(&r.arena);
+    return is_written;
 }

@@ -172,6 +172,7 @@ static void values_are_masked(void **state)
 #define AVRO_LIST "{'type':'array','items':'string'}"
 #define AVRO_MAP  "{'type':'map','values':'int'}"
 #define MESSAGE   "syntax='proto3';message M{string a=1;map<string,string> m=2;M k=3;}"
+#define ONEOF     "syntax='proto3';message M{oneof o{string x=1;string a=2;M k=3;}M m=4;}"
 #define NESTED                                                                                     \
     "syntax='proto3';message O{map<string,string> t=1;message A{string a=1;}message B{string "     \
     "b=1;}}"
@@ -204,6 +205,12 @@ static void unusual_encodings_hide_nothing(void **state)
         {SCHEMAS_PROTOBUF, MESSAGE, SLICE_LITERAL("\0\x12\6\x12\1y\n\1x"),
          SLICE_LITERAL("\0\x12\5\x12\0\n\1x")},
         {SCHEMAS_PROTOBUF, MESSAGE, SLICE_LITERAL("\0\x18\1"), SLICE_NULL},
+        /* An omitted member of a oneof still clears earlier ones, in all parts of a message. */
+        {SCHEMAS_PROTOBUF, ONEOF, SLICE_LITERAL("\0\n\1x\x12\1y"), SLICE_LITERAL("\0")},
+        {SCHEMAS_PROTOBUF, ONEOF, SLICE_LITERAL("\0\x1a\3\n\1x\x12\1y\x1a\0"),
+         SLICE_LITERAL("\0\x1a\0")},
+        {SCHEMAS_PROTOBUF, ONEOF, SLICE_LITERAL("\0\x22\3\x12\1y\x22\3\n\1x"),
+         SLICE_LITERAL("\0\x22\0")},
         /* Java means B by these indexes, and other serializers mean A. */
         {SCHEMAS_PROTOBUF, NESTED, SLICE_LITERAL("\4\0\2\n\1x"), SLICE_NULL},
         /* an overlong encoding of the name a, and an unknown schema */

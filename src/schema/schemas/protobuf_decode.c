@@ -1,20 +1,18 @@
 // Converts Protobuf messages to JSON, with the field names from the schema.
 // SPDX-License-Identifier: Apache-2.0
-//
-// A field may occur several times, because concatenated messages are a valid message. The parts of
-// a nested message are then merged, and the last scalar, map key or member of a oneof wins.
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "schema/schemas/decode.h"
 #include "schema/schemas/json.h"
-#include "schema/schemas/protobuf_wire.h"
+#include "schema/schemas/protobuf_merge.h"
 
 #define DEPTH_MAX 100
 /* Field numbers above the 29 bits that Protobuf allows are tolerated up to this. */
 #define NUMBER_MAX INT32_MAX
 
-#define ENTRY struct schemas_protobuf_entry
+#define ENTRY   struct schemas_protobuf_entry
+#define ENTRIES struct schemas_protobuf_entries
 
 struct reader {
     const struct schemas_protobuf *file;
@@ -26,99 +24,30 @@ struct reader {
     bool lacks_memory;
 };
 
-struct entries {
-    ENTRY *list;
-    size_t count;
-};
-
-#define ONE_PART(message) ((struct entries){&(ENTRY){.bytes = (message)}, 1})
+#define ONE_PART(message) ((ENTRIES){&(ENTRY){.bytes = (message)}, 1})
 
 static bool message_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                          struct entries parts);
+                          ENTRIES parts);
 
 /* --- entries ---------------------------------------------------------------------------------- */
 
-static int compare(const void *a, const void *b)
+static bool entries_merge(struct reader *reader, ENTRIES parts, ENTRIES *out)
 {
-    const ENTRY *one = a;
-    const ENTRY *two = b;
-    if (one->number != two->number)
-        return one->number < two->number ? -1 : 1;
-    return (one->start > two->start) - (one->start < two->start);
+    enum err err = schemas_protobuf_merge(parts, NUMBER_MAX, &reader->arena, out);
+    reader->lacks_memory |= err == ERR_NO_MEMORY;
+    return !err;
 }
 
-/* Reads the entries of all parts of a message, stably sorted by field number. */
-static bool entries_merge(struct reader *reader, struct entries parts, struct entries *out)
-{
-    ENTRY entry;
-    size_t count = 0;
-    for (size_t i = 0; i < parts.count; i++)
-        for (struct slice in = parts.list[i].bytes; in.size > 0; count++)
-            if (!schemas_protobuf_take_entry(&in, NUMBER_MAX, &entry))
-                return false;
-    *out = (struct entries){.list = arena_alloc_array(&reader->arena, count, sizeof(entry))};
-    reader->lacks_memory |= !out->list;
-    if (!out->list)
-        return false;
-    for (size_t i = 0; i < parts.count; i++) {
-        struct slice in = parts.list[i].bytes;
-        while (in.size > 0 && schemas_protobuf_take_entry(&in, NUMBER_MAX, &out->list[out->count]))
-            out->count++;
-    }
-    if (count > 1)
-        qsort(out->list, count, sizeof(entry), compare);
-    return true;
-}
-
-static bool entries_read(struct reader *reader, struct slice in, struct entries *out)
+static bool entries_read(struct reader *reader, struct slice in, ENTRIES *out)
 {
     return entries_merge(reader, ONE_PART(in), out);
 }
 
-static size_t first_of(const struct entries *entries, int64_t number)
-{
-    size_t low = 0;
-    size_t high = entries->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (entries->list[middle].number < number)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-/* Returns the entries with this field number. */
-static struct entries entries_of(const struct entries *entries, int64_t number)
-{
-    size_t first = first_of(entries, number);
-    return (struct entries){entries->list + first, first_of(entries, number + 1) - first};
-}
-
 /* Returns the last entry, which wins for a singular field; all zero if there is none. */
-static ENTRY last_of(const struct entries *entries, int64_t number)
+static ENTRY last_of(const ENTRIES *entries, int64_t number)
 {
-    struct entries found = entries_of(entries, number);
+    ENTRIES found = schemas_protobuf_entries_of(entries, number);
     return found.count > 0 ? found.list[found.count - 1] : (ENTRY){0};
-}
-
-/* Returns the field's entries after the last entry of any other member of its oneof. The
- * fields of a Value have no oneof here, but clear each other too. */
-static struct entries entries_in_effect(const struct schemas_protobuf_block *block,
-                                        const struct schemas_protobuf_field *field,
-                                        const struct entries *entries)
-{
-    struct entries own = entries_of(entries, field->number);
-    const struct schemas_protobuf_field *other = block->fields;
-    for (; other && own.count > 0; other = other->next) {
-        if (other->oneof != field->oneof || other->number == field->number)
-            continue;
-        const uint8_t *cleared = last_of(entries, other->number).start;
-        while (cleared && own.count > 0 && own.list->start < cleared)
-            own = (struct entries){own.list + 1, own.count - 1};
-    }
-    return own;
 }
 
 /* --- values ----------------------------------------------------------------------------------- */
@@ -225,7 +154,7 @@ static void default_write(struct reader *reader, const struct schemas_protobuf_t
 }
 
 static bool singular_write(struct reader *reader, const struct schemas_protobuf_type *type,
-                           struct entries own)
+                           ENTRIES own)
 {
     const ENTRY *last = own.count > 0 ? &own.list[own.count - 1] : NULL;
     if (type->kind == SCHEMAS_PROTOBUF_MESSAGE && type->block && (!last || last->bytes.data))
@@ -253,10 +182,9 @@ static int key_compare(const void *a, const void *b)
 }
 
 /* Returns the entries of each pair, or NULL. A pair whose key occurs again later has no list. */
-static struct entries *pairs_read(struct reader *reader, enum schemas_protobuf_kind key_kind,
-                                  struct entries own)
+static ENTRIES *pairs_read(struct reader *reader, enum schemas_protobuf_kind key_kind, ENTRIES own)
 {
-    struct entries *pairs = arena_alloc_array(&reader->arena, own.count, sizeof(*pairs));
+    ENTRIES *pairs = arena_alloc_array(&reader->arena, own.count, sizeof(*pairs));
     struct map_key *keys = arena_alloc_array(&reader->arena, own.count, sizeof(*keys));
     if (!pairs || !keys)
         return NULL;
@@ -276,9 +204,9 @@ static struct entries *pairs_read(struct reader *reader, enum schemas_protobuf_k
 }
 
 static bool map_write(struct reader *reader, const struct schemas_protobuf_field *field,
-                      struct entries own)
+                      ENTRIES own)
 {
-    const struct entries *pairs = pairs_read(reader, field->key.kind, own);
+    const ENTRIES *pairs = pairs_read(reader, field->key.kind, own);
     bool is_text = !schemas_protobuf_is_number(field->key.kind);
     if (!pairs)
         return false;
@@ -287,10 +215,10 @@ static bool map_write(struct reader *reader, const struct schemas_protobuf_field
         if (!pairs[i].list)
             continue;
         text_add_text(reader->out, is_text ? "" : "\"");
-        if (!singular_write(reader, &field->key, entries_of(&pairs[i], 1)))
+        if (!singular_write(reader, &field->key, schemas_protobuf_entries_of(&pairs[i], 1)))
             return false;
         text_add_text(reader->out, is_text ? ":" : "\":");
-        if (!singular_write(reader, &field->type, entries_of(&pairs[i], 2)))
+        if (!singular_write(reader, &field->type, schemas_protobuf_entries_of(&pairs[i], 2)))
             return false;
         text_add_text(reader->out, i + 1 < own.count ? "," : "");
     }
@@ -299,7 +227,7 @@ static bool map_write(struct reader *reader, const struct schemas_protobuf_field
 }
 
 static bool field_write(struct reader *reader, const struct schemas_protobuf_field *field,
-                        struct entries own)
+                        ENTRIES own)
 {
     if (field->key.name.data)
         return map_write(reader, field, own);
@@ -310,7 +238,7 @@ static bool field_write(struct reader *reader, const struct schemas_protobuf_fie
 
 /* Writes the members of an object. Absent proto3 fields get their default value. */
 static bool fields_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                         const struct entries *entries, bool is_first)
+                         const ENTRIES *entries, bool is_first)
 {
     for (const struct schemas_protobuf_field *one = block->fields; one; one = one->next) {
         struct schemas_protobuf_field memory;
@@ -318,8 +246,8 @@ static bool fields_write(struct reader *reader, const struct schemas_protobuf_bl
         bool has_default = block->is_proto3 && !field->oneof &&
                            field->label != SCHEMAS_PROTOBUF_OPTIONAL &&
                            field->type.kind != SCHEMAS_PROTOBUF_MESSAGE;
-        struct entries own = field->oneof ? entries_in_effect(block, field, entries)
-                                          : entries_of(entries, field->number);
+        ENTRIES own = field->oneof ? schemas_protobuf_in_effect(block, field, entries)
+                                   : schemas_protobuf_entries_of(entries, field->number);
         if (!has_default && own.count == 0)
             continue;
         text_add_text(reader->out, is_first ? "" : ",");
@@ -335,21 +263,22 @@ static bool fields_write(struct reader *reader, const struct schemas_protobuf_bl
 /* --- well-known types, following Protobuf's JSON mapping -------------------------------------- */
 
 typedef bool (*mapping_fn)(struct reader *reader, const struct schemas_protobuf_block *block,
-                           const struct entries *entries);
+                           const ENTRIES *entries);
 static mapping_fn mapping_of(const struct schemas_protobuf_block *block);
 
 /* Wrappers, Struct and ListValue are written as their only field. */
 static bool wrapper_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                          const struct entries *entries)
+                          const ENTRIES *entries)
 {
     struct schemas_protobuf_field memory;
-    return block->fields && field_write(reader, schemas_protobuf_fold(block->fields, &memory),
-                                        entries_of(entries, block->fields->number));
+    return block->fields &&
+           field_write(reader, schemas_protobuf_fold(block->fields, &memory),
+                       schemas_protobuf_entries_of(entries, block->fields->number));
 }
 
 /* A Value is written as its last field on the wire. */
 static bool choice_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                         const struct entries *entries)
+                         const ENTRIES *entries)
 {
     const struct schemas_protobuf_field *chosen = NULL;
     const uint8_t *start = NULL;
@@ -362,12 +291,13 @@ static bool choice_write(struct reader *reader, const struct schemas_protobuf_bl
     }
     if (!chosen)
         text_add_text(reader->out, "null");
-    return !chosen || field_write(reader, chosen, entries_in_effect(block, chosen, entries));
+    return !chosen ||
+           field_write(reader, chosen, schemas_protobuf_in_effect(block, chosen, entries));
 }
 
 /* Writes milliseconds since the Unix epoch, like record timestamps. */
 static bool time_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                       const struct entries *entries)
+                       const ENTRIES *entries)
 {
     if (reader->names_times) {
         text_add_text(reader->out, "\"timestamp-millis\"");
@@ -386,7 +316,7 @@ static bool time_write(struct reader *reader, const struct schemas_protobuf_bloc
 
 /* Writes a Duration as a string such as "-1.500s", with 0, 3, 6 or 9 decimal places. */
 static bool duration_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                           const struct entries *entries)
+                           const ENTRIES *entries)
 {
     int64_t seconds = (int64_t)last_of(entries, 1).bits;
     int64_t nanoseconds = (int32_t)last_of(entries, 2).bits;
@@ -406,9 +336,9 @@ static bool duration_write(struct reader *reader, const struct schemas_protobuf_
 
 /* Writes the paths in lower camel case, separated by commas. */
 static bool mask_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                       const struct entries *entries)
+                       const ENTRIES *entries)
 {
-    struct entries paths = entries_of(entries, 1);
+    ENTRIES paths = schemas_protobuf_entries_of(entries, 1);
     struct text text;
     text_init(&text);
     for (size_t i = 0; i < paths.count; i++) {
@@ -431,7 +361,7 @@ static bool mask_write(struct reader *reader, const struct schemas_protobuf_bloc
 /* Writes "@type" and the message's fields. A well-known type with a mapping is written under
  * "value", as are the bytes of a type that the schema does not define. */
 static bool any_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                      const struct entries *entries)
+                      const ENTRIES *entries)
 {
     struct slice url = slice_or_empty(last_of(entries, 1).bytes);
     struct slice bytes = slice_or_empty(last_of(entries, 2).bytes);
@@ -439,7 +369,7 @@ static bool any_write(struct reader *reader, const struct schemas_protobuf_block
     size_t start = slash ? (size_t)(slash + 1 - url.data) : 0;
     const struct schemas_protobuf_block *inner =
         schemas_protobuf_find(reader->file, slice_make(url.data + start, url.size - start));
-    struct entries fields;
+    ENTRIES fields;
     bool is_read = true;
     text_add_text(reader->out, "{\"@type\":");
     json_quote(reader->out, url, JSON_PLAIN);
@@ -458,7 +388,7 @@ static bool any_write(struct reader *reader, const struct schemas_protobuf_block
 }
 
 static bool decimal_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                          const struct entries *entries)
+                          const ENTRIES *entries)
 {
     schemas_decode_decimal_write(reader->out, slice_or_empty(last_of(entries, 1).bytes),
                                  (int32_t)last_of(entries, 3).bits);
@@ -484,7 +414,7 @@ static bool byte_take(struct slice *text, const char *choices)
 
 /* Google's decimal is a string that may be empty or have forms that JSON lacks: +1, 01, .5, 1. */
 static bool decimal_text_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                               const struct entries *entries)
+                               const ENTRIES *entries)
 {
     struct slice text = slice_or_empty(last_of(entries, 1).bytes);
     struct slice rest = text;
@@ -551,9 +481,9 @@ bool schemas_protobuf_decode_is_mapped(const struct schemas_protobuf_block *bloc
 /* --- messages --------------------------------------------------------------------------------- */
 
 static bool message_write(struct reader *reader, const struct schemas_protobuf_block *block,
-                          struct entries parts)
+                          ENTRIES parts)
 {
-    struct entries entries;
+    ENTRIES entries;
     if (reader->depth >= DEPTH_MAX || reader->out->failed ||
         reader->out->size > SCHEMAS_DECODE_SIZE_MAX || !entries_merge(reader, parts, &entries))
         return false;
@@ -612,12 +542,12 @@ static const struct schemas_protobuf_block *block_find(const struct schemas_prot
 static bool block_fits(struct reader *reader, const struct schemas_protobuf_block *block,
                        struct slice payload)
 {
-    struct entries entries;
+    ENTRIES entries;
     size_t count = 0;
     if (!entries_read(reader, payload, &entries))
         return false;
     for (const struct schemas_protobuf_field *field = block->fields; field; field = field->next) {
-        struct entries own = entries_of(&entries, field->number);
+        ENTRIES own = schemas_protobuf_entries_of(&entries, field->number);
         bool is_number = !field->key.name.data && schemas_protobuf_is_number(field->type.kind);
         bool may_be_bytes = !is_number || field->label == SCHEMAS_PROTOBUF_REPEATED;
         for (size_t i = 0; i < own.count; i++)
