@@ -6,6 +6,7 @@ import os
 import re
 import time
 import unittest
+from unittest import mock
 
 import placed
 import trio
@@ -13,6 +14,7 @@ import trio
 from lib import browser
 from lib import jetstream
 from lib import leatd
+from lib import nats
 
 PULL = "$JS.API.CONSUMER.MSG.NEXT.S.C"
 ACCOUNTS = """
@@ -253,6 +255,36 @@ class RightsTest(Case):
         admin.publish("end")
         while (message := ana.next(sid)).subject != "end":
             self.assertNotIn(b"41111111", message.data)
+
+    def test_a_starting_node_lets_clients_wait_for_the_streams_but_not_for_ever(self):
+        self.start(config=USERS, settings=AUTHORIZER)
+        self.make(self.client(1, "admin"))
+        node, wait_s = self.cluster[3], 5
+
+        def publish_early(user):
+            client = self.enterContext(nats.Client(
+                node.nats_port, trio.WAIT_S, **{"user": user, "pass": user}))
+            client.send(b"PUB s.k 1\r\nx\r\n")
+            trio.until(lambda: f"'{user}'" in str(node.get("/connz?auth=1")))
+            return client
+
+        for stays_alone in False, True:
+            self.cluster.stop(node)
+            for other in 1, 2:
+                self.cluster.freeze(other, fence=False)
+            with mock.patch.object(node.intruders, "start"):  # they would use up the wait
+                node.start()
+            began_s = time.monotonic()
+            admin, ana = publish_early("admin"), publish_early("ana")
+            if stays_alone:
+                self.assertIn(b"Permissions Violation", admin.flush())
+            for other in 1, 2:
+                self.cluster.thaw(other, wait=False)
+            if admin.flush():  # only an overloaded machine needs that long
+                self.assertGreaterEqual(time.monotonic() - began_s, wait_s)
+            self.assertIn(b"Permissions Violation", ana.flush())
+            node.intruders.start()
+            self.cluster.wait_live(1, 2, 3)
 
     def test_a_member_without_jetstream_does_not_bypass_the_acls(self):
         self.cluster = trio.start(

@@ -13,6 +13,7 @@
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/answers.h"
 #include "nats/delivery/describe.h"
+#include "nats/delivery/streams.h"
 #include "nats/report/events.h"
 #include "nats/resolver/resolver.h"
 #include "nats/route/route.h"
@@ -176,6 +177,7 @@ static bool connect_begin(struct nats_conn *conn, const struct security_principa
         return false;
     nats_events_connect(conn);
     nats_creator_renew(conn);
+    nats_streams_await_claims(conn);
     return true;
 }
 

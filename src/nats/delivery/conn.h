@@ -32,6 +32,7 @@ enum nats_wait {
     NATS_WAIT_DELAY = 256,      /* its login has failed, and the response is delayed */
     NATS_WAIT_PROTOCOL = 65536, /* a reason of a protocol other than NATS */
     NATS_WAIT_HOLDS = 512,      /* a PONG waits for messages that a service takes to another core */
+    NATS_WAIT_CLAIMS = 1024,    /* the subjects of the cluster's streams are not known yet */
     NATS_WAIT_INTEREST = 16     /* this core has not heard of the others' subscriptions yet */
 };
 

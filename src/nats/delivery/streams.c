@@ -7,6 +7,7 @@
 #include "broker/binding.h"
 #include "broker/stream_config.h"
 #include "broker/topic_name.h"
+#include "lib/base/units.h"
 #include "lib/json/json.h"
 #include "nats/delivery/state.h"
 
@@ -14,6 +15,8 @@
 #define GLOBAL_KEY    "_24G." /* "$G", escaped as in the names of hidden topics */
 /* A topic that belongs to no account, so the authorizer denies it to every user. */
 #define UNKNOWN_TOPIC BROKER_TOPIC_NAME_HIDDEN "."
+/* A node that cannot reach its cluster must still answer its clients, if only with refusals. */
+#define CLAIMS_WAIT_MS 5000
 
 struct nats_streams {
     struct nats_core *home;
@@ -22,6 +25,8 @@ struct nats_streams {
     const struct account *global; /* that of $G, which most lookups need; NULL if it has none */
     struct map by_name;           /* struct stream, by the stored name of its topic */
     struct map claimed;           /* the same for the streams of the cluster */
+    struct core_timer wait_timer; /* is set while clients wait for the claims */
+    bool is_wait_over;
     bool are_claims_missing;
     bool is_claim_lost; /* memory ran out for a claim, which cannot be requested again */
     bool is_incomplete; /* memory ran out, so any subject may belong to a stream */
@@ -206,6 +211,14 @@ static void changed(struct broker_topic_listener *listener, const struct broker_
         streams->is_incomplete = true;
 }
 
+static void wait_end(struct core *core, struct core_timer *timer)
+{
+    struct nats_streams *streams = CONTAINER_OF(timer, struct nats_streams, wait_timer);
+    streams->is_wait_over = true;
+    list_for_each_safe (node, following, &streams->home->conns)
+        nats_conn_resume(LIST_ENTRY(node, struct nats_conn, node), NATS_WAIT_CLAIMS);
+}
+
 struct nats_streams *nats_streams_new(struct nats_core *home)
 {
     struct nats_streams *streams = calloc(1, sizeof(*streams));
@@ -213,6 +226,7 @@ struct nats_streams *nats_streams_new(struct nats_core *home)
         return NULL;
     streams->home = home;
     streams->listener.changed = changed;
+    core_timer_init(&streams->wait_timer, wait_end);
     map_init(&streams->accounts, core_random(home->core));
     map_init(&streams->by_name, core_random(home->core));
     map_init(&streams->claimed, core_random(home->core));
@@ -228,6 +242,7 @@ void nats_streams_free(struct nats_streams *streams)
     if (!streams)
         return;
     list_remove(&streams->listener.node);
+    core_timer_cancel(streams->home->core, &streams->wait_timer);
     streams_clear(&streams->by_name);
     streams_clear(&streams->claimed);
     while ((account = map_next(&streams->accounts, &position))) {
@@ -262,6 +277,20 @@ void nats_streams_claim(struct nats_streams *streams, const struct bus_claim *cl
 void nats_streams_set_claims_missing(struct nats_streams *streams, bool are_missing)
 {
     streams->are_claims_missing = are_missing;
+    if (!are_missing && core_timer_is_set(&streams->wait_timer))
+        core_timer_set(streams->home->core, &streams->wait_timer, 0);
+}
+
+void nats_streams_await_claims(struct nats_conn *conn)
+{
+    struct nats_streams *streams = conn->home->streams;
+    struct core *core = conn->home->core;
+    if (!streams || !streams->are_claims_missing || streams->is_wait_over ||
+        conn->principal->is_system)
+        return;
+    if (!core_timer_is_set(&streams->wait_timer))
+        core_timer_set(core, &streams->wait_timer, core_now_ns(core) + CLAIMS_WAIT_MS * NS_PER_MS);
+    nats_conn_wait(conn, NATS_WAIT_CLAIMS);
 }
 
 static const struct stream *stream_of(struct nats_streams *streams, struct slice account,

@@ -14,6 +14,9 @@ void nats_streams_free(struct nats_streams *streams);
 /* These two implement the operations of the bus for the streams of a cluster. */
 void nats_streams_claim(struct nats_streams *streams, const struct bus_claim *claim);
 void nats_streams_set_claims_missing(struct nats_streams *streams, bool are_missing);
+/* Pauses the input of a client that has logged in while claims are missing, because a client does
+ * not repeat a publish that was denied. */
+void nats_streams_await_claims(struct nats_conn *conn);
 /* Returns the stored topic name of the stream that captures the subject, or a null slice. account
  * comes from broker_account_prefix(). If memory ran out or claims are missing, returns a name that
  * is denied to every user. Reserved subjects, such as inboxes, belong to no stream. */
