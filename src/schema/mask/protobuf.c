@@ -272,7 +272,7 @@ struct message {
     ENTRIES merged; /* is read when a field first needs it */
 };
 
-/* Replaces one occurrence of a field with those that are to be written in its place. A reader could
+/* Replaces one occurrence of a field with the entries to write in its place. A reader could
  * not merge them itself: if the last member of a oneof is omitted, an earlier one would take
  * effect, also from another part of a nested message. */
 static bool occurrence_merge(struct rewriter *r, struct message *m, FIELD *field, ENTRIES *own)
