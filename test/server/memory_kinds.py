@@ -379,7 +379,7 @@ class Full(client.Case):
             kafka = kafka or self.admin_client(timeout_s=1)
             records = batch.build([(None, b"", ())], int(time.time() * 1000), producer_id=number,
                                   producer_epoch=0, sequence=0)
-            body = raw.string(None) + struct.pack(">hi", 1, 30000) + raw.array([
+            body = raw.string(None) + struct.pack(">hi", -1, 30000) + raw.array([
                 raw.string("wide") + raw.array([struct.pack(">ii", each, len(records)) + records
                                                 for each in PARTITIONS])])
             try:

@@ -29,7 +29,10 @@ static void producers_forget(struct producers *producers, struct producers_entry
     map_remove_u64(&producers->known->by_id, (uint64_t)entry->producer_id);
     list_remove(&entry->node);
     free(entry);
-    if (producers->budget)
+    struct budget_overhead *excess = &producers->known->excess;
+    if (excess->size > 0)
+        budget_overhead_set(excess, excess->size - PRODUCERS_COST);
+    else if (producers->budget)
         budget_release(producers->budget, PRODUCERS_COST);
 }
 
@@ -115,7 +118,20 @@ static bool producers_make(struct producers *producers)
         return false;
     map_init(&producers->known->by_id, producers->seed);
     list_init(&producers->known->by_use);
+    producers->known->excess = (struct budget_overhead){.budget = producers->budget};
     return true;
+}
+
+/* A follower and a replay cannot refuse a producer. Charges beyond the limit would use up the spare
+ * part of the budget, and then no operator could connect to delete anything. */
+static void producers_charge(struct producers *producers)
+{
+    struct budget *budget = producers->budget;
+    struct budget_overhead *excess = &producers->known->excess;
+    if (budget_used(budget) < budget->size_max - budget->spare_size)
+        budget_charge_always(budget, PRODUCERS_COST);
+    else
+        budget_overhead_set(excess, excess->size + PRODUCERS_COST);
 }
 
 static struct producers_entry *producers_new(struct producers *producers, int64_t producer_id)
@@ -131,8 +147,8 @@ static struct producers_entry *producers_new(struct producers *producers, int64_
         free(entry);
         return NULL;
     }
-    if (producers->budget) /* what was accepted must be known, in replay too */
-        budget_charge_always(producers->budget, PRODUCERS_COST);
+    if (producers->budget)
+        producers_charge(producers);
     return entry;
 }
 

@@ -34,7 +34,8 @@ struct producers_entry {
 
 struct producers_known {
     struct map by_id;
-    struct list by_use; /* producers_entry */
+    struct list by_use;            /* producers_entry */
+    struct budget_overhead excess; /* the entries for which the budget had no room */
 };
 
 /* Pure state; belongs to its log. */

@@ -266,6 +266,25 @@ static void test_they_are_charged(void **state)
     assert_int_equal(budget_used(&budget), 0);
 }
 
+static void replicated_producers_leave_room_for_connections(void **state)
+{
+    struct budget budget;
+    struct producers producers;
+    budget_init(&budget, 10000);
+    budget.spare_size = 2000;
+    producers_init(&producers, 1);
+    producers.budget = &budget;
+    for (int64_t id = 0; id < 100; id++)
+        assert_int_equal(offer(&producers, header_of(id, 0, 0, 1, id), 1), ERR_OK);
+    assert_true(budget_total(&budget) >= 100 * sizeof(struct producers_entry));
+    assert_true(budget_charge_passing(&budget, 1000));
+    budget_release(&budget, 1000);
+    budget_excuse(&budget); /* a restart must not admit more of them */
+    assert_int_equal(producers_check_room(&producers, 100), ERR_BUSY);
+    producers_deinit(&producers);
+    assert_int_equal(budget_total(&budget), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -280,6 +299,7 @@ int main(void)
         cmocka_unit_test(test_snapshot_holds_only_what_is_durable),
         cmocka_unit_test(test_what_is_not_there_after_all_leaves_what_was_known),
         cmocka_unit_test(test_they_are_charged),
+        cmocka_unit_test(replicated_producers_leave_room_for_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

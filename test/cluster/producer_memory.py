@@ -1,0 +1,40 @@
+"""A follower stays reachable when its leader accepts more producers than fit into its memory."""
+# SPDX-License-Identifier: Apache-2.0
+import struct
+import time
+import unittest
+
+import trio
+
+from lib import api
+from lib import batch
+from lib import raw
+
+PARTITIONS = range(50)
+PRODUCERS = 2200  # each takes about 320 bytes for each partition
+
+
+class FollowerTest(unittest.TestCase):
+    def test_an_operator_can_delete_the_topic_through_the_follower(self):
+        cluster = trio.start(self, count=2, routes=False, jetstream=False)
+        leader, follower = cluster
+        cluster.create_topic("wide", [[1, 2] for _ in PARTITIONS])
+        cluster.stop(follower)
+        with api.Client(leader.port, trio.WAIT_S) as client:
+            for number in range(PRODUCERS):
+                records = batch.build([(None, b"", ())], int(time.time() * 1000),
+                                      producer_id=number, producer_epoch=0, sequence=0)
+                client.call(raw.PRODUCE, 7, raw.string(None) + struct.pack(">hi", 1, 60000) +
+                            raw.array([raw.string("wide") + raw.array([
+                                struct.pack(">ii", index, len(records)) + records
+                                for index in PARTITIONS])]))
+        follower.memory = "32mib"
+        for _ in "replicated", "loaded from its disk":
+            cluster.restart(follower)
+            cluster.wait_in_sync("wide")
+        with api.Client(follower.port, trio.WAIT_S) as client:
+            self.assertEqual(client.delete_topic("wide"), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
