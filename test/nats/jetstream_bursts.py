@@ -28,6 +28,7 @@ LAST_ID = "Nats-Expected-Last-Msg-Id"
 def random_config(dice, name):
     config = {"name": name, "subjects": [f"{name}.>"], "allow_atomic": True,
               "allow_rollup_hdrs": True, "storage": dice.choice(("file", "file", "memory")),
+              "duplicate_window": 86400 * 10**9,  # no id may expire on one server first
               "max_msgs": dice.choice((-1, -1, 5, 12, 40)),
               "max_bytes": dice.choice((-1, 700, 1500, 4000)),
               "max_msgs_per_subject": dice.choice((-1, 1, 1, 2, 4))}

@@ -586,6 +586,7 @@ class FullMemory(jetstream.StreamCase):
             client.publish(f"$JS.API.{request}.S", body, reply="answers")
             return client.next(sid)
 
+        get("STREAM.MSG.GET")  # on a cluster, the first filling can take the whole timeout
         self.assertTrue(case.eventually(
             lambda: get("STREAM.MSG.GET").json()["error"]["err_code"] == 10023,
             jetstream.TIMEOUT_S))

@@ -103,10 +103,10 @@ class TlsTest(unittest.TestCase):
                             top=f"http: 127.0.0.1:{port}\n"
                                 "accounts { $SYS { users: [{user: s, password: s}] } }")
         wire = self.dial(server)
-        self.info(wire)
+        node = self.info(wire)["server_id"].encode()
         client = self.secure(wire, "carol")
         client.sendall(b'CONNECT {"verbose":false,"user":"s","pass":"s"}\r\nSUB r 1\r\n'
-                       b'PUB $SYS.REQ.SERVER.PING.CONNZ r 13\r\n{"auth":true}\r\n')
+                       b'PUB $SYS.REQ.SERVER.%s.CONNZ r 13\r\n{"auth":true}\r\n' % node)
         with client.makefile("rb") as lines:
             answer = json.loads(next(line for line in lines if line.startswith(b"{")))
         with open(f"{self.folder}/carol.crt", encoding="ascii") as file:
