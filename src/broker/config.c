@@ -409,7 +409,8 @@ static enum err config_list_change(struct config_layer *layer, const struct conf
     config_set bit = (config_set)1 << (rule - layer->rules.rules);
     const void *now = *layer->set & bit ? layer->values : layer->effective;
     char buffer[CONFIG_VALUE_SIZE];
-    if (rule->type != CONFIG_TYPE_LIST && rule->type != CONFIG_TYPE_KEYS) {
+    /* Kafka's controller does not take the setting of a group for a list either. */
+    if (rule->type != CONFIG_TYPE_LIST) {
         diag_set(diag, "%s is not a list: append and subtract are not possible", rule->name);
         return ERR_INVALID;
     }
@@ -418,18 +419,13 @@ static enum err config_list_change(struct config_layer *layer, const struct conf
         return ERR_INVALID;
     }
     struct list_change list = {.list = slice_text(broker_config_text(rule, now, buffer))};
-    struct config_rule alone = *rule;
-    union {
-        const char *word;
-        char keys[CONFIG_KEYS_SIZE];
-    } made;
-    alone.offset = 0;
+    const char *made;
     if (change->op == BROKER_SETTING_APPEND)
         list.more = change->value;
     else
         list.less = change->value;
     enum err err = config_list_make(rule, &list, &made, diag);
-    if (err || slice_equal_text(list.list, broker_config_text(&alone, &made, buffer)))
+    if (err || slice_equal_text(list.list, made))
         return err;
     broker_config_copy(rule, layer->values, &made, 0);
     *layer->set |= bit;

@@ -17,6 +17,7 @@
 #include "lib/base/text_setting.h"
 #include "lib/wire/kafka_alter_configs.h"
 #include "lib/wire/kafka_incremental_alter_configs.h"
+#include "state/group/settings.h"
 #include "state/telemetry/telemetry.h"
 
 /* The changes of one resource, applied to a copy of this node's settings. */
@@ -128,11 +129,14 @@ static bool tier_is_refused(const struct kafka_settings_resource *one, struct di
     return false;
 }
 
-/* The controller accepts every regular expression, but only a Java broker could apply all. */
-static int16_t subscription_check(struct kafka_settings_resource *one, struct diag *diag)
+/* The controller accepts every regular expression and list, but only a Java broker could apply all.
+ */
+static int16_t limits_check(struct kafka_settings_resource *one, struct diag *diag)
 {
-    bool has_only_leat = kafka_core(one->request->core)->kafka->options.node.has_only_leat;
-    enum err err = has_only_leat ? telemetry_alter_check_patterns(&one->alter) : ERR_OK;
+    if (!kafka_core(one->request->core)->kafka->options.node.has_only_leat)
+        return KAFKA_NONE;
+    enum err err = one->type == KAFKA_RESOURCE_GROUP ? group_settings_check_lists(&one->alter)
+                                                     : telemetry_alter_check_patterns(&one->alter);
     if (err)
         *diag = one->alter.call.diag;
     return kafka_error_of_change(err);
@@ -140,8 +144,8 @@ static int16_t subscription_check(struct kafka_settings_resource *one, struct di
 
 static int16_t resource_check(struct kafka_settings_resource *one, struct diag *diag)
 {
-    if (one->type == KAFKA_RESOURCE_METRICS)
-        return subscription_check(one, diag);
+    if (one->type == KAFKA_RESOURCE_METRICS || one->type == KAFKA_RESOURCE_GROUP)
+        return limits_check(one, diag);
     if (one->type == KAFKA_RESOURCE_BROKER)
         return broker_check(one, diag);
     if (one->type == KAFKA_RESOURCE_TOPIC && tier_is_refused(one, diag))

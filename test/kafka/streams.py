@@ -8,7 +8,7 @@ from lib import case
 
 INVALID_REQUEST, NON_EMPTY, STALE_EPOCH, INVALID_CONFIG = 42, 68, 113, 40
 UNKNOWN_MEMBER, UNSUPPORTED, GROUP_FULL, FENCED_INSTANCE, UNRELEASED_INSTANCE = 25, 35, 81, 82, 111
-GROUP, APPEND, SUBTRACT = 32, 2, 3
+GROUP, APPEND = 32, 2
 DEADLINE_S = 30 * case.SLOWER
 
 # Requests to Kafka 4.3.0 and its responses: (description, request, response). The first three are
@@ -283,14 +283,14 @@ class StreamsTest(case.ServerCase):
         setting = GROUP, self.group, "streams.rack.aware.assignment.tags"
         one = self.member("one", client_tags=[{"key": "rack", "value": "1"}])
         one.until({"0": [0, 1, 2, 3], "1": [0, 1, 2, 3]})
-        self.assertEqual(self.client.alter_setting(*setting, "zone, rack")[0], 0)
-        self.assertEqual(self.client.alter_setting(*setting, "row", APPEND)[0], 0)
+        self.assertEqual(self.client.alter_setting(*setting, "zone, rack,row")[0], 0)
+        self.assertEqual(self.client.alter_setting(*setting, "hall", APPEND)[0], INVALID_CONFIG)
         self.assertEqual(self.client.alter_setting(*setting, "x" * 256)[0], INVALID_CONFIG)
         status, = one.beat()["status"]
         self.assertEqual(status["status_code"], 6)
         self.assertIn("[zone, row]", status["status_detail"])
         self.assertEqual(one.ask(one.epoch, version=0)["status"], [])
-        self.assertEqual(self.client.alter_setting(*setting, "row,zone", SUBTRACT)[0], 0)
+        self.assertEqual(self.client.alter_setting(*setting, "rack")[0], 0)
         self.assertEqual(one.beat()["status"], [])
 
     def test_no_description_of_a_topology_is_stored(self):

@@ -162,6 +162,19 @@ static void rule_apply(const struct group_rule *rule, const struct broker_settin
     }
 }
 
+enum err group_settings_check_lists(struct broker_settings_alter *alter)
+{
+    struct group_settings unused;
+    enum err err = ERR_OK;
+    for (size_t i = 0; i < alter->change_count && !err; i++) {
+        const struct broker_setting_change *change = &alter->changes[i];
+        const struct config_rule *rule = broker_config_find(group_settings_rules(), change->name);
+        if (rule && rule->type == CONFIG_TYPE_KEYS && change->op == BROKER_SETTING_SET)
+            err = broker_config_parse(rule, change->value, &unused, &alter->call.diag);
+    }
+    return err;
+}
+
 /* What this node does not know is no matter here. */
 static void cluster_setting(void *arg, struct slice name, struct slice value)
 {

@@ -37,3 +37,6 @@ size_t group_settings_count(struct core *core);
 /* Changes the settings of the group alter->name; a group without settings is removed from the
  * table. Done when durable and visible on every core. ERR_INVALID with a message, ERR_LIMIT. */
 void group_settings_alter(struct core *core, struct broker_settings_alter *alter);
+/* Checks the lists among the changes, whose length a controller does not limit. ERR_INVALID sets
+ * the message in alter->call.diag. */
+NODISCARD enum err group_settings_check_lists(struct broker_settings_alter *alter);
