@@ -295,8 +295,14 @@ class Full(client.Case):
         for number in range(150):
             self.stall(self.port, b"\x10\x0c\0\4MQTT\4\2\0\0\0\0"  # CONNECT and SUBSCRIBE
                                   b"\x82\6\0\1\0\1#" + bytes([number % 2]))
+
+        def connect():
+            """The subscribers can exhaust the reserve until the server has closed some of them."""
+            with contextlib.suppress(AssertionError, ConnectionError):
+                return self.nats()
+            return None
         for size in itertools.cycle((50_000, 1000)):
-            with self.nats() as sender:
+            with case.eventually(connect, TIMEOUT_S, 0.1) as sender:
                 sender.send(sender.encode("live", bytes(size)) * (200_000 // size))
                 sender.settle()
             yield not self.is_full()
