@@ -51,8 +51,10 @@ void function_text_concat_ws(struct function_call *call)
 static struct slice take_part(struct slice *rest, struct slice separator)
 {
     struct slice part = *rest;
-    const uint8_t *found = memmem(rest->data, rest->size, separator.data, separator.size);
-    if (separator.size == 0)
+    const uint8_t *found;
+    if (separator.size > 0)
+        found = memmem(rest->data, rest->size, separator.data, separator.size);
+    else
         found = prefix_of(part, 1).size < part.size ? part.data + prefix_of(part, 1).size : NULL;
     if (found) {
         part.size = (size_t)(found - part.data);
