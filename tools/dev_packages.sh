@@ -123,6 +123,7 @@ need_for_talk() {
     need_command openssl openssl
     need_command curl curl
     need_command jq jq
+    need_command xz xz-utils
     need_command mosquitto_pub mosquitto-clients
     need_module yaml python3-yaml
     need_module jsonschema python3-jsonschema
