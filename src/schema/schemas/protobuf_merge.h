@@ -12,7 +12,7 @@ struct schemas_protobuf_entries {
     size_t count;
 };
 
-/* Reads the entries of all parts of a message, stably sorted by field number. The parts lie in one
+/* Reads the entries of all parts of a message, stably sorted by field number. The parts are in one
  * buffer, in their order. Returns ERR_INVALID for malformed input, or ERR_NO_MEMORY. */
 NODISCARD enum err schemas_protobuf_merge(struct schemas_protobuf_entries parts, int32_t number_max,
                                           struct arena *arena,
