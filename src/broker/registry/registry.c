@@ -142,18 +142,29 @@ uint64_t broker_registry_term(struct broker_registry *registry)
     return registry->is_leading ? registry->term_last : 0;
 }
 
-int32_t broker_registry_leader(const struct broker_registry *registry)
+/* The result has only the leader and its epoch. */
+static struct broker_routed_nodes leadership_of(const struct broker_registry *registry)
 {
     struct broker_routed_nodes nodes;
     struct arena arena;
     if (!broker_cluster_is_on(registry->core))
-        return broker_node_id(broker_of(registry->core));
+        return (struct broker_routed_nodes){.leader = broker_node_id(broker_of(registry->core))};
     arena_init(&arena, 0);
     if (!registry->topic ||
         !broker_routed_nodes(registry->core, registry->topic, 0, &arena, &nodes))
-        nodes.leader = -1;
+        nodes.leader = nodes.leader_epoch = -1;
     arena_deinit(&arena);
-    return nodes.leader;
+    return (struct broker_routed_nodes){.leader = nodes.leader, .leader_epoch = nodes.leader_epoch};
+}
+
+int32_t broker_registry_leader(const struct broker_registry *registry)
+{
+    return leadership_of(registry).leader;
+}
+
+int32_t broker_registry_leader_epoch(const struct broker_registry *registry)
+{
+    return leadership_of(registry).leader_epoch;
 }
 
 const struct broker_topic *broker_registry_topic(const struct broker_registry *registry)

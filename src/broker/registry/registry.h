@@ -66,6 +66,8 @@ void broker_registry_listen(struct broker_registry *registry,
 
 /* Returns the node that leads the topic according to this node's metadata, or -1. */
 int32_t broker_registry_leader(const struct broker_registry *registry);
+/* Returns the epoch of that leader, or -1 if the topic is not known. */
+int32_t broker_registry_leader_epoch(const struct broker_registry *registry);
 /* Returns 0 unless this node is the meta leader. Otherwise the entries here contain every write
  * that was or will be committed with an earlier term, on any node. Terms grow within a process;
  * when the term changes, the caller must forget its pending decisions. A write with an unknown

@@ -87,7 +87,7 @@ static void apply(struct jetstream_address *address, const struct change *change
     if (change->is_loaded && !address->is_loaded)
         address->js->bus->ops->set_claims_missing(address->js->bus, false);
     address->is_loaded |= change->is_loaded;
-    set_leader(&address->meta, change->leader, -1);
+    set_leader(&address->meta, change->leader, change->leader_epoch);
 }
 
 static void change_arrives(struct core *core, struct core_message *message)
@@ -133,7 +133,9 @@ static void nodes_changed(struct jetstream_directory_listener *listener)
     struct jetstream_address *address =
         CONTAINER_OF(listener, struct jetstream_address, directory_listener);
     const struct jetstream_directory *directory = address->js->front->directory;
+    const struct broker_registry *registry = broker_registry_of(address->core);
     const struct change change = {.leader = jetstream_directory_meta_leader(directory),
+                                  .leader_epoch = broker_registry_leader_epoch(registry),
                                   .is_loaded = jetstream_directory_is_loaded(directory)};
     if (change.leader != address->meta.leader || change.is_loaded != address->is_loaded)
         tell_other_cores(address, &change);

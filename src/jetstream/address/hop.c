@@ -37,6 +37,8 @@ enum jetstream_hop jetstream_hop_meta(const struct jetstream_hop_leader *leader,
         return JETSTREAM_HOP_REFUSE;
     if (leader->is_self)
         return leader->is_serving ? JETSTREAM_HOP_HERE : JETSTREAM_HOP_WAIT;
+    if (frame->leader_epoch > leader->epoch)
+        return JETSTREAM_HOP_WAIT; /* the earlier leader may be dead, and would lose the request */
     /* A sender that disagrees about the meta leader may know better. */
     return leader->node == from ? JETSTREAM_HOP_WAIT : to_peer(leader, frame);
 }

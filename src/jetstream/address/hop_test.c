@@ -111,7 +111,7 @@ static unsigned walk(unsigned views, struct jetstream_frame frame, bool is_for_m
         if (hop != JETSTREAM_HOP_PEER)
             return frame.hops;
         assert_true(view.has_route);
-        assert_true(is_for_meta ? view.node != from : view.epoch >= frame.leader_epoch);
+        assert_true(view.epoch >= frame.leader_epoch && (!is_for_meta || view.node != from));
         frame.leader_epoch = view.epoch;
         from = node;
         node = view.node;

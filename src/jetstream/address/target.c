@@ -250,6 +250,7 @@ static bool send_to_meta(struct jetstream_target *meta, struct jetstream_address
     const struct bus_peer *peer = route_to(meta);
     struct jetstream_hop_leader leader = {
         .node = meta->leader,
+        .epoch = meta->leader_epoch,
         .is_known = address->is_loaded && account,
         .is_self = meta->leader == address->node_id,
         .is_serving = broker_registry_term(broker_registry_of(address->core)) != 0,
@@ -297,6 +298,7 @@ static bool send_to_stream(struct jetstream_target *target, struct jetstream_add
     case JETSTREAM_HOP_PEER:
         return send_to_peer(target, peer, item);
     case JETSTREAM_HOP_META:
+        item->frame.leader_epoch = -1;
         jetstream_target_send(address, &address->meta, item);
         return true;
     case JETSTREAM_HOP_REFUSE:
