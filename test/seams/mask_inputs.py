@@ -65,6 +65,16 @@ class InputsTest(masks.MaskCase):
         self.assertEqual(self.registry("ana", "DELETE",
                                        f"/subjects/{own}/versions/1?permanent=true"), 1)
 
+    def test_a_masked_member_of_a_oneof_still_replaces_an_earlier_one(self):
+        self.topic()
+        schema = 'syntax = "proto3"; message M { oneof pay { string iban = 1; string card = 2; } }'
+        used = self.registry("admin", "POST", f"/subjects/{self.name}-value/versions",
+                             schema=schema, schemaType="PROTOBUF")["id"]
+        head, iban, card = b"\0" + used.to_bytes(4, "big") + b"\0", b"\x0a\1i", b"\x12\1c"
+        self.produce(head + iban + card, head + card + iban)
+        self.mask(rules=["card=null"])
+        self.assertEqual([record[1] for record in self.fetch().values()], [head, head + iban])
+
     def test_another_context_does_not_take_over_a_schema_id(self):
         own = f"{self.name}-value"
         self.topic()

@@ -14,10 +14,14 @@
 /* The largest field number that Protobuf allows. */
 #define NUMBER_MAX ((1 << 29) - 1)
 
+/* Merging sorts the entries of each message, which only concatenated messages need. So the first
+ * attempt does without, and gives up at a field that may have occurred before. */
 struct rewriter {
     struct mask_walk *walk;
     struct arena arena;
     unsigned depth;
+    bool is_merging;
+    bool needs_merge;
 };
 
 static bool message_rewrite(struct rewriter *r, const struct mask_node *node, BLOCK *block,
@@ -210,11 +214,19 @@ static struct slice key_text(struct mask_walk *walk, TYPE *type, const ENTRY *ke
     return digits;
 }
 
+static bool entries_merge(struct rewriter *r, ENTRIES parts, ENTRIES *out)
+{
+    enum err err = schemas_protobuf_merge(parts, NUMBER_MAX, &r->arena, out);
+    r->walk->out->failed |= err == ERR_NO_MEMORY;
+    return !err;
+}
+
 /* Rewrites one pair of a map. The last key on the wire applies to every value in the pair. */
 static bool pair_rewrite(struct rewriter *r, const struct mask_node *node, FIELD *field, ENTRY pair)
 {
     ENTRY key = {.number = 1, .wire = schemas_protobuf_wire_of(field->key.kind)};
     ENTRY entry;
+    ENTRIES values = {.list = &entry};
     if (pair.wire != SCHEMAS_PROTOBUF_WIRE_SIZED)
         return false;
     for (struct slice rest = pair.bytes; rest.size > 0;) {
@@ -222,6 +234,12 @@ static bool pair_rewrite(struct rewriter *r, const struct mask_node *node, FIELD
             (entry.number == 1 && entry.wire != key.wire))
             return false;
         key = entry.number == 1 ? entry : key;
+        values.count += entry.number == 2;
+    }
+    if (values.count > 1) {
+        if (!entries_merge(r, ONLY(pair), &values))
+            return false;
+        values = schemas_protobuf_entries_of(&values, 2);
     }
     node = mask_rules_member(node, key_text(r->walk, &field->key, &key));
     tag_write(r->walk, &pair);
@@ -229,7 +247,8 @@ static bool pair_rewrite(struct rewriter *r, const struct mask_node *node, FIELD
     while (pair.bytes.size > 0 && schemas_protobuf_take_entry(&pair.bytes, NUMBER_MAX, &entry)) {
         if (entry.number == 1)
             entry_write(r->walk, &entry);
-        else if (entry.number == 2 && !value_rewrite(r, node, &field->type, ONLY(entry), true))
+        else if (entry.number == 2 && entry.start == values.list->start &&
+                 !value_rewrite(r, node, &field->type, values, true))
             return false;
     }
     return size_insert(r->walk, start);
@@ -270,7 +289,19 @@ struct message {
     BLOCK *block;
     ENTRIES parts;
     ENTRIES merged; /* is read when a field first needs it */
+    uint64_t seen;  /* a bit for each oneof and nested message; large schemas share bits */
 };
+
+static uint64_t seen_bit(BLOCK *block, FIELD *field, bool is_member)
+{
+    if (!is_member)
+        return UINT64_C(1) << (field->number % 64);
+    size_t index = 0;
+    for (const struct schemas_protobuf_oneof *oneof = block->oneofs; oneof && oneof != field->oneof;
+         oneof = oneof->next)
+        index++;
+    return UINT64_C(1) << (63 - index % 64);
+}
 
 /* Replaces one occurrence of a field with the entries to write in its place. A reader could
  * not merge them itself: if the last member of a oneof is omitted, an earlier one would take
@@ -282,11 +313,13 @@ static bool occurrence_merge(struct rewriter *r, struct message *m, FIELD *field
                      field->label != SCHEMAS_PROTOBUF_REPEATED && !field->key.name.data;
     if (!is_member && !is_nested)
         return true;
-    enum err err = m->merged.list
-                       ? ERR_OK
-                       : schemas_protobuf_merge(m->parts, NUMBER_MAX, &r->arena, &m->merged);
-    r->walk->out->failed |= err == ERR_NO_MEMORY;
-    if (err)
+    if (!r->is_merging) {
+        uint64_t bit = seen_bit(m->block, field, is_member);
+        r->needs_merge = m->seen & bit;
+        m->seen |= bit;
+        return !r->needs_merge;
+    }
+    if (!m->merged.list && !entries_merge(r, m->parts, &m->merged))
         return false;
     ENTRIES all = schemas_protobuf_entries_of(&m->merged, field->number);
     CHECK(all.count > 0);
@@ -355,8 +388,15 @@ bool mask_protobuf_rewrite(struct mask_walk *walk, const struct mask_node *node,
     mask_walk_visit(walk, node);
     ENTRY whole = {.bytes = message};
     arena_init(&r.arena, 0);
-    bool is_written =
-        message_rewrite(&r, is_entered(node, block) ? node : &mask_rules_null, block, ONLY(whole));
+    node = is_entered(node, block) ? node : &mask_rules_null;
+    size_t start = walk->out->size;
+    bool is_written = message_rewrite(&r, node, block, ONLY(whole));
+    if (r.needs_merge) {
+        walk->out->size = start;
+        r.depth = 0;
+        r.is_merging = true;
+        is_written = message_rewrite(&r, node, block, ONLY(whole));
+    }
     arena_deinit(&r.arena);
     return is_written;
 }

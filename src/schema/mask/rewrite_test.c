@@ -173,6 +173,7 @@ static void values_are_masked(void **state)
 #define AVRO_MAP  "{'type':'map','values':'int'}"
 #define MESSAGE   "syntax='proto3';message M{string a=1;map<string,string> m=2;M k=3;}"
 #define ONEOF     "syntax='proto3';message M{oneof o{string x=1;string a=2;M k=3;}M m=4;}"
+#define PAIRS     "syntax='proto3';message M{oneof o{string x=1;string a=2;}map<string,M> p=3;}"
 #define NESTED                                                                                     \
     "syntax='proto3';message O{map<string,string> t=1;message A{string a=1;}message B{string "     \
     "b=1;}}"
@@ -211,6 +212,8 @@ static void unusual_encodings_hide_nothing(void **state)
          SLICE_LITERAL("\0\x1a\0")},
         {SCHEMAS_PROTOBUF, ONEOF, SLICE_LITERAL("\0\x22\3\x12\1y\x22\3\n\1x"),
          SLICE_LITERAL("\0\x22\0")},
+        {SCHEMAS_PROTOBUF, PAIRS, SLICE_LITERAL("\0\x1a\r\n\1k\x12\3\n\1x\x12\3\x12\1y"),
+         SLICE_LITERAL("\0\x1a\5\n\1k\x12\0")},
         /* Java means B by these indexes, and other serializers mean A. */
         {SCHEMAS_PROTOBUF, NESTED, SLICE_LITERAL("\4\0\2\n\1x"), SLICE_NULL},
         /* an overlong encoding of the name a, and an unknown schema */
@@ -219,7 +222,7 @@ static void unusual_encodings_hide_nothing(void **state)
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         struct mask_fixture f;
-        start(&f, "[]=null a=null m.x=null");
+        start(&f, "[]=null a=null m.x=null p.k.a=null");
         f.type = rows[i].type;
         f.schema = quoted(&f, rows[i].schema);
         struct slice masked = mask_fixture_payload(&f, rows[i].clear);
