@@ -282,6 +282,8 @@ class RightsTest(Case):
                 self.cluster.thaw(other, wait=False)
             if admin.flush():  # only an overloaded machine needs that long
                 self.assertGreaterEqual(time.monotonic() - began_s, wait_s)
+            elif not stays_alone:
+                trio.until(lambda: self.client(1, "admin").must("STREAM.INFO.S")["state"]["bytes"])
             self.assertIn(b"Permissions Violation", ana.flush())
             node.intruders.start()
             self.cluster.wait_live(1, 2, 3)
