@@ -1,6 +1,5 @@
 """A follower stays reachable when its leader accepts more producers than fit into its memory."""
 # SPDX-License-Identifier: Apache-2.0
-import struct
 import time
 import unittest
 
@@ -24,10 +23,7 @@ class FollowerTest(unittest.TestCase):
             for number in range(PRODUCERS):
                 records = batch.build([(None, b"", ())], int(time.time() * 1000),
                                       producer_id=number, producer_epoch=0, sequence=0)
-                client.call(raw.PRODUCE, 7, raw.string(None) + struct.pack(">hi", 1, 60000) +
-                            raw.array([raw.string("wide") + raw.array([
-                                struct.pack(">ii", index, len(records)) + records
-                                for index in PARTITIONS])]))
+                client.call(raw.PRODUCE, 7, client.produce_body("wide", PARTITIONS, records, 1))
         follower.memory = "32mib"
         for _ in "replicated", "loaded from its disk":
             cluster.restart(follower)

@@ -225,9 +225,11 @@ class Client:
 
     @staticmethod
     def produce_body(name, partition, data, acks=-1, timeout_ms=30000):
-        one = struct.pack(">ii", partition, len(data)) + data
+        """The partition may be a range, each of whose partitions then gets the data."""
+        parts = [struct.pack(">ii", each, len(data)) + data
+                 for each in (partition if isinstance(partition, range) else [partition])]
         return (string(None) + struct.pack(">hi", acks, timeout_ms)
-                + array([string(name) + array([one])]))
+                + array([string(name) + array(parts)]))
 
     @staticmethod
     def produce_answer(reader):

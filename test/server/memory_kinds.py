@@ -385,11 +385,8 @@ class Full(client.Case):
             kafka = kafka or self.admin_client(timeout_s=1)
             records = batch.build([(None, b"", ())], int(time.time() * 1000), producer_id=number,
                                   producer_epoch=0, sequence=0)
-            body = raw.string(None) + struct.pack(">hi", -1, 30000) + raw.array([
-                raw.string("wide") + raw.array([struct.pack(">ii", each, len(records)) + records
-                                                for each in PARTITIONS])])
             try:
-                kafka.call(raw.PRODUCE, 7, body)
+                kafka.call(raw.PRODUCE, 7, kafka.produce_body("wide", PARTITIONS, records))
             except TimeoutError:
                 kafka = None
             yield kafka is not None
