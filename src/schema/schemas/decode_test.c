@@ -116,6 +116,9 @@ static const struct {
     {SCHEMAS_PROTOBUF, MERGED, SLICE_LITERAL("\0\n\x0c\x08\1\x08\2\x12\2\x08\1\x12\2\x08\2"),
      "{\"m\":{\"2\":{\"r\":[1,2]}}}"},
     {SCHEMAS_PROTOBUF, MERGED, SLICE_LITERAL("\0\n\6\x08\0\x12\2\x08\1\n\0"), "{\"m\":{\"0\":{}}}"},
+    {SCHEMAS_PROTOBUF, MERGED, SLICE_LITERAL("\0\x12\3\n\1\xff"), "{\"s\":{\"\ufffd\":0}}"},
+    {SCHEMAS_PROTOBUF, "syntax=\"proto3\";message M{uint32 u=1;sint32 s=2;}",
+     SLICE_LITERAL("\0\x08\x83\x80\x80\x80\x10\x10\x83\x80\x80\x80\x10"), "{\"u\":3,\"s\":-2}"},
     {SCHEMAS_JSON, "true", SLICE_LITERAL("{\"a\": 1}"), "{\"a\": 1}"},
 };
 

@@ -61,7 +61,7 @@ static void number_write(struct reader *reader, enum schemas_protobuf_kind kind,
     else if (kind == SCHEMAS_PROTOBUF_BOOL)
         text_add_text(reader->out, bits ? "true" : "false");
     else if (schemas_protobuf_is_unsigned(kind))
-        text_add_format(reader->out, "%" PRIu64, bits);
+        text_add_format(reader->out, "%" PRIu64, schemas_protobuf_integer_of(kind, bits));
     else
         text_add_format(reader->out, "%" PRId64, (int64_t)schemas_protobuf_integer_of(kind, bits));
 }
@@ -214,8 +214,11 @@ static bool map_write(struct reader *reader, const struct schemas_protobuf_field
     for (size_t i = 0; i < own.count; i++) {
         if (!pairs[i].list)
             continue;
+        struct slice name = last_of(&pairs[i], 1).bytes;
         text_add_text(reader->out, is_text ? "" : "\"");
-        if (!singular_write(reader, &field->key, schemas_protobuf_entries_of(&pairs[i], 1)))
+        if (is_text && name.data) /* a name in JSON is a string, even if it is not UTF-8 */
+            json_quote(reader->out, name, JSON_PLAIN);
+        else if (!singular_write(reader, &field->key, schemas_protobuf_entries_of(&pairs[i], 1)))
             return false;
         text_add_text(reader->out, is_text ? ":" : "\":");
         if (!singular_write(reader, &field->type, schemas_protobuf_entries_of(&pairs[i], 2)))

@@ -63,6 +63,8 @@ static inline bool schemas_protobuf_is_unsigned(enum schemas_protobuf_kind kind)
 /* Returns the integer that an entry's bits stand for, in two's complement. */
 static inline uint64_t schemas_protobuf_integer_of(enum schemas_protobuf_kind kind, uint64_t bits)
 {
+    if (kind == SCHEMAS_PROTOBUF_SINT32 || kind == SCHEMAS_PROTOBUF_UINT32)
+        bits = (uint32_t)bits;
     if (kind == SCHEMAS_PROTOBUF_SINT32 || kind == SCHEMAS_PROTOBUF_SINT64)
         return bits >> 1 ^ -(bits & 1);
     if (kind == SCHEMAS_PROTOBUF_INT32 || kind == SCHEMAS_PROTOBUF_SFIXED32 ||
