@@ -64,6 +64,11 @@ class DialectTest(sql.SqlCase):
             (r"hex(substring('\xc3a4ff'::bytea FROM 2))", "A4FF"),
             (r"hex(substring('\xc3a4ff'::bytea FROM 9))", "")), dialect="postgres")
 
+    def test_a_long_literal_is_exact_as_a_numeric(self):
+        self.assertEqual(self.tuples("SELECT mod(-999999999999999999999::numeric, 1000)::text, "
+                                     "('0.12345678901234567891'::numeric + 1)::text",
+                                     dialect="postgres"), [("-999", "1.12345678901234567891")])
+
     def test_the_clock(self):
         t = self.topic([{"ts": NEW_YEAR, "iso": "2020-01-01T01:00:00+01:00"}])
         self.check(t, (

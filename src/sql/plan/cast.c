@@ -1,7 +1,7 @@
 // Converts values between types, for CAST and where the binder needs it.
 // SPDX-License-Identifier: Apache-2.0
 #include <ctype.h>
-
+#include <float.h>
 #include <inttypes.h>
 
 #include "lib/base/hex.h"
@@ -351,6 +351,13 @@ static bool is_sqlite_cast(const struct binder *binder, const struct syntax_expr
             kind == SYNTAX_BLOB);
 }
 
+/* A REAL would round this literal. */
+static bool is_long_literal(struct binder *binder, const struct syntax_expr *value)
+{
+    return (plan_node_number(binder, value).data || plan_node_string(binder, value).data) &&
+           plan_type_exact(binder, value).precision > DBL_DIG;
+}
+
 /* Handles the names that only SQLite knows, and NUMERIC without a precision. */
 static bool bind_untyped(struct binder *binder, struct syntax_expr *cast)
 {
@@ -374,7 +381,8 @@ static bool bind_untyped(struct binder *binder, struct syntax_expr *cast)
                          (const char *)cast->text.data);
     } else if (value->type.kind == SYNTAX_DECIMAL) {
         cast->target = value->type;
-    } else if (value->type.kind == SYNTAX_INTEGER && plan_dialect_is_on(binder)) {
+    } else if (plan_dialect_is_on(binder) &&
+               (value->type.kind == SYNTAX_INTEGER || is_long_literal(binder, value))) {
         cast->target = plan_type_exact(binder, value);
     } else {
         plan_cast_number(binder, value);
