@@ -51,8 +51,10 @@ static void copy_topic(struct rewriting *to)
     uint8_t size[2];
     struct slice bytes = take(to, 2);
     struct slice name = take(to, bytes.data ? be16_get(bytes.data) : 0);
-    to->is_foreign |= !name.data || broker_topic_name_validate(name) != BROKER_TOPIC_NAME_OK ||
-                      (to->to_plain && !broker_account_has_topic(to->account, name));
+    /* The stored form of a valid name can be too long to be valid itself. */
+    to->is_foreign |=
+        !name.data || (to->to_plain ? !broker_account_has_topic(to->account, name)
+                                    : broker_topic_name_validate(name) != BROKER_TOPIC_NAME_OK);
     if (to->is_foreign)
         return;
     if (to->to_plain) {
