@@ -10,11 +10,14 @@ import re
 import sys
 import unittest
 
+from lib import case
 from lib import jetstream
 from lib import leatd
 
 FILE = pathlib.Path(__file__).with_suffix(".txt")
 NEEDS_CLUSTER = re.compile(r'"err_code":(10010|10074)\b')  # only a single server refuses these
+# On a cluster, a client's next message can overtake one that another node republishes.
+AFTER_STORING = re.compile(r"after (\w+) has stored a message")
 QUIET_S = 0.15  # when recording: the idle time after which no more responses are expected
 
 
@@ -68,6 +71,9 @@ class Talk:
 
     def send(self, exchange):
         """Sends the request and returns the subscription that receives the responses."""
+        if stream := AFTER_STORING.fullmatch(" ".join(exchange.words)):
+            case.eventually(lambda: self.client.must(f"STREAM.INFO.{stream[1]}")["state"]["bytes"],
+                            jetstream.TIMEOUT_S)
         if exchange.listens:
             if exchange.request not in self.listening:
                 self.listening[exchange.request] = self.client.subscribe(exchange.request)
