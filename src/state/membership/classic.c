@@ -338,6 +338,8 @@ void membership_classic_sync(struct group *group, struct group_sync *sync)
     struct group_member *member = membership_member_find(group, sync->member_id);
     member->sync_pending = false;
     if (group->state == GROUP_STABLE) {
+        /* A client counts its session from this answer. */
+        membership_member_touch(group, member, member->session_timeout_ms);
         membership_member_answer_sync(group, member, sync, ERR_OK);
         return;
     }

@@ -560,6 +560,21 @@ static void test_session_timeout(void **state)
     free(world);
 }
 
+static void test_sync_renews_the_session(void **state)
+{
+    struct world *world = calloc(1, sizeof(*world));
+    two_join(world);
+    make_stable(world, 2);
+    for (unsigned i = 0; i < 3; i++) {
+        time_pass(world, 5000);
+        client_heartbeat(world, 0);
+        client_sync(world, 1);
+    }
+    assert_int_equal(world->group.state, GROUP_STABLE);
+    world_deinit(world);
+    free(world);
+}
+
 static void test_sync_timeout(void **state)
 {
     struct world *world = calloc(1, sizeof(*world));
@@ -682,6 +697,7 @@ int main(void)
         cmocka_unit_test(test_initial_delay),
         cmocka_unit_test(test_written_before_told),
         cmocka_unit_test(test_session_timeout),
+        cmocka_unit_test(test_sync_renews_the_session),
         cmocka_unit_test(test_sync_timeout),
         cmocka_unit_test(test_static_member_keeps_its_assignment),
         cmocka_unit_test(test_commit_rules),
