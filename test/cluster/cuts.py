@@ -409,10 +409,12 @@ class FaultTest(Case):
         self.await_registry()
         self.cluster.lead(1, placed.REGISTRY)  # a meta leader without memory creates no streams
         client = self.create("WIDE")
+        self.create("SECOND")  # takes node 2's turn to lead a new stream, which needs memory
         for start in range(0, 20000, 250):
             self.fill(client, [(f"WIDE.{i:02000}", "", ()) for i in range(start, start + 250)])
         trio.until(lambda: "cannot index a replica" in "".join(self.cluster[2].lines))
         self.assertEqual(self.create("OTHER", leader=3).store("OTHER.a"), 1)
+        self.assertEqual(self.cluster.partition("OTHER").replicas[0], 3)
         self.client(2).must("STREAM.PURGE.WIDE")
         self.assertEqual(self.move("WIDE", 2).store("WIDE.a"), 20001)
 
