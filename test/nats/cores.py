@@ -100,11 +100,12 @@ class Cores(case.ServerCase):
         self.assertEqual(self.moved("streams"), 0)
         enough = threading.Event()
         counts = [1] * PUBLISHERS
+        noise = NOISE[:len(NOISE) // 10]  # a stream with under 32 messages a second does not move
 
         def publish(number):
             while not enough.is_set():
                 headers = [("Nats-Expected-Last-Sequence", counts[number])]
-                clients[number].send(NOISE + jetstream.Client.encode(f"S{number}", "", headers))
+                clients[number].send(noise + jetstream.Client.encode(f"S{number}", "", headers))
                 counts[number] += 1
 
         threads = [threading.Thread(target=publish, args=(i,)) for i in range(PUBLISHERS)]

@@ -113,7 +113,7 @@ class Worker:
 
 
 class Model(cores.Cores):
-    test_publishers_move = None
+    test_publishers_move = test_streams_follow_their_clients = None
 
     def test_all_get_what_they_want(self):
         ready, before = threading.Event(), self.moved()
