@@ -188,7 +188,9 @@ class ResolverTest(unittest.TestCase):
         with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=str(authority.certificate)):
             self.enter(self.start(site), SHOP)
         program = self.start(site)
-        program.until("is unreachable: TLS handshake error: unable to get local issuer")
+        if "is unreachable" not in program.said:  # it can precede the end of the start
+            program.until("is unreachable")
+        self.assertIn("TLS handshake error: unable to get local issuer", program.said)
         self.assert_out(program, SHOP)
 
     def test_the_operator_names_the_server(self):
