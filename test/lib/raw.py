@@ -238,7 +238,7 @@ class Client:
         return found[0][1][0][1:]
 
     def produce(self, name, partition, data, acks=-1, version=7):
-        body = self.produce_body(name, partition, data, acks)
+        body = self.produce_body(name, partition, data, acks, 30000 * leatd.SLOWER)
         return self.produce_answer(self.call(PRODUCE, version, body))
 
     @staticmethod
