@@ -65,7 +65,8 @@ class Client(unittest.TestCase):
 
     def doctor(self):
         """Returns the findings about the bucket."""
-        done = command.run(self.server.address, "doctor", "--http", self.http, "--format", "json")
+        done = command.run(self.server.address, "doctor", "--http", self.http, "--format", "json",
+                           "--timeout", f"{10 * case.SLOWER}s")
         self.assertNotIn(bucket.SECRET_KEY, done.out + done.err + self.server.tail())
         return [(row["result"], row["what"]) for row in json.loads(done.out)
                 if "bucket" in row["what"]]
