@@ -161,7 +161,7 @@ static void list_add(struct operator_node *node, size_t name_size, int64_t weigh
     uint8_t start[8] = {0};
     if (task->err)
         return;
-    (void)slice_put(start, slice_make(key.data + 2, MIN(key.size - 2, sizeof(start))));
+    memcpy(start, key.data + 2, MIN(key.size - 2, sizeof(start)));
     const struct listed listed = {be64_get(start), key.data, (uint32_t)name_size,
                                   (uint32_t)key.size, weight};
     size_t reserved_size = weight > 0 ? key.size + sizeof(struct operator_output) : 0;
