@@ -139,7 +139,7 @@ static void consumer_act(struct kafka_peer *client)
     struct consumer *consumer = CONTAINER_OF(client, struct consumer, client);
     struct kafka_fetch_request *request = &consumer->request;
     struct sim *sim = client->sim;
-    struct cluster_address address;
+    struct cluster_address address = {0};
     if (!sim->is_ending && !is_timed && sim_dice(sim, 60) == 0)
         consumer->offset = (int64_t)sim_dice(sim, (uint64_t)consumer->offset + 1);
     kafka_fetch_request_init(request);
