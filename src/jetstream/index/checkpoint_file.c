@@ -415,11 +415,28 @@ void jetstream_checkpoint_file_write(struct jetstream_checkpoint_file *file)
     }
 }
 
+static void directory_sync(struct jetstream_checkpoint_file *file)
+{
+    struct os *os = file->os;
+    char *end = strrchr(file->names[0].data, '/');
+    *end = 0;
+    int fd = os->ops->open(os, file->names[0].data, OS_OPEN_READ | OS_OPEN_DIRECTORY);
+    *end = '/';
+    if (fd < 0)
+        return;
+    (void)os->ops->fsync(os, fd);
+    os->ops->close(os, fd);
+}
+
 void jetstream_checkpoint_file_remove(struct jetstream_checkpoint_file *file)
 {
+    bool has_existed = false;
     for (size_t i = 0; i < JETSTREAM_CHECKPOINT_FILE_NAMES; i++)
-        (void)file->os->ops->unlink(file->os, file->names[i].data);
+        has_existed |= file->os->ops->unlink(file->os, file->names[i].data) == 0;
     file->name = 0;
+    /* Removals are no longer recorded for this file, so a power failure must not bring it back. */
+    if (has_existed)
+        directory_sync(file);
 }
 
 /* --- on the core ------------------------------------------------------------------------------ */
