@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Record n of a stream is named "*removed n". Its state lists the offsets, each as a zigzag varint
-// of the difference from the previous one.
+// of the difference from the previous one. A failed write leaves a gap in the numbers. The records
+// also stay in memory, because a stream loads its checkpoint again after a failed write.
 #include "jetstream/checkpoint/removals.h"
 
 #include <stdio.h>
@@ -11,12 +12,18 @@
 #include "jetstream/checkpoint/checkpoint_state.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/stream/state_store.h"
+#include "lib/base/point.h"
 #include "lib/base/varint.h"
 
-#define NAME    "*removed "
-#define AT_ONCE ((size_t)500000) /* offsets per record */
+#define NAME        "*removed "
+#define AT_ONCE     ((size_t)500000) /* offsets per record */
+#define RECORDS_DUE 1024             /* records that make a checkpoint due */
+#define SPAN_MAX    (1u << 20)       /* after a gap, a later number belongs to another checkpoint */
 
 struct recording {
+    struct jetstream_stream *stream; /* the caller keeps it alive */
+    uint32_t first;                  /* the number of its first record */
+    uint32_t count;
     size_t left;
     enum err err;
     jetstream_state_done_fn done;
@@ -33,13 +40,29 @@ static struct slice name_of(uint32_t number, struct name *out)
     return slice_text(out->text);
 }
 
+/* Returns false if the name is not that of a removal record. */
+static bool number_of(struct slice name, uint32_t *out)
+{
+    size_t head = strlen(NAME);
+    uint64_t number;
+    if (name.size <= head || memcmp(name.data, NAME, head) != 0 ||
+        !text_parse_u64(slice_make(name.data + head, name.size - head), &number))
+        return false;
+    *out = (uint32_t)number;
+    return true;
+}
+
 static void record_done(void *arg, enum err err)
 {
     struct recording *recording = arg;
+    struct name name;
     if (err && !recording->err)
         recording->err = err;
     if (--recording->left > 0)
         return;
+    /* The next flush records the same removals again. */
+    for (uint32_t i = 0; recording->err && i < recording->count; i++)
+        jetstream_state_store_drop_one(recording->stream, name_of(recording->first + i, &name));
     recording->done(recording->arg, recording->err);
     free(recording);
 }
@@ -63,7 +86,8 @@ static void write_record(struct jetstream_stream *stream, const int64_t *offsets
     struct name name;
     struct jetstream_state_record record = {.name = name_of(checkpoint->removals_next, &name),
                                             .config = SLICE_LITERAL("{}"),
-                                            .state = slice_make(state.data, state.size)};
+                                            .state = slice_make(state.data, state.size),
+                                            .is_for_opening = true};
     recording->left++;
     if (state.failed) {
         record_done(recording, ERR_NO_MEMORY);
@@ -71,7 +95,11 @@ static void write_record(struct jetstream_stream *stream, const int64_t *offsets
         record_done(recording, ERR_OK);
     } else {
         checkpoint->removals_next++;
-        jetstream_state_store_put(stream, &record, record_done, recording);
+        recording->count++;
+        if (FAULT_POINT("jetstream: a record of removals is refused"))
+            record_done(recording, ERR_NO_MEMORY);
+        else
+            jetstream_state_store_put(stream, &record, record_done, recording);
     }
     text_deinit(&state);
 }
@@ -89,19 +117,40 @@ void jetstream_removals_record(struct jetstream_stream *stream, const int64_t *o
         done(arg, ERR_NO_MEMORY);
         return;
     }
-    *recording = (struct recording){.left = 1, .done = done, .arg = arg};
+    *recording = (struct recording){
+        .stream = stream, .first = checkpoint->removals_next, .left = 1, .done = done, .arg = arg};
     for (size_t at = 0; at < count; at += AT_ONCE)
         write_record(stream, offsets + at, MIN(count - at, AT_ONCE), recording);
+    if (jetstream_removals_are_many(stream))
+        stream->checkpoint_at = 0;
     record_done(recording, ERR_OK);
+}
+
+bool jetstream_removals_are_many(const struct jetstream_stream *stream)
+{
+    return stream->checkpoint->removals_next - stream->checkpoint->removals_first >= RECORDS_DUE;
+}
+
+/* Returns how many numbers the checkpoint's records take, including the gaps between them. */
+static uint32_t span_of(const struct jetstream_stream *stream)
+{
+    const struct jetstream_state_entry *entry;
+    uint32_t first = stream->checkpoint->removals_first, span = 0, number;
+    for (size_t at = 0; (entry = jetstream_state_store_next(stream, &at));)
+        if (number_of(entry->name, &number) && number - first < SPAN_MAX)
+            span = MAX(span, number - first + 1);
+    return span;
 }
 
 void jetstream_removals_apply(struct jetstream_stream *stream)
 {
     struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     struct name name;
-    struct slice state;
-    uint32_t number = checkpoint->removals_first;
-    for (; (state = jetstream_state_store_get(stream, name_of(number, &name))).data; number++) {
+    uint32_t number = checkpoint->removals_first, span = span_of(stream);
+    for (;; number++) {
+        struct slice state = jetstream_state_store_get(stream, name_of(number, &name));
+        if (!state.data && number - checkpoint->removals_first >= span)
+            break;
         int64_t offset = 0;
         while (state.size > 0) {
             int64_t distance;
@@ -127,23 +176,26 @@ static void erase(struct jetstream_stream *stream, struct slice name)
     jetstream_state_store_put(stream, &record, erased, NULL);
 }
 
-void jetstream_removals_erase_if_obsolete(struct jetstream_stream *stream, struct slice name)
+bool jetstream_removals_keep_or_erase(struct jetstream_stream *stream, struct slice name)
 {
     const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
-    size_t head = strlen(NAME);
-    uint64_t number;
-    if (name.size <= head || memcmp(name.data, NAME, head) != 0 ||
-        !text_parse_u64(slice_make(name.data + head, name.size - head), &number))
-        return;
-    if (!checkpoint || (uint32_t)number - checkpoint->removals_first >=
-                           checkpoint->removals_next - checkpoint->removals_first)
-        erase(stream, name);
+    uint32_t number;
+    if (!number_of(name, &number))
+        return false;
+    if (checkpoint && number - checkpoint->removals_first <
+                          checkpoint->removals_next - checkpoint->removals_first)
+        return true;
+    erase(stream, name);
+    return false;
 }
 
 void jetstream_removals_erase_before(struct jetstream_stream *stream, uint32_t before)
 {
     struct jetstream_checkpoint *checkpoint = stream->checkpoint;
-    struct name name;
-    for (; checkpoint->removals_first != before; checkpoint->removals_first++)
-        erase(stream, name_of(checkpoint->removals_first, &name));
+    struct name buffer;
+    for (; checkpoint->removals_first != before; checkpoint->removals_first++) {
+        struct slice name = name_of(checkpoint->removals_first, &buffer);
+        erase(stream, name);
+        jetstream_state_store_drop_one(stream, name);
+    }
 }

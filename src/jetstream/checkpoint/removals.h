@@ -9,9 +9,11 @@
  * must not be applied to the log. */
 void jetstream_removals_record(struct jetstream_stream *stream, const int64_t *offsets,
                                size_t count, jetstream_state_done_fn done, void *arg);
-/* Applies the previous run's removals to an index that was loaded from the checkpoint. */
+/* Whether a new checkpoint should replace the records, which take memory. The stream has one. */
+bool jetstream_removals_are_many(const struct jetstream_stream *stream);
+/* Applies the recorded removals to an index that was loaded from the checkpoint. */
 void jetstream_removals_apply(struct jetstream_stream *stream);
-/* Erases a removal record from the previous run if it is obsolete. */
-void jetstream_removals_erase_if_obsolete(struct jetstream_stream *stream, struct slice name);
+/* Returns true for a removal record that the checkpoint needs, and erases an obsolete one. */
+bool jetstream_removals_keep_or_erase(struct jetstream_stream *stream, struct slice name);
 /* Erases the records with numbers below before. */
 void jetstream_removals_erase_before(struct jetstream_stream *stream, uint32_t before);

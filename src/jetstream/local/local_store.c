@@ -263,7 +263,8 @@ static bool is_spent(struct jetstream_stream *stream, struct slice name)
 {
     if (jetstream_stream_config_is_name(name))
         return false; /* a damaged consumer */
-    jetstream_removals_erase_if_obsolete(stream, name);
+    if (jetstream_removals_keep_or_erase(stream, name))
+        return false;
     if (slice_equal_text(name, JETSTREAM_SOURCE_POSITION_RECORD))
         return !is_async(stream);
     return !slice_equal_text(name, JETSTREAM_DAMAGE_RECORD) &&

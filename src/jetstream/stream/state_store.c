@@ -165,6 +165,16 @@ void jetstream_state_store_drop(struct jetstream_stream *stream,
         jetstream_state_store_forget(stream);
 }
 
+void jetstream_state_store_drop_one(const struct jetstream_stream *stream, struct slice name)
+{
+    struct jetstream_state_records *records = map_get(&stream->js->loaded, topic_key(stream));
+    if (!records)
+        return;
+    free(map_remove(&records->records, name));
+    if (records->records.count == 0)
+        jetstream_state_store_forget(stream);
+}
+
 bool jetstream_state_store_has(const struct jetstream_stream *stream, struct slice name)
 {
     struct slice topic = topic_key(stream);

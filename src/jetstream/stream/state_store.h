@@ -72,6 +72,8 @@ jetstream_state_store_next(const struct jetstream_stream *stream, size_t *positi
 void jetstream_state_store_drop(struct jetstream_stream *stream,
                                 bool (*is_spent)(struct jetstream_stream *stream,
                                                  struct slice name));
+/* Drops one record from memory, if it is there. Must not be called during an iteration. */
+void jetstream_state_store_drop_one(const struct jetstream_stream *stream, struct slice name);
 /* Drops all the stream's records from memory. */
 void jetstream_state_store_forget(const struct jetstream_stream *stream);
 /* Takes the records of a stream that leaves its core out of memory. Returns NULL if it has none. */
