@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "broker/hook_sync.h"
 #include "broker/stream_config.h"
 #include "broker/topic_name.h"
 #include "jetstream/checkpoint/checkpoint.h"
@@ -100,6 +101,59 @@ static void positions_are_stored(void *arg, enum err err)
         jetstream_stored_ids_store(stream, last_deleted(flush), ids_are_stored, flush);
 }
 
+static void messages_are_stored(struct jetstream_flush *flush, enum err err)
+{
+    if (!err && flush->stream->stage == JETSTREAM_STAGE_CLOSED)
+        err = ERR_CANCELLED;
+    if (err)
+        flush_apply(flush, err);
+    else
+        jetstream_source_position_store(flush->stream, positions_are_stored, flush);
+}
+
+struct flush_sync {
+    struct store_sync sync;
+    struct core_task task; /* the sync's callback must not call the log */
+    struct jetstream_flush *flush;
+    enum err err;
+};
+
+static void flush_sync_end(struct core *core, struct core_task *task)
+{
+    struct flush_sync *wait = CONTAINER_OF(task, struct flush_sync, task);
+    messages_are_stored(wait->flush, wait->err);
+    free(wait);
+}
+
+static void flush_synced(struct store_sync *sync, enum err err)
+{
+    struct flush_sync *wait = CONTAINER_OF(sync, struct flush_sync, sync);
+    wait->err = err;
+    core_task_post(wait->flush->stream->js->core, &wait->task);
+}
+
+/* Any message in the index may have replaced a removed one, so the flush waits until all are on
+ * disk: invariant 20. Returns ERR_AGAIN if messages_are_stored() will be called. */
+static enum err flush_sync_start(struct jetstream_flush *flush)
+{
+    struct jetstream_stream *stream = flush->stream;
+    struct broker_partition *partition = jetstream_stream_partition(stream);
+    int64_t end = (int64_t)stream->next_seq - 1;
+    if (jetstream_stream_is_offline(stream))
+        return ERR_OFFLINE;
+    if (!stream->lifecycle->has_hook || broker_hook_end(partition) < end)
+        return ERR_CANCELLED; /* the topic is deleted, or a failed write has lost messages */
+    struct flush_sync *wait = malloc(sizeof(*wait));
+    if (!wait)
+        return ERR_NO_MEMORY;
+    *wait = (struct flush_sync){.sync = {.end = end, .done = flush_synced}, .flush = flush};
+    core_task_init(&wait->task, flush_sync_end);
+    enum err err = broker_hook_sync(partition, &wait->sync);
+    if (err != ERR_AGAIN)
+        free(wait);
+    return err;
+}
+
 /* Sends the removals of durable messages to the log. */
 static void flush_start(struct jetstream_stream *stream, jetstream_state_done_fn done, void *arg)
 {
@@ -114,10 +168,13 @@ static void flush_start(struct jetstream_stream *stream, jetstream_state_done_fn
         return;
     if (deletes->count > 0 || first_seq < state.first_seq)
         jetstream_flush_schedule(stream);
-    if (flush->has_work)
-        jetstream_source_position_store(stream, positions_are_stored, flush);
-    else
+    if (!flush->has_work) {
         jetstream_stored_ids_store(stream, 0, ids_are_stored, flush);
+        return;
+    }
+    enum err err = flush_sync_start(flush);
+    if (err != ERR_AGAIN)
+        messages_are_stored(flush, err);
 }
 
 /* A flush that waits for the removed messages to become durable, because the log cannot delete them

@@ -8,6 +8,7 @@
 #include "jetstream/retention/limits.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/stream.h"
+#include "lib/base/point.h"
 
 #define FLUSH_DELAY_NS UINT64_C(250000000)
 #define HOLES_KEPT     65536 /* the largest capacity that stays allocated after a flush */
@@ -15,8 +16,11 @@
 void jetstream_flush_schedule(struct jetstream_stream *stream)
 {
     struct core *core = stream->js->core;
-    if (!core_timer_is_set(&stream->limits->deletes.timer))
-        core_timer_set(core, &stream->limits->deletes.timer, core_now_ns(core) + FLUSH_DELAY_NS);
+    struct core_timer *timer = &stream->limits->deletes.timer;
+    if (FAULT_POINT("jetstream: removals are flushed early"))
+        core_timer_set(core, timer, core_now_ns(core) + 1);
+    else if (!core_timer_is_set(timer))
+        core_timer_set(core, timer, core_now_ns(core) + FLUSH_DELAY_NS);
 }
 
 /* Completes one part of a flush. An error also fails the flushes already waiting, but no later
