@@ -44,6 +44,8 @@ static void holes_are_recorded(void *arg, enum err err)
 
 static void flush_apply(struct jetstream_flush *flush, enum err err)
 {
+    /* Invariant 20. */
+    DCHECK(err || !flush->has_work || flush->stream->durable_seq >= flush->last_seq);
     jetstream_flush_trim(flush, err);
     if (flush->count > 0 && err)
         jetstream_flush_punch(flush, err);
@@ -138,7 +140,7 @@ static enum err flush_sync_start(struct jetstream_flush *flush)
 {
     struct jetstream_stream *stream = flush->stream;
     struct broker_partition *partition = jetstream_stream_partition(stream);
-    int64_t end = (int64_t)stream->next_seq - 1;
+    int64_t end = (int64_t)flush->last_seq;
     if (jetstream_stream_is_offline(stream))
         return ERR_OFFLINE;
     if (!stream->lifecycle->has_hook || broker_hook_end(partition) < end)

@@ -115,6 +115,7 @@ struct jetstream_flush *jetstream_flush_new(struct jetstream_stream *stream, siz
     }
     *flush = (struct jetstream_flush){.stream = jetstream_stream_ref(stream),
                                       .offsets = offsets,
+                                      .last_seq = stream->next_seq - 1,
                                       .done = done,
                                       .arg = arg,
                                       .left = 1};

@@ -13,8 +13,9 @@ struct jetstream_flush {
     struct broker_punch punch;
     int64_t *offsets; /* of the holes */
     size_t count;
-    bool has_work; /* there are holes, or a new log start */
-    unsigned left; /* parts that have not ended */
+    uint64_t last_seq; /* of the stream, when the removals were taken */
+    bool has_work;     /* there are holes, or a new log start */
+    unsigned left;     /* parts that have not ended */
     enum err err;
     jetstream_state_done_fn done;
     void *arg;
