@@ -15,6 +15,7 @@ static const struct report {
     {"the disk is full", 1u << FAULT_FULL_DISK | 1u << FAULT_TRAP},
     {"the disk cannot read", FAILURES | 1u << FAULT_READ_ERROR},
     {"cannot move a partition", LOSSES | FAILURES | 1u << FAULT_FULL_DISK | 1u << FAULT_READ_ERROR},
+    {"cannot store the subscriptions of core", 0}, /* the budget must not refuse them */
 };
 
 static struct sim *sim;
