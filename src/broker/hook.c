@@ -99,6 +99,11 @@ enum err broker_hook_sync(struct broker_partition *partition, struct store_sync 
     return store_log_sync(partition->log, sync);
 }
 
+int64_t broker_hook_visible(const struct broker_partition *partition)
+{
+    return broker_partition_visible(partition);
+}
+
 int64_t broker_hook_end(const struct broker_partition *partition)
 {
     return store_log_end(partition->log);

@@ -7,3 +7,5 @@
 
 /* Like store_log_sync(). Call it on the hook's core. */
 NODISCARD enum err broker_hook_sync(struct broker_partition *partition, struct store_sync *sync);
+/* Returns the high watermark, which the hook's callback reports only later in the turn. */
+int64_t broker_hook_visible(const struct broker_partition *partition);

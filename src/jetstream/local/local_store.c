@@ -44,8 +44,6 @@ static void holes_are_recorded(void *arg, enum err err)
 
 static void flush_apply(struct jetstream_flush *flush, enum err err)
 {
-    /* Invariant 20. */
-    DCHECK(err || !flush->has_work || flush->stream->durable_seq >= flush->last_seq);
     jetstream_flush_trim(flush, err);
     if (flush->count > 0 && err)
         jetstream_flush_punch(flush, err);
@@ -105,12 +103,16 @@ static void positions_are_stored(void *arg, enum err err)
 
 static void messages_are_stored(struct jetstream_flush *flush, enum err err)
 {
-    if (!err && flush->stream->stage == JETSTREAM_STAGE_CLOSED)
+    struct jetstream_stream *stream = flush->stream;
+    if (!err && (stream->stage == JETSTREAM_STAGE_CLOSED || !stream->lifecycle->has_hook))
         err = ERR_CANCELLED;
+    /* Invariant 20. */
+    DCHECK(err ||
+           broker_hook_visible(jetstream_stream_partition(stream)) >= (int64_t)flush->last_seq);
     if (err)
         flush_apply(flush, err);
     else
-        jetstream_source_position_store(flush->stream, positions_are_stored, flush);
+        jetstream_source_position_store(stream, positions_are_stored, flush);
 }
 
 struct flush_sync {
