@@ -29,6 +29,7 @@
 #include "jetstream/stream/reserved.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
+#include "lib/base/point.h"
 #include "lib/base/units.h"
 
 /* The status that makes NATS clients resend their pull requests. */
@@ -64,6 +65,7 @@ static void ids_are_stored(void *arg, enum err err)
         broker_space(stream->js->core, &total_bytes, &free_bytes);
         if (err == ERR_DISK_FULL || (total_bytes > 0 && free_bytes == 0))
             err = ERR_OK;
+        SOMETIMES("jetstream: a deletion precedes its ids", !err && flush->has_work);
     }
     flush_apply(flush, err);
 }
