@@ -113,19 +113,23 @@ class Access(unittest.TestCase):
         """A subscription that is not read skips messages, and counts them."""
         self.serve()
         lines = self.user("ann").subscribe(self, "big")
-        sent, received, skipped = 400, 0, 0
-        for _ in range(sent):
-            self.publisher.publish("big", bytes(100000))
-        self.publisher.flush()
-        while received + skipped < sent:
-            line = next(lines)
-            skipped += line.get("skipped", 0)
-            if "subject" in line:
-                received += 1
-                self.assertEqual((line["size"], len(base64.b64decode(line["data"]))),
-                                 (100000, 65536))
-        self.assertEqual(received + skipped, sent)
-        self.assertGreater(skipped, 0)
+
+        def skipped_of_a_burst():
+            sent, received, skipped = 400, 0, 0
+            for _ in range(sent):
+                self.publisher.publish("big", bytes(100000))
+            self.publisher.flush()
+            while received + skipped < sent:
+                line = next(lines)
+                skipped += line.get("skipped", 0)
+                if "subject" in line:
+                    received += 1
+                    self.assertEqual((line["size"], len(base64.b64decode(line["data"]))),
+                                     (100000, 65536))
+            self.assertEqual(received + skipped, sent)
+            return skipped
+        # The subscription's core may be so late that the messages are read as they arrive.
+        self.assertTrue(case.eventually(skipped_of_a_burst, 60 * case.SLOWER))
 
     def test_topic_subjects_and_shutdown(self):
         self.serve()

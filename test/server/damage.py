@@ -112,17 +112,22 @@ class DamageTest(unittest.TestCase):
                 self.assertEqual(client.produce("wide", i, one)[0], 0)
         self.server.stop()
         damaged.lose_logs(self.server)
+
+        def reported():
+            line = r'leat_partition_damaged{topic="wide",partition="(\d+)"} 1\n'
+            return sorted(map(int, re.findall(line, self.page("/metrics"))))
+        lost = []
         for _ in range(2):
             self.start()
             self.assertTrue(case.eventually(
                 lambda: "more partitions have" in self.server.tail(), 10 * case.SLOWER))
-            reported = re.findall(r'leat_partition_damaged{topic="wide",partition="(\d+)"} 1\n',
-                                  self.page("/metrics"))
+            if lost:  # no read is needed to find the damage
+                case.eventually_equal(reported, lost, 10 * case.SLOWER)
             # A stop has little time for checkpoints, and the journal keeps the other records.
             with raw.Client(self.server.port) as client:
                 lost = [i for i in range(count) if not any(
                     one.count for one in batch.split(client.fetch("wide", i, 0)[2]))]
-            self.assertEqual(sorted(map(int, reported)), lost)
+            case.eventually_equal(reported, lost, 10 * case.SLOWER)
             self.assertLess(len(self.server.lines), 60)
             self.server.args = []
             self.server.stop()
