@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/cluster.h"
+#include "broker/leader_state.h"
 #include "broker/mask.h"
 #include "broker/replication.h"
 #include "broker/state.h"
@@ -81,6 +82,10 @@ static enum err read_judge(const struct broker_partition *partition, struct brok
     enum err err = broker_partition_epoch_check(partition, read->epoch);
     if (err)
         return err;
+    /* The consumer would give up an offset that it may have reached under a later leader. */
+    if (read->offset > store_log_end(partition->log) && !read->replica && partition->leader &&
+        !broker_leader_has_lease(partition->leader))
+        return ERR_MOVED;
     if (read->offset < store_log_start(partition->log) ||
         read->offset > store_log_end(partition->log))
         return ERR_OUT_OF_RANGE;

@@ -1,6 +1,7 @@
 """leatd coordinates groups and transactions while it leads their partition in a cluster."""
 # SPDX-License-Identifier: Apache-2.0
 import concurrent.futures
+import contextlib
 import struct
 import threading
 import time
@@ -16,7 +17,9 @@ from lib import case
 from lib import controller
 from lib import leader
 from lib import leatd
+from lib import raw
 
+OUT_OF_RANGE = 1
 NOT_LEADER, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS, NOT_CONTROLLER = 6, 16, 19, 41
 
 
@@ -154,6 +157,24 @@ class GroupsTest(WithCoordinator):
 
 
 class LeaseTest(unittest.TestCase):
+    def test_a_leader_without_its_lease_resets_no_consumer_that_is_ahead(self):
+        cluster = trio.start(self, count=2, routes=False, jetstream=False,
+                             settings=lambda node: "broker.session.timeout.ms=1000" * (node == 1))
+        cluster.create_topic("data", [[1, 2]])
+
+        def codes():
+            with contextlib.suppress(OSError, EOFError), raw.Client(cluster[1].port) as client:
+                return [client.fetch("data", 0, offset)[0] for offset in (5, 0)]
+            return None  # the node closes its connections when it loses its cluster
+        trio.until(lambda: codes() == [OUT_OF_RANGE, 0])
+        cluster.controller.before["BrokerHeartbeat"] = (
+            lambda request: {"error_code": NOT_CONTROLLER} if request["broker_id"] == 1 else None)
+        cluster.controller.deafen(1)
+        trio.until(lambda: codes() == [NOT_LEADER, 0])
+        del cluster.controller.before["BrokerHeartbeat"]
+        cluster.controller.hear(1)
+        trio.until(lambda: codes() == [OUT_OF_RANGE, 0])
+
     def test_a_coordinator_without_its_lease_returns_no_old_offset(self):
         cluster = trio.start(self, count=2, routes=False, jetstream=False, settings=lambda node: (
             "offsets.topic.num.partitions=1\noffsets.topic.replication.factor=2\n"
