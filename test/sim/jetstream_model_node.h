@@ -34,6 +34,7 @@ struct member {
     struct s3_transport *bucket_transport;
     struct diag failure;  /* why the server has last stopped by itself */
     bool recovers_bucket; /* it starts with --recover bucket */
+    char ledger[24];      /* and with --ledger, unless this is empty */
 };
 
 static inline enum err member_file_read(void *arg, const char *path, struct arena *arena,
@@ -57,14 +58,15 @@ static inline void member_say(void *arg, const char *line)
 
 static inline struct server_settings *member_load(void *arg)
 {
-    static const char *const arguments[] = {"leatd",          "--config",           "/leat.conf",
-                                            "--kafka-config", "/broker.properties", "--recover",
-                                            "bucket"};
     struct member *member = arg;
+    const char *const arguments[] = {"leatd",          "--config",           "/leat.conf",
+                                     "--kafka-config", "/broker.properties", "--recover",
+                                     "bucket",         "--ledger",           member->ledger};
+    int omitted_count = !member->recovers_bucket ? 4 : member->ledger[0] ? 0 : 2;
     const struct conf_source source = {
         .read = member_file_read, .env = member_variable, .arg = member};
-    const struct server_settings_input input = {
-        COUNT_OF(arguments) - (member->recovers_bucket ? 0 : 2), arguments, &source};
+    const struct server_settings_input input = {(int)COUNT_OF(arguments) - omitted_count, arguments,
+                                                &source};
     struct server_settings *settings = calloc(1, sizeof(*settings));
     struct diag diag = {""};
     CHECK(settings);

@@ -33,6 +33,7 @@ static struct member *twin; /* a second standalone server, which restores the bu
 static struct os_fake_snapshot *backup;
 static int64_t backup_end;       /* of the archive's acknowledged records */
 static bool has_restored;        /* the twin has been started from the bucket or the backup */
+static bool is_repeated;         /* the restore has begun again on an empty disk */
 static struct sql_client keeper; /* the twin's operator */
 static bool must_release;
 static unsigned ledger_count;
@@ -167,6 +168,7 @@ static void restore(void)
     os_fake_crash(twin->host.fake, 0, OS_FAKE_CRASH_LOSE_ALL);
     /* A repetition may continue the first one's history, without the original's later copies. */
     restorable = has_restored ? restorable : secured;
+    is_repeated = has_restored;
     has_restored = true;
     twin->recovers_bucket = !forks;
     must_own = is_described();
@@ -178,9 +180,13 @@ static void restore(void)
 
 /* The operator uses the option until a start has succeeded. If the original has trimmed the records
  * of the backup, the restore cannot confirm them, and asks for an empty directory. It also does so
- * if an attempt has failed at its end, and the original has continued since. */
+ * if an attempt has failed at its end, and the original has continued since. The bucket then has
+ * two histories, and the operator chooses the first that the error names. */
 static void restore_notice(void)
 {
+    const char *choice = twin ? strstr(twin->failure.text, "--ledger ID: ") : NULL;
+    if (choice && is_repeated)
+        CHECK(sscanf(choice, "--ledger ID: %20[0-9]", twin->ledger) == 1);
     if (twin && twin->recovers_bucket && strstr(twin->failure.text, "an empty data directory") &&
         ((backup && original.trimmed > 0) || strstr(twin->failure.text, "have both continued"))) {
         os_fake_snapshot_free(backup);
