@@ -26,6 +26,10 @@ DEADLINE_S = 60 * case.SLOWER
 RETRIABLE = {56, 19, 7, 89}
 
 
+def has_message(client, subject):
+    return "message" in client.api("STREAM.MSG.GET.S", {"last_by_subj": subject})
+
+
 class FullTest(unittest.TestCase):
     """Runs in a mount namespace of its own, where a small tmpfs is the whole disk."""
 
@@ -353,20 +357,40 @@ class FullTest(unittest.TestCase):
     def test_a_failed_write_does_not_make_an_async_stream_copy_again(self):
         self.check_a_failed_write("async")
 
-    def check_a_failed_write(self, mode):
-        """The write fails behind its sequence only if the server has not seen the full disk yet."""
-        def has(subject):
-            return "message" in client.api("STREAM.MSG.GET.S", {"last_by_subj": subject})
-
+    def test_a_position_from_before_a_failed_write_is_stored_with_the_next_deletion(self):
         def is_reloaded():
             client.must("STREAM.PURGE.S")
-            with open(self.folder / disk.BALLAST, "wb", 0) as file, contextlib.suppress(OSError):
-                while True:
-                    file.write(bytes(1 << 20))
-            client.burst([("S", bytes(1000000), [])] * 24)
-            disk.free(self.folder)
-            case.eventually(lambda: "error" not in client.request("S").json(), DEADLINE_S)
-            return any("log is read again" in line for line in self.server.lines)
+            case.eventually(lambda: "error" not in client.request("O.first").json(), DEADLINE_S)
+            case.eventually(lambda: has_message(client, "O.first"), DEADLINE_S)
+            return self.fail_a_write(client)
+
+        client = jetstream.Client(self.server.nats_port)
+        self.addCleanup(client.close)
+        client.must("STREAM.CREATE.O", {"name": "O", "subjects": ["O.*"]})
+        client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["S"], "sources": [{"name": "O"}]})
+        case.eventually(is_reloaded, DEADLINE_S)
+        client.must("STREAM.PURGE.S")
+        self.server.restart(kill=True)
+        client = jetstream.Client(self.server.nats_port)
+        self.addCleanup(client.close)
+        case.eventually(lambda: "error" not in client.request("O.next").json(), DEADLINE_S)
+        case.eventually(lambda: has_message(client, "O.next"), DEADLINE_S)
+        self.assertFalse(has_message(client, "O.first"))
+
+    def fail_a_write(self, client):
+        """Returns whether S was reloaded, which needs a server that has not seen the full disk."""
+        with open(self.folder / disk.BALLAST, "wb", 0) as file, contextlib.suppress(OSError):
+            while True:
+                file.write(bytes(1 << 20))
+        client.burst([("S", bytes(1000000), [])] * 24)
+        disk.free(self.folder)
+        case.eventually(lambda: "error" not in client.request("S").json(), DEADLINE_S)
+        return any("log is read again" in line for line in self.server.lines)
+
+    def check_a_failed_write(self, mode):
+        def is_reloaded():
+            client.must("STREAM.PURGE.S")
+            return self.fail_a_write(client)
 
         client = jetstream.Client(self.server.nats_port)
         self.addCleanup(client.close)
@@ -375,11 +399,11 @@ class FullTest(unittest.TestCase):
                                         "duplicate_window": 3600 * 10**9, "persist_mode": mode})
         client.request("S", "", [("Nats-Msg-Id", "id")])
         client.request("O.first")
-        case.eventually(lambda: has("O.first"), DEADLINE_S)
+        case.eventually(lambda: has_message(client, "O.first"), DEADLINE_S)
         case.eventually(is_reloaded, DEADLINE_S)
         case.eventually(lambda: "error" not in client.request("O.next").json(), DEADLINE_S)
-        case.eventually(lambda: has("O.next"), DEADLINE_S)
-        self.assertFalse(has("O.first"))
+        case.eventually(lambda: has_message(client, "O.next"), DEADLINE_S)
+        self.assertFalse(has_message(client, "O.first"))
         self.assertEqual(client.request("S", "", [("Nats-Msg-Id", "id")]).json(),
                          {"stream": "S", "seq": 1, "duplicate": True})
 
