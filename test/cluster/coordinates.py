@@ -163,7 +163,7 @@ class LeaseTest(unittest.TestCase):
         cluster.create_topic("data", [[1, 2]])
 
         def codes():
-            with contextlib.suppress(OSError, EOFError), raw.Client(cluster[1].port) as client:
+            with contextlib.suppress(OSError, raw.Closed), raw.Client(cluster[1].port) as client:
                 return [client.fetch("data", 0, offset)[0] for offset in (5, 0)]
             return None  # the node closes its connections when it loses its cluster
         trio.until(lambda: codes() == [OUT_OF_RANGE, 0])
