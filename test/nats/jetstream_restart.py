@@ -77,6 +77,27 @@ class Restart(jetstream.StreamCase):
                                                 ("Nats-Schedule-Next", "purge")]).json()
         self.assertEqual(end, {"stream": "limits", "seq": again["seq"] + 1})
 
+    def test_many_deletions_cause_a_checkpoint(self):
+        """Their records stay in memory until then, although no new message makes one due."""
+        folder = self.server.data / "indexes"
+        self.fill(self.client(), "sparse")
+        self.server.restart()
+        client = self.client()
+        self.see(client)  # opens all streams
+        # The name of a checkpoint ends with a dash until it is verified.
+        case.eventually(lambda: not list(folder.glob("*-")), 60 * case.SLOWER)
+
+        def contents():
+            return {path.read_bytes() for path in folder.iterdir()}
+        before = contents()
+        for seq in range(2, 1100):
+            client.must("STREAM.MSG.DELETE.sparse", {"seq": seq, "no_erase": True})
+        self.assertTrue(case.eventually(lambda: contents() != before, 60 * case.SLOWER))
+        self.server.restart(kill=True)
+        client = self.client()
+        self.assertEqual(client.must("STREAM.INFO.sparse")["state"]["messages"], MESSAGES - 1097)
+        client.must("STREAM.DELETE.sparse")
+
     def bytes_read(self):
         """Returns the bytes that the server has read through system calls since it started."""
         with open(f"/proc/{self.server.process.pid}/io", encoding="ascii") as file:

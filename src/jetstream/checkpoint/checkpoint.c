@@ -145,7 +145,7 @@ static bool has_many_changes(const struct jetstream_checkpoint *checkpoint)
     size_t size = stream->dedup.unsaved_size + stream->index->deltas.size;
     return stream->next_seq - checkpoint->seq >= MESSAGES_DUE ||
            size > checkpoint->js->budget->size_max / CHANGES_SHARE ||
-           (!checkpoint->is_busy && jetstream_removals_are_many(stream)) ||
+           jetstream_removals_are_many(stream) ||
            (stream->next_seq > checkpoint->seq + 1 &&
             FAULT_POINT("jetstream: a checkpoint is written early"));
 }

@@ -121,14 +121,14 @@ void jetstream_removals_record(struct jetstream_stream *stream, const int64_t *o
         .stream = stream, .first = checkpoint->removals_next, .left = 1, .done = done, .arg = arg};
     for (size_t at = 0; at < count; at += AT_ONCE)
         write_record(stream, offsets + at, MIN(count - at, AT_ONCE), recording);
-    if (jetstream_removals_are_many(stream))
-        stream->checkpoint_at = 0;
     record_done(recording, ERR_OK);
 }
 
 bool jetstream_removals_are_many(const struct jetstream_stream *stream)
 {
-    return stream->checkpoint->removals_next - stream->checkpoint->removals_first >= RECORDS_DUE;
+    const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
+    return checkpoint && !checkpoint->is_busy &&
+           checkpoint->removals_next - checkpoint->removals_first >= RECORDS_DUE;
 }
 
 /* Returns how many numbers the checkpoint's records take, including the gaps between them. */

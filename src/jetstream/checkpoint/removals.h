@@ -9,7 +9,7 @@
  * must not be applied to the log. */
 void jetstream_removals_record(struct jetstream_stream *stream, const int64_t *offsets,
                                size_t count, jetstream_state_done_fn done, void *arg);
-/* Whether a new checkpoint should replace the records, which take memory. The stream has one. */
+/* Whether a new checkpoint should replace the records, which take memory. */
 bool jetstream_removals_are_many(const struct jetstream_stream *stream);
 /* Applies the recorded removals to an index that was loaded from the checkpoint. */
 void jetstream_removals_apply(struct jetstream_stream *stream);

@@ -167,6 +167,9 @@ static void flush_start(struct jetstream_stream *stream, jetstream_state_done_fn
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
     jetstream_account_count(stream); /* other streams may use the room */
+    /* Otherwise only new messages start a checkpoint, and none starts during a flush. */
+    if (stream->stage == JETSTREAM_STAGE_OPEN && jetstream_removals_are_many(stream))
+        jetstream_checkpoint_start_if_due(stream);
     uint64_t first_seq = MIN(state.first_seq, stream->durable_seq + 1);
     struct jetstream_flush *flush =
         jetstream_flush_new(stream, deletes->count, first_seq, done, arg);
