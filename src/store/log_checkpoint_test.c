@@ -384,6 +384,32 @@ static void a_stop_does_not_wait_for_room_in_the_journal(void **state)
     log_fixture_free(f);
 }
 
+/* The deletion that makes room would wait behind the batch. */
+static void a_batch_does_not_wait_for_the_journal_on_a_full_disk(void **state)
+{
+    struct log_fixture *f = opened(1);
+    struct log_fixture_batch large = {.count = 1, .size = 9000, .seed = 2};
+    put_all(f, 2);
+    struct journal *journal = f->store->cores[0].journal;
+    journal->options.size_max_bytes = journal->live_bytes + 4096;
+    os_fake_fault_add(f->fake, &(struct os_fake_fault){
+                                   .kind = OS_FAKE_WRITE, .path_part = "/logs", .error = ENOSPC});
+    enum err err;
+    struct log_fixture_append *waits = log_fixture_append(f, 0, &large, &err);
+    log_fixture_turns(f, 50);
+    assert_false(waits->is_done);
+    assert_true(is_full_with(f, 0));
+    os_fake_advance(f->fake, LOG_RETRY_NS);
+    log_fixture_turns(f, 5);
+    assert_true(waits->is_done);
+    assert_int_equal(waits->append.result, ERR_DISK_FULL);
+    free(waits);
+    os_fake_fault_clear(f->fake);
+    assert_false(is_full_with(f, 32 << 20));
+    check_all(f, 2);
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -398,6 +424,7 @@ int main(void)
         cmocka_unit_test(space_for_what_waits),
         cmocka_unit_test(nothing_to_cut_while_the_journal_is_full),
         cmocka_unit_test(a_stop_does_not_wait_for_room_in_the_journal),
+        cmocka_unit_test(a_batch_does_not_wait_for_the_journal_on_a_full_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
