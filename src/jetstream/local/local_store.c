@@ -29,7 +29,6 @@
 #include "jetstream/stream/reserved.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
-#include "lib/base/point.h"
 #include "lib/base/units.h"
 
 /* The status that makes NATS clients resend their pull requests. */
@@ -65,7 +64,11 @@ static void ids_are_stored(void *arg, enum err err)
         broker_space(stream->js->core, &total_bytes, &free_bytes);
         if (err == ERR_DISK_FULL || (total_bytes > 0 && free_bytes == 0))
             err = ERR_OK;
-        SOMETIMES("jetstream: a deletion precedes its ids", !err && flush->has_work);
+        if (!err && flush->has_work)
+            log_warn(
+                core_logger(stream->js->core), "jetstream",
+                "for lack of space, messages are deleted before their ids are stored stream=%.*s",
+                (int)stream->name.size, (const char *)stream->name.data);
     }
     flush_apply(flush, err);
 }

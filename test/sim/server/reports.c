@@ -26,6 +26,7 @@ static void line_check(struct logger *logger, struct slice line)
     const char *text = FORMAT("%.*s", (int)line.size - 1, (const char *)line.data);
     if (sim->site.world.is_logged)
         host_line(logger, line);
+    sim->may_lose_ids |= strstr(text, "before their ids are stored") != NULL;
     for (const struct report *report = reports; report < reports + COUNT_OF(reports); report++)
         REQUIRE(&sim->site.world,
                 (member->faults_had & report->causes) || !strstr(text, report->words),

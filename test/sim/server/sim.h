@@ -23,6 +23,7 @@ struct sim {
     struct log *archive;     /* a topic outside the ledger, or NULL */
     unsigned stall_ms;       /* for which a workload may be held up, beside PATIENCE_MS */
     bool needs_durability;   /* a workload cannot check asynchronous logs */
+    bool may_lose_ids;       /* a server has deleted messages before it could store their ids */
     bool has_racks;          /* the leaders send consumers to a follower in their rack */
     bool is_short_of_memory;
     bool is_ending; /* clients only complete what they have begun */

@@ -277,8 +277,7 @@ static inline void publisher_act(struct client *client)
     }
     /* A crash may lose the id of a message that was deleted to make room on a full disk. */
     if (old && client_dice(client, 4) == 0 &&
-        !(known->slots[h->messages[old].seq].may_be_gone &&
-          taps_has_reached("jetstream: a deletion precedes its ids")))
+        !(known->slots[h->messages[old].seq].may_be_gone && client->nats.peer.sim->may_lose_ids))
         (void)message_send(client, old, FORMAT("Nats-Msg-Id: %u\r\n", old));
 }
 
