@@ -379,11 +379,12 @@ class FullTest(unittest.TestCase):
 
     def fail_a_write(self, client):
         """Returns whether S was reloaded, which needs a server that has not seen the full disk."""
-        with open(self.folder / disk.BALLAST, "wb", 0) as file, contextlib.suppress(OSError):
-            while True:
-                file.write(bytes(1 << 20))
+        # On a busy machine, filling the disk takes longer than the server needs to notice it.
+        size = SIZE_MIB << 20
+        case.eventually(lambda: disk.resize(self.folder, size - disk.free_bytes(self.folder)),
+                        DEADLINE_S)
         client.burst([("S", bytes(1000000), [])] * 24)
-        disk.free(self.folder)
+        self.assertTrue(disk.resize(self.folder, size))
         case.eventually(lambda: "error" not in client.request("S").json(), DEADLINE_S)
         return any("log is read again" in line for line in self.server.lines)
 

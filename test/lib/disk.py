@@ -35,6 +35,12 @@ def mount(folder, size_bytes):
                    check=True)
 
 
+def resize(folder, size_bytes):
+    """Returns False if the files need more than that size."""
+    return subprocess.run(["mount", "-o", f"remount,size={size_bytes}", str(folder)], check=False,
+                          capture_output=True).returncode == 0
+
+
 def unmount(folder):
     subprocess.run(["umount", str(folder)], check=True)
 
