@@ -410,6 +410,33 @@ static void a_batch_does_not_wait_for_the_journal_on_a_full_disk(void **state)
     log_fixture_free(f);
 }
 
+/* An async log has acknowledged the batch already, so a refusal would lose it. */
+static void a_batch_waits_for_a_checkpoint_that_fits_into_the_reserve(void **state)
+{
+    struct log_fixture *f = opened(1);
+    f->store->options.free_space_min_bytes = f->options.free_space_min_bytes = 8 << 20;
+    struct log_fixture_batch large = {.count = 1, .size = 9000, .seed = 2};
+    put_all(f, 2);
+    struct journal *journal = f->store->cores[0].journal;
+    journal->options.size_max_bytes = journal->live_bytes + 4096;
+    os_fake_fault_add(f->fake, &(struct os_fake_fault){
+                                   .kind = OS_FAKE_WRITE, .path_part = "/logs", .error = ENOSPC});
+    enum err err;
+    struct log_fixture_append *waits = log_fixture_append(f, 0, &large, &err);
+    log_fixture_turns(f, 50);
+    assert_false(waits->is_done);
+    os_fake_fault_clear(f->fake);
+    assert_true(is_full_with(f, 0));
+    for (unsigned i = 0; i < 100 && !waits->is_done; i++) {
+        os_fake_advance(f->fake, LOG_RETRY_NS);
+        log_fixture_turns(f, 5);
+    }
+    assert_true(waits->is_done);
+    assert_int_equal(waits->append.result, ERR_OK);
+    free(waits);
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -425,6 +452,7 @@ int main(void)
         cmocka_unit_test(nothing_to_cut_while_the_journal_is_full),
         cmocka_unit_test(a_stop_does_not_wait_for_room_in_the_journal),
         cmocka_unit_test(a_batch_does_not_wait_for_the_journal_on_a_full_disk),
+        cmocka_unit_test(a_batch_waits_for_a_checkpoint_that_fits_into_the_reserve),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

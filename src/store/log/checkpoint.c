@@ -70,6 +70,7 @@ static void finish(struct store_log *log, enum err err)
             list_remove(&log->pieces.live_node);
     }
     log->checkpoint.pause_until_s = err == ERR_OK ? 0 : log_now_s(log) + LOG_CHECKPOINT_PAUSE_S;
+    log->home->pause_until_s = MAX(log->home->pause_until_s, log->checkpoint.pause_until_s);
     if (log->checkpoint.is_wanted_again && err == ERR_OK)
         checkpoint_queue(log);
     log->checkpoint.is_wanted_again = false;
@@ -85,6 +86,11 @@ static bool is_paused(const struct store_log *log)
 {
     return log->checkpoint.pause_until_s > log_now_s(log) && !log->quiet.is_awaited &&
            !log->store->is_draining;
+}
+
+bool checkpoint_lacks_space(const struct store_log *log)
+{
+    return log_disk_is_full(log->store) && log->home->pause_until_s > log_now_s(log);
 }
 
 void checkpoint_queue(struct store_log *log)

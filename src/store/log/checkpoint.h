@@ -63,6 +63,9 @@ void checkpoint_cut(struct store_log *log);
 void checkpoint_written(struct store_log *log, enum err err);
 /* Starts queued checkpoints, up to the concurrency limit. */
 void checkpoint_pump(struct log_core *home);
+/* Whether the disk is full and a checkpoint on the log's core has just failed. The disk counts as
+ * full at its reserve, where checkpoints still succeed. */
+bool checkpoint_lacks_space(const struct store_log *log);
 /* Whether the drain has used up its time for checkpoints. */
 bool checkpoint_is_late(const struct log_core *home);
 /* Whether the checkpoint will share a sync. If so, its write must start now. */

@@ -180,6 +180,7 @@ struct log_core {
     bool is_drained;
     uint64_t short_until_ns; /* log_failure_is_news */
     uint64_t producers_ns;   /* when silent producers of all logs may be forgotten again */
+    uint32_t pause_until_s;  /* the latest backoff of a log whose checkpoint failed */
     bool is_short;           /* of memory: its pressure is being met */
     bool is_pressed;         /* the journal waits for checkpoints */
     bool is_offline;         /* its journal is, and all logs know */

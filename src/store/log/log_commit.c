@@ -298,8 +298,8 @@ static enum err entry_add(struct store_log *log, struct log_entry *entry)
     journal->lsn = log->commit.lsn_next;
     journal->done = entry_done;
     enum err err = journal_add(log->home->journal, journal, may_use_reserve(entry));
-    if (err != ERR_OK) /* Only a checkpoint makes room in the journal, and it needs disk space. */
-        return err == ERR_BUSY && log_disk_is_full(log->store) ? ERR_DISK_FULL : err;
+    if (err != ERR_OK) /* Only a checkpoint makes room in the journal. */
+        return err == ERR_BUSY && checkpoint_lacks_space(log) ? ERR_DISK_FULL : err;
     log->commit.lsn_next++;
     log->commit.inflight_count++;
     list_push_back(&log->commit.inflight, &entry->node);
