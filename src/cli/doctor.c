@@ -535,7 +535,12 @@ static void check_voter_counts(struct checkup *c)
 {
     struct cli_replicas_voters voters = cli_replicas_voters_fetch(c->cli);
     c->has_voters = voters.count >= 0;
-    if (!voters.has_quorum)
+    c->lacks_quorum |= voters.count == 0;
+    if (voters.count == 0)
+        report(c, CLI_ADVICE_PROBLEM,
+               "the node does not know the voters yet: it is starting, or cannot reach them",
+               "try again in a few seconds, and then see the node's log");
+    else if (!voters.has_quorum)
         report_no_quorum(c);
     else if (voters.current_count < voters.count)
         report(c, CLI_ADVICE_WARNING,

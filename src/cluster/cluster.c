@@ -7,6 +7,7 @@
 
 #include "cluster/control/identity.h"
 #include "cluster/state.h"
+#include "cluster/voters.h"
 #include "lib/base/units.h"
 #include "lib/wire/kafka_describe_cluster.h"
 
@@ -339,6 +340,9 @@ static void on_change(void *arg)
         cluster_client_renew(cluster->client);
         replicas_follow(cluster, image, false);
     }
+    /* Without a report, the node would claim until its next poll that no controller is active. */
+    if (cluster->voters && cluster_voters_current_count(cluster->voters) == 0)
+        cluster_voters_describe(cluster->voters);
     cluster->is_assigned = count > 0;
     fence(cluster);
     list_for_each (node, &cluster->listeners) {

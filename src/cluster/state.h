@@ -34,7 +34,7 @@ struct cluster {
     struct cluster_replication *replication; /* stopped, but not NULL, after leaving */
     struct core_timer recheck;
     struct cluster_strays *strays;
-    const struct cluster_voters *voters; /* NULL unless Leat runs the controllers */
+    struct cluster_voters *voters; /* NULL unless Leat runs the controllers */
     struct cluster_throttles throttles;
     struct list rpcs;       /* cluster/rpc.c: requests in progress */
     uint64_t here_changes;  /* cluster_image_here_changes() at the last update of the replicas */

@@ -11,6 +11,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 import unittest
 import urllib.error
 import urllib.request
@@ -22,6 +23,7 @@ from lib import founders
 from lib import jetstream
 from lib import kraft
 from lib import leatd
+from lib import measure
 from lib import pki
 
 # It runs in DATA/controller, and records its calls beside the data directory.
@@ -520,6 +522,30 @@ class VotersTest(FakeJavaCase):
     def admits(port, user, password):
         with contextlib.closing(api.Client(port)) as client:
             return client.login(user, password)["error_code"] == 0
+
+    def test_a_node_knows_the_voters_when_it_begins_to_serve(self):
+        quorum, (node, *_) = self.members(3)
+        self.assertEqual(node.stop(), 0)
+        quorum.fence(1)
+        quorum.release(1)
+        node.config = node.config.replace(QUICK, "")  # The node now polls them once a second.
+        node.start()
+        self.until(lambda: node.report()["state"] == "running", node.report)
+        begun = time.monotonic()
+        self.until(lambda: node.report()["has_quorum"], node.report)
+        measure.below(time.monotonic() - begun, 0.2, "seconds without a report of the voters")
+
+    def test_doctor_does_not_take_unknown_voters_for_failed_ones(self):
+        quorum, (node, *_) = self.members(3, kafka='listen: "KAFKA_ADDRESS"')
+        self.assertEqual(node.stop(), 0)
+        quorum.fence(1)
+        quorum.release(1)
+        quorum.has_leader = False
+        node.start()
+        self.until(lambda: node.report()["state"] == "running", node.report)
+        found = command.run(node.address, "doctor", "--nats", f"127.0.0.1:{node.nats_port}").out
+        self.assertRegex(found, "problem +the node does not know the voters yet")
+        self.assertNotIn("no controller is active", found)
 
     def test_a_client_cannot_log_in_for_replication(self):
         quorum, (node, *_) = self.members(

@@ -336,6 +336,7 @@ class Cluster:
             report = node.report("?topics=1")
             return (report.get("state") == "running"
                     and [each["fenced"] for each in report["brokers"]] == [False] * len(NODES)
+                    and report["has_quorum"] and all(each["current"] for each in report["voters"])
                     and report["partitions"]
                     and all(each["leader"] >= 0 and len(each["isr"]) == len(each["replicas"])
                             for each in report["partitions"])
