@@ -38,6 +38,14 @@ export const button = (name) => page.getByRole('button', { name })
 export const go = (place) => page.goto(url + place)
 export const see = (text) => page.getByText(text).first().waitFor()
 
+/** Waits until the overview counts so many issues, apart from a warning about the test's disk. */
+export const seeIssues = (count) => page.waitForFunction((wanted) => {
+  const text = (tag) => globalThis.document.querySelector(tag)?.innerText ?? ''
+  const total = wanted + Number(/% of the disk is left|The disk will be full in/.test(text('main')))
+  const word = ['One', 'Two', 'Three', 'Four', 'Five'][total - 1]
+  return text('h1').startsWith(`${word} ${total === 1 ? 'issue needs' : 'issues need'} attention.`)
+}, count)
+
 /** Checks accessibility with axe in both themes, and that the page fits on a phone screen. */
 export async function look(name) {
   await page.evaluate(axe)

@@ -20,6 +20,7 @@ from lib import api
 from lib import browser
 from lib import bucket
 from lib import case
+from lib import command
 from lib import controller
 from lib import jetstream
 from lib import leatd
@@ -216,6 +217,9 @@ class Manage(unittest.TestCase):
             trio.until(lambda: client.ask("FindCoordinator", 3, key="idle")["error_code"] == 0)
         cluster.lead(1, "__consumer_offsets")
         trio.until(lambda: console.post("groups/offsets?group=idle&topic=orders", "0 2")[0] == 200)
+        # A node that is down has a name only if it has written it to the registry.
+        trio.until(lambda: '"n3"' in command.run(cluster[2].address, "cluster", "info",
+                                                 "--format", "json").out)
         cluster.kill(3)
         cluster.settle()
         self.run_tasks(cluster[2].http_port, LEAT_TASKS="outage",

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import {
-  button, context, faults, go, isFounded, look, page, run, see, shots, url,
+  button, context, faults, go, isFounded, look, page, run, see, seeIssues, shots, url,
 } from './browser.mjs'
 
 async function overview() {
@@ -12,7 +12,7 @@ async function overview() {
   await go('')
   const parts = (await (await first).text()).match(/(?<="part":)\d/g)
   assert.ok(new Set(parts).size >= 3, 'topics, groups and metrics come in one answer')
-  await see('One issue needs attention.')
+  await seeIssues(1)
   await see('Group billing has no active consumers')
   await page.getByRole('link', { name: 'orders', exact: true }).waitFor()
 }

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { button, forgive, go, look, page, run, see } from './browser.mjs'
+import { button, forgive, go, look, page, run, see, seeIssues } from './browser.mjs'
 
 const node = (name) => page.getByRole('listitem', { name: `Node ${name}` })
 const has = (name, text) => node(name).getByText(text, { exact: true }).waitFor()
@@ -74,7 +74,7 @@ async function broken() {
   await has('n1', 'up')
   await move()
   await go('')
-  await page.getByRole('heading', { name: 'Four issues need attention.' }).waitFor()
+  await seeIssues(4)
   await see('Outage: n3 is down; data of visits is unavailable')
   assert.doesNotMatch(await page.innerText('h1'), /Everything else is fine/)
   await look('overview-broken')
