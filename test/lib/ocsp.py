@@ -56,7 +56,8 @@ class Responder(http.server.ThreadingHTTPServer):
             return status
         return ocsp.OCSPResponseBuilder().add_response(
             cert=own, issuer=issuer, algorithm=hashes.SHA1(), cert_status=status,
-            this_update=now, next_update=now + self.life,
+            # OpenSSL reads a coarse clock, which may still show the previous second.
+            this_update=now - datetime.timedelta(seconds=1), next_update=now + self.life,
             revocation_time=now if status == REVOKED else None, revocation_reason=None
         ).responder_id(ocsp.OCSPResponderEncoding.HASH, issuer).sign(
             key, hashes.SHA256()).public_bytes(serialization.Encoding.DER)

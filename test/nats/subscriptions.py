@@ -18,6 +18,7 @@ SIZE_MAX = 160
 class Subscriptions(case.ServerCase):
     nats = True
     memory = "512m"
+    cores = 1  # A busy core hands connections to the next, which has its own table of subjects.
 
     def client(self):
         client = nats.Client(self.server.nats_port, 60 * SLOWER)

@@ -39,11 +39,12 @@ def truncated(name):
 
 
 def shortened(name):
-    """Damage: the directory's files have lost their ends."""
+    """Damage: the directory's files have lost all but their first block. Two blocks would be the
+    whole of a journal file that has only one commit."""
     def act(data):
         for path in (data / name).rglob("*"):
             if path.is_file():
-                os.truncate(path, 8192)
+                os.truncate(path, 4096)
     return act
 
 

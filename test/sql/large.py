@@ -1,6 +1,7 @@
 """Continuous queries whose state, history or tables exceed memory. LEAT_LARGE=1: the full size."""
 # SPDX-License-Identifier: Apache-2.0
 import hashlib
+import operator
 import os
 import unittest
 
@@ -28,9 +29,10 @@ class LargeTest(continuous.ContinuousCase):
 
     def finish(self, name, records_out):
         """Waits for as long as the query makes progress, and returns its row."""
+        progress = operator.itemgetter("records_out", "lag")
         row = self.status(name)
-        while row["records_out"] != records_out or row["lag"] != 0:
-            case.eventually(lambda lag=row["lag"]: self.status(name)["lag"] != lag,
+        while progress(row) != (records_out, 0):
+            case.eventually(lambda row=row: progress(self.status(name)) != progress(row),
                             continuous.TIMEOUT_S, 0.1, what=row)
             row = self.status(name)
         if case.SLOWER == 1:  # Sanitizers need memory of their own.
