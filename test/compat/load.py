@@ -1,11 +1,11 @@
 """A producer and a consumer for a cluster that retry forever and record what they see."""
 # SPDX-License-Identifier: Apache-2.0
-import struct
 import threading
 import time
 
 import confluent_kafka
 
+from lib import batch
 from lib import case
 from lib import history
 
@@ -149,13 +149,6 @@ def judge(load, reader, scans):
 
 def batches(folder):
     """Returns (base offset, bytes) for each batch of a log. The node must be stopped."""
-    found = []
-    for path in sorted(folder.glob("*.log")):
-        data, at = path.read_bytes(), 0
-        while at + 12 <= len(data):
-            offset, size = struct.unpack_from(">qi", data, at)
-            if size <= 0:
-                break  # preallocated space
-            found.append((offset, data[at:at + 12 + size]))
-            at += 12 + size
-    return found
+    # A segment may end with zeros, or with a part of a batch that a truncation has removed.
+    return [(each.offset, each.data) for path in sorted(folder.glob("*.log"))
+            for each in batch.split(path.read_bytes())]
