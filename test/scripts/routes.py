@@ -296,6 +296,20 @@ class LimitsTest(Http, sql.SqlCase):
 class MemoryTest(Http, sql.SqlCase):
     memory = "64m"
 
+    def test_an_accepted_request_leaves_memory_for_its_batches_and_replicas(self):
+        with raw.Client(self.server.port) as client:
+            client.create_topic("limit")
+        statuses = []
+        for count in range(130, 0, -2):  # until the three largest that fit have been written
+            response = self.start("POST", "/topics/limit",
+                                  {"records": [{"value": "x" * 100000}] * count}, JSON)
+            statuses.append(response.status)
+            if response.status == 200:
+                self.assertEqual({each["error"] for each in json.load(response)["offsets"]}, {None})
+            if statuses.count(200) == 3:
+                break
+        self.assertEqual(set(statuses), {200, 503})
+
     def test_large_requests_do_not_wait_for_each_others_memory(self):
         with raw.Client(self.server.port) as client:
             client.create_topic("large")

@@ -45,6 +45,8 @@ static bool read_records(struct produce_writer *writer, enum produce_format form
         return produce_writer_refuse(writer, 503, err_text(ERR_NO_MEMORY));
     while (writer->count < body.count)
         produce_body_next(&body, &writer->arena, &writer->records[writer->count++]);
+    /* The request will wait for its batches and for this node's replica, which need memory too. */
+    produce_writer_limit_charge(writer, writer->arena.size_total + body.count * record_size);
     return true;
 }
 

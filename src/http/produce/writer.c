@@ -60,6 +60,13 @@ bool produce_writer_charge(struct produce_writer *writer, size_t size)
     return true;
 }
 
+void produce_writer_limit_charge(struct produce_writer *writer, size_t size)
+{
+    size = MIN(size, writer->charged_size);
+    budget_release(budget_of(writer), writer->charged_size - size);
+    writer->charged_size = size;
+}
+
 static void end(struct produce_writer *writer)
 {
     writer->done(writer);

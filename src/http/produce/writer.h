@@ -31,6 +31,8 @@ struct produce_writer {
 struct produce_writer *produce_writer_new(const struct produce *produce, struct admin_call *call);
 /* Charges memory that the request will need to the budget. Returns false after a refusal. */
 NODISCARD bool produce_writer_charge(struct produce_writer *writer, size_t size);
+/* Releases what has been charged beyond this size. */
+void produce_writer_limit_charge(struct produce_writer *writer, size_t size);
 /* Finds the topic and checks the right to write to it. The name must live as long as the writer.
  * Returns false after a refusal. */
 NODISCARD bool produce_writer_open(struct produce_writer *writer, struct slice name);
