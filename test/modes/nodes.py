@@ -125,7 +125,9 @@ class Lines(list):
 
     def append(self, line):
         super().append(line)
-        if self.cluster.is_started and re.search(" (WARN|ERROR) (?!server:)", line):
+        # While the cluster starts or stops, the nodes also warn about each other.
+        ignored = "server" if self.cluster.is_started else "server|setup|cluster|nats"
+        if re.search(f" (WARN|ERROR) (?!({ignored}):)", line):
             self.cluster.front.lines.append(line)
 
 
