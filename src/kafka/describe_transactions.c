@@ -114,7 +114,8 @@ void kafka_describe_transactions_handle(struct kafka_request *request)
             parts[i].out->error_code = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
             continue;
         }
-        kafka_fanout_add(request, &parts[i].base, &parts[i].describe.arena);
+        kafka_fanout_add(request, &parts[i].base, &parts[i].describe.of.call,
+                         &parts[i].describe.arena);
     }
     kafka_fanout_start(request);
     kafka_request_answer_after_calls(request, &kafka_describe_transactions_response_codec,

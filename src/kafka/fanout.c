@@ -13,7 +13,7 @@ static void fanout_release(struct kafka_request *request)
 void kafka_fanout_init(struct kafka_fanout *fanout, struct kafka_request *request,
                        void (*start)(struct kafka_fanout_part *part))
 {
-    fanout->start = start;
+    *fanout = (struct kafka_fanout){.start = start};
     list_init(&fanout->parts);
     fanout->next = &fanout->parts;
     request->fanout = fanout;
@@ -21,9 +21,10 @@ void kafka_fanout_init(struct kafka_fanout *fanout, struct kafka_request *reques
 }
 
 void kafka_fanout_add(struct kafka_request *request, struct kafka_fanout_part *part,
-                      struct arena *arena)
+                      struct broker_call *call, struct arena *arena)
 {
     part->request = request;
+    part->call = call;
     part->arena = arena;
     arena_init(arena, KAFKA_RESULT_SIZE_MAX);
     list_push_back(&request->fanout->parts, &part->node);
@@ -37,7 +38,11 @@ static void start_next(struct kafka_request *request)
         return;
     fanout->next = node->next;
     kafka_request_call_begin(request);
-    fanout->start(LIST_ENTRY(node, struct kafka_fanout_part, node));
+    struct kafka_fanout_part *part = LIST_ENTRY(node, struct kafka_fanout_part, node);
+    if (fanout->is_refused)
+        broker_call_fail(request->core, part->call, ERR_NO_MEMORY);
+    else
+        fanout->start(part);
 }
 
 void kafka_fanout_start(struct kafka_request *request)
@@ -52,6 +57,7 @@ enum err kafka_fanout_charge(struct kafka_fanout_part *part)
     size_t size = part->arena->size_total;
     if (!kafka_request_charge(part->request, 2 * size)) {
         arena_deinit(part->arena);
+        part->request->fanout->is_refused = true;
         return ERR_NO_MEMORY;
     }
     part->request->arena_charged += size; /* so that the encoded copy is not charged again */

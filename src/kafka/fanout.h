@@ -6,11 +6,13 @@
 // `done` callback of each call fills in the response, charges the result and ends the part.
 #pragma once
 
+#include "broker/call.h"
 #include "kafka/request.h"
 
 struct kafka_fanout_part {
     struct list node;
     struct kafka_request *request;
+    struct broker_call *call;
     struct arena *arena; /* holds the result, which the response points into */
 };
 
@@ -18,6 +20,7 @@ struct kafka_fanout {
     void (*start)(struct kafka_fanout_part *part); /* starts the part's broker call */
     struct list parts;
     struct list *next; /* the next part to start; &parts when all have started */
+    bool is_refused;   /* the budget had no room for a result */
 };
 
 /* Sets request->fanout and request->release. */
@@ -25,10 +28,11 @@ void kafka_fanout_init(struct kafka_fanout *fanout, struct kafka_request *reques
                        void (*start)(struct kafka_fanout_part *part));
 /* Adds a part and initialises its arena, which is freed with the request. */
 void kafka_fanout_add(struct kafka_request *request, struct kafka_fanout_part *part,
-                      struct arena *arena);
+                      struct broker_call *call, struct arena *arena);
 void kafka_fanout_start(struct kafka_request *request);
 /* Charges a result and its encoded copy to the budget; their size is unknown until the call
- * completes. On ERR_NO_MEMORY the result has been freed. */
+ * completes. On ERR_NO_MEMORY the result has been freed, and the calls that have not started fail
+ * with that error too, so that the request soon releases its memory. */
 enum err kafka_fanout_charge(struct kafka_fanout_part *part);
 /* Completes the part's call and starts the next part, if any. */
 void kafka_fanout_end(struct kafka_fanout_part *part);

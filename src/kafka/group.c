@@ -149,7 +149,8 @@ void kafka_group_describe(struct kafka_request *request, const struct kafka_grou
             .index = i};
         if (kafka_authorizer_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
                                     group_ids[i]))
-            kafka_fanout_add(request, &parts[i].base, &parts[i].describe.arena);
+            kafka_fanout_add(request, &parts[i].base, &parts[i].describe.call,
+                             &parts[i].describe.arena);
         else
             ops->finish(&parts[i], KAFKA_GROUP_AUTHORIZATION_FAILED, SLICE_NULL);
     }

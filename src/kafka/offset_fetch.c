@@ -275,7 +275,7 @@ static bool fetch_part_prepare(struct kafka_request *request, struct fetch_part 
     bool is_allowed = kafka_authorizer_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
                                               asked->group_id);
     if (is_allowed)
-        kafka_fanout_add(request, &part->base, &part->fetch.arena);
+        kafka_fanout_add(request, &part->base, &part->fetch.call, &part->fetch.arena);
     else if (request->version >= 2)
         part->out->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (!part->fetch.all && (is_allowed || request->version < 2) && !asked_prepare(part))

@@ -195,8 +195,13 @@ static void arena_note(struct kafka_request *request)
 
 bool kafka_request_charge(struct kafka_request *request, size_t size)
 {
-    if (!budget_charge_passing(reactor_budget(core_reactor(request->core)), size))
+    struct budget *budget = reactor_budget(core_reactor(request->core));
+    /* A large request needs the room for a large charge. Otherwise its many small charges could
+     * take the part of the budget that is reserved for connections and small requests. */
+    size_t margin = request->charged > BUDGET_SMALL_SIZE ? BUDGET_SMALL_SIZE : 0;
+    if (!budget_charge_passing(budget, size + margin))
         return false;
+    budget_release(budget, margin);
     request->charged += size;
     return true;
 }

@@ -189,7 +189,7 @@ void kafka_describe_share_group_offsets_handle(struct kafka_request *request)
             part->out->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
             continue;
         }
-        kafka_fanout_add(request, &part->base, &part->call.arena);
+        kafka_fanout_add(request, &part->base, &part->call.call, &part->call.arena);
         if (describe_prepare(part)) {
             kafka_request_reject(request, ERR_NO_MEMORY, "too many partitions to describe");
             return;

@@ -178,7 +178,7 @@ static void summary_out(struct state_part *part,
                 part->op.share = &part->share;                                                     \
                 if (!verb##_in(request, &part->share, &asked->topics[i].partitions[j]))            \
                     return; /* the request is rejected */                                          \
-                kafka_fanout_add(request, &part->base, &part->op.arena);                           \
+                kafka_fanout_add(request, &part->base, &part->op.call, &part->op.arena);           \
             }                                                                                      \
         kafka_fanout_start(request);                                                               \
         kafka_request_answer_after_calls(request, &kafka_##api##_response_codec, response);        \
