@@ -560,6 +560,17 @@ bool read_scope_fill(struct store_log *log, const struct segment *segment, struc
     return true;
 }
 
+/* A full budget may never have room for all that was asked for. The reader then gets fewer batches,
+ * because a follower without any would stop the commits, even those that free memory. */
+static struct buf *buffer_get(struct core *core, size_t size, size_t size_min)
+{
+    for (;; size /= 2) {
+        struct buf *buffer = buf_pool_get(core_buffers(core), MAX(size, size_min));
+        if (buffer || size <= size_min)
+            return buffer;
+    }
+}
+
 static enum err from_segment(struct store_log *log, struct store_read *read, int64_t base,
                              uint32_t buffer_size)
 {
@@ -571,8 +582,8 @@ static enum err from_segment(struct store_log *log, struct store_read *read, int
         return ERR_BUSY;
     /* Thousands of small logs may be read at once, as at the start of a node with many streams. */
     size_t size = MIN(read->size_max, (size_t)segment->size + BATCH_HEADER_SIZE);
-    size = MIN(MAX(size, READ_BUFFER_MIN), READ_BUFFER_MAX);
-    job->buffer = buf_pool_get(core_buffers(log->home->core), MAX(size, buffer_size));
+    job->buffer =
+        buffer_get(log->home->core, MIN(size, READ_BUFFER_MAX), MAX(buffer_size, READ_BUFFER_MIN));
     if (!job->buffer || !read_scope_fill(log, segment, &job->scope)) {
         job_free(job);
         return ERR_BUSY;
