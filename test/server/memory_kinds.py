@@ -30,6 +30,7 @@ REFUSALS = 3  # the first may only be due to a burst
 STEPS_MAX = 5000
 PARTITIONS = range(100)
 LOADING = (14, 15, 16)
+UNKNOWN_TRANSACTION = 105
 LONG = "x" * 3000
 HOUR_MS = 3_600_000
 
@@ -126,6 +127,7 @@ def expire_transactions(test):
     """Kafka has no request that deletes a transactional id."""
     test.server.config = test.text(test.config.replace("# more", (
         "transactional.id.expiration.ms: 1, "
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms: 100, "
         "transaction.remove.expired.transaction.cleanup.interval.ms: 100")), "")
     test.server.restart()
 
@@ -176,10 +178,12 @@ class Full(client.Case):
                     pass
         threading.Thread(target=read, daemon=True).start()
 
-    def is_full(self):
+    def has_logged(self, text):
         peers = nodes.clusters[self.server.folder].peers.values() if leatd.IS_FOUNDED else ()
-        return any("memory limit reached" in line
-                   for server in (self.server, *peers) for line in server.lines)
+        return any(text in line for server in (self.server, *peers) for line in server.lines)
+
+    def is_full(self):
+        return self.has_logged("memory limit reached")
 
     def nats_request(self, name):
         """Returns the error code, 0 for success, or None if there is no memory for an inbox."""
@@ -397,6 +401,28 @@ class Full(client.Case):
         for number in itertools.count():
             yield takes(kafka, "InitProducerId", 1, transactional_id=f"{number}{LONG * 10}",
                         transaction_timeout_ms=60000)
+
+    def test_transactional_ids_that_are_overdue_together(self):
+        """The memory would not hold the aborts and tombstones of all of them."""
+        kafka = self.admin_client()
+        kafka.create_topic("t")
+        names = [f"{number}{LONG * 10}" for number in range(950)]
+        for number, name in enumerate(names):
+            producer = ask(kafka, "InitProducerId", 1, transactional_id=name,
+                           transaction_timeout_ms=1)
+            self.assertEqual(producer["error_code"], 0)
+            if number % 10 == 0:
+                self.assertTrue(takes(
+                    kafka, "AddPartitionsToTxn", 1, v3_and_below_transactional_id=name,
+                    v3_and_below_producer_id=producer["producer_id"],
+                    v3_and_below_producer_epoch=producer["producer_epoch"],
+                    v3_and_below_topics=[{"name": "t", "partitions": [0]}]))
+        expire_transactions(self)
+        kafka = self.admin_client()
+        for name in names:
+            case.eventually(lambda name=name: UNKNOWN_TRANSACTION in codes(
+                kafka.ask("DescribeTransactions", 0, transactional_ids=[name])), TIMEOUT_S)
+        self.assertFalse(self.has_logged("cannot write transaction state: out of memory"))
 
     @kind()
     def test_fetch_sessions(self):

@@ -84,6 +84,7 @@ static enum err part_open(struct core *core)
     transactions->opened_ms = transaction_coordinator_now_ms(transactions);
     transactions->limbo.transactions = transactions;
     list_init(&transactions->limbo.entries);
+    list_init(&transactions->overdue);
     map_init(&transactions->by_id, core_random(core));
     statelog_init(&transactions->log, &log_ops, core,
                   broker_settings_now(core)->transaction_state_log_num_partitions);

@@ -18,6 +18,9 @@
 #define TRANSACTION_RETRY_MS_MAX 10000
 /* Limit on one transaction's markers in flight. */
 #define TRANSACTION_MARKERS_MAX 256
+/* Limit on the memory of the aborts and tombstones that are in flight for overdue ids. Many ids can
+ * be overdue at once, and their records must leave the memory that it takes to commit them. */
+#define TRANSACTION_SWEEP_SIZE_MAX ((size_t)256 << 10)
 /* Maximum interval between checks whether an idle transactional id has expired. */
 #define TRANSACTION_CHECK_MS 3600000
 #define TRANSACTION_NEVER_MS INT64_MAX
@@ -39,6 +42,8 @@ struct transaction_entry {
     int64_t abort_ms;  /* monotonic: when the ongoing transaction is aborted */
     int64_t retry_ms;  /* TRANSACTION_NEVER_MS: no retry due */
     unsigned failures; /* since the last success */
+    struct list overdue_node;
+    size_t sweep_size; /* its part of transaction_ids.sweep_size */
     struct list parked;
     struct list enders; /* EndTxn calls: answered when all partitions have their markers */
     struct transaction_write *gathering; /* write of added partitions; sent later in this turn */
@@ -56,7 +61,9 @@ struct transaction_ids {
     struct core *core;
     struct map by_id;
     struct statelog log;
-    int64_t opened_ms; /* monotonic */
+    int64_t opened_ms;   /* monotonic */
+    struct list overdue; /* of transaction_entry.overdue_node: to be aborted or removed */
+    size_t sweep_size;   /* see TRANSACTION_SWEEP_SIZE_MAX */
     /* At start all partitions are loaded one by one, to finish decided transactions. */
     bool is_starting;
     bool is_draining;                   /* the server is stopping */
@@ -116,6 +123,8 @@ void transaction_entry_retry(struct transaction_entry *entry);
 /* Schedules a retry of a failed transition that has no call of its own, and fails the parked calls
  * with err. */
 void transaction_entry_fail(struct transaction_entry *entry, enum err err);
+/* Aborts or removes overdue ids, as far as TRANSACTION_SWEEP_SIZE_MAX allows. */
+void transaction_entry_sweep(struct transaction_ids *transactions);
 /* Call after every change of an entry: writes markers, serves parked calls, sets the timer, or
  * frees the entry if unused. */
 void transaction_entry_settle(struct transaction_entry *entry);

@@ -6,6 +6,8 @@
 #include "lib/base/units.h"
 #include "state/transaction/coordinator.h"
 
+#define WRITE_SIZE_MIN 4096 /* the smallest buffer of the pool */
+
 static void entry_timer(struct core *core, struct core_timer *timer);
 
 struct transaction_entry *transaction_entry_find(struct transaction_ids *transactions,
@@ -34,6 +36,7 @@ struct transaction_entry *transaction_entry_new(struct transaction_partition *pa
     list_init(&entry->parked);
     list_init(&entry->enders);
     list_init(&entry->node);
+    list_init(&entry->overdue_node);
     enum err err = transaction_state_init(&entry->transaction, id, budget, core_random(core));
     if (err || !map_put(&transactions->by_id, entry->transaction.id, entry, NULL)) {
         transaction_state_deinit(&entry->transaction);
@@ -54,6 +57,7 @@ void transaction_entry_free(struct transaction_entry *entry)
     if (!entry->is_lost)
         map_remove(&transactions->by_id, entry->transaction.id);
     list_remove(&entry->node);
+    list_remove(&entry->overdue_node);
     transaction_state_deinit(&entry->transaction);
     free(entry);
     budget_release(budget, sizeof(*entry));
@@ -178,6 +182,42 @@ static void entry_abort(struct transaction_entry *entry)
     transaction_write_move(entry, NULL);
 }
 
+static bool is_overdue(const struct transaction_entry *entry)
+{
+    return may_abort(entry) ? entry->abort_ms <= entry_now_ms(entry)
+                            : may_leave(entry) && expiry_left_ms(entry) <= 0;
+}
+
+/* Aborts go first, because an open transaction holds readers back. */
+static void overdue_add(struct transaction_entry *entry)
+{
+    struct list *overdue = &entry->partition->transactions->overdue;
+    list_remove(&entry->overdue_node);
+    if (may_abort(entry))
+        list_push_front(overdue, &entry->overdue_node);
+    else
+        list_push_back(overdue, &entry->overdue_node);
+}
+
+void transaction_entry_sweep(struct transaction_ids *transactions)
+{
+    struct list *node;
+    while (transactions->sweep_size < TRANSACTION_SWEEP_SIZE_MAX && !transactions->is_draining &&
+           (node = list_pop_front(&transactions->overdue))) {
+        struct transaction_entry *entry = LIST_ENTRY(node, struct transaction_entry, overdue_node);
+        if (is_overdue(entry)) { /* its producer may have returned */
+            size_t size = WRITE_SIZE_MIN + entry->transaction.id.size;
+            entry->sweep_size += size;
+            transactions->sweep_size += size;
+            if (may_abort(entry))
+                entry_abort(entry);
+            else
+                transaction_write_tombstone(entry);
+        }
+        transaction_entry_settle(entry);
+    }
+}
+
 void transaction_entry_retry(struct transaction_entry *entry)
 {
     int64_t delay_ms =
@@ -215,6 +255,7 @@ static void entry_retry(struct transaction_entry *entry)
 static void entry_timer(struct core *core, struct core_timer *timer)
 {
     struct transaction_entry *entry = CONTAINER_OF(timer, struct transaction_entry, timer);
+    struct transaction_ids *transactions = entry->partition->transactions;
     int64_t now_ms = entry_now_ms(entry);
     entry->timer_ms = TRANSACTION_NEVER_MS;
     parked_expire(entry);
@@ -222,11 +263,10 @@ static void entry_timer(struct core *core, struct core_timer *timer)
         transaction_entry_end_answer(entry);
     if (entry->retry_ms <= now_ms)
         entry_retry(entry);
-    if (may_abort(entry) && entry->abort_ms <= now_ms)
-        entry_abort(entry);
-    else if (may_leave(entry) && expiry_left_ms(entry) <= 0)
-        transaction_write_tombstone(entry);
+    if (is_overdue(entry))
+        overdue_add(entry);
     transaction_entry_settle(entry);
+    transaction_entry_sweep(transactions);
 }
 
 static int64_t entry_due_ms(struct transaction_entry *entry)
@@ -235,6 +275,8 @@ static int64_t entry_due_ms(struct transaction_entry *entry)
     const struct transaction_call *call = parked_first(entry);
     if (call)
         due_ms = MIN(due_ms, call->deadline_ms);
+    if (!list_empty(&entry->overdue_node) && is_overdue(entry))
+        return due_ms;
     if (may_abort(entry))
         due_ms = MIN(due_ms, entry->abort_ms);
     if (may_leave(entry)) {
@@ -260,6 +302,7 @@ void transaction_entry_lose(struct transaction_entry *entry)
     core_timer_cancel(transactions->core, &entry->timer);
     map_remove(&transactions->by_id, entry->transaction.id);
     list_remove(&entry->node);
+    list_remove(&entry->overdue_node);
     entry->is_lost = true;
     entry->partition = &transactions->limbo;
     list_push_back(&transactions->limbo.entries, &entry->node);
@@ -274,6 +317,11 @@ void transaction_entry_lose(struct transaction_entry *entry)
 void transaction_entry_settle(struct transaction_entry *entry)
 {
     struct transaction_ids *transactions = entry->partition->transactions;
+    if (entry->writes == 0) {
+        CHECK(transactions->sweep_size >= entry->sweep_size);
+        transactions->sweep_size -= entry->sweep_size;
+        entry->sweep_size = 0;
+    }
     if (entry->is_lost) {
         lost_end(entry);
         return;

@@ -80,8 +80,10 @@ static void write_finish(struct transaction_write *write, enum err err)
 static void append_done(struct broker_call *call)
 {
     struct transaction_write *write = CONTAINER_OF(call, struct transaction_write, append.call);
+    struct transaction_ids *transactions = write->entry->partition->transactions;
     buf_unref(write->append.batch.buf);
     write_finish(write, call->err);
+    transaction_entry_sweep(transactions);
 }
 
 static enum err record_make(const struct transaction_write *write, struct codec_output *key,
