@@ -123,7 +123,8 @@ static void read_serve(struct core *core, struct broker_call *call)
     }
     enum err err = read_offsets(partition, read);
     const struct cluster_throttle *throttle = err ? NULL : throttle_of(read);
-    if (err || read->offset >= read->limit ||
+    bool wants_none = read->replica && read->size_max == 0 && !read->want_one;
+    if (err || read->offset >= read->limit || wants_none ||
         (throttle && cluster_throttle_free_ns(throttle) > core_now_ns(core))) {
         read_finish(core, read, err);
         return;

@@ -372,18 +372,34 @@ static void session_guard(const struct fetch *fetch)
     fetch->session->guard_generation = generation;
 }
 
-static void parts_copy(struct fetch *fetch)
+/* Commits wait for a replica that has reached the high watermark, so its records must not wait for
+ * the backlog of other partitions. Every second fetch keeps the order, so that none starves. */
+static bool goes_first(const struct fetch *fetch, const struct kafka_session_partition *cached)
 {
-    fetch->session->has_woken = false;
+    return fetch->replica && fetch->asked.session_epoch % 2 == 1 && cached->high_watermark >= 0 &&
+           cached->want.offset >= cached->high_watermark;
+}
+
+static void parts_copy_some(struct fetch *fetch, bool are_first)
+{
     list_for_each (node, &fetch->session->partitions) {
         if (fetch->part_count == fetch->part_capacity)
             break;
         struct kafka_session_partition *cached =
             LIST_ENTRY(node, struct kafka_session_partition, node);
+        if (goes_first(fetch, cached) != are_first)
+            continue;
         struct fetch_part *part = part_add(fetch);
         part->want = cached->want;
         part->cached = cached;
     }
+}
+
+static void parts_copy(struct fetch *fetch)
+{
+    fetch->session->has_woken = false;
+    parts_copy_some(fetch, true);
+    parts_copy_some(fetch, false);
 }
 
 static bool parts_from_session(struct fetch *fetch)

@@ -34,6 +34,11 @@ static int32_t part_epoch(const struct fetch_part *part)
     return part->want.leader_epoch < 0 ? BROKER_EPOCH_ANY : part->want.leader_epoch;
 }
 
+static size_t part_size_max(const struct fetch_part *part)
+{
+    return (size_t)MAX(part->want.size_max_bytes, 0);
+}
+
 /* Where this reader stops. */
 static int64_t part_limit(const struct fetch *fetch, const struct fetch_part *part)
 {
@@ -74,6 +79,14 @@ static size_t part_counted(const struct fetch *fetch, const struct fetch_part *p
     const struct store_read *read = &part->read.store;
     bool is_cut = read->size > 0 && read->offset_next < part_limit(fetch, part);
     return is_cut ? MAX(read->size, part->read.size_max) : read->size;
+}
+
+/* Whether the limit of a replica's response has cut this read. A search for batches that fit into
+ * the rest would read every lagging partition from the disk, for each response. */
+static bool part_fills_response(const struct fetch *fetch, const struct fetch_part *part)
+{
+    return fetch->replica && fetch->size > 0 && part->size_max < part_size_max(part) &&
+           MAX(part->read.offset, part->read.store.offset_next) < part_limit(fetch, part);
 }
 
 /* DeleteRecords waits until the replicas have followed a new log start. */
@@ -138,6 +151,7 @@ static void part_done(struct broker_call *call)
         part->chunks = (struct kafka_chunks){part->read.store.chunks, part->read.store.chunk_count};
         fetch->size += part->read.store.size;
         fetch->counted += part_counted(fetch, part);
+        fetch->is_full |= part_fills_response(fetch, part);
         fetch->cut_short |= part_has_new_start(fetch, part) || part_has_new_commit(fetch, part) ||
                             kafka_fetch_has_round(part);
         SOMETIMES("fetch: a follower serves records", part->is_followed && part->chunks.count > 0);
@@ -184,11 +198,6 @@ static void part_read_at(struct fetch *fetch, struct fetch_part *part, int64_t o
         broker_read(fetch->request->core, part->partition, &part->read);
 }
 
-static size_t part_size_max(const struct fetch_part *part)
-{
-    return (size_t)MAX(part->want.size_max_bytes, 0);
-}
-
 /* --- divergence: the log has changed below what a reader has ------------------------------------
  */
 
@@ -213,18 +222,17 @@ static void part_epoch_done(struct broker_call *call)
         part_read_at(fetch, part, part->epoch.out_end, 0, false);
         return;
     } else {
-        part_read_at(fetch, part, part->want.offset, part_size_max(part), false);
+        part_read_at(fetch, part, part->want.offset, part->size_max, part->wants_one);
         return;
     }
     if (fetch->reading == 0)
         fetch_step(fetch);
 }
 
-static void part_read(struct fetch *fetch, struct fetch_part *part, bool want_one)
+static void part_read(struct fetch *fetch, struct fetch_part *part)
 {
     if (part->want.last_epoch < 0 || part->diverging.epoch >= 0) {
-        size_t left = fetch->size_max > fetch->size ? fetch->size_max - fetch->size : 0;
-        part_read_at(fetch, part, part->want.offset, MIN(part_size_max(part), left), want_one);
+        part_read_at(fetch, part, part->want.offset, part->size_max, part->wants_one);
         return;
     }
     part->epoch = (struct broker_epoch_end){
@@ -244,7 +252,7 @@ static void part_chosen(struct broker_call *call)
     struct fetch *fetch = fetch_of(part);
     fetch->reading--;
     if (part->choice.replica < 0) {
-        part_read(fetch, part, part->wants_one);
+        part_read(fetch, part);
         return;
     }
     kafka_fetch_read_clear(&part->read);
@@ -266,7 +274,7 @@ static void part_followed(struct broker_call *call)
     part->partition = part->follower.partition;
     if (!call->err &&
         !broker_staleness_refuses(fetch->request->core, fetch->request->caller.principal)) {
-        part_read(fetch, part, part->wants_one);
+        part_read(fetch, part);
         return;
     }
     part_fail(fetch, part, ERR_MOVED);
@@ -274,9 +282,10 @@ static void part_followed(struct broker_call *call)
         fetch_step(fetch);
 }
 
-static void part_start(struct fetch *fetch, struct fetch_part *part, bool want_one)
+static void part_start(struct fetch *fetch, struct fetch_part *part, size_t size_max, bool want_one)
 {
     struct core *core = fetch->request->core;
+    part->size_max = size_max;
     part->wants_one = want_one;
     if (part->is_followed) {
         part_leave(part);
@@ -295,7 +304,7 @@ static void part_start(struct fetch *fetch, struct fetch_part *part, bool want_o
         fetch->reading++;
         broker_selector_choose(core, part->partition, &part->choice);
     } else {
-        part_read(fetch, part, want_one);
+        part_read(fetch, part);
     }
 }
 
@@ -304,7 +313,7 @@ static void part_start(struct fetch *fetch, struct fetch_part *part, bool want_o
 /* Starts as many reads as cannot exceed the limit together, one at least. */
 static void fetch_wave(struct fetch *fetch)
 {
-    size_t left = fetch->size_max > fetch->size ? fetch->size_max - fetch->size : 0;
+    size_t left = fetch->is_full ? 0 : fetch->size_max - MIN(fetch->size, fetch->size_max);
     size_t planned = 0, started = 0;
     bool want_one = fetch->size == 0;
     for (; fetch->next < fetch->part_count && started < KAFKA_FETCH_READS_MAX; fetch->next++) {
@@ -316,7 +325,7 @@ static void fetch_wave(struct fetch *fetch)
             break;
         planned += size;
         started++;
-        part_start(fetch, part, want_one);
+        part_start(fetch, part, size, want_one);
         want_one = false;
     }
 }
@@ -332,7 +341,8 @@ static bool fetch_force(struct fetch *fetch)
         if (!part_is_readable(part) || part->diverging.epoch >= 0 ||
             part->read.offset >= part_limit(fetch, part))
             continue;
-        part_read_at(fetch, part, part->read.offset, part_size_max(part), true);
+        part_read_at(fetch, part, part->read.offset, MIN(part_size_max(part), fetch->size_max),
+                     true);
         return true;
     }
     return false;
@@ -367,7 +377,7 @@ static void fetch_reads_begin(struct fetch *fetch)
         kafka_fetch_refill(fetch);
     fetch->size = fetch->counted = 0;
     fetch->next = 0;
-    fetch->forced = false;
+    fetch->forced = fetch->is_full = false;
     fetch_step(fetch);
 }
 

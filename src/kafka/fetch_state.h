@@ -19,10 +19,11 @@ struct fetch_part {
     const struct broker_topic *topic;       /* referenced by the fetch; NULL if unknown */
     uint64_t mask;                          /* at the fetch's guard_generation */
     struct kafka_request *request;
+    size_t size_max; /* its share of the response, for the next read */
     int16_t error;
     int32_t preferred; /* the follower to which the consumer is sent, or -1 */
     bool is_followed;  /* another node leads; each read finds partition, which is a reference */
-    bool wants_one;    /* while the replica is being found: for the read that follows */
+    bool wants_one;    /* the next read returns one batch even if it exceeds size_max */
     bool watched;
     bool is_current; /* its watch has seen no change, so a read would find the same again */
     struct kafka_fetch_response_epoch_end_offset diverging; /* epoch -1: none */
@@ -87,6 +88,7 @@ struct fetch {
     size_t next;    /* part to be read next */
     size_t reading; /* reads in flight */
     bool forced;    /* the one read that may exceed the limits has been made */
+    bool is_full;   /* the remaining parts only report their offsets */
     bool cut_short; /* an error, a divergence: do not wait */
     /* waiting */
     uint64_t deadline_ns;

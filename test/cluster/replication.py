@@ -551,11 +551,12 @@ class LeaderSessionTest(Case):
             return [part["error_code"] for part in parts.values()] == [0] * WIDE
         self.until(opens)
 
-    def turn(self, *parts, wait_ms=0):
+    def turn(self, *parts, wait_ms=0, **more):
         """Sends the session's next Fetch; returns the response's partitions by index."""
         answer = self.follower.ask(
             "Fetch", 18, replica_state={"replica_id": 1, "replica_epoch": 1}, max_wait_ms=wait_ms,
-            min_bytes=1, topics=[{"topic_id": WIDE_ID, "partitions": parts}], **self.session)
+            min_bytes=1, topics=[{"topic_id": WIDE_ID, "partitions": parts}], **self.session,
+            **more)
         self.assertEqual(answer["error_code"], 0)
         self.assertNotEqual(answer["session_id"], 0)
         self.session = {"session_id": answer["session_id"],
@@ -591,6 +592,21 @@ class LeaderSessionTest(Case):
         self.client.ask("DeleteRecords", 2, timeout_ms=0, topics=[
             {"name": "wide", "partitions": [{"partition_index": 3, "offset": 1}]}])
         self.assertEqual(self.await_news()[3]["log_start_offset"], 1)
+
+    def test_a_partition_in_sync_does_not_wait_for_those_that_lag(self):
+        def served():
+            parts = self.turn(max_bytes=1)
+            return [index for index, part in parts.items() if part["records"]]
+
+        for index in range(1, WIDE):  # The follower loses a committed record.
+            self.produce(b"k", b"backlog", WIDE_ID, index)
+            self.assertEqual(self.turn(self.wanted(1, index))[index]["high_watermark"], 1)
+            self.turn(self.wanted(0, index))
+        self.produce(b"k", b"news", WIDE_ID, 0)
+        self.until(lambda: served() == [0])
+        order = [index for _ in range(2 * WIDE) for index in served()]
+        self.assertEqual((len(order), set(order)), (2 * WIDE, set(range(WIDE))))
+        self.assertGreaterEqual(order.count(0), WIDE)
 
     def test_another_leader_ends_the_wait(self):
         self.change(WIDE_ID, 5, leader=1)
