@@ -26,7 +26,8 @@
 #include "lib/base/units.h"
 
 #define FETCH_WAIT_MS      500
-#define OVERDUE_MS         20 /* a Fetch that finds records returns sooner */
+#define OVERDUE_MS         20         /* a Fetch that finds records returns sooner */
+#define FETCH_SIZE_MIN     (32 << 10) /* its response counts as a small charge */
 #define FETCH_SIZE_MAX     (10 << 20)
 #define PARTITION_SIZE_MAX (4 << 20)  /* a lagging replica syncs once per this many bytes */
 #define FULL_SIZE_MAX      (64 << 10) /* of a stream while the disk is full */
@@ -331,6 +332,16 @@ static void fetch_rotate(struct cluster_fetch_session *session)
     request->topics = topics;
 }
 
+/* A response that does not fit into the memory would be requested again and again. It is held
+ * twice while it is appended, and other sessions need room too. */
+static int32_t fetch_size(struct core *core)
+{
+    const struct budget *budget = reactor_budget(core_reactor(core));
+    size_t limit = budget->size_max - budget->spare_size / 2, used = budget_used(budget);
+    size_t size = (limit - MIN(used, limit)) / 4;
+    return (int32_t)MIN(MAX(size, (size_t)FETCH_SIZE_MIN), (size_t)FETCH_SIZE_MAX);
+}
+
 /* Returns false if there is nothing to fetch now; the timer is then set for any pending retry. */
 static bool fetch_request(struct cluster_fetch_session *session, size_t count,
                           struct cluster_request *outgoing)
@@ -361,7 +372,7 @@ static bool fetch_request(struct cluster_fetch_session *session, size_t count,
     /* The leader sends consumers here as soon as it has the request. */
     request->max_wait_ms = session->is_urgent ? 0 : (int32_t)wait_ms;
     request->min_bytes = 1;
-    request->max_bytes = FETCH_SIZE_MAX;
+    request->max_bytes = fetch_size(options->home->core);
     outgoing->request = &kafka_fetch_request_codec;
     outgoing->response = &kafka_fetch_response_codec;
     outgoing->message = request;
