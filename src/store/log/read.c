@@ -561,7 +561,7 @@ bool read_scope_fill(struct store_log *log, const struct segment *segment, struc
 }
 
 /* A full budget may never have room for all that was asked for. The reader then gets fewer batches,
- * because a follower without any would stop the commits, even those that free memory. */
+ * because a follower without any would stop all commits, including those of deletions. */
 static struct buf *buffer_get(struct core *core, size_t size, size_t size_min)
 {
     for (;; size /= 2) {
