@@ -275,7 +275,7 @@ class KafkaToNats(ViewsCase):
 
     def test_keys_headers_times_and_nothing(self):
         topic = self.topic_name()
-        self.create(topic)
+        self.create(topic, 1, **{"retention.ms": "-1"})
         client = self.subscribe(f"kafka.{topic}.*")
         self.send_one(topic, None, key=b"k 1", timestamp=1700000000000,
                       headers=[("a", b"1"), ("a", None), ("b c", b"x"), ("Leat-Key", b"y")])
@@ -387,7 +387,7 @@ class KafkaToNats(ViewsCase):
 
     def test_records_over_the_limit_of_nats(self):
         topic = self.topic_name()
-        self.create(topic, 1, **{"max.message.bytes": "4000000"})
+        self.create(topic, 1, **{"max.message.bytes": "4000000", "retention.ms": "-1"})
         client = self.subscribe(f"kafka.{topic}.0")
         producer = self.producer(message_max_bytes=4000000, compression_type="lz4")
         producer.produce(topic, b"x" * 2000000, b"k", partition=0, timestamp=5)
