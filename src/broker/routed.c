@@ -158,8 +158,8 @@ static enum err records_take(struct broker_routed_call *routed, struct cluster_r
     read->log_start = result->log_start;
     read->high_watermark = result->high_watermark;
     read->last_stable = read->limit = result->last_stable;
-    if (result->err == ERR_OUT_OF_RANGE && result->log_start < 0)
-        return ERR_AGAIN; /* request the log start offset next */
+    if (result->err == ERR_OUT_OF_RANGE && result->log_start <= read->offset)
+        return ERR_MOVED; /* the leader lacks the records but may get them soon */
     if (result->err)
         return result->err;
     if (result->records.buf)
@@ -177,11 +177,6 @@ static enum err offset_take(struct broker_routed_call *routed, const struct clus
         return result->err;
     if (routed->op == BROKER_ROUTED_TIME) {
         routed->offset = lookup < 0 ? -1 : MAX(lookup, routed->from);
-    } else if (routed->op == BROKER_ROUTED_READ) {
-        /* If the offset is not below the log start, the leader lacks the records but may get them
-         * soon, so the read is retried. */
-        routed->read.log_start = lookup;
-        return lookup > routed->read.offset ? ERR_OUT_OF_RANGE : ERR_MOVED;
     } else if (result->lookup == CLUSTER_READ_START) {
         routed->log_start = lookup;
         return ERR_AGAIN;
@@ -218,8 +213,7 @@ static void remote_done(struct cluster_read *result)
     enum err err = result->offset < 0 ? offset_take(routed, result) : records_take(routed, result);
     free(remote);
     if (err == ERR_AGAIN)
-        remote_lookup(routed,
-                      routed->op == BROKER_ROUTED_READ ? CLUSTER_READ_START : CLUSTER_READ_END);
+        remote_lookup(routed, CLUSTER_READ_END);
     else if (!err && routed->op == BROKER_ROUTED_READ && routed->read.mask)
         records_mask(routed);
     else

@@ -328,7 +328,9 @@ static bool name_take(struct cluster_read *read, const struct cluster_image *ima
     return true;
 }
 
-void cluster_reads_send(struct cluster *cluster, struct cluster_read *read)
+static void read_send(struct cluster *cluster, struct cluster_read *read,
+                      const struct cluster_batch_ops *ops,
+                      void (*run)(struct core *core, struct core_message *message))
 {
     const struct cluster_image *image = cluster_state_image(cluster);
     read->err = ERR_MOVED;
@@ -337,14 +339,44 @@ void cluster_reads_send(struct cluster *cluster, struct cluster_read *read)
     read->records = (struct buf_range){0};
     read->aborted = NULL;
     read->aborted_count = 0;
-    cluster_rpc_operation_init(&read->operation, cluster, read_return);
+    cluster_rpc_operation_init(&read->operation, cluster, run);
+    if (image && name_take(read, image))
+        cluster_rpc_operation_add(&read->operation,
+                                  cluster_routing_to_leader(&read->topic, read->partition), ops);
+    else
+        cluster_rpc_operation_end(&read->operation.node);
+}
+
+static void start_return(struct core *core, struct core_message *message)
+{
+    struct cluster_read *read = CONTAINER_OF(message, struct cluster_read, operation.message);
+    if (!read->err) {
+        read->log_start = read->high_watermark;
+        read->err = ERR_OUT_OF_RANGE;
+    }
+    read->high_watermark = -1;
+    read->done(read);
+}
+
+/* A leader's error has no log start offset, but the reader needs it to continue. */
+static void fetch_return(struct core *core, struct core_message *message)
+{
+    struct cluster_read *read = CONTAINER_OF(message, struct cluster_read, operation.message);
+    if (read->err != ERR_OUT_OF_RANGE) {
+        read->done(read);
+        return;
+    }
+    read->lookup = CLUSTER_READ_START;
+    read_send(read->operation.cluster, read, &end_ops, start_return);
+}
+
+void cluster_reads_send(struct cluster *cluster, struct cluster_read *read)
+{
     const struct cluster_batch_ops *records = read->is_of_registry ? &registry_ops
                                               : read->is_prompt    ? &prompt_ops
                                                                    : &fetch_ops;
-    if (image && name_take(read, image))
-        cluster_rpc_operation_add(&read->operation,
-                                  cluster_routing_to_leader(&read->topic, read->partition),
-                                  read->offset < 0 ? &end_ops : records);
+    if (read->offset < 0)
+        read_send(cluster, read, &end_ops, read_return);
     else
-        cluster_rpc_operation_end(&read->operation.node);
+        read_send(cluster, read, records, fetch_return);
 }

@@ -83,6 +83,18 @@ class ViewsTest(unittest.TestCase):
         self.assertEqual(self.take(reader, 2), [(3, b"c"), (4, b"d")])
         self.assertEqual(self.member.stop(), 0, self.member.tail())
 
+    def test_a_subscriber_continues_after_records_that_the_leader_has_deleted(self):
+        self.controller.assign(1, 2)
+        self.start()
+        reader = self.client("kafka.assigned.0")
+        self.leader.write(b"a")
+        self.assertEqual(self.take(reader), [(0, b"a")])
+        with self.leader.changed:
+            self.leader.write(b"deleted")
+            self.leader.start = 2
+        self.leader.write(b"b")
+        self.assertEqual(self.take(reader), [(2, b"b")])
+
     def test_a_fetch_for_an_earlier_subscriber_brings_the_next_one_nothing(self):
         def held_fetch(request):
             asked.set()

@@ -149,6 +149,8 @@ class Leader(controller.Node):
             answer["error_code"] = 74 if part["current_leader_epoch"] < self.epoch else 75
         elif offset < self.start or (offset > self.end and last < 0):
             answer["error_code"] = 1
+            if part["current_leader_epoch"] == -1:  # A broker tells a consumer no offsets.
+                answer.update(high_watermark=-1, log_start_offset=-1, last_stable_offset=-1)
         elif last >= 0 and (epoch != last or end < offset) and self.batches:
             answer["diverging_epoch"] = {"epoch": epoch, "end_offset": end}
         else:
