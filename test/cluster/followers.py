@@ -1,6 +1,7 @@
 """Consumers read from a follower in their rack (KIP-392)."""
 # SPDX-License-Identifier: Apache-2.0
 import concurrent.futures
+import contextlib
 import json
 import re
 import time
@@ -42,10 +43,14 @@ class Session:
     def __init__(self, test, client, topic, offset, **fields):
         self.client, self.fields, self.epoch = client, fields, 1
         self.pool = test.enterContext(concurrent.futures.ThreadPoolExecutor())
-        test.addCleanup(lambda: client.socket.shutdown(2))
+        test.addCleanup(self.interrupt)
         answer = client.ask("Fetch", 12, session_epoch=0, topics=racks.topics(topic, offset),
                             **fields)
         self.id, self.first = answer["session_id"], answer["responses"][0]["partitions"][0]
+
+    def interrupt(self):
+        with contextlib.suppress(OSError):  # A node that has stopped may have reset the connection.
+            self.client.socket.shutdown(2)
 
     def ask(self, **fields):
         self.epoch += 1
