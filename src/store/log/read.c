@@ -560,8 +560,8 @@ bool read_scope_fill(struct store_log *log, const struct segment *segment, struc
     return true;
 }
 
-/* A full budget may never have room for all that was asked for. The reader then gets fewer batches,
- * because a follower without any would stop all commits, including those of deletions. */
+/* Returns a smaller buffer if the requested size does not fit into the budget. Otherwise a leader
+ * at its memory limit would send its followers nothing, and could not even commit a deletion. */
 static struct buf *buffer_get(struct core *core, size_t size, size_t size_min)
 {
     for (;; size /= 2) {
