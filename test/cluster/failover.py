@@ -355,6 +355,30 @@ class FailoverTest(QueryCase):
                             lambda answer: not answer.error)
         self.assertEqual(answer.rows, [{"n": self.count}])
 
+    def test_a_source_is_not_read_without_its_definition(self):
+        first, second = self.run_members(self.member(7), self.member(8))
+        producer = confluent_kafka.Producer(case.connect(first.address))
+        for number in 1, 2:
+            producer.produce("orders", order(number), "same")
+        self.assertEqual(producer.flush(WAIT_S), 0)
+        self.rows(first, "CREATE SOURCE orders (id INT) WITH (envelope = 'upsert')")
+        select = "SELECT id FROM orders"
+        self.controller.elect(8)
+        self.until(lambda: self.ask(second, select).rows, lambda rows: rows == [{"id": 2}])
+        with self.controller.changed:
+            fields = self.controller.partitions[self.controller.ids["__queries"], 0]
+            self.controller.change(fields, leader=-1, leader_epoch=fields["leader_epoch"] + 1)
+            self.controller.changed.notify_all()
+        self.assertEqual(first.stop(), 0)
+        first.start()
+        answer = self.until(lambda: self.ask(first, select),
+                            lambda answer: not answer.error or "__queries" in answer.text)
+        self.assertEqual(answer.status, 500, answer.rows)
+        self.assertTrue(self.rows(first, "SELECT * FROM sys.partitions"))
+        self.assertEqual(self.rows(second, select), [{"id": 2}])
+        self.controller.elect(8, "__queries")
+        self.assertEqual(self.rows(first, select), [{"id": 2}])
+
     def test_statements_at_two_nodes_at_once(self):
         members = self.run_members(self.member(7), self.member(8))
         self.write(members[0])

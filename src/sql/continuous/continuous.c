@@ -82,6 +82,16 @@ static void forget_all(struct continuous *continuous)
         continuous_define(LIST_ENTRY(node, struct continuous_query, node), NULL);
 }
 
+/* Whether the topic may have a definition that this node has not read since its start. */
+static bool lacks_definitions(const struct continuous *continuous, const struct broker_topic *topic)
+{
+    const struct continuous_shared *shared = continuous->shared;
+    if (!shared)
+        return continuous->load_err != ERR_OK;
+    return !shared->was_synced && continuous_shared_topic(shared) &&
+           broker_topic_find_id(continuous->core, BROKER_SCOPE_CLUSTER, &topic->id);
+}
+
 void continuous_describe(const struct continuous *continuous, const struct broker_topic *topic,
                          struct query_declaration *out)
 {
@@ -90,6 +100,7 @@ void continuous_describe(const struct continuous *continuous, const struct broke
     const struct continuous_query *view = continuous_view_of(continuous, topic);
     *out = (struct query_declaration){.source =
                                           source ? source->definition->statement.text : SLICE_NULL};
+    out->is_pending = lacks_definitions(continuous, topic);
     if (view && view->plan) {
         out->fields = operator_plan_fields(view->plan);
         out->is_changing = operator_plan_summary(view->plan)->is_changing;
@@ -97,6 +108,10 @@ void continuous_describe(const struct continuous *continuous, const struct broke
                         continuous_settle_is_marked(topic))) {
         /* The plan or the definitions are not loaded, but a view that changes rows is compacted. */
         out->is_changing = strcmp(topic->config->cleanup_policy, "compact") == 0;
+        out->is_pending |= view && !view->problem.text[0];
+    } else {
+        /* Without its envelope, a source would return replaced and deleted rows. */
+        out->is_required = out->is_pending;
     }
 }
 

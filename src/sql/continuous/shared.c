@@ -247,6 +247,7 @@ bool continuous_shared_apply(struct continuous_shared *shared)
         pending_free(record);
     }
     shared->known_ns = shared->reached_ns;
+    shared->was_synced |= shared->is_loaded || continuous_shared_is_synced(shared);
     continuous_change_answer(continuous);
     if (shared->sync_ended != shared->sync_wanted)
         return false;

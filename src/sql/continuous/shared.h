@@ -26,7 +26,8 @@ struct continuous_shared {
     uint64_t reached_ns; /* the start of the last read that reached the end */
     uint64_t known_ns;   /* every record that was committed before this time is applied */
     struct continuous_job sweep;
-    bool is_loaded; /* a sync of this topic has succeeded */
+    bool is_loaded;  /* a sync of this topic has succeeded */
+    bool was_synced; /* since the start, a sync has succeeded and its records were applied */
     bool needs_sweep;
     bool is_sweeping;
     /* propose.c */

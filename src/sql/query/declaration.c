@@ -4,8 +4,14 @@
 
 #include <stdlib.h>
 
+#define WAIT_NS_MAX UINT64_C(5000000000)
+#define RETRY_NS    UINT64_C(20000000)
+
 struct fetch {
     struct query_core_call core_call;
+    struct core_timer timer;
+    uint64_t deadline_ns;
+    const _Atomic bool *is_cancelled;
     const struct query_options *options;
     const struct broker_topic *topic;
     struct text source;
@@ -15,17 +21,32 @@ struct fetch {
     enum err err;
 };
 
-static void declaration_copy(struct core *core, struct query_core_call *core_call)
+static void declaration_copy(struct core *core, struct core_timer *timer)
 {
-    struct fetch *fetch = CONTAINER_OF(core_call, struct fetch, core_call);
+    struct fetch *fetch = CONTAINER_OF(timer, struct fetch, timer);
     struct query_declaration declaration = {0};
     fetch->options->describe(fetch->options->describe_arg, fetch->topic, &declaration);
+    if (declaration.is_pending && core_now_ns(core) < fetch->deadline_ns &&
+        !atomic_load(fetch->is_cancelled)) {
+        core_timer_set(core, timer, core_now_ns(core) + RETRY_NS);
+        return;
+    }
     fetch->is_view = declaration.fields != NULL;
     fetch->is_changing = declaration.is_changing;
     text_add(&fetch->source, declaration.source);
-    if (declaration.fields)
+    if (declaration.is_required)
+        fetch->err = ERR_LOADING;
+    else if (declaration.fields)
         fetch->err = query_fields_merge(&fetch->fields, declaration.fields);
-    query_core_call_reply(core_call);
+    query_core_call_reply(&fetch->core_call);
+}
+
+static void declaration_wait(struct core *core, struct query_core_call *core_call)
+{
+    struct fetch *fetch = CONTAINER_OF(core_call, struct fetch, core_call);
+    fetch->deadline_ns = core_now_ns(core) + WAIT_NS_MAX;
+    core_timer_init(&fetch->timer, declaration_copy);
+    declaration_copy(core, &fetch->timer);
 }
 
 static enum err declare(struct query_topic *topic, struct slice text)
@@ -49,7 +70,8 @@ enum err query_declaration_apply(struct query_topic *topic, struct query_fields 
     struct fetch *fetch = calloc(1, sizeof(*fetch));
     if (!fetch)
         return ERR_NO_MEMORY;
-    fetch->core_call.run = declaration_copy;
+    fetch->core_call.run = declaration_wait;
+    fetch->is_cancelled = topic->source.is_cancelled;
     fetch->options = topic->engine->options;
     fetch->topic = topic->source.topic;
     query_core_call_send(topic->engine->replies, &fetch->core_call);

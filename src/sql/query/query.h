@@ -76,6 +76,8 @@ struct query_declaration {
     struct slice source;               /* the text of its CREATE SOURCE, or null */
     const struct query_fields *fields; /* the columns of the view that writes it, or NULL */
     bool is_changing;                  /* that view replaces rows, so FROM means LATEST */
+    bool is_pending;                   /* definitions are still loading, so the query waits */
+    bool is_required;                  /* the query fails if that wait times out */
 };
 
 struct query_options {
