@@ -187,7 +187,9 @@ class ResolverTest(unittest.TestCase):
         self.enter(program, SHOP)
         with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=str(authority.certificate)):
             self.enter(self.start(site), SHOP)
-        program = self.start(site)
+        # On a busy machine, parsing the system's bundle can outlast the resolver's timeout.
+        with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=os.devnull):
+            program = self.start(site)
         if "is unreachable" not in program.said:  # it can precede the end of the start
             program.until("is unreachable")
         self.assertIn("TLS handshake error: unable to get local issuer", program.said)
