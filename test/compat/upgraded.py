@@ -54,7 +54,7 @@ class SamplesTest(unittest.TestCase):
         self.addCleanup(lambda: case.has_failed(self) and print(cluster.tail(), file=sys.stderr))
         make.unpack(cluster, name)
         recorded = json.loads((make.HERE / f"{name}.json").read_text(encoding="utf-8"))
-        for node in cluster.start().nodes:
+        for node in cluster.start().elect_preferred().nodes:
             self.assertEqual(three_nodes.see(node), recorded)
         three_nodes.feed(cluster.nodes[2], 2)
         with three_nodes.site_of(cluster.nodes[0]) as site:

@@ -63,6 +63,15 @@ class Cluster:
                         TIMEOUT_S, 0.2, self.tail)
         return self
 
+    def elect_preferred(self):
+        """Repair would do this soon after a start, and a request can fail while a leader moves."""
+        def is_done():
+            command.run(self.nodes[0].address, "cluster", "elect", "preferred", "--yes")
+            return all(each["leader"] == each["replicas"][0]
+                       for node in self.nodes for each in node.report("?topics=1")["partitions"])
+        case.eventually(is_done, TIMEOUT_S, 0.2, self.tail)
+        return self
+
     def stop(self):
         return max(node.stop() for node in self.nodes)
 
