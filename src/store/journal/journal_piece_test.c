@@ -126,6 +126,35 @@ static void a_slot_that_lacks_only_zeros_counts(void **state)
     os_fake_free(fake);
 }
 
+/* Otherwise a power cut would restore an entry whose piece this start has deleted. */
+static void the_manifest_is_durable_after_a_start_whose_sync_failed(void **state)
+{
+    struct os_fake *fake = os_fake_new(1);
+    struct os *os = os_fake_os(fake);
+    struct manifest manifest = {0};
+    assert_int_equal(journal_manifest_open(&manifest, os, ""), ERR_OK);
+    journal_manifest_put(os, manifest.fd, 0, &(struct manifest_entry){1, 1, 7, 4096, true});
+    assert_int_equal(os->ops->syncfs(os, manifest.fd), 0);
+    journal_manifest_put(os, manifest.fd, 0, &(struct manifest_entry){2, 1, 8, 4096, true});
+    journal_manifest_close(&manifest, "", false);
+
+    struct os_fake_fault fault = {.kind = OS_FAKE_SYNC, .count = 1, .error = EIO, .forget = true};
+    os_fake_fault_add(fake, &fault);
+    assert_int_equal(journal_manifest_open(&manifest, os, ""), ERR_IO);
+    journal_manifest_close(&manifest, "", false);
+    assert_int_equal(journal_manifest_open(&manifest, os, ""), ERR_OK);
+    journal_manifest_close(&manifest, "", false);
+
+    os_fake_crash(fake, 1, OS_FAKE_CRASH_LOSE_ALL);
+    /* A full disk must not prevent the start. */
+    os_fake_fault_add(fake, &(struct os_fake_fault){.kind = OS_FAKE_WRITE, .error = ENOSPC});
+    assert_int_equal(journal_manifest_open(&manifest, os, ""), ERR_OK);
+    assert_int_equal(manifest.count, 1);
+    assert_int_equal(manifest.items[0].piece, 8);
+    journal_manifest_close(&manifest, "", false);
+    os_fake_free(fake);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -133,6 +162,7 @@ int main(void)
         cmocka_unit_test(zeros_are_synced_in_steps),
 
         cmocka_unit_test(a_slot_that_lacks_only_zeros_counts),
+        cmocka_unit_test(the_manifest_is_durable_after_a_start_whose_sync_failed),
         cmocka_unit_test(small_groups_bypass_the_cache_in_filled_pieces),
         cmocka_unit_test(a_refused_bypass_goes_through_the_cache),
     };
