@@ -391,7 +391,7 @@ static enum err write_next(struct jetstream_checkpoint_file *file)
     if (file->is_published)
         err = publish(file, has_pieces);
     else if (!err) /* keeps the final sync short */
-        (void)file->os->ops->fdatasync(file->os, file->shadow.fd);
+        err = jetstream_shadow_file_sync(&file->shadow);
     if (!err && has_pieces && file->is_over)
         map_again(file);
     return err;

@@ -127,7 +127,7 @@ static bool read_all(const struct jetstream_shadow_file *shadow, uint8_t *out, s
     return true;
 }
 
-static enum err sync_file(const struct jetstream_shadow_file *shadow)
+enum err jetstream_shadow_file_sync(const struct jetstream_shadow_file *shadow)
 {
     int error = shadow->os->ops->fdatasync(shadow->os, shadow->fd);
     return error < 0 ? err_from_errno(-error) : ERR_OK;
@@ -296,7 +296,7 @@ static enum err set_directory(struct jetstream_shadow_file *shadow, struct slice
     enum err err =
         directory.size > UINT32_MAX ? ERR_TOO_LARGE : jetstream_shadow_file_write(shadow, &part, 1);
     if (!err)
-        err = sync_file(shadow);
+        err = jetstream_shadow_file_sync(shadow);
     if (err)
         return err;
     uint64_t generation = shadow->generation + 1;
@@ -309,7 +309,7 @@ static enum err set_directory(struct jetstream_shadow_file *shadow, struct slice
     struct iovec parts = {.iov_base = head, .iov_len = sizeof(head)};
     err = write_all(shadow, &parts, 1, generation % HEADS * JETSTREAM_SHADOW_FILE_UNIT);
     if (!err)
-        err = sync_file(shadow);
+        err = jetstream_shadow_file_sync(shadow);
     if (err)
         return err;
     shadow->generation = generation;

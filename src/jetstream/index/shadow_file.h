@@ -45,6 +45,8 @@ struct jetstream_shadow_file_part {
 NODISCARD enum err jetstream_shadow_file_write(struct jetstream_shadow_file *shadow,
                                                const struct jetstream_shadow_file_part *parts,
                                                size_t count);
+/* Syncs the written pieces. After a failure they may be lost, so the file must be discarded. */
+NODISCARD enum err jetstream_shadow_file_sync(const struct jetstream_shadow_file *shadow);
 /* Durably replaces the directory, and syncs all written pieces. The caller must then mark every
  * piece in the new directory; the space of all others is free. */
 NODISCARD enum err jetstream_shadow_file_publish(struct jetstream_shadow_file *shadow,
