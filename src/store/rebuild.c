@@ -17,6 +17,7 @@
 #include "lib/record/ticket.h"
 #include "store/catalogue/catalogue.h"
 #include "store/data_dir.h"
+#include "store/disk/sync_recovered.h"
 #include "store/log/compact.h"
 #include "store/log/read_file.h"
 #include "store/recover.h"
@@ -140,7 +141,7 @@ static enum err segment_open(struct rebuild *rebuild, struct store_log *log, int
     if (fd < 0)
         return err_from_errno(-fd);
     /* The journal will drop this data, so it must not exist only in the page cache. */
-    int error = os->ops->fdatasync(os, fd);
+    int error = sync_recovered(os, fd);
     if (error == 0)
         error = os->ops->fstat(os, fd, &stat);
     enum err err = error < 0 ? err_from_errno(-error) : ERR_OK;

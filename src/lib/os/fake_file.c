@@ -83,6 +83,13 @@ void os_fake_file_prefetch(struct os *os, int fd, uint64_t offset, uint64_t size
         os_fake_pages_warm(&node->pages, offset, (uint64_t)able);
 }
 
+void os_fake_file_evict(struct os *os, int fd)
+{
+    struct os_fake_fd *file = os_fake_fd_get(os_fake_of(os), fd, OS_FAKE_FD_FILE);
+    if (file)
+        os_fake_pages_drop_cache(&file->node->pages);
+}
+
 /* How much of a write there is room for. */
 static ssize_t write_room(struct os_fake *fake, const struct os_fake_node *node, uint64_t offset,
                           size_t size)

@@ -112,6 +112,7 @@ void os_fake_net_socket_close(struct os_fake_socket *socket);
 ssize_t os_fake_file_pread(struct os *os, int fd, void *data, size_t size, uint64_t offset);
 ssize_t os_fake_file_pread_cached(struct os *os, int fd, void *data, size_t size, uint64_t offset);
 void os_fake_file_prefetch(struct os *os, int fd, uint64_t offset, uint64_t size);
+void os_fake_file_evict(struct os *os, int fd);
 ssize_t os_fake_file_pwritev(struct os *os, int fd, const struct iovec *parts, int count,
                              uint64_t offset);
 int os_fake_file_fdatasync(struct os *os, int fd);

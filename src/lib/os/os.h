@@ -64,6 +64,8 @@ struct os_ops {
     ssize_t (*pread_cached)(struct os *os, int fd, void *data, size_t size, uint64_t offset);
     /* Asks the kernel to read a range ahead; only pread_cached shows whether it did. */
     void (*prefetch)(struct os *os, int fd, uint64_t offset, uint64_t size);
+    /* Asks the kernel to drop the file's clean pages from the page cache. */
+    void (*evict)(struct os *os, int fd);
     /* May write less than requested. */
     ssize_t (*pwritev)(struct os *os, int fd, const struct iovec *parts, int count,
                        uint64_t offset);

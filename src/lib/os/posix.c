@@ -129,6 +129,11 @@ static void posix_prefetch(struct os *os, int fd, uint64_t offset, uint64_t size
     posix_fadvise(fd, (off_t)offset, (off_t)size, POSIX_FADV_WILLNEED);
 }
 
+static void posix_evict(struct os *os, int fd)
+{
+    posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+}
+
 static ssize_t posix_pwritev(struct os *os, int fd, const struct iovec *parts, int count,
                              uint64_t offset)
 {
@@ -552,6 +557,7 @@ static const struct os_ops posix_ops = {
     .pread = posix_pread,
     .pread_cached = posix_pread_cached,
     .prefetch = posix_prefetch,
+    .evict = posix_evict,
     .pwritev = posix_pwritev,
     .fdatasync = posix_fdatasync,
     .fsync = posix_fsync,

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "store/catalogue/catalogue_state.h"
+#include "store/disk/sync_recovered.h"
 
 const char *catalogue_pair_kind(bool is_snapshot, enum catalogue_role role)
 {
@@ -59,8 +60,7 @@ static enum err side_open(struct catalogue_pair *pair, enum catalogue_role role)
     if (fd < 0)
         return fd == -ENOENT ? ERR_OK : err_from_errno(-fd);
     side->fd = fd;
-    /* Data that a killed process left in the page cache must be durable before it is used. */
-    if (pair->os->ops->fdatasync(pair->os, fd) < 0)
+    if (sync_recovered(pair->os, fd) < 0)
         return ERR_IO;
     enum err err = journal_scan_start(&side->scan, fd, pair->name.number, magics);
     return err == ERR_OK ? side_advance(side) : err;

@@ -588,6 +588,35 @@ static void power_cut_after_sync_failure(void **state)
     }
 }
 
+/* The sync of the second start succeeds without writing the change, whose pages count as clean. */
+static void a_change_that_a_start_failed_to_sync_is_not_loaded(void **state)
+{
+    struct fixture *f = fixture_new(53);
+    assert_int_equal(open_it(f, NULL), ERR_OK);
+    put_new(f, 0, 20);
+    turns(f, 3);
+    /* These faults leave the change in the page cache, as a kill before its sync does. */
+    struct os_fake_fault sync = {
+        .kind = OS_FAKE_SYNC, .path_part = "/changes", .count = 1, .error = EIO};
+    struct os_fake_fault truncate = {.kind = OS_FAKE_TRUNCATE, .count = 1, .error = EIO};
+    os_fake_fault_add(f->fake, &sync);
+    os_fake_fault_add(f->fake, &truncate);
+    struct put *unsynced = put_new(f, 1, 20);
+    turns(f, 3);
+    assert_int_equal(unsynced->err, ERR_OFFLINE);
+    close_it(f);
+    os_fake_kill(f->fake);
+
+    sync.forget = true;
+    os_fake_fault_add(f->fake, &sync);
+    core_reopen(f);
+    assert_int_equal(open_it(f, NULL), ERR_IO);
+    reopen(f);
+    assert_true(is_value(f, 0));
+    assert_null(value_of(f, 1).data);
+    fixture_free(f);
+}
+
 static void full_disk(void **state)
 {
     (void)state;
@@ -673,6 +702,7 @@ int main(void)
         cmocka_unit_test(failed_copy_is_replaced),
         cmocka_unit_test(sync_failure_is_final),
         cmocka_unit_test(power_cut_after_sync_failure),
+        cmocka_unit_test(a_change_that_a_start_failed_to_sync_is_not_loaded),
         cmocka_unit_test(full_disk),
         cmocka_unit_test(snapshot_waits_for_space),
         cmocka_unit_test(oversized_change_fails_alone),

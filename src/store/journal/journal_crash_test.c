@@ -186,6 +186,35 @@ static void a_name_is_durable_before_its_piece_is_believed(void **state)
     fixture_free(f);
 }
 
+/* The sync of the second start succeeds without writing the group, whose pages count as clean. */
+static void a_group_that_a_start_failed_to_sync_is_not_replayed(void **state)
+{
+    struct fixture *f = fixture_new(71);
+    assert_int_equal(fixture_open(f), ERR_OK);
+    /* These faults leave the group in the page cache, as a kill before its sync does. */
+    struct os_fake_fault sync = {.kind = OS_FAKE_SYNC, .count = 1, .error = EIO};
+    struct os_fake_fault write = {.kind = OS_FAKE_WRITE, .skip = 1, .count = 1, .error = EIO};
+    os_fake_fault_add(f->fake, &sync);
+    os_fake_fault_add(f->fake, &write);
+    struct fixture_entry *unsynced = fixture_add(f, 0, 100, false, NULL);
+    fixture_turns(f, 3);
+    assert_int_equal(unsynced->err, ERR_OFFLINE);
+    fixture_close(f);
+    os_fake_kill(f->fake);
+
+    sync.path_part = ".jnl";
+    sync.forget = true;
+    os_fake_fault_add(f->fake, &sync);
+    fixture_core_open(f);
+    assert_int_equal(fixture_replay(f), ERR_IO);
+    fixture_close(f);
+    os_fake_kill(f->fake);
+    fixture_core_open(f);
+    assert_int_equal(fixture_replay(f), ERR_OK);
+    assert_int_equal(unsynced->found, 0);
+    fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +222,7 @@ int main(void)
         cmocka_unit_test(long_lives),
         cmocka_unit_test(refused_group_does_not_come_back),
         cmocka_unit_test(a_name_is_durable_before_its_piece_is_believed),
+        cmocka_unit_test(a_group_that_a_start_failed_to_sync_is_not_replayed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

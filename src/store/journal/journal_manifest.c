@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "store/disk/sync_recovered.h"
 #include "store/journal/journal_group.h"
 
 #define PATH_SIZE_MAX 4096
@@ -25,19 +26,7 @@ static void path_format(char out[PATH_SIZE_MAX], const char *dir, const char *na
     (void)snprintf(out, PATH_SIZE_MAX, "%s/%s", dir, name);
 }
 
-/* After a failed sync, the kernel may treat unwritten pages as clean, so that the sync of the next
- * start would skip them. A full copy-on-write file system refuses the write, which must not prevent
- * a start. */
-static enum err slot_rewrite(const struct manifest *manifest, size_t index, struct iovec slot)
-{
-    struct os *os = manifest->os;
-    ssize_t size =
-        os->ops->pwritev(os, manifest->fd, &slot, 1, (uint64_t)index * MANIFEST_SLOT_SIZE);
-    enum err err = size < 0 ? err_from_errno((int)-size) : ERR_OK;
-    return err == ERR_DISK_FULL ? ERR_OK : err;
-}
-
-static enum err slots_load(struct manifest *manifest)
+static enum err slots_read(struct manifest *manifest)
 {
     struct os *os = manifest->os;
     struct os_stat stat;
@@ -57,13 +46,9 @@ static enum err slots_load(struct manifest *manifest)
                                       (uint64_t)i * MANIFEST_SLOT_SIZE);
         if (size < 0) /* Without the entry, this start would delete a file that the next needs. */
             return err_from_errno((int)-size);
-        if (!journal_head_get(bytes, JOURNAL_MAGIC_MANIFEST, &head))
-            continue;
-        manifest->items[manifest->count++] = (struct manifest_entry){
-            head.run, head.sequence, head.number, head.body_size, head.crc != 0};
-        enum err err = slot_rewrite(manifest, i, (struct iovec){bytes, (size_t)size});
-        if (err != ERR_OK)
-            return err;
+        if (journal_head_get(bytes, JOURNAL_MAGIC_MANIFEST, &head))
+            manifest->items[manifest->count++] = (struct manifest_entry){
+                head.run, head.sequence, head.number, head.body_size, head.crc != 0};
     }
     return ERR_OK;
 }
@@ -78,13 +63,10 @@ enum err journal_manifest_open(struct manifest *manifest, struct os *os, const c
     manifest->os = os;
     manifest->fd = os->ops->open(os, running, flags);
     if (manifest->fd >= 0) {
-        enum err err = slots_load(manifest);
         manifest->stop = MANIFEST_KILLED;
         /* Sync the manifest, or a power cut could restore an older one whose journal files are
          * deleted. */
-        if (err == ERR_OK && manifest->count > 0 && os->ops->fdatasync(os, manifest->fd) < 0)
-            err = ERR_IO;
-        return err;
+        return sync_recovered(os, manifest->fd) < 0 ? ERR_IO : slots_read(manifest);
     }
     if (manifest->fd == -ENOENT) {
         manifest->stop = os->ops->stat(os, stopped, &stat) == 0 ? MANIFEST_CLEAN : MANIFEST_UNKNOWN;

@@ -12,6 +12,7 @@
 
 #include "lib/base/hex.h"
 #include "store/disk/sync_dir.h"
+#include "store/disk/sync_recovered.h"
 #include "store/journal/journal_state.h"
 
 struct replay_piece {
@@ -294,7 +295,7 @@ static enum err piece_open(struct replay *replay, uint64_t number)
     piece->file.fd = os->ops->open(os, piece->path, OS_OPEN_READ);
     if (piece->file.fd < 0)
         return err_from_errno(-piece->file.fd);
-    int error = os->ops->fdatasync(os, piece->file.fd);
+    int error = sync_recovered(os, piece->file.fd);
     return error < 0 ? err_from_errno(-error) : ERR_OK;
 }
 
