@@ -28,6 +28,7 @@ from lib import iceberg
 from lib import leatd
 from lib import seed
 from lib import sql
+from upgrade import make
 
 WAIT_S = 60 * case.SLOWER
 KILLS = int(os.environ.get("LEAT_TABLE_KILLS", "0"))  # in each test of kills, at least
@@ -496,6 +497,8 @@ class FaultsTest(TableCase):
 
 
 class SampleCase(TableCase):
+    config = f"kafka {{ {make.NO_EXPIRY} }}"
+
     def leave_a_file_pending(self):
         """The table has two rows, and the sink has chosen a file with two more."""
         self.make_topic()

@@ -19,7 +19,7 @@ class ImportTest(unittest.TestCase):
     maxDiff = None
 
     def setUp(self):
-        self.server = leatd.Server()
+        self.server = leatd.Server(config=f"kafka {{ {make.NO_EXPIRY} }}")
         self.addCleanup(self.server.close)
         self.kafka = pathlib.Path(self.server.folder) / "kafka"
         self.kafka.mkdir()

@@ -13,6 +13,7 @@ from lib import controller
 from lib import leatd
 from lib import raw
 from lib import transactional
+from upgrade import make
 from upgrade import state
 
 HERE = pathlib.Path(__file__).parent
@@ -26,7 +27,7 @@ TOPIC_AUTHORIZATION_FAILED = 29
 class SecuredTest(unittest.TestCase):
 
     def setUp(self):
-        self.server = leatd.Server()
+        self.server = leatd.Server(config=f"kafka {{ {make.NO_EXPIRY} }}")
         self.addCleanup(self.server.close)
         self.kafka = self.server.folder / "kafka"
         self.kafka.mkdir()
@@ -131,6 +132,7 @@ class SecuredTest(unittest.TestCase):
         self.server.listens = False
         self.server.args = list(leatd.QUIET)
         self.server.config = f"""kafka {{
+            {make.NO_EXPIRY}
             listeners: "PLAINTEXT://{self.server.address},SASL_PLAINTEXT://127.0.0.1:{port}"
             sasl.enabled.mechanisms: "SCRAM-SHA-256"
             authorizer.class.name: "org.apache.kafka.metadata.authorizer.StandardAuthorizer"

@@ -25,15 +25,19 @@ from upgrade import state
 HERE = pathlib.Path(__file__).parent
 HOUR_MS = 3600000
 # A sample may be opened years later, so nothing in it may expire.
-CONFIG = """
-kafka {
+TRANSACTIONAL_ID_MS = 2000000000  # This is the exception: the setting has only 32 bits.
+NO_EXPIRY = f"""
     log.retention.ms: -1
     offsets.retention.minutes: 2000000000
-    transactional.id.expiration.ms: 2000000000
+    transactional.id.expiration.ms: {TRANSACTIONAL_ID_MS}
+"""
+CONFIG = f"""
+kafka {{
+    {NO_EXPIRY}
     offsets.topic.num.partitions: 4
     transaction.state.log.num.partitions: 4
     share.coordinator.state.topic.num.partitions: 4
-}
+}}
 """
 TOPICS = {
     "plain": (3, {}),

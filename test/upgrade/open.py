@@ -53,6 +53,9 @@ class DataTest(unittest.TestCase):
                         self.assertEqual(log[key][:len(values)], values, (name, key))
                     elif key != "end":
                         self.assertEqual(log[key], values, (name, key))
+        written_ms = min(ms for log in expected["logs"][OPEN] for *_, ms, _ in log["batches"])
+        if time.time() * 1000 - written_ms > make.TRANSACTIONAL_ID_MS:  # The id may have expired.
+            found["transactions"].setdefault("finished", expected["transactions"]["finished"])
         for key, values in expected.items():
             if key != "logs":
                 self.assertEqual(found[key], values, key)
