@@ -127,7 +127,7 @@ static void field_take(struct loader *loader, struct query_fields *fields)
     field->key_place = number_take(loader, QUERY_FIELDS_NAMED_MAX);
     field->computed = text_take(loader);
     fields->key_count += field->key_place > 0;
-    if (!type_is_valid(field->type))
+    if (!type_is_valid(field->type) || (field->key_place > 0 && field->computed))
         damaged(loader);
 }
 
