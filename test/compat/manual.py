@@ -81,6 +81,9 @@ class ControllerService:
                 os.killpg(self.process.pid, number)
         if self.thread:
             self.thread.join()
+            if number == signal.SIGTERM and "LEAT_CONTROLLER_HOST" in self.variables:
+                controllers.await_shutdown(self.machine.data / "controller",
+                                           int(re.search(r"TimeoutStopSec=(\d+)s", self.UNIT)[1]))
         self.thread = None
 
 

@@ -5,6 +5,7 @@
 # hands its arguments to hosted/Host.java, and the controller runs until the script ends. It then
 # resigns in order, so a test of a controller's crash or pause needs a JVM of its own.
 import atexit
+import contextlib
 import functools
 import os
 import pathlib
@@ -42,3 +43,12 @@ def variables():
             raise leatd.ServerError("the JVM for the controllers did not start; it needs a JDK")
         os.environ["LEAT_CONTROLLER_HOST"] = str(port)
     return {"JAVA_HOME": str(HOME), "LEAT_CONTROLLER_HOST": os.environ["LEAT_CONTROLLER_HOST"]}
+
+
+def await_shutdown(directory, timeout_s):
+    """A hosted controller still writes to its directory for a moment after the script has ended."""
+    address = "127.0.0.1", int(os.environ["LEAT_CONTROLLER_HOST"])
+    with socket.create_connection(address, timeout_s) as host:
+        host.sendall(f"{directory.resolve()}\n\n".encode())
+        with contextlib.suppress(TimeoutError):  # It cannot stop while it is still starting.
+            host.recv(1)

@@ -128,7 +128,9 @@ public class Host extends ThreadGroup implements Runnable {
             Path directory = Path.of(words.get(0));
             int tool = words.indexOf("kafka.tools.StorageTool");
             synchronized (LOCKS.computeIfAbsent(directory, each -> new Object())) {
-                if (tool >= 0) {
+                if (words.size() == 1) {
+                    finish(0, "no controller uses the directory");
+                } else if (tool >= 0) {
                     format(directory, words.subList(tool + 1, words.size()));
                 } else {
                     serve(settings(directory, words.get(words.indexOf("kafka.Kafka") + 1)));
