@@ -40,6 +40,16 @@ bool cluster_brokers_find(const struct cluster_inter_broker *between,
     return is_found;
 }
 
+bool cluster_brokers_is_fenced(const struct cluster_image *image, int32_t id)
+{
+    struct kafka_register_broker_record broker;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_fenced = image && cluster_image_broker(image, id, &arena, &broker) && broker.fenced;
+    arena_deinit(&arena);
+    return is_fenced;
+}
+
 bool cluster_brokers_renew(const struct cluster_inter_broker *between,
                            const struct cluster_image *image, int32_t id,
                            struct cluster_channel *channel)

@@ -29,7 +29,8 @@ struct queue {
     struct arena arena;    /* holds the batch's request */
     struct core_task task; /* starts the next request to a broker */
     struct core_timer timer;
-    bool has_grown; /* an operation was added since the gather timer was set */
+    bool has_grown;     /* an operation was added since the gather timer was set */
+    bool is_unanswered; /* the last request to the broker failed, and others have waited since */
     /* for the controller */
     struct cluster_address target; /* the controller that has the request in flight */
     int32_t target_epoch;          /* quorum epoch when that request was sent */
@@ -209,6 +210,7 @@ void cluster_client_send_urgent(struct cluster_client *client,
 static void single_done(void *arg, const void *response, const char *why)
 {
     struct queue *queue = arg;
+    queue->is_unanswered = !response;
     core_task_post(queue->client->core, &queue->task);
     request_finish(queue, response, why);
 }
@@ -231,6 +233,7 @@ static void gather_run(struct core *core, struct core_timer *timer)
 static void batch_done(void *arg, const void *response, const char *why)
 {
     struct queue *queue = arg;
+    queue->is_unanswered = !response;
     if (response)
         queue->ops->take(response, &queue->in_flight);
     operations_fail(queue, &queue->in_flight);
@@ -273,12 +276,16 @@ static void broker_run(struct core *core, struct core_task *task)
         core_timer_is_set(&queue->timer))
         return;
     const struct cluster_inter_broker *between = &queue->client->between;
-    bool is_found = cluster_brokers_find(between, cluster_observer_image(between->observer),
-                                         queue->broker, &address);
+    const struct cluster_image *image = cluster_observer_image(between->observer);
+    /* Otherwise each waiting request would take its own timeout to fail, although other brokers
+     * already lead this one's partitions. */
+    bool is_gone = queue->is_unanswered && cluster_brokers_is_fenced(image, queue->broker);
+    bool is_found = !is_gone && cluster_brokers_find(between, image, queue->broker, &address);
     if (!queue->ops && is_found)
         request_send(queue, &address, BROKER_TIMEOUT_MS, single_done);
     else if (!queue->ops)
-        single_done(queue, NULL, "its address is unknown");
+        single_done(queue, NULL,
+                    is_gone ? "it is fenced and does not respond" : "its address is unknown");
     else if (!is_found || !batch_send(queue, &address))
         queue_fail(queue);
 }
@@ -302,6 +309,8 @@ static bool broker_push(struct cluster_client *client, int32_t broker,
         queue->next = *bucket;
         *bucket = queue;
     }
+    if (list_empty(&queue->waiting))
+        queue->is_unanswered = false;
     list_push_back(&queue->waiting, node);
     queue->has_grown = true;
     core_task_post(client->core, &queue->task);

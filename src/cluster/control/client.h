@@ -3,7 +3,8 @@
 //
 // The client has two queues for the controller, and for each broker one queue for single requests
 // and one for each type of batch. Every queue has its own connection with one request in flight, so
-// a queue keeps its order and a long poll does not delay the other queues.
+// a queue keeps its order and a long poll does not delay the other queues. When a request to a
+// fenced broker gets no response, the requests behind it fail without being sent.
 #pragma once
 
 #include "cluster/control/brokers.h"

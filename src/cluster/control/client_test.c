@@ -107,13 +107,14 @@ static void on_close(struct conn *conn, enum conn_close_reason reason)
 
 static const struct conn_ops ops = {.on_open = on_open, .on_input = on_input, .on_close = on_close};
 
-static void broker_register(struct world *world, int64_t epoch)
+static void broker_register(struct world *world, int64_t epoch, bool is_fenced)
 {
     struct kafka_register_broker_record_broker_endpoint endpoint = {
         .name = SLICE_LITERAL("INTERNAL"), .host = slice_text(world->address.host), .port = PORT};
     struct cluster_record record = {.type = CLUSTER_RECORD_REGISTER_BROKER};
     record.register_broker = (struct kafka_register_broker_record){
         .broker_id = BROKER, .broker_epoch = epoch, .end_points = &endpoint, .end_points_count = 1};
+    record.register_broker.fenced = is_fenced;
     struct wire_writer w;
     wire_writer_init_growing(&w);
     cluster_record_encode(&record, &w);
@@ -222,7 +223,7 @@ static int setup(void **state)
     assert_int_equal(listener_open(world->core, &listen, &listener, &diag), ERR_OK);
     world->address = (struct cluster_address){.host = "10.0.0.1", .port = PORT};
     world->image = cluster_image_new(&world->budget);
-    broker_register(world, 1);
+    broker_register(world, 1, false);
     cluster_quorum_init(&world->quorum, &world->address, 1);
     cluster_quorum_learn(&world->quorum, 1, 100, slice_text(world->address.host), PORT);
     struct cluster_inter_broker between = {.observer = (void *)world->image,
@@ -295,9 +296,33 @@ static void test_an_unknown_or_restarted_broker_fails_the_request(void **state)
     cluster_client_renew(world->client);
     assert_true(unknown.result == -1 && lost.order == 0);
     assert_string_equal(single.why.text, "its address is unknown");
-    broker_register(world, 2);
+    broker_register(world, 2, false);
     cluster_client_renew(world->client);
     assert_string_equal(lost.why.text, "it has restarted");
+}
+
+static void test_a_silent_fenced_broker_costs_its_queue_one_timeout(void **state)
+{
+    struct world *world = *state;
+    struct job singles[3], operations[3];
+    for (size_t i = 0; i < COUNT_OF(singles); i++) { /* first in flight, then waiting */
+        job_send(job_init(&singles[i], world, SILENT), BROKER);
+        cluster_client_add(world->client, BROKER, &prompt_ops,
+                           &job_init(&operations[i], world, i < 2 ? SILENT : 0)->node);
+        run(world, 50);
+    }
+    broker_register(world, 1, true);
+    run(world, 1000);
+    assert_true(world->completions == 3 && operations[2].result == -1);
+    run(world, 4000);
+    assert_true(world->completions == 6 && world->requests == 2);
+    assert_string_equal(singles[2].why.text, "it is fenced and does not respond");
+    /* A fenced broker may be running, so later requests are sent. */
+    job_send(job_init(&singles[0], world, 1), BROKER);
+    cluster_client_add(world->client, BROKER, &prompt_ops,
+                       &job_init(&operations[0], world, 2)->node);
+    run(world, 50);
+    assert_true(singles[0].result == 1 && operations[0].result == 2);
 }
 
 static void test_a_controller_request_is_retried_until_its_deadline(void **state)
@@ -373,6 +398,7 @@ int main(void)
         TEST(test_a_blocked_queue_keeps_its_order_and_delays_no_other),
         TEST(test_operations_are_gathered_until_none_is_added),
         TEST(test_an_unknown_or_restarted_broker_fails_the_request),
+        TEST(test_a_silent_fenced_broker_costs_its_queue_one_timeout),
         TEST(test_a_controller_request_is_retried_until_its_deadline),
         TEST(test_a_request_that_the_controller_drops_does_not_block_the_queue),
         TEST(test_an_isr_change_does_not_wait_for_administrative_requests),
