@@ -157,7 +157,9 @@ class ProcedureCase(founded.FoundedCase):
         node.run("systemctl start leat")
         self.nodes.append(node)
         self.until(lambda: health(node) == 200, node.report)
-        self.assertEqual(node.report()["state"], "running")
+        # The node's "state" comes from a heartbeat response, which may follow the metadata.
+        self.assertIn(node.id,
+                      [each["id"] for each in node.report()["brokers"] if not each["fenced"]])
         self.wait_whole()
 
     def remove(self, node, leave=None):
