@@ -127,7 +127,8 @@ class FailoverTest(failover.QueryCase):
     def assert_quiet(self):
         """Idle queries write nothing, and the nodes use next to no CPU time."""
         def usage():
-            return (self.rows(self.brokers[1], "SELECT count(*) AS n FROM __transaction_state"),
+            # Compaction may lower the number of records meanwhile, but keeps the last one.
+            return (self.rows(self.brokers[1], "SELECT max(_offset) FROM __transaction_state"),
                     sum(self.brokers[node].cpu_s() for node in (1, 2, 3)))
         threading.Event().wait(IDLE_S)  # polls become rarer
         records, before_s = usage()
