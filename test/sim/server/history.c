@@ -148,6 +148,7 @@ static bool begin(struct sim *sim, uint64_t seed)
     sim->edge = has_edge ? &site->members[site->count] : NULL;
     host_init(&sim->clients, &site->world, "clients");
     taps_open(sim);
+    sizes_open(sim);
     host_boot(&sim->clients);
     TRACE(&sim->clients, "seed: %llu%s", (unsigned long long)seed,
           seed == CANARY_SEED ? ", which fails on purpose: it invents an acknowledgement" : "");

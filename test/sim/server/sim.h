@@ -105,6 +105,11 @@ void racks_address(const struct sim *sim, int32_t id, struct cluster_address *ou
 /* Requires that no server uses more memory than its limit. */
 void reports_check_memory(struct sim *sim);
 
+/* --- sizes.c ---------------------------------------------------------------------------------- */
+
+/* Chooses how many of the shrinkable sizes this history reduces. */
+void sizes_open(struct sim *sim);
+
 /* --- taps.c ----------------------------------------------------------------------------------- */
 
 /* Observes the system calls of all hosts, and chooses the fault points that are enabled. */
