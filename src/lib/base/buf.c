@@ -7,10 +7,15 @@
 // mapping is unmapped, a piece of a slab loses its pages, and the slab goes with its last piece.
 // So memory never waits for a sleeping owner. Pieces given up are not cut again: that costs
 // addresses, not memory.
+//
+// The kernel takes back only whole pages, which have 16 or 64 KiB on some machines. Buffers that
+// are smaller than a page therefore share a buffer of one page, which stays charged until the last
+// of them is given up.
 #include "lib/base/buf.h"
 
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "lib/base/buf_reclaim.h"
 #include "lib/base/poison.h"
@@ -36,15 +41,19 @@ struct slab {
 struct pool_buf {
     struct buf buf;
     struct slab *slab; /* NULL: a mapping of its own */
+    struct buf *page;  /* the shared page that has the data, or NULL */
     unsigned class;
 };
 
 struct buf_pool {
     struct budget *budget;
     size_t size_keep_max;
+    size_t page_size;         /* of the kernel */
     buf_pressure_fn pressure; /* owner only */
     void *pressure_arg;
     struct slab *slab;              /* owner only: being cut */
+    struct buf *page;               /* owner only: the shared page that is being cut */
+    size_t page_used;               /* owner only */
     struct buf *free[CLASS_COUNT];  /* owner only */
     uint64_t get_count;             /* owner only */
     uint64_t last_get[CLASS_COUNT]; /* owner only: get_count when the class was last asked for */
@@ -110,14 +119,20 @@ static void pool_unref(struct buf_pool *pool)
         free(pool);
 }
 
+static size_t round_to_pages(const struct buf_pool *pool, size_t size)
+{
+    return (size + pool->page_size - 1) & ~(pool->page_size - 1);
+}
+
 /* Gives the memory of a free buffer back to the kernel; any core. */
-static void give_up(struct buf *buf)
+static void give_up_pages(struct buf *buf)
 {
     struct pool_buf *pooled = CONTAINER_OF(buf, struct pool_buf, buf);
     struct buf_pool *pool = buf->pool;
-    size_t size = buf->capacity;
+    size_t size = round_to_pages(pool, buf->capacity);
     UNPOISON(buf->data, size);
     if (pooled->slab) {
+        CHECK(size == buf->capacity); /* or the kernel would zero the next piece too */
         CHECK(madvise(buf->data, size, MADV_DONTNEED) == 0);
         slab_unref(pooled->slab);
     } else {
@@ -128,6 +143,29 @@ static void give_up(struct buf *buf)
     budget_release(pool->budget, size);
     free(pooled);
     pool_unref(pool);
+}
+
+static void page_unref(struct buf *page)
+{
+    if (page && atomic_fetch_sub_explicit(&page->refs, 1, memory_order_acq_rel) == 1)
+        give_up_pages(page);
+}
+
+static void page_stop_cutting(struct buf_pool *pool)
+{
+    page_unref(pool->page);
+    pool->page = NULL;
+}
+
+static void give_up(struct buf *buf)
+{
+    struct pool_buf *pooled = CONTAINER_OF(buf, struct pool_buf, buf);
+    if (!pooled->page) {
+        give_up_pages(buf);
+        return;
+    }
+    page_unref(pooled->page);
+    free(pooled);
 }
 
 /* Takes over everything that came back. */
@@ -157,6 +195,8 @@ static void give_up_free(struct buf_pool *pool)
         while (pool->free[class])
             give_up(free_pop(pool, class));
     }
+    if (pool->page && buf_is_exclusive(pool->page))
+        page_stop_cutting(pool);
 }
 
 /* Makes room to keep a new buffer, at the expense of the classes that were asked for least
@@ -239,9 +279,10 @@ static bool cut_from_slab(struct buf_pool *pool, struct pool_buf *pooled, size_t
     return true;
 }
 
-static struct buf *make(struct buf_pool *pool, unsigned class, size_t size)
+static struct buf *make_of_pages(struct buf_pool *pool, unsigned class, size_t size)
 {
-    if (!charge(pool, size))
+    size_t charged = round_to_pages(pool, size);
+    if (!charge(pool, charged))
         return NULL;
     struct pool_buf *pooled = calloc(1, sizeof(*pooled));
     if (!pooled)
@@ -261,9 +302,36 @@ static struct buf *make(struct buf_pool *pool, unsigned class, size_t size)
     atomic_init(&pooled->buf.refs, 1);
     return &pooled->buf;
 fail:
-    budget_release(pool->budget, size);
+    budget_release(pool->budget, charged);
     free(pooled);
     return NULL;
+}
+
+/* The page has the charge and the reference to the pool for all of its buffers. */
+static struct buf *cut_from_page(struct buf_pool *pool, unsigned class, size_t size)
+{
+    if (!pool->page || pool->page_used + size > pool->page_size) {
+        page_stop_cutting(pool);
+        pool->page = make_of_pages(pool, CLASS_NONE, pool->page_size);
+        pool->page_used = 0;
+    }
+    struct pool_buf *pooled = pool->page ? calloc(1, sizeof(*pooled)) : NULL;
+    if (!pooled)
+        return NULL;
+    pooled->class = class;
+    pooled->page = buf_ref(pool->page);
+    pooled->buf.data = pool->page->data + pool->page_used;
+    pooled->buf.capacity = (uint32_t)size;
+    pooled->buf.pool = pool;
+    atomic_init(&pooled->buf.refs, 1);
+    pool->page_used += size;
+    return &pooled->buf;
+}
+
+static struct buf *make(struct buf_pool *pool, unsigned class, size_t size)
+{
+    return size < pool->page_size ? cut_from_page(pool, class, size)
+                                  : make_of_pages(pool, class, size);
 }
 
 /* The buffer has no references left; any core. */
@@ -301,6 +369,7 @@ struct buf_pool *buf_pool_new(struct budget *budget, size_t size_keep_max)
     memset(pool, 0, sizeof(*pool));
     pool->budget = budget;
     pool->size_keep_max = size_keep_max;
+    pool->page_size = (size_t)getpagesize();
     atomic_init(&pool->returned, NULL);
     atomic_init(&pool->size_free, 0);
     atomic_init(&pool->refs, 1);
@@ -319,6 +388,7 @@ void buf_pool_free(struct buf_pool *pool)
         return;
     drain(pool, RETURNED_CLOSED);
     give_up_free(pool);
+    page_stop_cutting(pool);
     if (pool->slab)
         slab_unref(pool->slab);
     pool->slab = NULL;
