@@ -43,9 +43,15 @@ run_tests() {
     run_ctest dev "$@"
 }
 
-run_explore() {
+# Exports a new LEAT_SEED, unless the caller has chosen one.
+draw_seed() {
     LEAT_SEED=${LEAT_SEED:-$(($(od -An -N3 -tu4 /dev/urandom) + 1))}
-    export LEAT_SEED LEAT_SEEDS="${LEAT_SEEDS:-10}"
+    export LEAT_SEED
+}
+
+run_explore() {
+    draw_seed
+    export LEAT_SEEDS="${LEAT_SEEDS:-10}"
     run_tests -L '^seeded$' "$@" || die "explore: LEAT_SEED=$LEAT_SEED ./dev explore repeats this"
     echo "dev: the seed $LEAT_SEED found nothing"
 }

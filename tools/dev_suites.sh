@@ -14,7 +14,7 @@ Suites, which test/SUITES assigns to CI or to the rotation:
   measure [CTEST ARGS]     the tests' bounds on durations and CPU time; needs an idle machine
   explore [CTEST ARGS]     the randomized tests and simulations with a new seed, or with LEAT_SEED
   model [SEEDS]            the simulation's workload "streams" alone: 2,000 histories unless told
-  simulate [COUNT]         the next histories of the server simulation: 2,000 unless told
+  simulate [COUNT]         histories of the server simulation with new seeds: 2,000 unless told
   simulate seed N          print one history of that simulation
   planted [NAME...]        check that the simulation finds faults that are put into the server
   query-soak [KILLS]       continuous queries across 100 kills unless told, a power cut at each
@@ -179,13 +179,10 @@ run_churn() {
 }
 
 run_model() {
-    provide build unit_tests
-    build dev sim_server_test
     export LEAT_SIM_WORKLOAD=streams LEAT_SIM_ALONE=1
-    LEAT_SEEDS="${1:-2000}" "$root/build/dev/test/sim/sim_server_test"
+    run_simulate "$@"
 }
 
-# The processes share a file with the next seed and the counts. Delete it to begin again.
 run_simulate() {
     provide build unit_tests
     build dev sim_server_test
@@ -194,8 +191,15 @@ run_simulate() {
         LEAT_TEST_LOG=1 LEAT_SEED="${2:?name a seed}" "$program" 2>&1
         return
     fi
-    export LEAT_SIM_STATE="$root/build/simulation.state"
-    seq "$jobs" | LEAT_SEEDS=$(((${1:-2000} + jobs - 1) / jobs)) xargs -P "$jobs" -n 1 "$program"
+    draw_seed
+    share=$(((${1:-2000} + jobs - 1) / jobs))
+    echo "dev: running the seeds $LEAT_SEED to $((LEAT_SEED + share * jobs - 1))"
+    # The processes share a file with the next seed and the counts.
+    LEAT_SIM_STATE=$(mktemp)
+    export LEAT_SIM_STATE
+    trap 'rm -f "$LEAT_SIM_STATE"' EXIT
+    seq "$jobs" | LEAT_SEEDS=$share xargs -P "$jobs" -n 1 "$program" ||
+        die "$command: LEAT_SEED=$LEAT_SEED ./dev $command $* repeats this"
 }
 
 run_planted() {
