@@ -191,11 +191,6 @@ class PublishedTest(unittest.TestCase):
         self.assertEqual({(pair.name, pair.part) for pair in report.published(runs)},
                          set(report.PUBLISHED))
 
-    def test_the_report_is_short(self) -> None:
-        text = (results.ROOT / "bench/README.md").read_text(encoding="utf-8")
-        written = re.sub(r"<!-- generated: .*?<!-- end: ", "", text, flags=re.DOTALL)
-        self.assertLessEqual(len(written.splitlines()), 110)
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -66,10 +66,9 @@ class RunTest(unittest.TestCase):
         self.assertRegex(printed, r"\d+ s  asan-sample\n")
         self.assertRegex(printed, r"240 s  test +talk_slow\n +2 s  test +talk_quick\n")
 
-    def test_an_overdue_suite_is_named_and_not_run(self):
+    def test_a_long_suite_is_not_run(self):
         code, printed, calls = self.run_ci()
         self.assertEqual(code, 0, printed)
-        self.assertIn("in the last 400 commits: 1\nsoak has never passed\n", printed)
         self.assertNotIn("soak", calls)
 
     def test_no_other_failure_is_repeated(self):

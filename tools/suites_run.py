@@ -16,7 +16,6 @@ sys.dont_write_bytecode = True
 import suites
 
 ROOT = suites.ROOT
-AGE_MAX = 400  # commits
 # A suite that hangs ends after five times its usual duration, but not before this.
 TIMEOUT_MIN_S = 7200
 PR_SET_CHILD_SUBREAPER = 36
@@ -150,14 +149,7 @@ def show() -> None:
     print()
     for age, suite in oldest_first():
         minutes = f"{math.ceil(suite.wall_s / 60)} min" if suite.wall_s else ""
-        print(f"{suite.name:26}{minutes:>7}  {state_of(age, suite)}{', overdue' * (age > AGE_MAX)}")
-
-
-def overdue() -> None:
-    late = [(age, suite) for age, suite in oldest_first() if age > AGE_MAX]
-    print(f"=== suites without a pass in the last {AGE_MAX} commits: {len(late)}")
-    for age, suite in late:
-        print(f"{suite.name} {state_of(age, suite)}")
+        print(f"{suite.name:26}{minutes:>7}  {state_of(age, suite)}")
 
 
 def stages() -> None:
@@ -174,9 +166,8 @@ def main() -> int:
     command.add_argument("names", nargs="*", default=[], help="only these suites")
     command = commands.add_parser("cost", help="run suites one at a time, and record their cost")
     command.add_argument("names", nargs="+")
-    reports = {"suites": show, "overdue": overdue, "stages": stages}
+    reports = {"suites": show, "stages": stages}
     commands.add_parser("suites", help="print the tiers, and the last pass of each long suite")
-    commands.add_parser("overdue", help="print the long suites whose last pass is too old")
     commands.add_parser("stages", help="print CI's commands: name, missing needs, arguments")
     options = parser.parse_args()
     if options.command == "rotate":

@@ -191,14 +191,12 @@ class RotationTest(Case):
         self.assertEqual((self.calls(), self.passes()), (["b"], ["never", "-"]))
         self.assertNotIn("9000", (self.root / suites.TABLE).read_text())
 
-    def test_a_pass_is_overdue_after_400_commits(self):
-        empty = "commit refs/heads/main\ncommitter a <a@example.org> 0 +0000\ndata 0\n"
-        subprocess.run(["git", "fast-import", "--quiet"], cwd=self.root, text=True, check=True,
-                       input=f"{empty}from {self.git('rev-parse', 'HEAD')}\n" + empty * 398)
+    def test_the_list_has_the_age_of_each_pass(self):
         self.table(f"a long 1 1 - {self.second} ./dev a", f"b long 1 1 - {self.first} ./dev b",
                    "c long 1 1 - 12345678 ./dev c")
-        self.assertEqual(self.tool("overdue")[1].splitlines()[1:], [
-            "c passed at 12345678, which is not in this history", "b passed 401 commits ago"])
+        lines = [" ".join(line.split()) for line in self.tool("suites")[1].splitlines()[-3:]]
+        self.assertEqual(lines, ["c 1 min passed at 12345678, which is not in this history",
+                                 "b 1 min passed 2 commits ago", "a 1 min passed 1 commits ago"])
 
 
 if __name__ == "__main__":
