@@ -2,14 +2,25 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/server/sim.h"
 
-#define FAULTS_MS  20000
-#define GAP_MS_MAX 3000 /* between two faults */
+#define FAULTS_MS     20000
+#define GAP_MS_MAX    3000 /* between two faults */
+#define FOCUS_PERCENT 25   /* of the histories, which run one workload with faster clients */
 
 static const struct workload *const all_workloads[] = {
 #define WORKLOAD(name) &name##_workload,
 #include "sim/server/workloads.def"
 #undef WORKLOAD
 };
+
+/* These vary the servers or check them, and so accompany any focus. */
+static const struct workload *const background_workloads[] = {
+    &reports_workload,  &controller_workload, &racks_workload,
+    &rollback_workload, &fleet_workload,      NULL};
+/* These have the writers and readers of the ledger's logs, which most workloads need. */
+static const struct workload *const ledger_workloads[] = {&kafka_workload, &jetstream_workload,
+                                                          NULL};
+static const struct workload *const independent_workloads[] = {&transactions_workload,
+                                                               &streams_workload, NULL};
 
 static const struct workload *workloads[COUNT_OF(all_workloads)];
 static size_t workload_count;
@@ -74,9 +85,37 @@ bool sim_writer_rests(struct sim *sim, uint64_t served_at)
 
 /* --- the beginning ---------------------------------------------------------------------------- */
 
+static bool is_among(const struct workload *workload, const struct workload *const *list)
+{
+    while (*list && *list != workload)
+        list++;
+    return *list != NULL;
+}
+
+/* Returns the one workload of this history, or NULL for a mixture. The canary needs a writer. */
+static const struct workload *focus_choose(struct sim *sim)
+{
+    if (getenv("LEAT_SIM_WORKLOAD") || sim->site.world.seed == CANARY_SEED ||
+        sim_dice(sim, 100) >= FOCUS_PERCENT)
+        return NULL;
+    const struct workload *focus;
+    do
+        focus = all_workloads[sim_dice(sim, COUNT_OF(all_workloads))];
+    while (is_among(focus, background_workloads));
+    return focus;
+}
+
+static bool is_drawn(struct sim *sim, const struct workload *workload, const struct workload *focus)
+{
+    if (!focus || is_among(workload, background_workloads))
+        return sim_dice(sim, 100) < workload->percent;
+    return workload == focus ||
+           (is_among(workload, ledger_workloads) && !is_among(focus, independent_workloads));
+}
+
 /* LEAT_SIM_WORKLOAD names a workload that every history runs, and LEAT_SIM_ALONE omits the other
  * clients. */
-static bool workloads_choose(struct sim *sim)
+static bool workloads_choose(struct sim *sim, const struct workload *focus)
 {
     const char *forced = getenv("LEAT_SIM_WORKLOAD");
     bool has_edge = false, is_known = !forced;
@@ -85,7 +124,7 @@ static bool workloads_choose(struct sim *sim)
         bool is_omitted = getenv("LEAT_SIM_ALONE") && workload != &reports_workload;
         bool is_forced = forced && !strcmp(forced, workload->name);
         is_known |= is_forced;
-        if ((sim_dice(sim, 100) >= workload->percent || is_omitted) && !is_forced)
+        if ((!is_drawn(sim, workload, focus) || is_omitted) && !is_forced)
             continue;
         workloads[workload_count++] = workload;
         sim->needs_durability |= workload == &transactions_workload || workload == &groups_workload;
@@ -140,9 +179,10 @@ static bool begin(struct sim *sim, uint64_t seed)
     struct site *site = &sim->site;
     world_init(&site->world, seed);
     ledger_init(&sim->ledger, &site->world);
-    bool has_edge = workloads_choose(sim);
+    const struct workload *focus = focus_choose(sim);
+    bool has_edge = workloads_choose(sim, focus);
     sim->hub_count = hub_counts[sim_dice(sim, COUNT_OF(hub_counts))];
-    sim->pause_ms_max = 200u << sim_dice(sim, 3);
+    sim->pause_ms_max = (focus ? 100u : 200u) << sim_dice(sim, focus ? 2 : 3);
     sim->is_busy = sim_dice(sim, 10) == 0;
     site_open(site, sim->hub_count > 1 ? sim->hub_count : 0, (sim->hub_count == 1) + has_edge);
     sim->edge = has_edge ? &site->members[site->count] : NULL;

@@ -4,9 +4,27 @@
 
 #define REPLICAS     3
 #define SETTINGS_MAX 16
+#define ROLL_MS_MIN  500u
+
+/* These defaults apply to all logs, also to streams and to the internal topics. */
+static void rolling_configure(struct sim *sim)
+{
+    static const unsigned index_intervals[] = {0, 256, 4096};
+    unsigned roll_ms = ROLL_MS_MIN << sim_dice(sim, 3);
+    unsigned interval = index_intervals[sim_dice(sim, COUNT_OF(index_intervals))];
+    TRACE(&sim->clients, "all logs roll after %u ms", roll_ms);
+    for (int32_t id = 1; id <= sim->site.count; id++)
+        text_add_format(&sim->site.members[id].properties,
+                        "log.roll.ms=%u\nlog.index.interval.bytes=%u\n"
+                        "log.cleaner.backoff.ms=500\nlog.cleaner.min.cleanable.ratio=0.01\n",
+                        roll_ms, interval);
+}
 
 void logs_configure(struct sim *sim)
 {
+    sim->rolls_logs = sim_dice(sim, 4) > 0;
+    if (sim->rolls_logs)
+        rolling_configure(sim);
     uint64_t set = 1 + sim_dice(sim, 7);
     if (set & 1)
         text_add_text(&ledger_log_add(&sim->ledger, "T", false)->extra, "nats.subjects=T.>\n");

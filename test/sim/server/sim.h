@@ -25,6 +25,7 @@ struct sim {
     bool needs_durability;   /* a workload cannot check asynchronous logs */
     bool may_lose_ids;       /* a server has deleted messages before it could store their ids */
     bool has_racks;          /* the leaders send consumers to a follower in their rack */
+    bool rolls_logs;         /* all logs roll within seconds, and are compacted at once */
     bool is_short_of_memory;
     bool is_ending; /* clients only complete what they have begun */
     bool is_calm;   /* writers begin nothing until the next fault, which strikes servers at rest */
