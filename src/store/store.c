@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "lib/base/endian.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/text.h"
 #include "lib/base/units.h"
 #include "store/backup.h"
@@ -174,9 +175,12 @@ static void home_init(struct store *store, unsigned id)
     core_timer_init(&home->retry, retry_tick);
     core_timer_init(&home->idle, idle_tick);
     home->compaction = store->options.compaction;
-    home->cached_bytes_max = store->options.cache_size_max_bytes / store->core_count;
+    home->cached_bytes_max =
+        SHRINKABLE("store: tail cache", store->options.cache_size_max_bytes, 1024) /
+        store->core_count;
     home->unwritten_bytes_max = LOG_WAITING_SHARE * home->cached_bytes_max;
-    home->open_max = MAX(8, store->options.open_files_max / store->core_count);
+    home->open_max = SHRINKABLE("store: open files",
+                                MAX(8, store->options.open_files_max / store->core_count), 1);
     buf_pool_pressure_set(core_buffers(home->core), tail_cache_pressure, home);
 }
 
@@ -185,13 +189,16 @@ static enum err journals_open(struct store *store, const struct journal_replay_r
     char path[LOG_PATH_SIZE], logs[LOG_PATH_SIZE];
     (void)snprintf(path, sizeof(path), "%s/journal", store->dir);
     (void)snprintf(logs, sizeof(logs), "%s/logs", store->dir);
+    size_t piece_bytes =
+        SHRINKABLE("store: journal file", store->options.journal_piece_bytes, 32 << 10);
     for (unsigned i = 0; i < store->core_count; i++) {
         struct log_core *home = &store->cores[i];
         struct journal_options options = {
             .core = home->core,
             .dir = path,
-            .piece_bytes = store->options.journal_piece_bytes,
-            .size_max_bytes = store->options.journal_size_max_bytes,
+            .piece_bytes = piece_bytes,
+            .size_max_bytes = SHRINKABLE("store: journal", store->options.journal_size_max_bytes,
+                                         4 * piece_bytes),
             .free_space_min_bytes = store->options.free_space_min_bytes,
             .piece_first = replay->piece_next,
             .on_pressure = on_pressure,

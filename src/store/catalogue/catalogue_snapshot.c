@@ -6,6 +6,7 @@
 #include "lib/base/crc32c.h"
 #include "lib/base/endian.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 #include "store/catalogue/catalogue_state.h"
 
 static void slice_submit(struct catalogue *catalogue);
@@ -273,7 +274,9 @@ void catalogue_snap_maintain(struct catalogue *catalogue, bool is_new)
         snap->state = CATALOGUE_SNAP_NONE;
         retry_later(catalogue);
     }
-    uint64_t limit = MAX(catalogue->snapshot_bytes, (uint64_t)CATALOGUE_CHANGES_BYTES_MIN);
+    uint64_t limit =
+        MAX(catalogue->snapshot_bytes, SHRINKABLE("store: catalogue changes",
+                                                  (uint64_t)CATALOGUE_CHANGES_BYTES_MIN, 16 << 10));
     bool is_due =
         catalogue->is_copy_incomplete || catalogue->changes_bytes > limit ||
         catalogue->changes_count > CATALOGUE_CHANGES_COUNT_MAX ||

@@ -3,16 +3,17 @@
 #pragma once
 
 #include "lib/base/map.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/text.h"
 #include "store/catalogue/catalogue.h"
 #include "store/catalogue/catalogue_pair.h"
 
-#define CATALOGUE_GROUP_BODY_MAX    (4u << 20)
+#define CATALOGUE_GROUP_BODY_MAX    SHRINKABLE("store: catalogue group", 4u << 20, 256)
 #define CATALOGUE_GROUP_COUNT_MAX   4096
 #define CATALOGUE_CHANGES_BYTES_MIN (1u << 20) /* below that no snapshot is made */
 #define CATALOGUE_CHANGES_COUNT_MAX 8          /* files: one a start */
 #define CATALOGUE_RESERVE_BYTES     (1u << 20) /* ahead of the last change */
-#define CATALOGUE_SLICE_BYTES       (256u << 10)
+#define CATALOGUE_SLICE_BYTES       SHRINKABLE("store: catalogue snapshot step", 256u << 10, 128)
 #define CATALOGUE_RETRY_NS          10000000000ull
 #define CATALOGUE_BYTES_MAX         (1u << 30) /* key and value of one change */
 

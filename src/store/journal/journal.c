@@ -22,6 +22,7 @@
 #include <stdlib.h>
 
 #include "lib/base/map.h"
+#include "lib/base/shrinkable.h"
 #include "store/journal/journal_state.h"
 
 static void commit_done(struct core *core, struct core_work *work);
@@ -231,7 +232,8 @@ static void group_take(struct journal *journal)
     while (!list_empty(&journal->queue) && commit->entry_count < JOURNAL_GROUP_ENTRY_MAX) {
         struct journal_entry *entry = LIST_ENTRY(journal->queue.next, struct journal_entry, node);
         uint64_t size = journal_entry_size(entry);
-        if (body_size > 0 && body_size + size > JOURNAL_GROUP_BODY_MAX)
+        if (body_size > 0 &&
+            body_size + size > SHRINKABLE("store: journal group", JOURNAL_GROUP_BODY_MAX, 2048))
             break;
         if (bytes > JOURNAL_GROUP_BYTES_MAX || direct_count == JOURNAL_GROUP_DIRECT_MAX)
             break;

@@ -3,11 +3,12 @@
 #pragma once
 
 #include "lib/base/metrics.h"
+#include "lib/base/shrinkable.h"
 #include "store/journal/journal.h"
 #include "store/journal/journal_group.h"
 
 #define JOURNAL_GROUP_BODY_MAX   (4u << 20) /* bytes; one entry may be larger */
-#define JOURNAL_GROUP_ENTRY_MAX  8192
+#define JOURNAL_GROUP_ENTRY_MAX  SHRINKABLE("store: entries in a journal group", 8192u, 2)
 #define JOURNAL_GROUP_DIRECT_MAX 256           /* entries with direct data */
 #define JOURNAL_GROUP_BYTES_MAX  (64ull << 20) /* with direct data */
 #define JOURNAL_SPARE_COUNT      2             /* one for the next turn of the wheel, one reserve */

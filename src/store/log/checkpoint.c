@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "lib/base/endian.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/text.h"
 #include "store/log/tail_write.h"
 
@@ -134,7 +135,8 @@ void checkpoint_pump(struct log_core *home)
     if (checkpoint_is_late(home))
         abandon(home);
     bool is_calm = !home->is_pressed && !home->store->is_draining;
-    unsigned count_max = is_calm ? LOG_CHECKPOINT_CALM : LOG_CHECKPOINT_PARALLEL;
+    unsigned count_max = is_calm ? SHRINKABLE("store: calm checkpoints", LOG_CHECKPOINT_CALM, 1)
+                                 : LOG_CHECKPOINT_PARALLEL;
     if (list_empty(&home->checkpoints))
         home->is_pressed = false;
     while (home->checkpoint_count < count_max && !list_empty(&home->checkpoints)) {

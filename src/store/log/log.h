@@ -6,6 +6,7 @@
 // and so on. What several files write stands in struct store_log itself.
 #pragma once
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "store/catalogue/catalogue.h"
 #include "store/index/epochs.h"
@@ -38,15 +39,15 @@
 #define LOG_ARENA_SIZE          (64u << 10)
 #define LOG_QUEUE_BYTES_MAX     (64u << 20) /* of all logs of a core, not yet in the journal */
 #define LOG_CONTROL_SIZE_MAX    (64u << 10) /* larger batches never use the reserve */
-#define LOG_HOLES_PER_ENTRY     8192u
-#define LOG_CHECKPOINT_PARALLEL 512u
+#define LOG_HOLES_PER_ENTRY     SHRINKABLE("store: holes in an entry", 8192u, 1)
+#define LOG_CHECKPOINT_PARALLEL SHRINKABLE("store: urgent checkpoints", 512u, 2)
 #define LOG_CHECKPOINT_CALM     128u /* when nothing waits for them: clients come first */
 #define LOG_CHECKPOINT_PAUSE_S  1    /* after one that failed */
-#define LOG_GROUP_COUNT_MIN     64u
-#define LOG_GROUP_COUNT_MAX     256u
+#define LOG_GROUP_COUNT_MIN     SHRINKABLE("store: checkpoints that share a sync", 64u, 1)
+#define LOG_GROUP_COUNT_MAX     SHRINKABLE("store: checkpoints in a sync", 256u, 1)
 #define LOG_BEHIND_S            60 /* a reader of files counts for so long */
 #define LOG_DRAIN_NS            5000000000ull
-#define LOG_IDLE_CHECKPOINT_NS  60000000000ull
+#define LOG_IDLE_CHECKPOINT_NS  SHRINKABLE("store: checkpoint interval", 60 * NS_PER_S, NS_PER_S)
 #define LOG_SHORT_NS            60000000000ull /* without a failure: the next one is told again */
 #define LOG_RETRY_NS            20000000ull
 #define LOG_DELAY_MS_MAX        10 /* from an append with async to the start of its commit */
@@ -224,9 +225,10 @@ struct store {
     struct core_timer space_timer;
     struct space_work *space;
     _Atomic bool is_full;
-    _Atomic uint32_t stalled_s;   /* see store_stalled_s() */
-    _Atomic unsigned short_count; /* segments that lack bytes */
-    bool has_journal_loss;        /* loss.h */
+    _Atomic uint32_t stalled_s;     /* see store_stalled_s() */
+    _Atomic unsigned short_count;   /* segments that lack bytes */
+    _Atomic size_t keys_lent_bytes; /* see compact_keys_claim() */
+    bool has_journal_loss;          /* loss.h */
     bool is_claimed;
     _Atomic bool is_draining;
     _Atomic bool is_behind_bucket;
@@ -285,6 +287,10 @@ struct log_name log_name(const struct store_log_key *key);
 static inline uint32_t log_now_s(const struct store_log *log)
 {
     return (uint32_t)(core_now_ns(log->home->core) / NS_PER_S);
+}
+static inline uint32_t log_index_interval(const struct store_log *log)
+{
+    return SHRINKABLE("store: index interval", log->config->index_interval_bytes, 64);
 }
 static inline bool log_disk_is_full(const struct store *store)
 {

@@ -4,6 +4,7 @@
 
 #include "lib/base/endian.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 #include "lib/record/build.h"
 #include "store/log/log.h"
 #include "store/log/log_prefetch.h"
@@ -36,7 +37,8 @@ static enum err admit_new(const struct store_log *log, const struct store_append
     if ((log_disk_is_full(log->store) || journal_is_full(log->home->journal)) &&
         !log_append_is_control(append))
         return ERR_DISK_FULL;
-    if (log->home->queue_bytes + append->batch.size > LOG_QUEUE_BYTES_MAX &&
+    if (log->home->queue_bytes + append->batch.size >
+            SHRINKABLE("store: append queue", LOG_QUEUE_BYTES_MAX, 16 << 10) &&
         log->home->queue_bytes > 0)
         return ERR_BUSY;
     return ERR_OK;
@@ -276,7 +278,7 @@ void log_entry_free(struct log_entry *entry)
     CHECK(!entry->extent);
     free(entry->extra);
     free(entry->offsets);
-    if (home->entries_free_count >= LOG_ENTRY_KEEP_MAX) {
+    if (home->entries_free_count >= SHRINKABLE("store: free entries", LOG_ENTRY_KEEP_MAX, 1)) {
         budget_release(log_budget(entry->log), sizeof(*entry));
         free(entry);
         return;

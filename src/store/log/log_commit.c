@@ -439,7 +439,7 @@ static void batch_committed(struct store_log *log, struct segment *segment,
                                   .max_timestamp_ms = batch->max_timestamp_ms};
     /* without memory the index is only coarser */
     (void)!index_add(&segment->index, segment->base, batch->position, &header,
-                     log->config->index_interval_bytes);
+                     log_index_interval(log));
 }
 
 static void extent_committed(struct store_log *log, struct segment *segment,
@@ -632,7 +632,7 @@ static bool is_write_due(const struct store_log *log)
     /* what went straight to a segment leaves the memory only after what came before it */
     bool is_in_the_way =
         log->tail.unwritten_bytes > 0 && log->tail.stuck_blocks >= enough / LOG_BLOCK_SIZE;
-    return is_in_the_way || log->tail.unwritten_bytes >= enough ||
+    return is_in_the_way || log->tail.unwritten_bytes >= SHRINKABLE("store: tail", enough, 512) ||
            (log->tail.unwritten_bytes > 0 && FAULT_POINT("log: the tail is written early"));
 }
 

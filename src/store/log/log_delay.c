@@ -5,6 +5,7 @@
 // would sync without pause, and a client that sends one message at a time would pay for it. Such a
 // log therefore waits in home->delayed. Every other commit of the core takes the delayed logs
 // along, so they are not overtaken by a later entry such as a consumer's position.
+#include "lib/base/shrinkable.h"
 #include "store/log/log.h"
 
 static void timer_run(struct core *core, struct core_timer *timer)
@@ -25,7 +26,7 @@ static bool may_wait(const struct store_log *log)
     const struct store_log_config *config = log->config;
     return config->async && config->flush_ms > 0 && log->state == LOG_OPEN &&
            log->end - log->committed < config->flush_messages &&
-           log->home->queue_bytes < LOG_DELAY_BYTES_MAX;
+           log->home->queue_bytes < SHRINKABLE("store: delayed bytes", LOG_DELAY_BYTES_MAX, 256);
 }
 
 void log_delay_or_flush(struct store_log *log)

@@ -3,9 +3,11 @@
 //
 // A log that was neither written nor read for five to ten minutes closes: then it takes as little
 // memory as after a start, and no descriptor. The next use opens it again.
+#include "lib/base/shrinkable.h"
 #include "store/log/log.h"
 
-#define TURN_UNUSED_NS       300000000000ull /* a log not used in one such span closes */
+/* a log not used in one such span closes */
+#define TURN_UNUSED_NS       SHRINKABLE("store: time until a log closes", 300000000000ull, NS_PER_S / 2)
 #define TURN_INTERVAL_MS_MAX (INT64_MAX / NS_PER_MS_SIGNED)
 #define TURN_STEP_NS         100000000ull /* several logs at a time rather than more often */
 #define TURN_COUNT_MAX       256u         /* at a time */
@@ -13,7 +15,8 @@
 /* From one turn of a log to its next. */
 static uint64_t interval_ns(const struct log_core *home)
 {
-    int64_t ms = home->store->options.turn_interval_ms;
+    int64_t ms =
+        SHRINKABLE("store: retention interval", home->store->options.turn_interval_ms, 250);
     return ms > 0 ? (uint64_t)MIN(ms, TURN_INTERVAL_MS_MAX) * NS_PER_MS : TURN_UNUSED_NS;
 }
 

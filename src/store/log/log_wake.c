@@ -9,12 +9,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/record/segment_name.h"
 #include "store/disk/write_all.h"
 #include "store/log/compact.h"
 #include "store/log/segment_job.h"
 
-#define WAKE_COPY_SIZE  (1u << 20)
+#define WAKE_COPY_SIZE  SHRINKABLE("store: replay buffer", 1u << 20, 512)
 #define SHORT_NAMED_MAX 20
 
 struct opening_found {

@@ -4,12 +4,13 @@
 #include <stdlib.h>
 
 #include "lib/base/endian.h"
+#include "lib/base/shrinkable.h"
 #include "lib/record/build.h"
 #include "store/log/read.h"
 #include "store/log/read_span.h"
 
-#define READ_BUFFER_MIN (64u << 10)
-#define READ_BUFFER_MAX (8u << 20)
+#define READ_BUFFER_MIN SHRINKABLE("store: least read buffer", 64u << 10, 4096)
+#define READ_BUFFER_MAX SHRINKABLE("store: read buffer", 8u << 20, 4096)
 #define READ_SEEK_SIZE  (8u << 10) /* holds all headers between two default index entries */
 
 struct read_job {
@@ -380,7 +381,7 @@ static void segment_run(struct core_work *work)
             job->step.position = index_position(&job->index, job->scope.base, job->offset);
         job->step.expected = job->step.position == 0 ? job->scope.base : -1;
     }
-    read_file_widen(&job->window, READ_SEEK_SIZE);
+    read_file_widen(&job->window, SHRINKABLE("store: seek window", READ_SEEK_SIZE, 64));
     while (err == ERR_OK || err == ERR_AGAIN) {
         err = seek(job, &header);
         if (err == ERR_OK)
@@ -538,7 +539,7 @@ bool read_scope_fill(struct store_log *log, const struct segment *segment, struc
     scope->base = segment->base;
     scope->limit = segment->size;
     scope->offset_end = log->committed;
-    scope->index_interval = log->config->index_interval_bytes;
+    scope->index_interval = log_index_interval(log);
     for (uint32_t i = 0; i < log->segments.count; i++) {
         if (log->segments.items[i]->base > segment->base) {
             scope->offset_end = MIN(scope->offset_end, log->segments.items[i]->base);

@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
+
 #define SPAN_COUNT      8192u /* a power of two */
 #define SPAN_PROBE_STEP (128u << 10)
 
@@ -30,7 +32,7 @@ static struct spans_slot *slot_of(struct read_spans *spans, const struct store_l
         memcpy(&word, key->topic.bytes + i, sizeof(word));
         mixed = (mixed ^ word) * 0x9e3779b97f4a7c15ull;
     }
-    return &spans->slots[(mixed >> 32) & (SPAN_COUNT - 1)];
+    return &spans->slots[(mixed >> 32) & (SHRINKABLE("store: read spans", SPAN_COUNT, 1) - 1)];
 }
 
 void read_span_keep(struct store_log *log, const struct read_span *span)

@@ -7,6 +7,7 @@
 // might give back other bytes: then memory serves it.
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "store/log/read.h"
 #include "store/log/read_span.h"
 
@@ -81,7 +82,7 @@ static uint64_t from_file(struct store_log *log, struct store_read *read, uint64
     const struct tail_batch *first = tail_at(tail, number);
     uint32_t size;
     uint64_t next = stretch_find(log, read, number, &size);
-    if (size < TAIL_FILE_SIZE_MIN)
+    if (size < SHRINKABLE("store: copied read", TAIL_FILE_SIZE_MIN, 128))
         return number;
     struct segment *segment = segment_find(log, first->segment_base);
     if (!segment || !segment->file ||

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "store/log/log.h"
 
 /* Index of the first segment whose base is > base. */
@@ -203,7 +204,8 @@ void segment_close_all(struct store_log *log)
 struct segment_space segment_reserve(const struct store_log *log, struct segment *segment,
                                      uint32_t position, uint32_t end)
 {
-    if (end <= segment->reserved || end < LOG_RESERVE_SIZE_MIN)
+    if (end <= segment->reserved ||
+        end < SHRINKABLE("store: unreserved segment", LOG_RESERVE_SIZE_MIN, 1024))
         return (struct segment_space){0, 0};
     uint32_t from = MAX(segment->reserved, position);
     uint32_t limit = MAX(log->config->segment_size_bytes, end);

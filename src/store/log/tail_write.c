@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "store/disk/write_all.h"
 
 #define WRITE_PART_MAX    128
@@ -334,7 +335,8 @@ static void segments_add(struct tail_write *write)
         write->want_name =
             write->want_name || ((write->is_checkpoint || open) && !segment->is_named);
         segment->is_dirty = segment->is_dirty || cut;
-        index_take(into, segment, wanted ? wanted : INDEX_SAVE_MIN);
+        index_take(into, segment,
+                   wanted ? wanted : SHRINKABLE("store: unsaved index entries", INDEX_SAVE_MIN, 1));
     }
     log->is_direct_wanted = false;
 }

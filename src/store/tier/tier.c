@@ -3,10 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "store/tier/state.h"
 
 #define TICK_NS         NS_PER_S
-#define BUSY_COUNT_MAX  16              /* on one core */
+#define BUSY_COUNT_MAX  SHRINKABLE("store: tier jobs of a core", 16u, 1)
 #define CACHE_SHARE     8               /* of the memory budget */
 #define READ_PROBLEM_NS (60 * NS_PER_S) /* how long a failed read is reported */
 
@@ -367,7 +368,8 @@ enum err tier_open(const struct tier_options *options, struct tier **out)
         core_timer_init(&home->tick, tick_run);
         tier_read_init(home);
     }
-    tier->cache_size_max = budget_of(tier)->size_max / CACHE_SHARE;
+    tier->cache_size_max =
+        SHRINKABLE("store: tier cache", budget_of(tier)->size_max / CACHE_SHARE, 16 << 10);
     store->tier = tier;
     store->tier_ops = &ops;
     *out = tier;

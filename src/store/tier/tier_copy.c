@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "store/log/read_file.h"
 #include "store/tier/state.h"
 
@@ -95,7 +96,8 @@ static enum err scan(struct copy *copy)
     while (!err && copy->step.expected < object->end) {
         struct tier_block block = {
             .base = copy->step.expected, .max_ms = -1, .position = object->data_size};
-        while (!err && copy->step.expected < object->end && block.size < TIER_BLOCK_SIZE)
+        while (!err && copy->step.expected < object->end &&
+               block.size < SHRINKABLE("store: tier block", TIER_BLOCK_SIZE, 1024))
             err = batch_take(copy, &block);
         if (block.size > 0)
             tier_object_index_add(&copy->index, &block);

@@ -7,19 +7,21 @@
 // in use, so that many partitions wait for space instead of evicting each other's blocks.
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "store/log/read.h"
 #include "store/tier/state.h"
 
-#define WINDOW_PIECE_COUNT 256
-#define ENTRY_COUNT_MAX    64 /* per log; above it, unused entries are evicted */
-#define AHEAD_COUNT        4  /* blocks */
-#define READ_WAIT_NS       (500 * NS_PER_MS)
-#define FAILING_WAIT_NS    (100 * NS_PER_MS) /* the other partitions of the fetch wait as well */
-#define LOOKUP_WAIT_NS     (3 * NS_PER_S)
-#define POLL_NS            (10 * NS_PER_MS)
-#define IN_USE_NS          (2 * NS_PER_S)
-#define FAILED_NS          NS_PER_S
-#define KEPT_NS            (30 * NS_PER_S)
+#define WINDOW_PIECE_COUNT SHRINKABLE("store: tier listing", 256, 2)
+/* per log; above it, unused entries are evicted */
+#define ENTRY_COUNT_MAX SHRINKABLE("store: tier cache entries", 64u, 2)
+#define AHEAD_COUNT     4 /* blocks */
+#define READ_WAIT_NS    (500 * NS_PER_MS)
+#define FAILING_WAIT_NS (100 * NS_PER_MS) /* the other partitions of the fetch wait as well */
+#define LOOKUP_WAIT_NS  (3 * NS_PER_S)
+#define POLL_NS         (10 * NS_PER_MS)
+#define IN_USE_NS       (2 * NS_PER_S)
+#define FAILED_NS       NS_PER_S
+#define KEPT_NS         (30 * NS_PER_S)
 
 enum kind { KIND_WINDOW, KIND_INDEX, KIND_BLOCK, KIND_FOUND };
 
