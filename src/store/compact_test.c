@@ -458,6 +458,46 @@ static void keys_beyond_the_memory_are_cleaned_later(void **state)
     log_fixture_free(f);
 }
 
+static void a_batch_may_have_more_keys_than_the_table(void **state)
+{
+    struct log_fixture *f = compact_fixture();
+    f->store->cores[0].compaction.keys_bytes_max = 24 * 20; /* 16 keys */
+    f->config.segment_size_bytes = 121000;                  /* one batch */
+    struct keyed records[40];
+    struct found found[200];
+    for (int version = 0; version < 3; version++) {
+        for (unsigned key = 0; key < COUNT_OF(records); key++)
+            records[key] = (struct keyed){key, version, 1000};
+        put_batch(f, records, COUNT_OF(records), BATCH_CODEC_NONE);
+    }
+    put(f, 100, 2);
+    for (unsigned i = 0; i < 200; i++)
+        turns(f, SECOND_NS / 4);
+    assert_int_equal(read_all(f, 0, found, COUNT_OF(found)), 41);
+    assert_int_equal(found[0].value, 2);
+    assert_int_equal(f->store->keys_lent_bytes, 0);
+    log_fixture_free(f);
+}
+
+static void a_log_that_fails_does_not_hold_up_others(void **state)
+{
+    struct log_fixture *f = compact_fixture();
+    log_fixture_close(f);
+    f->log_count = 2;
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    for (unsigned i = 0; i < 60; i++)
+        log_fixture_put(f, i % 2, &(struct log_fixture_batch){.count = 1, .size = 3000});
+    char path[LOG_PATH_SIZE];
+    segment_path(f->logs[0], 0, ".cleaned", path);
+    struct os_fake_fault fault = {.kind = OS_FAKE_WRITE, .path_part = path, .error = EIO};
+    os_fake_fault_add(f->fake, &fault);
+    for (unsigned i = 0; i < 60; i++)
+        turns(f, SECOND_NS / 4);
+    assert_int_equal(f->logs[0]->compaction.clean_end, 0);
+    assert_true(f->logs[1]->compaction.clean_end > 0);
+    log_fixture_free(f);
+}
+
 static void looked_up(struct store_lookup *lookup)
 {
     *(bool *)lookup->private = true;
@@ -621,6 +661,8 @@ int main(void)
         cmocka_unit_test(a_segment_that_would_grow_too_large_stays),
         cmocka_unit_test(holes_become_physical),
         cmocka_unit_test(keys_beyond_the_memory_are_cleaned_later),
+        cmocka_unit_test(a_batch_may_have_more_keys_than_the_table),
+        cmocka_unit_test(a_log_that_fails_does_not_hold_up_others),
         cmocka_unit_test(times_are_found_among_what_stays),
         cmocka_unit_test(the_disk_is_used_no_more_than_allowed),
         cmocka_unit_test(a_failure_leaves_what_was_there),

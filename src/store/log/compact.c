@@ -17,13 +17,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/text.h"
 #include "store/log/read.h"
 #include "store/log/segment_job.h"
 
 #define COMPACT_BUFFERS_SIZE ((size_t)4 << 20) /* of a run, besides the keys */
-#define COMPACT_WINDOW_SIZE  (256u << 10)      /* grows for a larger batch */
-#define COMPACT_REST_MIN_NS  NS_PER_MS
+/* grows for a larger batch */
+#define COMPACT_WINDOW_SIZE SHRINKABLE("store: compaction window", 256u << 10, 64)
+#define COMPACT_STUCK_SHARE 16 /* one run in so many retries a stuck log while others wait */
+#define COMPACT_REST_MIN_NS NS_PER_MS
 
 static void next_slice(struct compact_run *run);
 static void run_end(struct compact_run *run);
@@ -35,7 +38,7 @@ static void timer_set(struct log_core *home, uint64_t delay_ns)
 
 static uint64_t backoff_ns(const struct log_core *home)
 {
-    int64_t ms = home->compaction.backoff_ms;
+    int64_t ms = SHRINKABLE("store: cleaner interval", home->compaction.backoff_ms, 200);
     return (uint64_t)MIN(ms, INT64_MAX / NS_PER_MS_SIGNED) * NS_PER_MS;
 }
 
@@ -48,6 +51,7 @@ static void run_free(struct compact_run *run)
     run->log->compaction.run = NULL;
     home->compact = NULL;
     compact_keys_deinit(&run->keys);
+    atomic_fetch_sub(&home->store->keys_lent_bytes, run->claim.borrowed_size);
     compact_judge_deinit(&run->judge);
     compact_output_deinit(&run->output);
     epochs_deinit(&run->scope.epochs);
@@ -97,8 +101,8 @@ static struct compact_run *run_new(struct store_log *log)
 static void tick(struct core *core, struct core_timer *timer)
 {
     struct log_core *home = CONTAINER_OF(timer, struct log_core, compact_timer);
-    struct store_log *best = NULL;
-    uint64_t urgency = 0;
+    struct store_log *best = NULL, *stuck = NULL;
+    uint64_t urgency = 0, stuck_count = 0;
     timer_set(home, backoff_ns(home));
     if (home->compact || home->store->is_draining || home->store->is_closing || home->is_kept ||
         log_disk_is_full(home->store))
@@ -106,10 +110,21 @@ static void tick(struct core *core, struct core_timer *timer)
     list_for_each (node, &home->all) {
         struct store_log *log = LIST_ENTRY(node, struct store_log, all_node);
         uint64_t its = compact_plan_urgency(log);
+        if (its > 0 && log->compaction.is_stuck) {
+            if (core_random(core) % ++stuck_count == 0)
+                stuck = log;
+            continue;
+        }
         if (its > urgency) {
             urgency = its;
             best = log;
         }
+    }
+    /* A log on which runs make no progress stays urgent, so such logs are drawn at random. */
+    if (stuck && (!best || core_random(core) % COMPACT_STUCK_SHARE == 0)) {
+        if (best)
+            timer_set(home, MIN(backoff_ns(home), NS_PER_S));
+        best = stuck;
     }
     struct compact_run *run = best ? run_new(best) : NULL;
     if (!run)
@@ -185,11 +200,12 @@ static void run_end(struct compact_run *run)
         is_changed = true;
     }
     if (is_done && run->is_judged && run->judge.is_compact) {
-        is_changed = is_changed || log->compaction.clean_end != run->end ||
+        is_changed = is_changed || log->compaction.clean_end < run->end ||
                      log->compaction.horizon_ms != run->judge.horizon_min_ms;
         log->compaction.clean_end = MAX(log->compaction.clean_end, run->end);
         log->compaction.horizon_ms = run->judge.horizon_min_ms;
     }
+    log->compaction.is_stuck = !is_changed && run->cause != ERR_CANCELLED;
     compact_plan_note(log);
     run_log(run);
     run_free(run);

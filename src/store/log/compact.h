@@ -11,6 +11,7 @@ struct log_compaction {
     struct compact_run *run; /* under way */
     bool is_swap_wanted; /* segments are about to take each other's place: no write-behind begins */
     bool is_swapping;    /* reads of segments wait as well */
+    bool is_stuck;       /* the last run made no progress */
     uint32_t layout;     /* grows when segments take each other's place */
     int64_t clean_end;   /* all below has been compacted once */
     uint64_t clean_bytes; /* in segments wholly below it */

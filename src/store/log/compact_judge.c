@@ -239,7 +239,8 @@ enum err compact_judge_keys(struct compact_judge *judge, struct compact_keys *ke
         return err == ERR_NOT_FOUND ? ERR_OK : err;
     while (record_next(&records, &record) == ERR_OK) {
         int64_t offset = header.base_offset + record.offset_delta;
-        if (!record.key.data || holes_has(&judge->holes, offset))
+        /* The previous run may have ended inside this batch, with a full table. */
+        if (offset < judge->dirty || !record.key.data || holes_has(&judge->holes, offset))
             continue;
         if (compact_keys_put(keys, record.key, offset))
             continue;

@@ -6,17 +6,36 @@
 
 #include "lib/base/hash.h"
 
+#define SLOT_COUNT_MIN 5u /* the smallest table that holds a key */
+
 struct compact_slot {
     uint64_t high;
     uint64_t low;
     int64_t place; /* offset + 1; 0: free */
 };
 
+static size_t table_size(uint64_t wanted, size_t size_max_bytes)
+{
+    uint64_t slots_max = MAX(size_max_bytes / sizeof(struct compact_slot), SLOT_COUNT_MIN);
+    return MIN(wanted + wanted / 4 + 16, slots_max) * sizeof(struct compact_slot);
+}
+
+struct compact_keys_claim compact_keys_claim(_Atomic size_t *lent_bytes, uint64_t wanted,
+                                             size_t size_max_bytes, unsigned core_count)
+{
+    size_t size = table_size(wanted, size_max_bytes), half = size_max_bytes / 2;
+    size_t own = MIN(size, half / core_count);
+    size_t lent = atomic_load(lent_bytes), borrowed;
+    do {
+        borrowed = MIN(size - own, half - MIN(half, lent));
+    } while (!atomic_compare_exchange_weak(lent_bytes, &lent, lent + borrowed));
+    return (struct compact_keys_claim){own + borrowed, borrowed};
+}
+
 bool compact_keys_init(struct compact_keys *keys, struct budget *budget, uint64_t wanted,
                        size_t size_max_bytes)
 {
-    uint64_t slots_max = size_max_bytes / sizeof(struct compact_slot);
-    size_t size = MIN(wanted + wanted / 4 + 16, slots_max) * sizeof(struct compact_slot);
+    size_t size = table_size(wanted, size_max_bytes);
     size_t size_min = MIN(size, COMPACT_KEYS_BYTES_MIN);
     while (!budget_try(budget, size, BUDGET_STAYS)) {
         if (size / 2 < size_min)

@@ -21,6 +21,15 @@ struct compact_keys {
 
 #define COMPACT_KEYS_BYTES_MIN ((size_t)64 << 10)
 
+/* A run's part of the memory that all cores have for keys. */
+struct compact_keys_claim {
+    size_t size;
+    size_t borrowed_size; /* the caller finally subtracts it from *lent_bytes */
+};
+/* Claims memory for the wanted keys. Half of size_max_bytes is divided among the cores, so that
+ * none waits for another. The other half is lent to the runs that need more. */
+struct compact_keys_claim compact_keys_claim(_Atomic size_t *lent_bytes, uint64_t wanted,
+                                             size_t size_max_bytes, unsigned core_count);
 /* Room for wanted keys, but no more than size_max_bytes; with less when the budget has not as much.
  * False: not even COMPACT_KEYS_BYTES_MIN are to be had now. */
 NODISCARD bool compact_keys_init(struct compact_keys *keys, struct budget *budget, uint64_t wanted,

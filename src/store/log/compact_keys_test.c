@@ -71,9 +71,22 @@ static void a_tight_budget_gives_less_or_nothing(void **state)
     assert_int_equal(budget_used(&budget), 0);
 }
 
+static void idle_cores_leave_most_memory_to_a_busy_one(void **state)
+{
+    enum { CORES = 64, SIZE = 64 << 20, KEYS = 1 << 30 };
+    _Atomic size_t lent = 0;
+    assert_int_equal(compact_keys_claim(&lent, 1000, SIZE, CORES).borrowed_size, 0);
+    size_t sum = compact_keys_claim(&lent, KEYS, SIZE, CORES).size;
+    assert_true(sum > SIZE / 2);
+    for (unsigned core = 1; core < CORES; core++)
+        sum += compact_keys_claim(&lent, KEYS, SIZE, CORES).size;
+    assert_int_equal(sum, SIZE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(idle_cores_leave_most_memory_to_a_busy_one),
         cmocka_unit_test(the_newest_offset_is_found),
         cmocka_unit_test(no_more_than_its_size_is_taken),
         cmocka_unit_test(a_tight_budget_gives_less_or_nothing),

@@ -6,14 +6,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/text.h"
 #include "lib/record/build.h"
 #include "store/disk/write_all.h"
 #include "store/log/compact_run.h"
 
-#define OUTPUT_BUFFER_SIZE (256u << 10)
+#define OUTPUT_BUFFER_SIZE SHRINKABLE("store: compaction buffer", 256u << 10, 128)
 /* A sync of much at once holds up the journal's: it is asked for piece by piece. */
-#define OUTPUT_SYNC_SIZE (8u << 20)
+#define OUTPUT_SYNC_SIZE SHRINKABLE("store: compaction sync", 8u << 20, 4096)
 
 void compact_output_init(struct compact_output *output, struct os *os, const char *dir)
 {

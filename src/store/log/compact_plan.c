@@ -6,6 +6,7 @@
 // closed is judged by the numbers of its checkpoint, so that checking many is cheap.
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "store/log/compact_run.h"
 
 /* A log whose segments have lost so much to single deletions that they are rewritten for it: this
@@ -172,8 +173,8 @@ static enum err latest_take(struct compact_judge *judge, const struct store_log 
 static enum err scope_make(struct compact_run *run)
 {
     const struct store_log *log = run->log;
-    run->scope.index_interval = log->config->index_interval_bytes;
-    run->output.index_interval = log->config->index_interval_bytes;
+    run->scope.index_interval = log_index_interval(log);
+    run->output.index_interval = log_index_interval(log);
     enum err err = ERR_OK;
     for (uint32_t i = 0; i < log->epochs.count && err == ERR_OK; i++)
         err = epochs_add(&run->scope.epochs, log->epochs.entries[i].epoch,
@@ -193,20 +194,21 @@ static enum err keys_make(struct compact_run *run)
 {
     struct store_log *log = run->log;
     struct store *store = log->store;
-    run->dirty = MAX(log->compaction.clean_end, run->inputs[0].base);
+    run->judge.dirty = MAX(log->compaction.clean_end, run->inputs[0].base);
     run->is_over = has_expired(log);
     run->judge.is_compact = true;
     run->judge.end = run->end;
     run->judge.now_ms = core_wall_ms(run->home->core);
     run->judge.horizon_ms =
         run->judge.now_ms + MIN(log->config->delete_retention_ms, INT64_MAX - run->judge.now_ms);
-    if (run->dirty >= run->end)
+    if (run->judge.dirty >= run->end)
         return ERR_OK;
     for (unsigned i = 0; i < COUNT_OF(run->keys.hash_keys); i++)
         run->keys.hash_keys[i] = core_random(run->home->core);
-    if (!compact_keys_init(&run->keys, reactor_budget(store->options.reactor),
-                           (uint64_t)(run->end - run->dirty),
-                           run->home->compaction.keys_bytes_max / store->core_count))
+    uint64_t wanted = (uint64_t)(run->end - run->judge.dirty);
+    size_t size_max = SHRINKABLE("store: key table", run->home->compaction.keys_bytes_max, 256);
+    run->claim = compact_keys_claim(&store->keys_lent_bytes, wanted, size_max, store->core_count);
+    if (!compact_keys_init(&run->keys, log_budget(log), wanted, run->claim.size))
         return ERR_BUSY;
     run->judge.keys = &run->keys;
     run->phase = COMPACT_MAP;

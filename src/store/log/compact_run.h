@@ -46,7 +46,8 @@ struct compact_judge {
     bool is_compact;
     /* Some data was skipped and may hold older values of a key, so no tombstone may be removed. */
     bool is_left;
-    int64_t end; /* records at and after this offset are kept */
+    int64_t dirty; /* first offset whose key is collected */
+    int64_t end;   /* records at and after this offset are kept */
     int64_t now_ms;
     int64_t horizon_ms; /* delete horizon for tombstones that have none yet */
     struct holes holes; /* a copy */
@@ -145,11 +146,11 @@ struct compact_run {
     uint32_t input_count;
     uint32_t at;    /* index of the input being read */
     uint32_t group; /* first input of the current output */
-    int64_t dirty;  /* first offset whose key is collected */
     int64_t end;    /* offsets below this are clean afterwards */
     uint32_t segment_size_bytes;
     int64_t lag_min_ms;
     struct compact_keys keys;
+    struct compact_keys_claim claim;
     struct compact_judge judge;
     struct compact_output output;
     struct read_scope scope;

@@ -3,10 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "store/log/compact_run.h"
 #include "store/log/read.h"
 
-#define SLICE_BYTES (1u << 20)
+#define SLICE_BYTES SHRINKABLE("store: compaction step", 1u << 20, 512)
 
 static struct compact_input *input_of(struct compact_run *run)
 {
@@ -93,7 +94,7 @@ static enum err input_is_young(struct compact_run *run, bool *out)
 static void map_end(struct compact_run *run)
 {
     input_close(run);
-    run->phase = run->end > run->dirty || run->is_over ? COMPACT_REWRITE : COMPACT_END;
+    run->phase = run->end > run->judge.dirty || run->is_over ? COMPACT_REWRITE : COMPACT_END;
     run->at = run->group = 0;
     run->judge.end = run->end;
 }
@@ -142,7 +143,7 @@ static enum err map_step(struct compact_run *run)
         return ERR_OK;
     }
     if (!run->file) {
-        if (input_of(run)->offset_end > run->dirty)
+        if (input_of(run)->offset_end > run->judge.dirty)
             return map_input_begin(run);
         run->at++;
         return ERR_OK;
@@ -155,11 +156,12 @@ static enum err map_step(struct compact_run *run)
         run->at++;
         return ERR_OK;
     }
-    if (err != ERR_OK || batch_last_offset(&header) < run->dirty)
+    if (err != ERR_OK || batch_last_offset(&header) < run->judge.dirty)
         return err;
     int64_t end = run->end;
     err = compact_judge_keys(&run->judge, &run->keys, batch, &end);
     if (err == ERR_OK && end < run->end) { /* the memory is full */
+        CHECK(end > run->judge.dirty);     /* every run advances */
         run->end = end;
         map_end(run);
     }
