@@ -121,6 +121,12 @@ def ports_like(port):
     return [port, *(cluster.nodes[node].ports[port] for node in (cluster.peers if cluster else ()))]
 
 
+def processes_of(server):
+    """Returns the server's process, and in a founded cluster those of the other nodes."""
+    cluster = IS_FOUNDED and server.process.cluster
+    return [server.process, *(peer.process for peer in (cluster.peers.values() if cluster else ()))]
+
+
 def release(folder):
     """In a founded cluster, ends the other nodes and the controllers."""
     if IS_FOUNDED:

@@ -5,6 +5,7 @@
 // reads up to there. Any failure discards the shard, whose memory is ahead of the log.
 #include "broker/query_names.h"
 #include "lib/base/hash.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "mqtt/session/state.h"
 
@@ -14,9 +15,9 @@
 #define WARN_MS        1000
 #define LIMITS_MS      1000
 #define GRACE_MS       10000
-#define SLACK_SIZE     ((size_t)16 << 20)
+#define SLACK_SIZE     SHRINKABLE("mqtt: slack of the log", (size_t)16 << 20, 1024)
 #define CACHE_SHARE    16 /* the cache has this fraction of the memory */
-#define CACHE_SIZE_MAX ((size_t)256 << 20)
+#define CACHE_SIZE_MAX SHRINKABLE("mqtt: cache of messages", (size_t)256 << 20, 128)
 /* A failed replica leaves the ISR long before this. */
 #define APPEND_NS UINT64_C(3600000000000)
 
@@ -107,7 +108,7 @@ static enum err record_read(struct broker_tracker *tracker,
 {
     struct mqtt_host *host = CONTAINER_OF(tracker, struct mqtt_host, tracker);
     if (host->is_serving) {
-        mqtt_body_fill(host->shard, record->offset, record->value);
+        mqtt_body_fill(host->shard, record->value);
         return ERR_OK;
     }
     /* The tracker would skip a corrupt record, but this one has passed its checksum. */
@@ -348,6 +349,7 @@ static void load_start(struct mqtt_service *service, const struct broker_topic *
     static const struct mqtt_shard_ops ops = {
         .write = shard_write,
         .read = shard_read,
+        .read_parts = mqtt_parts_read,
         .trim = shard_trim,
         .send = shard_send,
         .has_lease = has_lease,
@@ -386,7 +388,8 @@ bool mqtt_host_update(struct mqtt_service *service, const struct broker_topic *t
     if (!partition || host->topic || service->is_stopping ||
         !(service->peers || service->options.is_wanted))
         return false;
-    if (host->is_appending || host->tracker.is_busy || core_now_ns(service->core) < host->retry_ns)
+    bool is_reading = host->tracker.is_busy || host->parts;
+    if (host->is_appending || is_reading || core_now_ns(service->core) < host->retry_ns)
         return true;
     if (service->peers || topic->internal)
         load_start(service, topic);

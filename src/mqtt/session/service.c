@@ -121,6 +121,7 @@ void mqtt_service_free(struct mqtt_service *service)
         mqtt_session_front_deinit(&service->fronts[i]);
     buf_unref(service->host.append.batch.buf);
     broker_tracker_deinit(&service->host.tracker);
+    free(service->host.parts);
     free(service->fronts);
     free(service);
 }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "mqtt/session/state.h"
 
@@ -9,10 +10,11 @@
 #define STALL_MS      30000
 #define CREDIT_SIZE   ((size_t)64 << 10)
 #define CONSUMED_SIZE ((size_t)1 << 20)
-#define SESSION_SIZE  ((size_t)256 << 10) /* of unanswered requests, from which input pauses */
-#define FRONT_SIZE    ((size_t)8 << 20)
-#define KEEP_SIZE     ((size_t)64 << 10)
-#define PARCEL_SIZE   ((size_t)1 << 20)
+/* Input pauses from these two sizes of unanswered requests on. */
+#define SESSION_SIZE SHRINKABLE("mqtt: requests of a session", (size_t)256 << 10, 64)
+#define FRONT_SIZE   SHRINKABLE("mqtt: requests of a front", (size_t)8 << 20, 64)
+#define KEEP_SIZE    SHRINKABLE("mqtt: buffer that a front keeps", (size_t)64 << 10, 64)
+#define PARCEL_SIZE  SHRINKABLE("mqtt: size of a parcel", (size_t)1 << 20, 64)
 
 struct mqtt_session {
     struct mqtt_session_front *front;

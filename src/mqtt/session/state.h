@@ -61,6 +61,7 @@ struct mqtt_host {
     struct broker_append append;
     struct broker_trim trim;
     struct broker_tracker tracker;
+    struct mqtt_parts *parts; /* the read of parts that is in progress, or NULL */
     struct build build;
     struct core_task run;
     struct core_task read;
@@ -144,6 +145,10 @@ void mqtt_host_wake(struct mqtt_service *service);
 /* Logs a failure, and delays the next attempt. */
 void mqtt_host_complain(struct mqtt_service *service, const char *what, enum err err,
                         const char *why);
+
+/* --- parts.c --- */
+/* The shard's operation read_parts, whose argument is the service. */
+bool mqtt_parts_read(void *arg, const struct mqtt_shard_part *wanted, size_t count);
 
 /* --- create.c --- */
 /* Creates the topic, unless that is in progress or must wait. */

@@ -1,5 +1,6 @@
 // Stores each message once, keeps the recent ones in memory, and reads the others from the log.
 // SPDX-License-Identifier: Apache-2.0
+#include "lib/base/crc32c.h"
 #include "lib/base/point.h"
 #include "mqtt/shard/state.h"
 
@@ -29,6 +30,14 @@ void mqtt_body_describe(struct mqtt_shard *shard, struct mqtt_message *message,
     message->expires_ms = (int64_t)item->time_ms;
     message->account->message_bytes += size;
     shard->stats.message_bytes += size;
+}
+
+void mqtt_body_place(struct mqtt_message *message, int64_t offset, struct slice rest)
+{
+    CHECK(message->size <= rest.size);
+    message->offset = offset;
+    message->distance = (uint32_t)rest.size;
+    message->checksum = crc32c(0, rest.data, message->size);
 }
 
 static void body_set(struct mqtt_shard *shard, struct mqtt_message *message, const void *bytes)
@@ -76,12 +85,28 @@ void mqtt_body_free(struct mqtt_shard *shard, struct mqtt_message *take_message)
     mqtt_shard_release(shard, take_message, sizeof(*take_message));
 }
 
-/* During the load, a later record may still name a message that has no references. */
+/* During the load, a later item of the chunk may still name a message that has no references. */
 void mqtt_body_unref(struct mqtt_shard *shard, struct mqtt_message *message)
 {
     CHECK(message->refs > 0);
-    if (--message->refs == 0 && shard->is_started)
+    if (--message->refs > 0)
+        return;
+    if (shard->is_started)
         mqtt_body_free(shard, message);
+    else if (list_empty(&message->cached))
+        list_push_back(&shard->released, &message->cached);
+}
+
+/* No later chunk can name these. The references from before the log's start are unknown, but a
+ * round of cleaning records them all before it records their messages again. */
+void mqtt_body_free_released(struct mqtt_shard *shard)
+{
+    struct list *node;
+    while ((node = list_pop_front(&shard->released))) {
+        struct mqtt_message *message = LIST_ENTRY(node, struct mqtt_message, cached);
+        if (message->refs == 0)
+            mqtt_body_free(shard, message);
+    }
 }
 
 void mqtt_body_cache(struct mqtt_shard *shard, struct mqtt_message *message)
@@ -109,13 +134,14 @@ void mqtt_body_read(struct mqtt_shard *shard, struct mqtt_message *message)
     shard->options.ops->read(shard->options.arg, message->offset);
 }
 
-void mqtt_body_fill(struct mqtt_shard *shard, int64_t offset, struct slice chunk)
+void mqtt_body_fill(struct mqtt_shard *shard, struct slice items)
 {
     struct mqtt_item item;
-    for (const uint8_t *at = chunk.data; !mqtt_item_read(&chunk, &item); at = chunk.data) {
+    for (const uint8_t *at = items.data; !mqtt_item_read(&items, &item); at = items.data) {
         struct mqtt_message *message =
             item.kind == MQTT_ITEM_MESSAGE ? map_get_u64(&shard->by_message, item.number) : NULL;
-        if (!message || message->body || message->size != (size_t)(chunk.data - at))
+        if (!message || message->body || message->size != (size_t)(items.data - at) ||
+            message->checksum != crc32c(0, at, message->size))
             continue;
         body_set(shard, message, at);
         mqtt_body_cache(shard, message);
@@ -134,4 +160,15 @@ void mqtt_body_filled(struct mqtt_shard *shard, int64_t offset_next)
         shard->stats.lost++;
     }
     mqtt_body_unref(shard, message);
+}
+
+/* Only a read of the whole record can tell damage from a passing failure (invariant 9). */
+void mqtt_body_parts_filled(struct mqtt_shard *shard)
+{
+    const struct mqtt_message *message = shard->reading;
+    SOMETIMES("mqtt: a message is read without the rest of its record", message->body);
+    if (message->body)
+        mqtt_body_filled(shard, message->offset);
+    else
+        shard->options.ops->read(shard->options.arg, message->offset);
 }

@@ -121,6 +121,22 @@ static struct mqtt_chunk *chunk_first(struct mqtt_shard *shard)
     return node ? LIST_ENTRY(node, struct mqtt_chunk, node) : NULL;
 }
 
+/* The list has the order of the items, but lacks the messages that have been freed since. */
+static void messages_place(struct mqtt_shard *shard, struct mqtt_chunk *chunk, int64_t offset)
+{
+    struct slice rest = text_slice(&chunk->records), place;
+    struct mqtt_item item;
+    list_for_each (node, &chunk->messages) {
+        struct mqtt_message *message = LIST_ENTRY(node, struct mqtt_message, age);
+        do {
+            place = rest;
+            CHECK(!mqtt_item_read(&rest, &item));
+        } while (item.kind != MQTT_ITEM_MESSAGE || item.number != message->number);
+        mqtt_body_place(message, offset, place);
+        mqtt_body_cache(shard, message);
+    }
+}
+
 void mqtt_chunk_written(struct mqtt_shard *shard, int64_t offset)
 {
     struct mqtt_chunk *chunk = chunk_first(shard);
@@ -128,11 +144,7 @@ void mqtt_chunk_written(struct mqtt_shard *shard, int64_t offset)
     shard->is_writing = false;
     shard->offset_next = offset + 1;
     shard->stats.log_bytes += chunk->records.size;
-    list_for_each (node, &chunk->messages) {
-        struct mqtt_message *message = LIST_ENTRY(node, struct mqtt_message, age);
-        message->offset = offset;
-        mqtt_body_cache(shard, message);
-    }
+    messages_place(shard, chunk, offset);
     list_splice_back(&shard->messages, &chunk->messages);
     if (chunk->trim_offset) {
         /* Invariant 6: all state has a record after the new start. */

@@ -11,8 +11,8 @@
 #define CLIENT_OWED_SIZE    ((size_t)256 << 10)
 #define FRONT_OWED_SIZE_MIN ((size_t)1 << 20) /* a front reports its progress in such steps */
 #define FRONT_OWED_SIZE_MAX ((size_t)4 << 20)
-#define SENDS_PER_TURN      64 /* of one session, before the next one's turn */
-#define STEPS_PER_RUN       8192
+#define SENDS_PER_TURN      SHRINKABLE("mqtt: sends in the turn of one session", 64u, 1)
+#define STEPS_PER_RUN       SHRINKABLE("mqtt: steps in a run", 8192u, 2)
 
 /* --- entries ---------------------------------------------------------------------------------- */
 
@@ -488,7 +488,7 @@ static bool id_is_free(const struct mqtt_queue *queue)
            (last + ID_COUNT - first) % ID_COUNT;
 }
 
-static bool needs_body(const struct mqtt_entry *entry)
+bool mqtt_queue_needs_body(const struct mqtt_entry *entry)
 {
     return !entry->message->body && !entry->message->is_lost &&
            !(entry->flags & MQTT_ITEM_IS_RELEASED);
@@ -512,7 +512,7 @@ static bool client_step(struct mqtt_shard *shard, struct mqtt_client *client)
     if (client->owed_size >= CLIENT_OWED_SIZE ||
         (qos_of(entry) && (queue->next >= client->window || !id_is_free(queue))))
         return false;
-    if (needs_body(entry)) {
+    if (mqtt_queue_needs_body(entry)) {
         list_push_back(&shard->readers, &client->ready);
         return false;
     }
@@ -538,6 +538,12 @@ static bool front_has_room(const struct mqtt_shard *shard, const struct mqtt_fro
 {
     size_t size_max = MIN(shard->options.budget->size_max / 64, FRONT_OWED_SIZE_MAX);
     return front->sent_size + front->events.size < MAX(size_max, FRONT_OWED_SIZE_MIN);
+}
+
+size_t mqtt_queue_room(const struct mqtt_shard *shard, const struct mqtt_client *client)
+{
+    bool may_send = client->owed_size < CLIENT_OWED_SIZE && front_has_room(shard, client->front);
+    return may_send ? CLIENT_OWED_SIZE - client->owed_size : 0;
 }
 
 /* Gives a turn to a session that is in no list. Returns the number of its steps. */
@@ -571,9 +577,9 @@ static void readers_run(struct mqtt_shard *shard, bool may_read)
     while (!shard->reading && (node = list_first(&shard->readers))) {
         struct mqtt_client *client = LIST_ENTRY(node, struct mqtt_client, ready);
         const struct mqtt_queue *queue = &client->queue;
-        if (queue->next < queue->count && needs_body(&queue->at[queue->next])) {
+        if (queue->next < queue->count && mqtt_queue_needs_body(&queue->at[queue->next])) {
             if (may_read)
-                mqtt_body_read(shard, queue->at[queue->next].message);
+                mqtt_prefetch_start(shard, queue->at[queue->next].message);
             return;
         }
         list_remove(node);

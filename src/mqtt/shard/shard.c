@@ -5,7 +5,7 @@
 #include "lib/base/hash.h"
 #include "mqtt/shard/state.h"
 
-#define TIMERS_PER_RUN 1024
+#define TIMERS_PER_RUN SHRINKABLE("mqtt: timers in a run", 1024, 1)
 /* Stored numbers and times are below this, so that sums of them cannot overflow. */
 /* The first allocation of a queue, and an entry's record. */
 #define ENTRY_COST   (2 * sizeof(struct mqtt_entry) + BUDGET_MALLOC_SIZE + 32)
@@ -178,7 +178,7 @@ static void client_load(struct mqtt_shard *shard, struct mqtt_client *client,
 }
 
 static void item_load(struct mqtt_shard *shard, const struct mqtt_item *item, struct slice bytes,
-                      int64_t offset)
+                      int64_t offset, size_t rest_size)
 {
     struct mqtt_message *message = NULL;
     struct mqtt_account *account;
@@ -190,7 +190,9 @@ static void item_load(struct mqtt_shard *shard, const struct mqtt_item *item, st
         if (!(message = mqtt_body_message(shard, item->number)))
             break;
         mqtt_body_describe(shard, message, item, bytes.size);
-        message->offset = offset;
+        if (message->size != bytes.size) /* not a copy of the first record with this number */
+            break;
+        mqtt_body_place(message, offset, slice_make(bytes.data, bytes.size + rest_size));
         list_remove(&message->age);
         list_push_back(&shard->messages, &message->age);
         break;
@@ -221,10 +223,11 @@ enum err mqtt_shard_load(struct mqtt_shard *shard, int64_t offset, struct slice 
             item.time_ms >= NUMBER_LIMIT)
             return ERR_CORRUPT;
         shard->counter = MAX(shard->counter, highest);
-        item_load(shard, &item, slice_make(at, (size_t)(rest.data - at)), offset);
+        item_load(shard, &item, slice_make(at, (size_t)(rest.data - at)), offset, rest.size);
         if (shard->has_failed)
             return ERR_NO_MEMORY;
     }
+    mqtt_body_free_released(shard);
     return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 
@@ -382,6 +385,7 @@ struct mqtt_shard *mqtt_shard_new(const struct mqtt_shard_options *options)
     for (size_t i = 0; i < COUNT_OF(lists); i++)
         list_init(lists[i]);
     list_init(&shard->dirty_fronts);
+    list_init(&shard->released);
     heap_init(&shard->timers);
     heap_init(&shard->retained_timers);
     mqtt_chunk_init(&shard->open);

@@ -18,6 +18,13 @@
 
 struct mqtt_shard;
 
+/* Consecutive items in the value of a record. */
+struct mqtt_shard_part {
+    int64_t offset;
+    uint32_t distance; /* from the first byte to the end of the value */
+    uint32_t size;
+};
+
 /* None of these may call the shard. */
 struct mqtt_shard_ops {
     /* Appends one record, and later calls mqtt_chunk_written(). There is one write at a time. */
@@ -25,6 +32,9 @@ struct mqtt_shard_ops {
     /* Passes some records from this offset on to mqtt_body_fill(), and then calls
      * mqtt_body_filled(). There is one read at a time. */
     void (*read)(void *arg, int64_t offset);
+    /* The same for parts of records, which may be damaged or missing. It ends with
+     * mqtt_body_parts_filled(). Returns false if out of memory. */
+    bool (*read_parts)(void *arg, const struct mqtt_shard_part *parts, size_t count);
     /* The records before the offset are no longer needed. */
     void (*trim)(void *arg, int64_t offset);
     void (*send)(void *arg, uint64_t front, struct text *take_events);
@@ -83,7 +93,8 @@ void mqtt_request_input(struct mqtt_shard *shard, uint64_t front, struct slice r
 /* Forgets a front. Its connections end unless they are attached again in time. */
 void mqtt_shard_detach(struct mqtt_shard *shard, uint64_t front, int64_t now_ms);
 void mqtt_chunk_written(struct mqtt_shard *shard, int64_t offset);
-void mqtt_body_fill(struct mqtt_shard *shard, int64_t offset, struct slice chunk);
+void mqtt_body_fill(struct mqtt_shard *shard, struct slice items);
+void mqtt_body_parts_filled(struct mqtt_shard *shard);
 /* The read has passed all readable records before offset_next. */
 void mqtt_body_filled(struct mqtt_shard *shard, int64_t offset_next);
 /* Lets the next run write the changes that would otherwise wait for up to 100 ms. */

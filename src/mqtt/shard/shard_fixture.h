@@ -26,11 +26,13 @@ struct fixture {
     struct text writing;
     bool is_writing;
     int64_t read_offset; /* -1: no read is in progress */
+    struct text parts;   /* of struct mqtt_shard_part, if that read takes only these */
     struct text events;  /* that the test has not taken */
     struct text wills;   /* the payloads of WILL_DUE */
     uint64_t storage_max;
     bool lacks_lease;
     unsigned read_count;
+    size_t load_size_max; /* the most memory that the last load has used */
     unsigned trim_count;
     unsigned overflow_count;
 };
@@ -50,6 +52,14 @@ static inline void fixture_read(void *arg, int64_t offset)
     assert_in_range(offset, f->log_start, f->log_end - 1);
     f->read_offset = offset;
     f->read_count++;
+}
+
+static inline bool fixture_read_parts(void *arg, const struct mqtt_shard_part *parts, size_t count)
+{
+    struct fixture *f = arg;
+    fixture_read(f, parts->offset);
+    text_add(&f->parts, slice_make(parts, count * sizeof(*parts)));
+    return true;
 }
 
 static inline void fixture_trim(void *arg, int64_t offset)
@@ -115,14 +125,18 @@ static inline void fixture_load(struct fixture *f)
     assert_int_equal(budget_total(&f->budget), 0);
     text_clear(&f->writing);
     text_clear(&f->events);
+    text_clear(&f->parts);
+    f->load_size_max = 0;
     f->is_writing = false;
     f->read_offset = -1;
     f->front++;
     f->shard = mqtt_shard_new(&f->options);
-    for (int64_t offset = f->log_start; offset < f->log_end; offset++)
+    for (int64_t offset = f->log_start; offset < f->log_end; offset++) {
         if (offset != f->damaged)
             assert_int_equal(mqtt_shard_load(f->shard, offset, text_slice(&f->log[offset])),
                              ERR_OK);
+        f->load_size_max = MAX(f->load_size_max, budget_total(&f->budget));
+    }
     mqtt_shard_start(f->shard, f->now_ms);
 }
 
@@ -131,6 +145,7 @@ static inline void fixture_init(struct fixture *f, size_t cache_size, size_t sla
     static const struct mqtt_shard_ops ops = {
         .write = fixture_write,
         .read = fixture_read,
+        .read_parts = fixture_read_parts,
         .trim = fixture_trim,
         .send = fixture_send,
         .has_lease = fixture_has_lease,
@@ -159,6 +174,7 @@ static inline void fixture_deinit(struct fixture *f)
     text_deinit(&f->writing);
     text_deinit(&f->events);
     text_deinit(&f->wills);
+    text_deinit(&f->parts);
 }
 
 static inline void fixture_commit(struct fixture *f)
@@ -167,12 +183,33 @@ static inline void fixture_commit(struct fixture *f)
     mqtt_chunk_written(f->shard, f->log_end - 1);
 }
 
+/* A part of the damaged record has a wrong last byte. */
+static inline void fixture_fill_parts(struct fixture *f)
+{
+    struct mqtt_shard_part part;
+    for (size_t at = 0; at < f->parts.size; at += sizeof(part)) {
+        memcpy(&part, f->parts.data + at, sizeof(part));
+        const struct text *value = &f->log[part.offset];
+        assert_in_range(part.distance, part.size, value->size);
+        uint8_t *data = (uint8_t *)value->data + value->size - part.distance;
+        data[part.size - 1] ^= part.offset == f->damaged;
+        mqtt_body_fill(f->shard, slice_make(data, part.size));
+        data[part.size - 1] ^= part.offset == f->damaged;
+    }
+    text_clear(&f->parts);
+    mqtt_body_parts_filled(f->shard);
+}
+
 static inline void fixture_fill(struct fixture *f)
 {
     int64_t offset = f->read_offset;
     f->read_offset = -1;
+    if (f->parts.size > 0) {
+        fixture_fill_parts(f);
+        return;
+    }
     if (offset != f->damaged && offset >= f->log_start)
-        mqtt_body_fill(f->shard, offset, text_slice(&f->log[offset]));
+        mqtt_body_fill(f->shard, text_slice(&f->log[offset]));
     mqtt_body_filled(f->shard, offset + 1);
 }
 

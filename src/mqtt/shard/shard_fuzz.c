@@ -22,6 +22,14 @@ static void host_read(void *arg, int64_t offset)
     ((struct host *)arg)->is_reading = true;
 }
 
+static bool host_read_parts(void *arg, const struct mqtt_shard_part *parts, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        CHECK(parts[i].offset >= 0 && parts[i].size <= parts[i].distance);
+    host_read(arg, parts->offset);
+    return true;
+}
+
 static void host_trim(void *arg, int64_t offset)
 {
 }
@@ -68,7 +76,7 @@ static void serve(struct mqtt_shard *shard, struct host *host, struct slice reco
         if (host->is_writing)
             mqtt_chunk_written(shard, ++offset);
         if (host->is_reading) {
-            mqtt_body_fill(shard, 0, records);
+            mqtt_body_fill(shard, records);
             mqtt_body_filled(shard, 1);
         }
         host->is_writing = host->is_reading = false;
@@ -77,8 +85,9 @@ static void serve(struct mqtt_shard *shard, struct host *host, struct slice reco
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct mqtt_shard_ops ops = {host_write, host_read,   host_trim,       host_send,
-                                              has_lease,  storage_max, will_is_allowed, overflowed};
+    static const struct mqtt_shard_ops ops = {host_write,  host_read,       host_read_parts,
+                                              host_trim,   host_send,       has_lease,
+                                              storage_max, will_is_allowed, overflowed};
     struct slice requests = slice_make(data, size), rest = requests;
     struct mqtt_item item;
     struct host host = {0};

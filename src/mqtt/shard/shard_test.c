@@ -542,9 +542,41 @@ static void test_the_documented_format_loads_and_an_unknown_one_does_not(void **
     fixture_deinit(&f);
 }
 
+static void test_a_damaged_part_is_not_delivered(void **state)
+{
+    struct fixture f;
+    struct mqtt_item last = {0};
+    fixture_init(&f, LARGE, LARGE);
+    publish(&f, "a", MQTT_ITEM_RETAIN, "damaged");
+    int64_t offset = f.log_end - 1;
+    publish(&f, "b", MQTT_ITEM_RETAIN, "whole");
+    fixture_load(&f);
+    f.damaged = offset;
+    JOIN(&f, 1, .flags = MQTT_ITEM_IS_CLEAN);
+    subscribe(&f, 1, "#", 0);
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 1, &last), 1);
+    assert_true(slice_equal_text(last.payload, "whole"));
+    assert_int_equal(mqtt_shard_stats(f.shard)->lost, 1);
+    fixture_deinit(&f);
+}
+
+static void test_a_load_keeps_no_replaced_messages(void **state)
+{
+    struct fixture f;
+    fixture_init(&f, LARGE, LARGE);
+    for (int i = 0; i < 1000; i++)
+        publish(&f, "a", MQTT_ITEM_RETAIN, "x");
+    fixture_load(&f);
+    assert_int_equal(mqtt_shard_stats(f.shard)->retained, 1);
+    assert_int_equal(f.load_size_max, budget_total(&f.budget));
+    fixture_deinit(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_damaged_part_is_not_delivered),
+        cmocka_unit_test(test_a_load_keeps_no_replaced_messages),
         cmocka_unit_test(test_live_and_retained_matching_agree_with_the_standard),
         cmocka_unit_test(test_a_will_is_published_once_when_its_delay_or_its_session_ends),
         cmocka_unit_test(test_a_will_needs_its_rights_and_a_session_its_user),

@@ -5,13 +5,14 @@
 #include "lib/base/heap.h"
 #include "lib/base/list.h"
 #include "lib/base/map.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/tree.h"
 #include "lib/interest/interest.h"
 #include "lib/record/ticket.h"
 #include "mqtt/shard/shard.h"
 
 #define MQTT_NEVER      UINT32_MAX /* as a session's expiry interval */
-#define MQTT_CHUNK_SIZE ((size_t)1 << 20)
+#define MQTT_CHUNK_SIZE SHRINKABLE("mqtt: size of a chunk", (size_t)1 << 20, 64)
 
 struct mqtt_account {
     struct slice name;
@@ -29,12 +30,15 @@ struct mqtt_message {
     struct mqtt_account *account; /* NULL while only other records have named the message */
     uint8_t *body;                /* its MESSAGE item; NULL if that is only in the log */
     struct list age;              /* in shard.messages, or in the chunk that has its record */
-    struct list cached;           /* in shard.cache */
+    struct list cached;           /* in shard.cache or shard.released */
     uint32_t size;                /* of the item */
     uint32_t refs;
-    uint8_t qos;
-    bool is_lost; /* its record cannot be read */
+    uint32_t checksum;      /* of the item, so that it can be read without the rest of its record */
+    uint32_t distance : 29; /* from the item's start to the end of the record's value */
+    uint32_t qos : 2;
+    uint32_t is_lost : 1; /* its record cannot be read */
 };
+_Static_assert(MQTT_SHARD_CHUNK_SIZE_MAX < 1 << 29, "a distance fits into its field");
 
 struct mqtt_entry {
     uint64_t position;
@@ -180,6 +184,7 @@ struct mqtt_shard {
     struct list messages; /* in the order of their offsets */
     struct list cache;
     size_t cache_size;
+    struct list released; /* messages that have lost their references in the chunk being loaded */
     /* delivery */
     struct list busy;   /* fronts with sessions that may be able to send */
     struct list groups; /* that may be able to pass messages to members */
@@ -237,14 +242,23 @@ struct mqtt_message *mqtt_body_message(struct mqtt_shard *shard, uint64_t number
 /* Takes the account, the QoS and the expiry from a MESSAGE item of this size. */
 void mqtt_body_describe(struct mqtt_shard *shard, struct mqtt_message *message,
                         const struct mqtt_item *item, size_t size);
+/* Notes where the message is stored. Its item is at the start of the rest of that record's value.
+ */
+void mqtt_body_place(struct mqtt_message *message, int64_t offset, struct slice rest);
 /* Records a MESSAGE, and returns the message with one reference. */
 struct mqtt_message *mqtt_body_store(struct mqtt_shard *shard, const struct mqtt_item *item);
 void mqtt_body_free(struct mqtt_shard *shard, struct mqtt_message *take_message);
 void mqtt_body_unref(struct mqtt_shard *shard, struct mqtt_message *message);
-/* Starts reading the message, unless a read is in progress. */
+/* Call after loading a chunk. */
+void mqtt_body_free_released(struct mqtt_shard *shard);
+/* Starts reading the log at the message's record, unless a read is in progress. */
 void mqtt_body_read(struct mqtt_shard *shard, struct mqtt_message *message);
 void mqtt_body_cache(struct mqtt_shard *shard, struct mqtt_message *message);
 void mqtt_body_evict(struct mqtt_shard *shard);
+
+/* --- prefetch.c --- */
+/* Starts reading for the sessions in shard.readers, of which the first waits for this message. */
+void mqtt_prefetch_start(struct mqtt_shard *shard, struct mqtt_message *first);
 
 /* --- client.c --- */
 struct mqtt_client *mqtt_client_new(struct mqtt_shard *shard, uint64_t number);
@@ -307,6 +321,9 @@ enum wire_mqtt_reason mqtt_match_publish(struct mqtt_shard *shard, struct mqtt_a
                                          const struct mqtt_item *item);
 
 /* --- queue.c --- */
+bool mqtt_queue_needs_body(const struct mqtt_entry *entry);
+/* Returns about how many bytes a connected session may be sent now. */
+size_t mqtt_queue_room(const struct mqtt_shard *shard, const struct mqtt_client *client);
 /* Frees the unused capacity of a queue. */
 void mqtt_queue_fit(struct mqtt_shard *shard, struct mqtt_queue *queue);
 /* Appends an entry as it is, and takes a reference to its message. */
