@@ -286,6 +286,22 @@ static void lost_files_are_made_anew(void **state)
     log_fixture_free(f);
 }
 
+/* A power failure may undo the removal of an index file, but not that of its segment. */
+static void files_without_a_segment_are_removed(void **state)
+{
+    static const char *const suffixes[] = {".index", ".timeindex"};
+    struct log_fixture *f = log_open();
+    char stray[LOG_PATH_SIZE];
+    put(f, BATCHES, BATCH_SIZE);
+    for (size_t i = 0; i < COUNT_OF(suffixes); i++) {
+        segment_path(f->logs[0], 7, suffixes[i], stray);
+        f->os->ops->close(f->os, f->os->ops->open(f->os, stray, OS_OPEN_WRITE | OS_OPEN_CREATE));
+        assert_true(first_reading(f, BATCHES - 2) < BATCHES / 2);
+        assert_int_equal(os_fake_size(f->fake, stray, false), -1);
+    }
+    log_fixture_free(f);
+}
+
 static void the_disk_reads_while_a_reader_sends(void **state)
 {
     struct log_fixture *f = log_open();
@@ -316,6 +332,7 @@ int main(void)
         cmocka_unit_test(readers_after_a_restart_need_not_walk),
         cmocka_unit_test(times_are_found_after_a_restart_without_a_walk),
         cmocka_unit_test(lost_files_are_made_anew),
+        cmocka_unit_test(files_without_a_segment_are_removed),
         cmocka_unit_test(the_disk_reads_while_a_reader_sends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -22,6 +22,7 @@ struct opening_found {
     int64_t base;
     uint64_t size;
     int64_t modified_ms;
+    bool is_index; /* an index file of that segment; only while the directory is listed */
 };
 
 struct log_opening {
@@ -46,6 +47,17 @@ static void opening_free(struct log_opening *opening)
 
 /* --- on the helper --- */
 
+/* Sets *out to the base offset of the file's segment. */
+static bool index_name_parse(const char *name, int64_t *out)
+{
+    const char *suffix = strchr(name, '.');
+    char segment[32];
+    if (!suffix || (strcmp(suffix, ".index") != 0 && strcmp(suffix, ".timeindex") != 0))
+        return false;
+    (void)snprintf(segment, sizeof(segment), "%.*s.log", (int)(suffix - name), name);
+    return segment_name_parse(segment, out);
+}
+
 static void list_found(void *arg, const char *name, bool is_directory)
 {
     struct log_opening *opening = arg;
@@ -53,7 +65,8 @@ static void list_found(void *arg, const char *name, bool is_directory)
     if (is_directory || opening->job.err != ERR_OK)
         return;
     opening->is_unfinished = opening->is_unfinished || compact_swap_is_remnant(name);
-    if (!segment_name_parse(name, &base))
+    bool is_index = index_name_parse(name, &base);
+    if (!is_index && !segment_name_parse(name, &base))
         return;
     if (opening->found_count == opening->found_capacity) {
         uint32_t capacity = opening->found_capacity ? opening->found_capacity * 2 : 8;
@@ -65,12 +78,43 @@ static void list_found(void *arg, const char *name, bool is_directory)
         opening->found = grown;
         opening->found_capacity = capacity;
     }
-    opening->found[opening->found_count++] = (struct opening_found){.base = base};
+    opening->found[opening->found_count++] =
+        (struct opening_found){.base = base, .is_index = is_index};
 }
 
 static void found_path(const struct log_opening *opening, int64_t base, char *out)
 {
     (void)snprintf(out, LOG_PATH_SIZE, "%s/%020lld.log", opening->job.dir, (long long)base);
+}
+
+/* A segment precedes its index files. */
+static int found_compare(const void *a, const void *b)
+{
+    const struct opening_found *one = a, *other = b;
+    if (one->base != other->base)
+        return one->base < other->base ? -1 : 1;
+    return one->is_index - other->is_index;
+}
+
+/* Leaves only the segments in the list. A crash during the removal of a segment may have left its
+ * index files, which nothing else would remove. */
+static void stray_indexes_remove(struct log_opening *opening)
+{
+    char path[LOG_PATH_SIZE];
+    uint32_t kept = 0;
+    if (opening->job.err != ERR_OK || opening->found_count == 0)
+        return;
+    qsort(opening->found, opening->found_count, sizeof(*opening->found), found_compare);
+    for (uint32_t i = 0; i < opening->found_count; i++) {
+        struct opening_found found = opening->found[i];
+        if (!found.is_index) {
+            opening->found[kept++] = found;
+        } else if (kept == 0 || opening->found[kept - 1].base != found.base) {
+            found_path(opening, found.base, path);
+            index_file_remove(opening->job.os, path);
+        }
+    }
+    opening->found_count = kept;
 }
 
 static enum err files_list(struct log_opening *opening)
@@ -87,6 +131,7 @@ static enum err files_list(struct log_opening *opening)
         opening->found_count = 0;
         return files_list(opening);
     }
+    stray_indexes_remove(opening);
     char path[LOG_PATH_SIZE];
     uint32_t kept = 0;
     for (uint32_t i = 0; i < opening->found_count && opening->job.err == ERR_OK; i++) {
