@@ -335,7 +335,8 @@ static void part_begin(struct share_call *call, struct share_call_part *part)
         share_cursor_start(part->cursor, &call->settings);
         return;
     }
-    part->err = ERR_INVALID;
+    /* A group that waits to be rebuilt from its records does not know its partitions. */
+    part->err = entry && entry->turn.is_void ? ERR_LOADING : ERR_INVALID;
     part->cursor->group->has_erased = true;
     call->is_over = true;
 }

@@ -202,12 +202,39 @@ static void a_new_start_offset_ends_a_rest(void **state)
     fixture_free(f);
 }
 
+/* This is the state of a group that could not be rebuilt for lack of memory. */
+static void group_void_fn(struct core *core, void *arg)
+{
+    struct group_entry *entry = group_coordinator_find(core, SLICE_LITERAL("g"));
+    group_entry_clear(entry);
+    entry->turn.is_void = true;
+}
+
+static void a_fetch_may_be_repeated_while_its_group_is_rebuilt(void **state)
+{
+    struct uuid topic_id;
+    struct fixture *f = group_open(&topic_id);
+    struct member *m = member_open(f, &topic_id, "a");
+    assert_int_equal(fixture_create(f, 0, "unread", 1), ERR_OK);
+    const struct broker_topic *topic = fixture_find(f, 0, "unread");
+    m->named[m->named_count++] = (struct share_call_part){.topic_id = topic->id};
+    broker_topic_unref(topic);
+    fixture_on(f, 0, group_void_fn, NULL);
+    fetch_send(m, 0);
+    while (sem_wait(&m->answered) != 0) {
+    }
+    assert_int_equal(m->named[0].err, ERR_LOADING);
+    member_close(m);
+    fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_fetch_visits_only_what_has_changed),
         cmocka_unit_test(a_released_record_wakes_another_member),
         cmocka_unit_test(a_new_start_offset_ends_a_rest),
+        cmocka_unit_test(a_fetch_may_be_repeated_while_its_group_is_rebuilt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
