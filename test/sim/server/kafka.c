@@ -3,10 +3,10 @@
 #include <inttypes.h>
 
 #include "lib/wire/kafka_produce.h"
+#include "sim/server/kafka_batches.h"
 #include "sim/server/kafka_client.h"
 
-#define RECORDS_MAX    4
-#define BATCH_SIZE_MAX ((size_t)1 << 20)
+#define RECORDS_MAX 4
 
 struct producer {
     struct kafka_peer client;
@@ -49,9 +49,7 @@ static void batch_build(struct producer *producer)
     build.header.producer_id = producer->producer_id;
     build.header.producer_epoch = 0;
     build.header.base_sequence = producer->sequence;
-    producer->batch.size = 0;
-    CHECK(build_finish(&build, &producer->batch) == ERR_OK);
-    build_deinit(&build);
+    batches_finish(sim, &build, &producer->batch);
 }
 
 static void produced(void *arg, const void *message, const char *why)
@@ -100,17 +98,17 @@ static void producer_act(struct kafka_peer *client)
                                              &kafka_produce_response_codec, 9, .done = produced});
 }
 
-static void producer_start(struct sim *sim, int64_t producer_id)
+void kafka_producer_start(struct sim *sim, struct log *log)
 {
+    static int64_t producer_id = 1000000;
     struct producer *producer = calloc(1, sizeof(*producer));
     CHECK(producer);
-    struct log *log = ledger_log_choose(&sim->ledger);
     /* As in Kafka, a new replica does not know the producers of deleted records. */
     bool is_once = !log->is_queue || sim->site.cluster_count == 0;
     producer->writer = (struct writer){.log = log, .is_once = is_once, .is_ordered = true};
     ledger_writer_add(&sim->ledger, &producer->writer, "kafka");
     producer->client = (struct kafka_peer){sim, producer->writer.name, log, .act = producer_act};
-    producer->producer_id = producer_id;
+    producer->producer_id = ++producer_id;
     codec_output_init(&producer->batch, BATCH_SIZE_MAX);
     kafka_peer_start(&producer->client);
 }
@@ -152,15 +150,9 @@ static void fetched(void *arg, const void *message, const char *why)
         return;
     }
     const struct kafka_fetch_response_partition *partition = response->responses->partitions;
-    struct slice bytes = partition->records.bytes;
-    while (bytes.size >= BATCH_HEADER_SIZE && batch_header_read(bytes, &header) == ERR_OK &&
-           header.size <= bytes.size) {
-        REQUIRE(&consumer->client.sim->site.world, batch_check(bytes, &header) == ERR_OK,
-                "%s gets a damaged batch", consumer->reader.name);
-        batch_take(consumer, &header,
-                   slice_make(bytes.data + BATCH_HEADER_SIZE, header.size - BATCH_HEADER_SIZE));
-        bytes = slice_make(bytes.data + header.size, bytes.size - header.size);
-    }
+    struct slice bytes = partition->records.bytes, records;
+    while (batches_next(consumer->client.sim, &bytes, &header, &records))
+        batch_take(consumer, &header, records);
     bool is_ahead =
         partition->error_code == KAFKA_OFFSET_OUT_OF_RANGE && consumer->reader.log->loss_ns;
     if (is_ahead)
@@ -215,7 +207,7 @@ static void start(struct sim *sim)
         kafka_peer_start(&consumer->client);
     }
     for (int64_t count = (int64_t)sim_dice(sim, 3); count > 0; count--)
-        producer_start(sim, 1000000 + count);
+        kafka_producer_start(sim, ledger_log_choose(&sim->ledger));
 }
 
 static const char *end_lack(struct sim *sim, void *arg)

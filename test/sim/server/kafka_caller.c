@@ -5,42 +5,76 @@
 #include "lib/wire/kafka_find_coordinator.h"
 #include "lib/wire/kafka_metadata.h"
 #include "lib/wire/kafka_offset_fetch.h"
+#include "lib/wire/kafka_produce.h"
+#include "sim/server/kafka_batches.h"
 
 #define TIMEOUT_MS_MIN 1000
 #define TIMEOUT_MS_MAX 4000
 #define HASTE_MS_MAX   20
 #define READ_COMMITTED 1
 
-static struct uuid topic_ids[LOGS_MAX];
-static int32_t leader_epochs[LOGS_MAX]; /* the highest that a caller has seen */
+static struct uuid topic_ids[ROUTE_COUNT];
+static int32_t leader_epochs[ROUTE_COUNT]; /* the highest that a caller has seen */
+static const char *added_topics[ROUTE_COUNT];
+static int32_t indexes[ROUTE_COUNT]; /* of the partitions */
 
-void callers_configure(struct sim *sim)
+void callers_properties_add(struct sim *sim, const char *lines)
 {
-    static const char *const names[] = {"U", "V"};
+    for (int32_t id = 1; id <= sim->hub_count; id++)
+        text_add_text(&sim->site.members[id].properties, lines);
+}
+
+void callers_coordinators_configure(struct sim *sim)
+{
     static bool is_done;
     struct controller *c = &sim->site.controller;
-    unsigned count = 0, partitions = 1 + (unsigned)sim_dice(sim, 3);
+    unsigned partitions = 1 + (unsigned)sim_dice(sim, 3);
     if (is_done)
         return;
     is_done = true;
-    for (unsigned i = 0; i < sim->ledger.log_count; i++)
-        count += !sim->ledger.logs[i].is_stream;
-    for (; count < COUNT_OF(names); count++)
-        text_add_format(&ledger_log_add(&sim->ledger, names[count], false)->extra,
-                        "nats.subjects=%s.>\n", names[count]);
-    for (int32_t id = 1; id <= sim->hub_count; id++)
-        text_add_format(&sim->site.members[id].properties,
-                        "offsets.topic.num.partitions=%u\n"
-                        "transaction.state.log.num.partitions=%u\n",
-                        partitions, partitions);
+    callers_properties_add(sim, FORMAT("offsets.topic.num.partitions=%u\n"
+                                       "transaction.state.log.num.partitions=%u\n",
+                                       partitions, partitions));
     feature_add(c, "group.version", 1);
     feature_add(c, "transaction.version", 2);
     records_write(c);
 }
 
-const struct uuid *callers_topic_id(unsigned log)
+void callers_configure(struct sim *sim)
 {
-    return &topic_ids[log];
+    static const char *const names[] = {"U", "V"};
+    unsigned count = 0;
+    for (unsigned i = 0; i < sim->ledger.log_count; i++)
+        count += !sim->ledger.logs[i].is_stream;
+    for (; count < COUNT_OF(names); count++)
+        text_add_format(&ledger_log_add(&sim->ledger, names[count], false)->extra,
+                        "nats.subjects=%s.>\n", names[count]);
+    callers_coordinators_configure(sim);
+}
+
+unsigned callers_route_add(const char *topic, int32_t index)
+{
+    static unsigned route = ROUTE_ADDED;
+    CHECK(route < ROUTE_COUNT);
+    added_topics[route] = topic;
+    indexes[route] = index;
+    return route++;
+}
+
+const struct uuid *callers_topic_id(unsigned route)
+{
+    return &topic_ids[route];
+}
+
+int32_t callers_leader_epoch(unsigned route)
+{
+    return leader_epochs[route];
+}
+
+static struct slice topic_of(const struct caller *caller, unsigned route)
+{
+    return slice_text(route < LOGS_MAX ? caller->sim->ledger.logs[route].name
+                                       : added_topics[route]);
 }
 
 /* --- calls ------------------------------------------------------------------------------------ */
@@ -63,6 +97,7 @@ static bool is_retriable(int16_t code)
         KAFKA_NOT_COORDINATOR,
         KAFKA_CONCURRENT_TRANSACTIONS,
         KAFKA_UNSTABLE_OFFSET_COMMIT,
+        KAFKA_NOT_CONTROLLER,
     };
     for (size_t i = 0; i < COUNT_OF(codes); i++)
         if (codes[i] == code)
@@ -141,15 +176,17 @@ static void leader_found(void *arg, const void *message, const char *why)
 {
     struct caller *caller = arg;
     const struct kafka_metadata_response *response = message;
-    unsigned log = caller->call.route;
-    const struct kafka_metadata_response_partition *partition =
-        response && response->topics->partitions_count == 1 ? response->topics->partitions : NULL;
+    unsigned route = caller->call.route;
+    const struct kafka_metadata_response_partition *partition = NULL;
+    for (size_t i = 0; response && i < response->topics->partitions_count; i++)
+        if (response->topics->partitions[i].partition_index == indexes[route])
+            partition = &response->topics->partitions[i];
     for (size_t i = 0; partition && i < response->brokers_count; i++) {
         if (response->brokers[i].node_id != partition->leader_id ||
-            partition->leader_epoch < leader_epochs[log])
+            partition->leader_epoch < leader_epochs[route])
             continue;
-        leader_epochs[log] = partition->leader_epoch;
-        topic_ids[log] = response->topics->topic_id;
+        leader_epochs[route] = partition->leader_epoch;
+        topic_ids[route] = response->topics->topic_id;
         route_found(caller, response->brokers[i].host, response->brokers[i].port);
         return;
     }
@@ -162,10 +199,13 @@ static void route_find(struct caller *caller, unsigned route)
     (void)snprintf(address->host, sizeof(address->host), "10.0.0.%u",
                    sim_hub(caller->sim)->host.address);
     address->port = KAFKA_PORT;
-    if (route < LOGS_MAX) {
+    if (route == ROUTE_ANY) {
+        call_send(caller);
+        return;
+    }
+    if (route != ROUTE_GROUP && route != ROUTE_TRANSACTION) {
         struct kafka_metadata_request_topic *topic =
-            NEW(caller, kafka_metadata_request_topic,
-                .name = slice_text(caller->sim->ledger.logs[route].name));
+            NEW(caller, kafka_metadata_request_topic, .name = topic_of(caller, route));
         request_send(caller, (struct cluster_request){
                                  &kafka_metadata_request_codec,
                                  NEW(caller, kafka_metadata_request, .topics = topic, 1),
@@ -194,6 +234,14 @@ void caller_call(struct caller *caller, struct call call)
         route_find(caller, call.route);
 }
 
+bool caller_looks_up(struct caller *caller, unsigned route)
+{
+    if (caller->routes[route].address.port)
+        return false;
+    caller_call(caller, (struct call){.route = route});
+    return true;
+}
+
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct caller *caller = CONTAINER_OF(timer, struct caller, timer);
@@ -216,27 +264,14 @@ void caller_start(struct caller *caller)
 
 /* --- records ---------------------------------------------------------------------------------- */
 
-/* As in Kafka's consumers, an aborted transaction lasts from its first offset to the producer's
- * next abort marker. */
 static void batch_take(struct caller *caller, const struct kafka_fetch_response_partition *from,
                        const struct batch_header *header, struct slice records)
 {
     struct cursor *cursor = caller->cursor;
     struct ledger *ledger = &caller->sim->ledger;
     struct record record;
-    bool is_aborted = false, is_control = header->attributes & BATCH_CONTROL;
-    bool is_abort = is_control && record_next(&records, &record) == ERR_OK &&
-                    be16_get(record.key.data + 2) == 0;
-    for (size_t i = 0; i < from->aborted_transactions_count; i++) {
-        struct kafka_fetch_response_aborted_transaction *each = &from->aborted_transactions[i];
-        if (each->producer_id != header->producer_id ||
-            each->first_offset > batch_last_offset(header))
-            continue;
-        is_aborted = header->attributes & BATCH_TRANSACTIONAL;
-        if (is_abort)
-            each->first_offset = INT64_MAX;
-    }
-    while (!is_control && record_next(&records, &record) == ERR_OK) {
+    bool is_aborted = batches_is_aborted(from, header, records);
+    while (!(header->attributes & BATCH_CONTROL) && record_next(&records, &record) == ERR_OK) {
         int64_t offset = header->base_offset + record.offset_delta;
         if (offset < cursor->offset)
             continue;
@@ -252,24 +287,19 @@ static int16_t fetched(struct caller *caller, const void *message)
 {
     const struct kafka_fetch_response *response = message;
     const struct kafka_fetch_response_partition *partition = response->responses->partitions;
-    struct slice bytes = partition->records.bytes;
+    struct slice bytes = partition->records.bytes, records;
     struct batch_header header;
-    while (bytes.size >= BATCH_HEADER_SIZE && batch_header_read(bytes, &header) == ERR_OK &&
-           header.size <= bytes.size) {
-        batch_take(caller, partition, &header,
-                   slice_make(bytes.data + BATCH_HEADER_SIZE, header.size - BATCH_HEADER_SIZE));
-        bytes = slice_make(bytes.data + header.size, bytes.size - header.size);
-    }
+    while (batches_next(caller->sim, &bytes, &header, &records))
+        batch_take(caller, partition, &header, records);
     if (partition->preferred_read_replica >= 0) /* until the next error */
         racks_address(caller->sim, partition->preferred_read_replica,
                       &caller->routes[caller->call.route].address);
     return partition->error_code;
 }
 
-void caller_fetch(struct caller *caller, struct cursor *cursor)
+struct call caller_fetch_call(struct caller *caller, unsigned route, int64_t offset,
+                              caller_take_fn take)
 {
-    const struct log *log = cursor->reader->log;
-    unsigned route = (unsigned)(log - caller->sim->ledger.logs);
     struct kafka_fetch_request *request = NEW(caller, kafka_fetch_request, 0);
     struct kafka_fetch_request_partition *partition = NEW(caller, kafka_fetch_request_partition, 0);
     kafka_fetch_request_init(request);
@@ -277,16 +307,37 @@ void caller_fetch(struct caller *caller, struct cursor *cursor)
     request->max_wait_ms = (int32_t)sim_dice(caller->sim, 200);
     request->min_bytes = 1;
     request->isolation_level = READ_COMMITTED;
-    if (caller->sim->has_racks)
-        request->rack_id = racks_name(sim_hub(caller->sim)->id);
-    request->topics = NEW(caller, kafka_fetch_request_topic, .topic = slice_text(log->name),
+    request->topics = NEW(caller, kafka_fetch_request_topic, .topic = topic_of(caller, route),
                           .partitions = partition, 1);
     request->topics_count = 1;
-    partition->fetch_offset = cursor->offset;
+    partition->partition = indexes[route];
+    partition->fetch_offset = offset;
     partition->partition_max_bytes = 1 << (10 + sim_dice(caller->sim, 11));
     partition->current_leader_epoch = leader_epochs[route];
+    return (struct call){route, API(fetch), 12, request, .take = take};
+}
+
+struct call caller_produce_call(struct caller *caller, unsigned route,
+                                const struct codec_output *batch, caller_take_fn take)
+{
+    void *partition = NEW(caller, kafka_produce_request_partition, indexes[route],
+                          slice_make(batch->data, batch->size));
+    void *topic =
+        NEW(caller, kafka_produce_request_topic, topic_of(caller, route), {{0}}, partition, 1);
+    void *request = NEW(caller, kafka_produce_request, slice_text(caller->transactional_id),
+                        .acks = -1, .timeout_ms = 3000, topic, 1);
+    return (struct call){route, API(produce), 12, request, .take = take};
+}
+
+void caller_fetch(struct caller *caller, struct cursor *cursor)
+{
+    unsigned route = (unsigned)(cursor->reader->log - caller->sim->ledger.logs);
+    struct call call = caller_fetch_call(caller, route, cursor->offset, fetched);
+    struct kafka_fetch_request *request = call.request;
+    if (caller->sim->has_racks)
+        request->rack_id = racks_name(sim_hub(caller->sim)->id);
     caller->cursor = cursor;
-    caller_call(caller, (struct call){route, API(fetch), 12, request, .take = fetched});
+    caller_call(caller, call);
 }
 
 /* --- offsets ---------------------------------------------------------------------------------- */

@@ -4,8 +4,16 @@
 
 #include "sim/server/sim.h"
 
-/* A route is the index of a log in the ledger, for its leader, or one of these coordinators. */
-enum route { ROUTE_GROUP = LOGS_MAX, ROUTE_TRANSACTION, ROUTE_COUNT };
+#define ADDED_ROUTES_MAX 16
+
+/* A route is the index of a log in the ledger, for its leader, or one of these. */
+enum route {
+    ROUTE_GROUP = LOGS_MAX,
+    ROUTE_TRANSACTION,
+    ROUTE_ANY,   /* a random node */
+    ROUTE_ADDED, /* the first result of callers_route_add() */
+    ROUTE_COUNT = ROUTE_ADDED + ADDED_ROUTES_MAX
+};
 
 struct caller;
 
@@ -51,11 +59,24 @@ struct cursor {
 
 /* Makes sure of two topics in the ledger, and configures the coordinators. */
 void callers_configure(struct sim *sim);
-/* Is zero until a caller has looked up the leader of that log. */
-const struct uuid *callers_topic_id(unsigned log);
+void callers_coordinators_configure(struct sim *sim);
+/* Appends lines to the properties of each node of the cluster, or of the single server. */
+void callers_properties_add(struct sim *sim, const char *lines);
+/* Returns a route to the leader of a partition outside the ledger. */
+unsigned callers_route_add(const char *topic, int32_t index);
+/* These are zero until a caller has looked up the leader of that route. */
+const struct uuid *callers_topic_id(unsigned route);
+int32_t callers_leader_epoch(unsigned route);
 
 void caller_start(struct caller *caller);
 void caller_call(struct caller *caller, struct call call);
+/* Returns false if the route is known. Otherwise its lookup is the next call. */
+bool caller_looks_up(struct caller *caller, unsigned route);
+/* These return a call for the partition of a route. A Fetch reads committed records. */
+struct call caller_fetch_call(struct caller *caller, unsigned route, int64_t offset,
+                              caller_take_fn take);
+struct call caller_produce_call(struct caller *caller, unsigned route,
+                                const struct codec_output *batch, caller_take_fn take);
 void caller_fetch(struct caller *caller, struct cursor *cursor);
 /* Asks for the group's stable offset of a log. take() passes the response to caller_offset(). */
 void caller_offset_fetch(struct caller *caller, const struct log *log, caller_take_fn take);

@@ -68,7 +68,7 @@ void kafka_peer_start(struct kafka_peer *client)
     sim_pause(client->sim, &client->timer);
 }
 
-static bool is_retriable(int16_t code)
+bool kafka_peer_may_retry(int16_t code)
 {
     static const int16_t codes[] = {
         KAFKA_UNKNOWN_TOPIC_OR_PARTITION, KAFKA_LEADER_NOT_AVAILABLE,
@@ -91,7 +91,7 @@ void kafka_peer_done(struct kafka_peer *client, int16_t code)
     if (code == KAFKA_NONE)
         return;
     TRACE(&sim->clients, "%s gets the error %d from %s", client->name, code, client->leader.host);
-    REQUIRE(&sim->site.world, is_retriable(code), "%s gets the fatal error %d from %s",
+    REQUIRE(&sim->site.world, kafka_peer_may_retry(code), "%s gets the fatal error %d from %s",
             client->name, code, client->leader.host);
     client->leader.port = 0;
 }

@@ -27,3 +27,7 @@ void kafka_peer_start(struct kafka_peer *client);
 void kafka_peer_send(struct kafka_peer *client, struct cluster_request request);
 /* Ends a round. The error code must be 0 or retriable; after an error the leader is looked up. */
 void kafka_peer_done(struct kafka_peer *client, int16_t code);
+bool kafka_peer_may_retry(int16_t code);
+
+/* Starts an idempotent producer of the workload kafka, which need not be a part of the history. */
+void kafka_producer_start(struct sim *sim, struct log *log);

@@ -50,7 +50,8 @@ static void dial(struct peer *peer)
 {
     static const struct conn_ops ops = {.on_input = on_input, .on_close = on_close};
     static const struct conn_limits limits = {.output_size_max = 64 << 20};
-    peer->member = peer->only ? peer->only : sim_hub(peer->sim);
+    peer->member = peer->only ? peer->only : peer->next ? peer->next : sim_hub(peer->sim);
+    peer->next = NULL;
     peer->dial =
         dial_start(peer->sim->clients.core,
                    &(struct dial_options){.host = FORMAT("10.0.0.%u", peer->member->host.address),

@@ -22,6 +22,7 @@ struct peer {
     bool (*act)(struct peer *peer);
     struct member *only; /* NULL: any node of the cluster, or the single server */
     struct member *member;
+    struct member *next; /* for one attempt to connect; may be NULL */
     struct conn *conn;
     struct conn *abandoned; /* the previous connection, if the client has left it open */
     struct dial *dial;

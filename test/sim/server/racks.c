@@ -3,12 +3,12 @@
 #include <inttypes.h>
 
 #include "lib/wire/kafka_produce.h"
+#include "sim/server/kafka_batches.h"
 #include "sim/server/kafka_client.h"
 
-#define RACK_COUNT     3
-#define WAIT_MS        500 /* of a Fetch, as long as a follower's own */
-#define DELAY_MS_MAX   200 /* from an acknowledgement to a waiting consumer, without faults */
-#define BATCH_SIZE_MAX ((size_t)1 << 20)
+#define RACK_COUNT   3
+#define WAIT_MS      500 /* of a Fetch, as long as a follower's own */
+#define DELAY_MS_MAX 200 /* from an acknowledgement to a waiting consumer, without faults */
 
 struct consumer {
     struct kafka_peer client;
@@ -67,17 +67,12 @@ static void records_take(struct consumer *consumer,
                          const struct kafka_fetch_response_partition *partition)
 {
     struct sim *sim = consumer->client.sim;
-    struct slice bytes = partition->records.bytes;
+    struct slice bytes = partition->records.bytes, records;
     struct batch_header header;
     struct record record;
-    while (bytes.size >= BATCH_HEADER_SIZE && batch_header_read(bytes, &header) == ERR_OK &&
-           header.size <= bytes.size) {
-        REQUIRE(&sim->site.world,
-                batch_check(bytes, &header) == ERR_OK &&
-                    batch_last_offset(&header) < partition->high_watermark,
-                "%s gets a damaged or uncommitted batch", consumer->reader.name);
-        struct slice records =
-            slice_make(bytes.data + BATCH_HEADER_SIZE, header.size - BATCH_HEADER_SIZE);
+    while (batches_next(sim, &bytes, &header, &records)) {
+        REQUIRE(&sim->site.world, batch_last_offset(&header) < partition->high_watermark,
+                "%s gets an uncommitted batch", consumer->reader.name);
         while (!(header.attributes & BATCH_CONTROL) && record_next(&records, &record) == ERR_OK) {
             int64_t offset = header.base_offset + record.offset_delta;
             if (offset < consumer->offset)
@@ -87,7 +82,6 @@ static void records_take(struct consumer *consumer,
         }
         advance(consumer, batch_last_offset(&header) + 1);
         consumer->read_ns = consumer->follower ? sim_now_ns(sim) : consumer->read_ns;
-        bytes = slice_make(bytes.data + header.size, bytes.size - header.size);
     }
 }
 

@@ -10,6 +10,7 @@
 #include "lib/wire/kafka_init_producer_id.h"
 #include "lib/wire/kafka_produce.h"
 #include "lib/wire/kafka_txn_offset_commit.h"
+#include "sim/server/kafka_batches.h"
 #include "sim/server/kafka_caller.h"
 
 #define IDS_MAX          2
@@ -17,7 +18,6 @@
 #define RECORDS_MAX      3 /* of a batch */
 #define TRANSACTIONS_MAX 8192
 #define TIMEOUT_MS       6000
-#define BATCH_SIZE_MAX   ((size_t)1 << 20)
 
 struct transaction {
     struct identity *identity;
@@ -212,8 +212,7 @@ static void batch_build(struct producer *producer)
     build.header.producer_id = producer->producer_id;
     build.header.producer_epoch = producer->epoch;
     build.header.base_sequence = producer->sequences[producer->log];
-    CHECK(build_finish(&build, &producer->batch) == ERR_OK);
-    build_deinit(&build);
+    batches_finish(sim, &build, &producer->batch);
 }
 
 static int16_t partition_added(struct caller *caller, const void *message)
@@ -261,12 +260,9 @@ static void batch_send(struct producer *producer)
                                           .take = partition_added});
         return;
     }
-    void *partition = NEW(caller, kafka_produce_request_partition, 0,
-                          slice_make(producer->batch.data, producer->batch.size));
-    void *request = NEW(caller, kafka_produce_request, id, .acks = -1, .timeout_ms = 3000,
-                        NEW(caller, kafka_produce_request_topic, topic, {{0}}, partition, 1), 1);
-    caller_call(caller, (struct call){producer->log, API(produce), producer->is_old ? 11 : 12,
-                                      request, .take = produced});
+    struct call call = caller_produce_call(caller, producer->log, &producer->batch, produced);
+    call.version = producer->is_old ? 11 : 12;
+    caller_call(caller, call);
 }
 
 static int16_t group_added(struct caller *caller, const void *message)
