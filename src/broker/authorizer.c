@@ -9,6 +9,7 @@
 #include "broker/authorizer_network.h"
 #include "broker/authorizer_state.h"
 #include "broker/mask.h"
+#include "broker/mask_letters.h"
 #include "broker/query_names.h"
 #include "broker/state.h"
 #include "broker/tenant.h"
@@ -315,12 +316,11 @@ bool broker_authorizer_has_acls(const struct core *core, const struct security_p
 
 uint64_t broker_authorizer_generation(const struct core *core)
 {
-    const struct broker_table *masks = broker_table_now(core, BROKER_TABLE_MASK);
     if (!broker_authorizer_is_enabled(core))
         return 0;
     /* Generations are odd, so the sum is not 0. */
     return broker_table_now(core, BROKER_TABLE_ACL)->generation +
-           (masks ? 2 * masks->generation : 0);
+           2 * broker_mask_letters_generation(core);
 }
 
 bool broker_authorizer_is_in_account(struct slice account, enum security_acl_resource resource,
@@ -434,7 +434,9 @@ bool broker_authorizer_allows(const struct core *core, const struct broker_calle
                               enum security_acl_operation operation, struct slice name)
 {
     bool is_write = resource == SECURITY_ACL_TOPIC && operation == SECURITY_ACL_WRITE;
+    bool is_read = resource == SECURITY_ACL_TOPIC && operation == SECURITY_ACL_READ;
     return broker_authorizer_grants(core, caller, resource, operation, name) &&
+           !(is_read && broker_mask_letters_judge(core, caller, name)) &&
            !(is_write && broker_mask_guards(core, caller, name));
 }
 

@@ -7,6 +7,7 @@
 #include "broker/account.h"
 #include "broker/authorizer_schemas.h"
 #include "broker/authorizer_state.h"
+#include "broker/mask_letters.h"
 #include "broker/state.h"
 
 /* One of the masks of the users with a given name, in any account. */
@@ -202,6 +203,10 @@ enum broker_mask_verdict broker_mask_judge(const struct core *core,
         return BROKER_MASK_SEVERAL;
     if (!(*out_mask)->is_usable)
         return BROKER_MASK_UNUSABLE;
+    /* A letter can have another shape than its record, so even the source's rules may miss a field.
+     */
+    if ((*out_mask)->is_prefix && broker_mask_letters_judge(core, caller, topic))
+        return BROKER_MASK_LETTERS;
     return (*out_mask)->has_key_rule && has_subjects_as_keys(core, topic) ? BROKER_MASK_KEYS
                                                                           : BROKER_MASK_APPLIES;
 }

@@ -45,7 +45,8 @@ enum broker_mask_verdict {
     BROKER_MASK_SUBJECTS, /* the user's subject permissions do not cover the topic */
     BROKER_MASK_SEVERAL,
     BROKER_MASK_UNUSABLE,
-    BROKER_MASK_KEYS, /* the mask has a key rule, but the topic's keys are subjects */
+    BROKER_MASK_KEYS,    /* the mask has a key rule, but the topic's keys are subjects */
+    BROKER_MASK_LETTERS, /* the mask only has a prefix of dead letters; see mask_letters.h */
 };
 /* The decision of broker_mask_find() with its reason. Sets *out_mask unless the verdict is
  * BROKER_MASK_NONE; the mask is valid for this turn. */

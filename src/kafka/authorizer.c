@@ -3,6 +3,7 @@
 #include "kafka/authorizer.h"
 
 #include "broker/mask.h"
+#include "broker/mask_letters.h"
 #include "broker/tenant.h"
 #include "kafka/account.h"
 #include "kafka/audit.h"
@@ -137,6 +138,10 @@ int16_t kafka_authorizer_read(const struct kafka_request *request, struct slice 
         mask = 0;
     if (out_mask)
         *out_mask = mask;
+    /* A refusal would end the consumer, whereas clients retry after this error. */
+    if (broker_mask_letters_blame(request->core, &request->caller, name) ==
+        BROKER_MASK_LETTERS_PENDING)
+        return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     return mask ? KAFKA_NONE : kafka_authorizer_topic(request, SECURITY_ACL_READ, name);
 }
 

@@ -86,7 +86,8 @@ class InputsTest(masks.MaskCase):
 
     def test_a_dead_letter_does_not_quote_its_record(self):
         self.topic()
-        self.mask(prefix=self.name)
+        self.mask()
+        self.mask(name="letters", topic=f"{self.name}_paths.dead")
         self.produce(masks.value(0))
         self.sql(f"CREATE MATERIALIZED VIEW {self.name}_paths WITH (start = 'earliest') "
                  f"AS SELECT json_extract('{{}}', card) AS x FROM {self.name}", "admin")

@@ -4,6 +4,7 @@
 
 #include "lib/base/slice_prefix.h"
 #include "sql/continuous/change.h"
+#include "sql/continuous/letters.h"
 #include "sql/continuous/shared.h"
 #include "sql/continuous/task.h"
 
@@ -56,6 +57,7 @@ void continuous_define(struct continuous_query *query,
 {
     struct continuous *continuous = query->continuous;
     struct budget *budget = reactor_budget(continuous->options.reactor);
+    continuous_letters_define(query, take_definition);
     if (query->definition)
         budget_release(budget, query->definition->arena.size_total);
     else
@@ -173,6 +175,8 @@ static void all_loaded(struct statelog *log, enum err err)
     continuous->load_err = err;
     if (err)
         retry_later(continuous);
+    else
+        continuous_letters_confirm(continuous);
     list_for_each (node, &continuous->queries)
         list_push_back(&continuous->unsettled,
                        &LIST_ENTRY(node, struct continuous_query, node)->work_node);
@@ -299,6 +303,9 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
         continuous->is_loading |= is_created && broker_cluster_is_new(continuous->core);
         continuous_shared_sync(continuous->shared);
     }
+    /* New dead letters count as those of a dropped query until their definition is known. */
+    if (continuous->shared && !before && continuous_settle_is_marked(after))
+        continuous_shared_hurry(continuous->shared);
     list_for_each (node, &continuous->queries)
         continuous_task_notice(LIST_ENTRY(node, struct continuous_query, node), name);
 }
@@ -344,6 +351,7 @@ enum err continuous_open(const struct continuous_options *options, struct contin
     list_init(&continuous->waiters);
     core_task_init(&continuous->next, next_run);
     core_timer_init(&continuous->retry, retry_run);
+    continuous_letters_init(continuous);
     continuous->listener.changed = topic_changed;
     enum err err = load_begin(continuous);
     if (err)
@@ -366,6 +374,7 @@ void continuous_stop(struct continuous *continuous)
         return;
     continuous->is_stopping = true;
     core_timer_cancel(continuous->core, &continuous->retry);
+    core_timer_cancel(continuous->core, &continuous->letters.timer);
     loading_end(continuous);
     continuous_change_refuse_all(continuous);
     if (continuous->shared)
@@ -385,6 +394,7 @@ void continuous_close(struct continuous *continuous)
     core_task_cancel(&continuous->next);
     continuous_threads_deinit(&continuous->threads);
     forget_all(continuous);
+    core_timer_cancel(continuous->core, &continuous->letters.timer);
     continuous_shared_close(continuous->shared);
     statelog_deinit(&continuous->log);
     map_deinit(&continuous->by_key);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "broker/mask.h"
+#include "broker/mask_letters.h"
 #include "sql/continuous/change.h"
 #include "sql/continuous/follow.h"
 #include "sql/continuous/port.h"
@@ -289,11 +290,14 @@ static enum err topic_reserve(struct continuous_change *change, struct slice nam
 enum err continuous_create_dead_topic(struct continuous_change *change)
 {
     struct continuous_definition *draft = &change->draft;
-    char name[BROKER_TOPIC_NAME_SIZE_MAX + sizeof(".dead")];
+    char name[BROKER_TOPIC_NAME_SIZE_MAX + sizeof(BROKER_MASK_LETTERS_SUFFIX)];
     if (draft->statement.options.on_error != SYNTAX_DEAD_LETTER ||
         broker_topic_find_id(change->continuous->core, BROKER_SCOPE_BOTH, &draft->dead.id))
         return ERR_OK;
-    (void)snprintf(name, sizeof(name), "%s.dead", (const char *)draft->statement.name.data);
+    (void)snprintf(name, sizeof(name), "%s" BROKER_MASK_LETTERS_SUFFIX,
+                   (const char *)draft->statement.name.data);
+    draft->former_count = 0;
+    draft->has_unknown_former = false;
     if (draft->phase == CONTINUOUS_READY)
         draft->phase = CONTINUOUS_REPAIRING;
     return topic_reserve(change, slice_text(name),

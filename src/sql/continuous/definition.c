@@ -7,7 +7,7 @@
 //   {"version":1, "statement":"CREATE ...", "phase":"ready", "created":MS,
 //    "login":"kafka", "account":"$G", "user":"alice", "address":BASE64,
 //    "paused":true, "serial":N, "defaults":N, "skips":N, "plan":BASE64, "partitions":N,
-//    "revision":N, "generations":[N, ...],
+//    "revision":N, "generations":[N, ...], "former":[STORED_NAME, ...],
 //    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "by_key":TOPIC, "inputs":[TOPIC, ...],
 //    "schema":{"id":N, "type":"AVRO", "text":TEXT, "imports":[{"name":NAME, "text":TEXT,
 //              "direct":true}, ...]}}
@@ -21,6 +21,9 @@
 // "defaults" names the defaults of the options with which the query was created: 1 for version
 // 0.3, and 2 for version 0.4, in which on_idle is 'wait'. Neither version writes the field, but 0.3
 // also writes no "serial" and no "frontier".
+//
+// Versions before 0.6 neither write nor keep "former". Without it, the earlier inputs of a query
+// with "generations" are unknown.
 //
 // A source has only the first two lines. Progress is the record 'r' of a state topic:
 //
@@ -127,6 +130,16 @@ static void plan_encode(struct json_writer *w, const struct continuous_definitio
     text_deinit(&plan);
 }
 
+static void former_encode(struct json_writer *w, const struct continuous_definition *definition)
+{
+    if (definition->generation == 0 || definition->has_unknown_former)
+        return;
+    json_array(w, "former");
+    for (size_t i = 0; i < definition->former_count; i++)
+        json_string(w, NULL, definition->former[i]);
+    json_end(w);
+}
+
 void continuous_definition_encode(const struct continuous_definition *definition, struct text *out)
 {
     const struct continuous_creator *creator = &definition->creator;
@@ -152,6 +165,7 @@ void continuous_definition_encode(const struct continuous_definition *definition
                 json_int(w, NULL, definition->generations[i]);
             json_end(w);
         }
+        former_encode(w, definition);
         plan_encode(w, definition, out);
         json_int(w, "partitions", definition->partition_count);
         topic_encode(w, "target", &definition->target);
@@ -287,6 +301,25 @@ static enum err generations_decode(const struct json_node *list, struct continuo
     return ERR_OK;
 }
 
+static enum err former_decode(const struct json_node *list, struct continuous_definition *out)
+{
+    if (!json_is(list, JSON_ARRAY)) {
+        out->has_unknown_former = out->generation > 0;
+        return list ? ERR_CORRUPT : ERR_OK;
+    }
+    out->former = arena_alloc_array(&out->arena, list->count, sizeof(*out->former));
+    if (!out->former)
+        return ERR_NO_MEMORY;
+    for (const struct json_node *item = list->first; item; item = item->next) {
+        if (!json_is(item, JSON_STRING) || !is_topic_name(item->text))
+            return ERR_CORRUPT;
+        out->former[out->former_count] = arena_copy(&out->arena, item->text);
+        if (!out->former[out->former_count++].data)
+            return ERR_NO_MEMORY;
+    }
+    return ERR_OK;
+}
+
 static enum err followed_decode(struct continuous_definition *out)
 {
     struct slice rest = out->plan;
@@ -320,6 +353,8 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
                                : ERR_NO_MEMORY;
     if (!err)
         err = generations_decode(json_get(root, "generations"), out);
+    if (!err)
+        err = former_decode(json_get(root, "former"), out);
     if (!err)
         err = topic_decode(json_get(root, "target"), arena, &out->target);
     if (!err)

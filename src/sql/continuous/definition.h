@@ -54,6 +54,10 @@ struct continuous_definition {
     struct continuous_topic by_key;  /* only if the query has two stages */
     struct continuous_topic *inputs; /* in the order of operator_summary.inputs */
     size_t input_count;
+    /* The stored names of inputs that rebuilds have removed. Their dead letters remain. */
+    struct slice *former;
+    size_t former_count;
+    bool has_unknown_former;
     struct schemas_source schema; /* of the output; its text is null for JSON */
     int32_t schema_id;
 };

@@ -217,7 +217,8 @@ static int32_t replication_factor(struct continuous_change *change)
                : -1;
 }
 
-/* Records keep the time of their input, so no time may be refused or expire. */
+/* Records keep the time of their input, so no time may be refused or expire.
+ * broker/mask_letters.c recognizes the dead letters of a dropped query by these settings. */
 static size_t settings_fill(struct continuous_change *change)
 {
     struct broker_setting_pair *at = change->settings;

@@ -10,6 +10,7 @@
 #include "broker/table.h"
 #include "lib/base/point.h"
 #include "sql/continuous/change.h"
+#include "sql/continuous/letters.h"
 #include "sql/continuous/task.h"
 
 #define POLL_NS  UINT64_C(250000000)
@@ -248,6 +249,7 @@ bool continuous_shared_apply(struct continuous_shared *shared)
     }
     shared->known_ns = shared->reached_ns;
     shared->was_synced |= shared->is_loaded || continuous_shared_is_synced(shared);
+    continuous_letters_confirm(continuous);
     continuous_change_answer(continuous);
     if (shared->sync_ended != shared->sync_wanted)
         return false;

@@ -28,6 +28,7 @@ struct continuous_query {
     int64_t offset;       /* of its definition in the __queries of a cluster */
     int64_t requested;    /* continuous.serial when its tasks were last woken for a reader */
     uint64_t waking_ns;   /* until then, readers get no watermark from this view */
+    uint64_t letters_ns;  /* until then, a node may not know a new source; see letters.c */
     bool was_idle;        /* when a reader last looked */
     bool has_readers;     /* another query follows the status of this view */
     bool is_reached;      /* used in the search for cycles */
@@ -51,6 +52,11 @@ struct continuous {
     struct list delayed;              /* the same, after a failed attempt */
     struct list answers; /* of continuous_change, done but waiting for the tasks of other nodes */
     struct list waiters;
+    struct {
+        struct core_timer timer;
+        bool is_due;      /* the broker lacks a change */
+        bool is_outdated; /* the lease of the definitions has ended */
+    } letters;
     struct core_task next;    /* begins the next change */
     struct core_timer retry;  /* for delayed, and for a failed load */
     int64_t serial;           /* the greatest of all definitions that this node has seen */

@@ -38,6 +38,7 @@
 #include "lib/base/backoff.h"
 #include "lib/base/point.h"
 #include "lib/base/units.h"
+#include "sql/continuous/letters.h"
 #include "sql/continuous/rights.h"
 #include "sql/continuous/shared.h"
 
@@ -88,10 +89,14 @@ static void halt(struct continuous_task *task, enum err err)
     task->failure_count++;
     task->stage = CONTINUOUS_STAGE_CLOSE;
     bool is_retry = task->halt == CONTINUOUS_HALT_RETRY;
+    bool may_unmask =
+        task->halt == CONTINUOUS_HALT_ERROR && continuous_letters_has_masked_source(task->query);
     if (!task->query->definition->is_paused && strcmp(status->reason.text, task->diag.text) != 0)
         log_warn(core_logger(task->core), "continuous", "query %s is %s: %s",
                  (const char *)task->query->definition->statement.name.data,
-                 is_retry ? "retrying" : "paused", task->diag.text);
+                 is_retry ? "retrying" : "paused",
+                 may_unmask ? "see sys.queries; the reason may quote a masked field"
+                            : task->diag.text);
     status->state = is_retry ? CONTINUOUS_STATE_RETRYING : CONTINUOUS_STATE_PAUSED;
     status->reason = task->diag;
     status->has_pending = status->is_behind = true;
@@ -311,6 +316,10 @@ static enum err admit(struct continuous_task *task)
         return continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
                                     "The running queries use half of the server's memory. Raise "
                                     "the setting memory, or drop some queries.");
+    if (continuous_letters_must_wait(task->query))
+        return continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
+                                    "The query waits a few seconds, until all nodes protect the "
+                                    "dead letters of its new source.");
     enum err err = authorize(task);
     return err ? err : continuous_topics_check(task);
 }

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "broker/mask.h"
+#include "broker/mask_letters.h"
 #include "broker/staleness.h"
 #include "broker/topic_config.h"
 #include "lib/base/nearest.h"
@@ -23,6 +24,7 @@ struct source_open {
     /* the subject that the caller may not subscribe to; empty if an ACL denied access */
     uint8_t missing[BROKER_AUTHORIZER_SUBJECT_SIZE];
     size_t missing_size;
+    const char *letters; /* why the dead letters in the topic are refused, or NULL */
     enum purpose purpose;
     enum err err; /* unless status is QUERY_SOURCE_OK */
     struct broker_routed_batch looks;
@@ -157,6 +159,8 @@ static void forbid(const struct core *core, struct source_open *open, struct sli
         broker_authorizer_subject_missing(core, open->source->caller, name, memory);
     open->status = QUERY_SOURCE_FORBIDDEN;
     open->err = ERR_ACCESS;
+    open->letters =
+        broker_mask_letters_reason(broker_mask_letters_blame(core, open->source->caller, name));
     open->missing_size = MIN(subject.size, sizeof(open->missing));
     if (open->missing_size > 0)
         memcpy(open->missing, subject.data, open->missing_size);
@@ -283,10 +287,11 @@ static enum query_source_status request(struct query_source *source, struct slic
     if (status == QUERY_SOURCE_FAILED)
         *diag = open->why;
     if (status == QUERY_SOURCE_FORBIDDEN)
-        diag_set(diag, "%.*s may not read the topic %.*s%s%.*s.", (int)user.size,
+        diag_set(diag, "%.*s may not read the topic %.*s%s%.*s.%s%s", (int)user.size,
                  (const char *)user.data, (int)name.size, (const char *)name.data,
                  open->missing_size > 0 ? ": that requires permission to subscribe to " : "",
-                 (int)open->missing_size, (const char *)open->missing);
+                 (int)open->missing_size, (const char *)open->missing, open->letters ? " " : "",
+                 open->letters ? open->letters : "");
     free(open);
     return status;
 }

@@ -12,7 +12,7 @@
 
 #include "broker/account.h"
 #include "broker/features.h"
-#include "broker/mask.h"
+#include "broker/mask_letters.h"
 #include "lib/base/units.h"
 #include "state/share/share_state.h"
 
@@ -283,7 +283,7 @@ static void batch_start(struct share_letters *letters, const struct broker_topic
         return;
     }
     broker_hold(core);
-    if (is_copy && broker_mask_any(core, source->name, false)) { /* invariant 5 */
+    if (is_copy && broker_mask_letters_is_protected(core, source->name)) { /* invariant 5 */
         letters_warn(letters, "writing dead letters without key and value",
                      "a mask covers the topic", runs_next(letters));
         is_copy = false;

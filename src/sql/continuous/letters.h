@@ -1,0 +1,20 @@
+// Tells the authorizer from which topics the dead letters of each query come.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "sql/continuous/state.h"
+
+void continuous_letters_init(struct continuous *continuous);
+/* Call before the query gets the definition, which is NULL if the query is removed. */
+void continuous_letters_define(struct continuous_query *query,
+                               const struct continuous_definition *definition);
+/* Call when this node has read the definitions to their end. */
+void continuous_letters_confirm(struct continuous *continuous);
+/* Whether the query has a new masked source, and a node may still admit readers by the old ones. */
+bool continuous_letters_must_wait(struct continuous_query *query);
+/* Whether a source has a mask, or has the dead letters of a topic that has one. */
+bool continuous_letters_has_masked_source(const struct continuous_query *query);
+/* Adds the sources that a rebuild removes to draft->former. Returns false if out of memory. */
+NODISCARD bool continuous_letters_inherit(struct continuous_definition *draft,
+                                          const struct continuous_definition *old,
+                                          struct arena *arena);

@@ -1,0 +1,218 @@
+"""The dead letters of a continuous query do not reveal the masked fields of its sources."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import re
+import unittest
+
+from lib import batch
+from lib import browser
+from lib import case
+from lib import leatd
+from lib import rights
+from seams import masks
+
+MARKER = masks.MARKER.encode()
+
+
+class LettersCase(masks.MaskCase):
+    """ana and bob may do anything with the letters, and bob also has READ on the source."""
+
+    def setUp(self):
+        super().setUp()
+        self.view = f"report{self.name}"
+        self.topic()
+        self.produce(masks.value(0))
+        self.acl("bob", self.name, rights.READ)
+        self.dead = self.create(self.view, self.name)
+        self.addCleanup(self.delete_masks)
+
+    def delete_masks(self):
+        for mask in self.masks("")["masks"]:
+            self.masks("delete", name=mask["name"])
+
+    def define(self, view, source, options="", user="admin"):
+        """Each record fails, with a message that quotes its card."""
+        return self.http(user).post("sql", json.dumps({"sql": (
+            f"CREATE OR REPLACE MATERIALIZED VIEW {view} WITH (commit = '5ms' {options}) "
+            f"""AS SELECT json_extract('{{}}', _value ->> 'card') AS x FROM "{source}" """)}))[0]
+
+    def create(self, view, source):
+        dead = f"{view}.dead"
+        self.assertEqual(self.define(view, source), 200)
+        for user in ("ana", "bob"):
+            self.acl(user, dead, masks.ALL)
+        self.wait_clear("bob", dead)
+        return dead
+
+    def fetched(self, client, topic=None, **fields):
+        """Returns the error code, or the bytes of the batches."""
+        part = client.ask("Fetch", 12, session_epoch=-1, **fields, topics=[
+            {"topic": topic or self.dead, "partitions": [{"partition_max_bytes": 1 << 20}]}]
+        )["responses"][0]["partitions"][0]
+        return part["error_code"] or part["records"] or b""
+
+    def selected(self, user, topic=None):
+        query = f'SELECT _value, _headers FROM "{topic or self.dead}"'
+        return self.http(user).post("sql", json.dumps({"sql": query}))
+
+    def wait_clear(self, user, topic=None):
+        client = self.kafka(user)
+        case.eventually(lambda: masks.MARKER in repr(self.fetched(client, topic))
+                        and MARKER in self.selected(user, topic)[1], masks.TIMEOUT_S)
+
+    def wait_refused(self, reason, topic=None, user="ana"):
+        """No attempt before the refusal may return a letter."""
+        client = self.kafka(user)
+
+        def is_refused():
+            fetched, (status, text) = self.fetched(client, topic), self.selected(user, topic)
+            self.hidden(repr(fetched).encode() + text)
+            return (fetched, status) == (masks.REFUSED, 403) and reason in text.decode()
+        case.eventually(is_refused, masks.TIMEOUT_S)
+
+    def mask(self, *args, **options):
+        super().mask(*args, **options)
+        leatd.settle()
+
+    def restart(self):
+        self.server.restart(kill=True)
+        self.connect()
+
+
+class LettersTest(LettersCase):
+    def test_the_letters_follow_the_mask_and_the_right_on_the_source(self):
+        self.mask(None, "unrelated", topic="unrelated")
+        self.wait_clear("ana")
+        self.mask()
+        self.wait_refused("READ on that source")
+        why = self.masks("why", user="ana", topic=self.dead)
+        self.assertEqual(why["access"], "refused")
+        self.assertIn("READ on that source", why["reason"])
+        self.assertNotIn(b"dead letters", self.selected("eve")[1])
+        self.wait_clear("bob")
+        self.revoke_read("bob")
+        self.wait_refused("READ on that source", user="bob")
+        self.masks("delete", name=self.name)
+        self.wait_clear("ana")
+
+    def test_only_a_mask_with_their_name_opens_the_letters(self):
+        self.mask()
+        self.mask("eve", "reports", ["id=null"], prefix=self.view)
+        self.wait_refused("READ on that source", user="eve")
+        kept = [f"Leat-{name}" for name in ("Reason", "Topic", "Partition", "Offset")]
+        self.mask("ana", "origins", ["$=null", "key=null", *(f"header:{n}=keep" for n in kept)],
+                  topic=self.dead, others="null")
+        record = next(iter(next(batch.split(self.hidden(self.fetched(self.ana)))).records()))
+        self.assertEqual({name.decode(): text.decode() for name, text in record[3] if text},
+                         dict(zip(kept, ("sql_error", self.name, "0", "0"))))
+
+    def test_the_letters_of_letters_and_of_a_dropped_query(self):
+        second = self.create(f"{self.view}_2", self.dead)
+        ordinary = f"{self.name}_own.dead"
+        self.topic(ordinary)
+        self.acl("ana", ordinary, rights.READ)
+        self.mask()
+        self.wait_refused("READ on that source", second)
+        self.assertIn("remains", repr(self.sql(f"DROP MATERIALIZED VIEW {self.view}", "admin")))
+        for topic in (self.dead, second):
+            self.wait_refused("every masked topic", topic)
+            self.wait_clear("bob", topic)
+        self.assertEqual(self.fetched(self.ana, ordinary), b"")
+        self.admin.ask("DeleteTopics", topics=[{"name": self.dead}], timeout_ms=30000)
+        self.wait_refused("every masked topic", second)
+
+
+class AccountLettersTest(LettersTest):
+    start = "shop-"
+
+
+class PathsTest(LettersCase):
+    def test_share_groups_replicas_and_http(self):
+        self.mask()
+        topic = self.admin.ask("Metadata", topics=[{"name": self.dead}])["topics"][0]
+        answer = self.ana.ask(
+            "ShareFetch", group_id=self.name, member_id="m", max_records=9, batch_size=9,
+            topics=[{"topic_id": topic["topic_id"], "partitions": [{"partition_index": 0}]}])
+        self.assertEqual(browser.error_codes(answer), {masks.REFUSED})
+        self.assertIsInstance(self.fetched(self.ana, replica_id=3), int)
+        for query in (f'SUBSCRIBE "{self.dead}"', f'SELECT * FROM "{self.dead}" EMIT CHANGES'):
+            self.assertEqual(self.http("ana").post("sql", json.dumps({"sql": query}))[0], 403)
+        self.assertEqual(self.sql(f"SELECT 1 FROM sys.columns WHERE table_name = '{self.dead}'"),
+                         [])
+
+    def test_running_readers_stop_at_a_new_mask(self):
+        copy = f"{self.view}_copy"
+        for topic in (copy, f"{copy}.dead"):
+            self.acl("ana", topic, masks.ALL)
+        self.sql(f"CREATE MATERIALIZED VIEW {copy} WITH (start = 'latest') "
+                 f'AS SELECT card FROM "{self.dead}"')
+        ana, admin = self.nats("ana"), self.nats("admin")
+        subject = f"kafka.{self.view}%2Edead.0"
+        ana.subscribe(subject)
+        ana.settle()
+        self.mask()
+        sid = admin.subscribe(subject)
+        admin.settle()
+        self.produce(masks.value(1))
+        self.assertIn(MARKER, admin.next(sid).data)
+        case.eventually(lambda: self.sql(
+            f"SELECT 1 FROM sys.queries WHERE name = '{copy}' AND reason LIKE '%may not read%'"),
+            masks.TIMEOUT_S)
+        ana.settle()
+        self.assertEqual(self.sql(f"SELECT * FROM {copy}"), [])
+        self.assertEqual(self.define(copy, self.dead, ", rebuild = true", "ana"), 403)
+
+    def test_no_stream_has_the_letters(self):
+        """The name of a stream cannot have a dot."""
+        admin = self.nats("admin")
+        for name, config in ((self.dead, {}), ("M", {"mirror": {"name": self.dead}}),
+                             ("S", {"sources": [{"name": self.dead}]})):
+            self.assertIn("error", admin.api(f"STREAM.CREATE.{name.split('.')[0]}",
+                                             {"name": name, **config}))
+
+    def test_a_replaced_source_counts_until_its_letters_are_deleted(self):
+        other = f"{self.name}_other"
+        self.topic(other)
+        self.mask()
+        self.mask(None, "unrelated", topic="unrelated")
+        self.assertEqual(self.define(self.view, other, ", rebuild = true"), 200)
+        self.wait_refused("READ on that source")
+        self.restart()
+        self.assertNotEqual(self.fetched(self.kafka("bob")), masks.REFUSED)
+        self.wait_refused("READ on that source")
+        self.wait_clear("bob")
+        self.admin.ask("DeleteTopics", topics=[{"name": self.dead}], timeout_ms=30000)
+        self.sql(f"ALTER MATERIALIZED VIEW {self.view} RESUME", "admin")
+        case.eventually(lambda: self.fetched(self.ana) == b"", masks.TIMEOUT_S)
+        self.assertEqual(self.define(self.view, self.name, ", rebuild = true"), 200)
+        self.wait_refused("READ on that source")
+        self.wait_clear("bob")
+
+    def test_the_log_does_not_quote_a_masked_field(self):
+        self.mask()
+        self.assertEqual(self.define(f"{self.view}_2", self.name, ", on_error = 'pause'"), 200)
+        query = json.dumps({"sql": "SELECT reason FROM sys.queries"})
+        case.eventually(lambda: MARKER in self.http("admin").post("sql", query)[1], masks.TIMEOUT_S)
+        self.sql("SELECT text FROM sys.errors", "admin")
+
+    def test_read_on_all_topics_does_not_include_the_state(self):
+        self.mask()
+        self.acl("eve", "*", rights.READ)
+        self.addCleanup(self.revoke_read, "eve")
+        self.acl("eve", self.name, rights.READ, permission=masks.DENY)
+        self.sql(f"CREATE MATERIALIZED VIEW {self.view}_2 WITH (parallelism = 2, commit = '5ms') "
+                 f"AS SELECT card, count(*) AS n FROM {self.name} GROUP BY card HAVING n > 9", "admin")
+        case.eventually(lambda: self.sql(
+            f"SELECT 1 FROM sys.queries WHERE name = '{self.view}_2' AND records_in > 0", "admin"),
+            masks.TIMEOUT_S)
+        eve = self.kafka("eve")
+        definitions = self.selected("admin", "__queries")[1].decode().replace("\\", "")
+        names = re.findall(r'"(?:state|by_key)":\{"name":"([^"]+)"', definitions)
+        self.assertTrue(any(name.endswith("by-key") for name in names))
+        for name in set(names):
+            self.assertIsInstance(self.fetched(eve, name), int)
+            self.assertNotEqual(self.selected("eve", name)[0], 200)
+
+
+if __name__ == "__main__":
+    unittest.main()
