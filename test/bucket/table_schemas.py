@@ -365,12 +365,13 @@ class TransactionsTest(DaysCase):
         self.assert_rows((n, datetime.date(2201, 1, 1)) for n in range(2, 33, 2))
 
 
-class SampleTest(DaysCase, tables.SampleCase):
-    sample = tables.SAMPLE.with_name("iceberg-merged-killed.tar.xz")
+class MergedCase(DaysCase, tables.SampleCase):
+    """The table has a file without a partition, merged files whose inputs are in the trash, an
+    expired partition whose file is not yet there, an added column, and two files to be appended."""
+
     days = "2201-01-01", "2201-01-02"
 
-    def write(self):
-        """`table_schemas.py SampleTest.write` has written the sample."""
+    def populate(self):
         self.configure(self.bucket.config(trash='"1h"', more=f'key_file: "{self.key_file()}"'))
         self.server.restart()
         self.encode(avro(**self.fields), {"n": 0, "day": 0})
@@ -383,12 +384,8 @@ class SampleTest(DaysCase, tables.SampleCase):
         self.fill(1, "2001-01-01", added=1)
         self.until_files(1 + 2 + 4)
         self.leave_pending(self.records(*self.days, added=1))
-        self.save(self.sample)
 
-    def test_the_stored_sample_continues(self):
-        """It has a file without a partition, merged files whose inputs are in the trash, an expired
-        partition whose file is not yet there, an added column, and two files to be appended."""
-        self.load(self.sample)
+    def resume(self):
         self.assertEqual((len(self.table().rows()), len(self.table().trash())), (37, 32))
         self.server.start()
         self.until(state="running", records_out=40)
@@ -402,6 +399,19 @@ class SampleTest(DaysCase, tables.SampleCase):
             for row in self.rows("SELECT n, day, added, later FROM orders WHERE n <> 37"))
         case.eventually(lambda: sum(key.endswith(".parquet") for key in self.table().objects) == 7,
                         tables.WAIT_S, 0.02, lambda: self.table().objects.keys())
+
+
+class SampleTest(MergedCase):
+    sample = tables.SAMPLE.with_name("iceberg-merged-killed.tar.xz")
+
+    def write(self):
+        """`table_schemas.py SampleTest.write` has written the sample."""
+        self.populate()
+        self.save(self.sample)
+
+    def test_the_stored_sample_continues(self):
+        self.load(self.sample)
+        self.resume()
 
 
 class RightsTest(SchemaCase):

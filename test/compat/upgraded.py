@@ -45,6 +45,11 @@ def is_before_04():
         return leatd.run(["--version"]) == (0, "leatd 0.1.0\n")
 
 
+def is_before_05():
+    with previous_program():
+        return is_before_04() or leatd.run(["--version"]) == (0, "leatd 0.4.0\n")
+
+
 class SamplesTest(unittest.TestCase):
     maxDiff = None
 
@@ -246,9 +251,12 @@ class RollingTest(founded.FoundedCase):
         with previous_program():
             self.found()
         self.nodes[0].restart()
-        self.until(lambda: "uses a newer option" in explain(), explain)
-        for node in self.nodes[1:]:
-            node.restart()
+        if is_before_05():
+            self.until(lambda: "uses a newer option" in explain(), explain)
+            for node in self.nodes[1:]:
+                node.restart()
+        else:  # the release has dialects, so they must not wait for its nodes
+            self.wait_whole()
         self.until(lambda: "operator: chain" in explain(), explain)
 
     def test_to_this_version_and_back_under_load(self):
@@ -306,7 +314,21 @@ class TieredTest(founded.FoundedCase):
             self.log.tier()
         self.log.check_everywhere()
 
+    def test_both_versions_continue_one_ledger(self):
+        if is_before_05():
+            self.skipTest("the release has no ledger")
+        self.log.tier()
+        for program in contextlib.nullcontext, previous_program:
+            for node in self.nodes:
+                with program():
+                    self.replace(node)
+                self.tier_on_each_node()
+        self.assertEqual(self.formats(), {"7"})
+        self.until(lambda: not any(tiered.warning(node.http_port) for node in self.nodes))
+
     def test_the_ledger_begins_after_the_last_upgrade(self):
+        if not is_before_05():
+            self.skipTest("the release has a ledger")
         first, second, last = self.nodes
         self.log.tier()
         for node in first, second:

@@ -58,7 +58,7 @@ def read(client, topic, partition=0):
 class Group:
     """Reads one partition from its start. The client is connected to the group's coordinator."""
 
-    def __init__(self, client, name, topic, partition=0):
+    def __init__(self, client, name, topic, partition=0, is_new=True):
         self.name, self.topic, self.partition = name, topic, partition
         self.client, self.epoch = client, 0
         (found,) = client.ask("Metadata", 12, topics=[{"name": topic}])["topics"]
@@ -69,7 +69,8 @@ class Group:
                 "topic_name": topic,
                 "partitions": [{"partition_index": partition, "start_offset": 0}]}])
             return answer["error_code"] or answer["responses"][0]["partitions"][0]["error_code"]
-        case.eventually_equal(start, 0, TIMEOUT_S)
+        if is_new:
+            case.eventually_equal(start, 0, TIMEOUT_S)
 
     def connect(self, client):
         """Begins a new session at the partition's leader."""

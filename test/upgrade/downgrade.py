@@ -61,6 +61,19 @@ class DowngradeTest(RefusalCase):
         self.each(server.start(), "check")
 
 
+class SameFormatTest(encrypted.EncryptedCase):
+    def test_the_release_continues_every_capability(self):
+        for make in self.server, self.encrypted:
+            for end in leatd.Server.kill, leatd.Server.stop:
+                server = make().start()
+                self.each(server, "write")
+                end(server)
+                with unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"]):
+                    self.each(server.start(), "check", "use")
+                end(server)
+                self.each(server.start(), "check")
+
+
 class TieringTest(RefusalCase):
     def test_a_directory_is_refused_until_its_tiered_topics_are_deleted(self):
         store = self.enterContext(bucket.Bucket())

@@ -44,6 +44,7 @@ LINES = {
     "conf": [
         "memory: 64mib", "kafka { anonymous: true, nats_users: true }",
         "authorization { token: t }, kafka { anonymous: true }",
+        "sql_dialect: postgres", "sql_dialect: sqlite",
         "jetstream { key: k, prev_key: p, cipher: aes }",
         "authorization { users: [{ user: u, password: p }] }, kafka { anonymous: true }, "
         "no_auth_user: u, mqtt { port: 1883, no_auth_user: u }",
@@ -52,6 +53,8 @@ LINES = {
         'metadata_url: "http://127.0.0.1:4000" }'],
     "properties": [
         "\n".join(f"leat.bucket.{key.replace('_', '.')}={text}" for key, text in BUCKET.items()),
+        "leat.nats.replies=shared", "leat.nats.replies=private",
+        "leat.schemas.acls=subjects", "leat.schemas.acls=topic",
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]}
 IGNORED = "# unknown, ignored"  # an unknown property is not an error
 UNKNOWN = re.compile(r"unknown|has no (setting|field)|not (implemented|supported)")

@@ -102,6 +102,8 @@ cluster status
 cluster apis
 doctor
 backup copy --data data
+bucket check
+bucket release --dry-run
 topic trim shop --before 1 --yes
 topic delete extra --yes
 profile create work bootstrap=@ADDRESS@
@@ -190,6 +192,9 @@ class Standalone(Site):
         server.start().leat("topic", "create", "events", "--partitions", "1")
         (server.folder / "schema.avsc").write_text('"string"', encoding="ascii")
         server.leat("produce", "events", "one")
+        server.leat("topic", "create", "cold", "-p", "1", "-c", "remote.storage.enable=true",
+                    "-c", "local.retention.ms=1")
+        server.leat("produce", "cold", "one")
         server.sql("CREATE MATERIALIZED VIEW counted AS SELECT count(*) AS n FROM events")
         server.sql("CREATE SINK lake INTO t WITH (connector = 'iceberg', commit = '10ms') "
                    "AS SELECT _offset FROM events")
@@ -206,6 +211,8 @@ class Standalone(Site):
             streams.consume(client, "jobs", "half", streams.CONSUMERS["half"])
         for name in "sensor-1", "worker":
             device.Device(mqtt_port, name, login=("admin", "a")).subscribe("$share/g/j", 1).leave()
+        case.eventually(lambda: any(key.endswith(".v2") for key in list(store.objects)),
+                        secured.TIMEOUT_S)
         return self
 
 

@@ -10,6 +10,7 @@ import types
 
 from docs import openapi
 from upgrade import clustered
+from upgrade import discarded
 from upgrade import interface
 from upgrade import make
 from upgrade import outputs
@@ -78,7 +79,7 @@ WRITERS = {
     "staged": lambda commit: views.write(f"{commit}-staged", views.StagedServer),
     "registry": registry.write,
     "clustered": clustered.write,
-    **{each.kind: each().write_samples for each in resumed.KINDS},
+    **{each.kind: each().write_samples for each in resumed.KINDS + discarded.KINDS},
     "plans": resumed.PlansTest().write_samples,
     "founded": lambda commit: three_nodes.write(f"{commit}-founded"),
     "interface": write_interface,

@@ -25,6 +25,7 @@ from upgrade import operators
 from upgrade import views
 
 FORMS = tuple(itertools.product(("plain", "encrypted"), ("stopped", "killed")))
+PLAIN_FORMS = FORMS[:2]
 
 
 class Sample:
@@ -142,7 +143,7 @@ class PlansTest(Sample, unittest.TestCase):
     """The same queries and further ones, with the plans that new queries get."""
 
     kind = "plans"
-    forms = (("plain", "killed"),)
+    forms = PLAIN_FORMS
     QUERY_COUNT = 28  # in the samples
     maxDiff = None
     populate = OperatorsTest.populate
