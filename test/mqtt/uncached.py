@@ -1,0 +1,70 @@
+"""Beyond the cache, an MQTT message costs about one read of its own size."""
+# SPDX-License-Identifier: Apache-2.0
+import random
+import unittest
+
+from lib import leatd
+from mqtt import device
+from mqtt import sessions
+
+MEMORY = "64m"  # of which the cache has a sixteenth
+SIZE, COUNT, SITES = 2000, 20_000, 10  # ten times the cache
+SITE_SIZE = SIZE * COUNT // SITES
+
+
+def payload_of(topic):
+    return topic.encode().ljust(SIZE, b".")
+
+
+class UncachedTest(sessions.SessionsCase):
+    config = ""
+
+    def setUp(self):
+        self.serve(memory=MEMORY, config=self.config)
+        self.topics = [f"{number % SITES}/{number}"
+                       for number in random.Random(1).sample(range(COUNT), COUNT)]
+
+    def report(self, retain):
+        sender = self.connect("sender")
+        for start in range(0, COUNT, 500):
+            for packet_id, topic in enumerate(self.topics[start:start + 500], 1):
+                sender.send_message(topic, payload_of(topic), 1, packet_id, retain)
+            self.assertLess(max(sender.expect(device.PUBACK).reason for _ in range(500)), 0x80)
+
+    def read_size(self):
+        size = 0
+        for process in leatd.processes_of(self.server):
+            with open(f"/proc/{process.pid}/io", encoding="ascii") as counters:
+                size += int(counters.readline().removeprefix("rchar:"))
+        return size
+
+    def check(self, connect, order):
+        """Reads one site now, and another after the log has been loaded again."""
+        for site in 0, 1:
+            if site:
+                self.server.restart()
+                self.wait_loaded()
+            before = self.read_size()
+            packets = connect(site).take(COUNT // SITES)
+            self.assertLess(self.read_size() - before, 3 * SITE_SIZE)
+            topics = order(topic for topic in self.topics if topic.startswith(f"{site}/"))
+            for packet, topic in zip(packets, topics, strict=True):
+                self.assertEqual(packet.payload, payload_of(topic))
+
+    def test_retained_messages(self):
+        self.report(retain=True)
+        self.check(lambda site: self.connect(f"s{site}").subscribe(f"{site}/#", site), sorted)
+
+    def test_interleaved_queues(self):
+        for site in range(SITES):
+            self.connect(f"s{site}").subscribe(f"{site}/#", 1).leave()
+        self.report(retain=False)
+        self.check(lambda site: self.connect(f"s{site}", window=20), list)
+
+
+class EncryptedTest(UncachedTest):
+    config = f"encryption {{ {leatd.ENCRYPTION} }}"
+
+
+if __name__ == "__main__":
+    unittest.main()
