@@ -86,6 +86,7 @@ static void check(struct sim *sim)
         site_kill(&sim->site, 1, false, 0);
     nats_insist(sim, &sim->site.members[1], "STREAM.NAMES", "");
     sim_run_for(sim, 1000);
+    ports_check(sim);
     reports_check_memory(sim);
 }
 

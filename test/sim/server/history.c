@@ -2,9 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/server/sim.h"
 
-#define FAULTS_MS     20000
-#define GAP_MS_MAX    3000 /* between two faults */
-#define FOCUS_PERCENT 25   /* of the histories, which run one workload with faster clients */
+#define FAULTS_MS      20000
+#define GAP_MS_MAX     3000 /* between two faults */
+#define CLOCK_SLACK_MS 50   /* servers round their clocks, and read them once in a turn */
+#define FOCUS_PERCENT  25   /* of the histories, which run one workload with faster clients */
 
 static const struct workload *const all_workloads[] = {
 #define WORKLOAD(name) &name##_workload,
@@ -13,14 +14,18 @@ static const struct workload *const all_workloads[] = {
 };
 
 /* These vary the servers or check them, and so accompany any focus. */
-static const struct workload *const background_workloads[] = {
-    &reports_workload,  &controller_workload, &racks_workload,
-    &rollback_workload, &fleet_workload,      NULL};
+static const struct workload *const background_workloads[] = {&reports_workload,
+                                                              &ports_workload,
+                                                              &controller_workload,
+                                                              &racks_workload,
+                                                              &rollback_workload,
+                                                              &fleet_workload,
+                                                              NULL};
 /* These have the writers and readers of the ledger's logs, which most workloads need. */
 static const struct workload *const ledger_workloads[] = {&kafka_workload, &jetstream_workload,
                                                           NULL};
-static const struct workload *const independent_workloads[] = {&transactions_workload,
-                                                               &streams_workload, NULL};
+static const struct workload *const independent_workloads[] = {
+    &transactions_workload, &streams_workload, &expiry_workload, &wills_workload, NULL};
 
 static const struct workload *workloads[COUNT_OF(all_workloads)];
 static size_t workload_count;
@@ -81,6 +86,34 @@ bool sim_writer_rests(struct sim *sim, uint64_t served_at)
 {
     return sim->is_calm ||
            (!sim->is_busy && served_at > sim->awaited_since && sim_dice(sim, 16) > 0);
+}
+
+uint64_t sim_skew_ns(struct sim *sim)
+{
+    static int64_t behind_ms, ahead_ms;
+    struct os *right = sim->clients.os;
+    for (int32_t id = 1; id <= sim->hub_count; id++) {
+        struct os *os = os_fake_os(sim->site.members[id].host.fake);
+        int64_t error_ms = os->ops->wall_ms(os) - right->ops->wall_ms(right);
+        behind_ms = MAX(behind_ms, -error_ms);
+        ahead_ms = MAX(ahead_ms, error_ms);
+    }
+    return (uint64_t)(behind_ms + ahead_ms + CLOCK_SLACK_MS) * MS;
+}
+
+void sim_restart(struct sim *sim, struct member *member)
+{
+    TRACE(&member->host, "%s", "is restarted");
+    (void)fault_begin(&sim->site, member->id, FAULT_STOP, 0);
+    sim_run_for(sim, 100);
+    sim_await(sim, sim_whole_lack, NULL);
+}
+
+void sim_clients_end(struct sim *sim)
+{
+    os_fake_kill(sim->clients.fake);
+    memset(sim->clients.workers, 0, sizeof(sim->clients.workers));
+    host_boot(&sim->clients);
 }
 
 /* --- the beginning ---------------------------------------------------------------------------- */
@@ -250,6 +283,7 @@ static void faults_run(struct sim *sim)
         if (moves_leaders)
             leader_move(sim);
         fault(site, kinds);
+        (void)sim_skew_ns(sim); /* notes a jump before the next one undoes it */
         site_run(site, sim->hurry_until_ns);
         if (delays_workers)
             worker_delay(sim);

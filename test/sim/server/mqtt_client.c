@@ -13,23 +13,35 @@ static void packet_send(struct mqtt_peer *client, uint8_t first, const uint8_t *
     peer_write(&client->peer, slice_make(body, (size_t)(end - body)));
 }
 
+static uint8_t *will_put(uint8_t *at, const struct wire_mqtt_connect *connect)
+{
+    uint8_t *end = wire_mqtt_put_number(at + 1, WIRE_MQTT_WILL_DELAY, connect->will_delay_s);
+    *at = (uint8_t)(end - at - 1);
+    return wire_mqtt_put_string(wire_mqtt_put_string(end, connect->will.topic),
+                                connect->will.payload);
+}
+
 static void greet(struct peer *peer)
 {
     struct mqtt_peer *client = CONTAINER_OF(peer, struct mqtt_peer, peer);
-    uint8_t body[64], *at = wire_mqtt_put_string(body, SLICE_LITERAL("MQTT"));
+    uint8_t body[128], *at = wire_mqtt_put_string(body, SLICE_LITERAL("MQTT"));
+    struct wire_mqtt_connect connect = {.session_expiry_s = client->is_clean ? 0 : 86400};
+    if (client->prepare)
+        client->prepare(client, &connect);
+    bool has_will = connect.will.topic.data != NULL;
     client->is_ready = false;
     *at++ = client->version;
-    *at++ = client->is_clean ? 2 : 0;
-    *at++ = 0;
-    *at++ = 0; /* no keep-alive */
+    *at++ = (uint8_t)(client->is_clean << 1 | has_will << 2 | connect.will.qos << 3);
+    *at++ = (uint8_t)(connect.keep_alive_s >> 8);
+    *at++ = (uint8_t)connect.keep_alive_s;
     if (client->version == WIRE_MQTT_V5) {
         uint8_t *size = at++;
-        at = wire_mqtt_put_number(at, WIRE_MQTT_SESSION_EXPIRY, client->is_clean ? 0 : 86400);
+        at = wire_mqtt_put_number(at, WIRE_MQTT_SESSION_EXPIRY, connect.session_expiry_s);
         at = wire_mqtt_put_number(at, WIRE_MQTT_RECEIVE_MAXIMUM, RECEIVE_MAX);
         *size = (uint8_t)(at - size - 1);
     }
-    packet_send(client, WIRE_MQTT_CONNECT << 4, body,
-                wire_mqtt_put_string(at, slice_text(peer->name)));
+    at = wire_mqtt_put_string(at, slice_text(peer->name));
+    packet_send(client, WIRE_MQTT_CONNECT << 4, body, has_will ? will_put(at, &connect) : at);
 }
 
 static const uint8_t *varint_skip(const uint8_t *at, size_t *out_value)

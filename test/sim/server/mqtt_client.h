@@ -11,6 +11,9 @@ struct mqtt_peer {
     bool is_clean;
     bool has_session; /* the server has confirmed that it stores one */
     bool is_ready;    /* CONNACK has arrived on this connection */
+    /* May set the keep-alive of each CONNECT, and in MQTT 5 its session expiry and will. May be
+     * NULL. */
+    void (*prepare)(struct mqtt_peer *client, struct wire_mqtt_connect *connect);
     /* Gets CONNACK after a successful login, and every later packet except DISCONNECT. PUBLISH has
      * no topic and no properties, and SUBACK is given as an ack with its first code. */
     void (*receive)(struct mqtt_peer *client, const struct wire_mqtt_packet *packet);

@@ -33,6 +33,11 @@ uint64_t number_in(struct slice text)
     return text_parse_u64(text, &number) ? number : 0;
 }
 
+bool nats_is_success(const struct nats_received *response)
+{
+    return !response->status && json_member(response->data, "error").size == 0;
+}
+
 static struct conn_taken message_take(struct nats_peer *client, struct slice input,
                                       struct slice line)
 {
@@ -117,6 +122,7 @@ void nats_peer_send(struct nats_peer *client, struct nats_outgoing message)
 static struct {
     struct nats_peer client;
     struct nats_outgoing request; /* its token is 0 once it has succeeded */
+    const struct core *core;      /* of the client; sim_clients_end() replaces it */
     uint64_t count;
     uint64_t repeat_ns;
     char lack[512];
@@ -135,7 +141,10 @@ static void admin_receive(struct nats_peer *client, const struct nats_received *
 {
     if (message->token != admin.request.token)
         return;
-    if (message->status || json_member(message->data, "error").size > 0)
+    /* The response to an earlier attempt may have been lost. */
+    bool is_deleted = strstr(admin.request.subject, ".STREAM.DELETE.") &&
+                      number_in(json_member(json_member(message->data, "error"), "code")) == 404;
+    if (!nats_is_success(message) && !is_deleted)
         (void)format_into(admin.lack, "%s fails: %d %.*s", admin.request.subject, message->status,
                           (int)message->data.size, (const char *)message->data.data);
     else
@@ -150,8 +159,9 @@ static const char *admin_lack(struct sim *sim, void *arg)
 void nats_insist(struct sim *sim, struct member *member, const char *verb, const char *body)
 {
     struct peer *peer = &admin.client.peer;
-    if (!peer->sim) {
-        peer->act = admin_act;
+    if (admin.core != sim->clients.core) {
+        admin.core = sim->clients.core;
+        *peer = (struct peer){.act = admin_act};
         admin.client.receive = admin_receive;
         nats_peer_start(&admin.client, sim, "operator");
     }
@@ -168,4 +178,15 @@ void nats_insist(struct sim *sim, struct member *member, const char *verb, const
     TRACE(&sim->clients, "operator sends %s %s", verb, body);
     (void)format_into(admin.lack, "%s gets no response", verb);
     sim_await(sim, admin_lack, NULL);
+}
+
+void peer_stop(struct peer *peer)
+{
+    core_timer_cancel(peer->sim->clients.core, &peer->timer);
+    if (peer->dial)
+        dial_cancel(peer->dial);
+    peer->dial = NULL;
+    peer_leave(peer, true);
+    peer_leave(peer, false); /* closes the abandoned connection */
+    host_wake(&peer->sim->clients);
 }

@@ -35,6 +35,8 @@ void nats_peer_send(struct nats_peer *client, struct nats_outgoing message);
 /* Repeats a request to the JetStream API of a member (NULL: any of the hub) until it succeeds. */
 void nats_insist(struct sim *sim, struct member *member, const char *verb, const char *body);
 
+/* Whether a response has neither a status nor an error. */
+bool nats_is_success(const struct nats_received *response);
 /* Returns the source text of a member of a JSON object, or an empty slice. */
 struct slice json_member(struct slice object, const char *key);
 /* Returns the nth token of a subject or line, counted from its end. */

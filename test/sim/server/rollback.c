@@ -26,9 +26,7 @@ static const char *stop_lack(struct sim *sim, void *arg)
 /* The clients end too, because they would reject the earlier leader epochs. */
 static void cluster_stop(struct sim *sim)
 {
-    os_fake_kill(sim->clients.fake);
-    memset(sim->clients.workers, 0, sizeof(sim->clients.workers));
-    host_boot(&sim->clients);
+    sim_clients_end(sim);
     has_client = false;
     for (int32_t id = 1; id <= sim->hub_count; id++) {
         sim->site.members[id].is_retired = true;

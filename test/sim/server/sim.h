@@ -8,6 +8,7 @@
 
 #define KAFKA_PORT 9092
 #define MQTT_PORT  1883
+#define HTTP_PORT  8222
 /* This history fails on purpose: it records an acknowledgement for an unsent message. */
 #define CANARY_SEED 0
 #define HURRY_MS    40 /* clients are busy for this long around each fault */
@@ -90,11 +91,24 @@ void sim_wake_in(struct sim *sim, struct core_timer *timer, uint64_t ms);
 void sim_pause(struct sim *sim, struct core_timer *timer);
 /* Whether a writer should begin nothing now. served_at is as in struct writer. */
 bool sim_writer_rests(struct sim *sim, uint64_t served_at);
+/* Returns how much a server may have misjudged a duration so far, because clocks have jumped. */
+uint64_t sim_skew_ns(struct sim *sim);
+/* Stops a server in order, and waits until it is back. */
+void sim_restart(struct sim *sim, struct member *member);
+/* Kills the process of all clients, and starts an empty one. */
+void sim_clients_end(struct sim *sim);
+struct peer;
+void peer_stop(struct peer *peer);
 
 /* --- logs.c ----------------------------------------------------------------------------------- */
 
 void logs_configure(struct sim *sim);
 void logs_create(struct sim *sim);
+
+/* --- ports.c ---------------------------------------------------------------------------------- */
+
+/* Requires a response on each port of each node of the hub. */
+void ports_check(struct sim *sim);
 
 /* --- racks.c ---------------------------------------------------------------------------------- */
 

@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/server/sql_client.h"
 
-#define HTTP_PORT 8222
 #define BODY_HEAD "{\"format\":\"csv\",\"sql\":\""
 #define BODY_END  "\"}"
 #define LOGIN     "Authorization: Basic YXBwOmFwcA==\r\n" /* app:app, of the workload rights */

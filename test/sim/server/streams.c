@@ -322,4 +322,4 @@ static void check(struct sim *unused)
     (void)expectations_check(&all.history);
 }
 
-const struct workload streams_workload = {"streams", 4, .start = start, step, lack, check};
+const struct workload streams_workload = {"streams", 12, .start = start, step, lack, check};
