@@ -3,6 +3,7 @@
 #include "cluster/call.h"
 
 #include "cluster/state.h"
+#include "lib/wire/kafka_apis.h"
 
 static void call_return(struct core *core, struct core_message *message)
 {
@@ -43,10 +44,18 @@ static void call_fail(struct cluster_call *call)
     cluster_call_finish(call, is_leaving ? ERR_CANCELLED : call->rpc.err);
 }
 
+static bool is_read(int16_t key)
+{
+    return key == KAFKA_API_DESCRIBE_CONFIGS || key == KAFKA_API_DESCRIBE_ACLS ||
+           key == KAFKA_API_DESCRIBE_QUORUM || key == KAFKA_API_LIST_PARTITION_REASSIGNMENTS;
+}
+
 static void rpc_init(struct cluster_call *call, cluster_rpc_done_fn done)
 {
-    struct cluster_rpc_api api = {
-        .request = call->request, .response = call->response, .code = call->code};
+    struct cluster_rpc_api api = {.request = call->request,
+                                  .response = call->response,
+                                  .code = call->code,
+                                  .is_read = is_read(call->request->key)};
     cluster_rpc_init(&call->rpc, call->cluster, &api, done);
 }
 
@@ -93,17 +102,11 @@ void cluster_call_forward(struct cluster *cluster, struct core *core, struct clu
 
 /* --- sent as this node ------------------------------------------------------------------------ */
 
-/* The response is freed on return, so it is deep-copied into the caller's arena by encoding and
- * decoding it. */
-static void relayed(struct cluster_rpc *rpc, const void *response)
+/* Encoding and decoding make a deep copy. */
+enum err cluster_call_keep(struct cluster_call *call, const void *response)
 {
-    struct cluster_call *call = CONTAINER_OF(rpc, struct cluster_call, rpc);
     const struct kafka_codec *codec = call->response;
     struct wire_writer w;
-    if (!response) {
-        call_fail(call);
-        return;
-    }
     wire_writer_init_growing(&w);
     codec->encode(response, codec->version_max, &w);
     struct slice bytes = arena_copy(call->arena, wire_writer_output(&w));
@@ -114,7 +117,16 @@ static void relayed(struct cluster_rpc *rpc, const void *response)
     if (!err)
         err = wire_kafka_codec_decode(codec, bytes, codec->version_max, call->arena, call->answer);
     wire_writer_deinit(&w);
-    cluster_call_finish(call, err);
+    return err;
+}
+
+static void relayed(struct cluster_rpc *rpc, const void *response)
+{
+    struct cluster_call *call = CONTAINER_OF(rpc, struct cluster_call, rpc);
+    if (response)
+        cluster_call_finish(call, cluster_call_keep(call, response));
+    else
+        call_fail(call);
 }
 
 static void relay_serve(struct cluster_call *call)

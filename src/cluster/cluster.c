@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/configs.h"
 #include "cluster/control/identity.h"
 #include "cluster/state.h"
 #include "cluster/voters.h"
@@ -345,6 +346,7 @@ static void on_change(void *arg)
         cluster_voters_describe(cluster->voters);
     cluster->is_assigned = count > 0;
     fence(cluster);
+    cluster_configs_wake(cluster);
     list_for_each (node, &cluster->listeners) {
         struct cluster_listener *listener = LIST_ENTRY(node, struct cluster_listener, node);
         listener->changed(listener);
@@ -516,6 +518,7 @@ static void parts_close(struct cluster *cluster)
     cluster->can_lead = false;
     cluster_client_free(client);
     cluster_rpc_close(cluster);
+    cluster_configs_close(cluster);
     cluster_lifecycle_free(cluster->lifecycle);
     cluster_observer_free(cluster->observer);
     cluster->strays = NULL;
@@ -553,6 +556,7 @@ enum err cluster_open(const struct cluster_options *options, struct cluster **ou
     core_task_init(&cluster->task, task_run);
     core_task_init(&cluster->leaving, leaving_run);
     list_init(&cluster->creations);
+    list_init(&cluster->descriptions);
     list_init(&cluster->listeners);
     list_init(&cluster->rpcs);
     cluster_throttle_all_init(&cluster->throttles, options->node_id);

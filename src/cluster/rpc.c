@@ -131,7 +131,10 @@ static enum err rpc_queue(struct cluster_rpc *rpc, struct cluster_target target)
     if (!client || rpc->err)
         return client ? rpc->err : ERR_CANCELLED;
     if (target.kind == CLUSTER_TARGET_CONTROLLER) {
-        cluster_client_send_controller(client, &rpc->pending);
+        if (rpc->api.is_read)
+            cluster_client_send_read(client, &rpc->pending);
+        else
+            cluster_client_send_controller(client, &rpc->pending);
         return ERR_OK;
     }
     enum err err = cluster_routing_find(rpc->cluster, target, &broker);

@@ -9,6 +9,7 @@
 #include "broker/cluster.h"
 #include "broker/features.h"
 #include "broker/query_names.h"
+#include "cluster/configs.h"
 #include "cluster/describe.h"
 #include "cluster/routing.h"
 #include "kafka/account.h"
@@ -419,6 +420,8 @@ static void route_relay(struct kafka_request *request, int16_t code)
     route->call.done = answered;
     if (here > 0)
         node_handle(request, here, asked->resources_count);
+    else if (has_resources)
+        cluster_configs_describe(cluster_of(request), request->core, &route->call);
     else
         cluster_call_relay(cluster_of(request), request->core, &route->call);
 }

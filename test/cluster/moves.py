@@ -50,9 +50,11 @@ class MovesTest(unittest.TestCase):
         return {each["partition"]: (each["to"], each["state"]) for each in json.loads(done.out)}
 
     def test_status_names_topics_with_tiered_storage(self):
+        self.controller.set("remote.storage.enable", "true", topic="orders")
         self.controller.on_describeconfigs = lambda request: {"results": [
             {"resource_type": 2, "resource_name": each["resource_name"], "configs": [
                 {"name": "remote.storage.enable",
+                 "config_source": 1 if each["resource_name"] == "orders" else 5,
                  "value": "true" if each["resource_name"] == "orders" else "false"}]}
             for each in request["resources"]]}
         done = command.run(self.member.address, "cluster", "status", "--format", "json")

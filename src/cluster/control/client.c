@@ -37,14 +37,15 @@ struct queue {
     struct diag why;               /* the last failure */
 };
 
+enum controller_queue { QUEUE_CHANGES, QUEUE_URGENT, QUEUE_READS, QUEUE_COUNT };
+
 struct cluster_client {
     struct core *core;
     const char *client_id;
     struct cluster_inter_broker between;
     struct queue *buckets[BUCKET_COUNT]; /* by broker id; a queue is created on first use */
     struct cluster_quorum *quorum;
-    struct queue *controller;
-    struct queue *urgent; /* also to the controller */
+    struct queue *controller[QUEUE_COUNT];
 };
 
 /* --- queues ----------------------------------------------------------------------------------- */
@@ -196,13 +197,18 @@ static void controller_push(struct queue *queue, struct cluster_client_request *
 void cluster_client_send_controller(struct cluster_client *client,
                                     struct cluster_client_request *request)
 {
-    controller_push(client->controller, request);
+    controller_push(client->controller[QUEUE_CHANGES], request);
 }
 
 void cluster_client_send_urgent(struct cluster_client *client,
                                 struct cluster_client_request *request)
 {
-    controller_push(client->urgent, request);
+    controller_push(client->controller[QUEUE_URGENT], request);
+}
+
+void cluster_client_send_read(struct cluster_client *client, struct cluster_client_request *request)
+{
+    controller_push(client->controller[QUEUE_READS], request);
 }
 
 /* --- brokers ---------------------------------------------------------------------------------- */
@@ -349,28 +355,23 @@ struct cluster_client *cluster_client_new(struct core *core, const char *client_
         return NULL;
     *client = (struct cluster_client){
         .core = core, .client_id = client_id, .between = *between, .quorum = quorum};
-    client->controller = queue_new(client, quorum->secure);
-    if (!client->controller) {
-        free(client);
-        return NULL;
+    for (size_t i = 0; i < QUEUE_COUNT; i++) {
+        client->controller[i] = queue_new(client, quorum->secure);
+        if (!client->controller[i]) {
+            cluster_client_free(client);
+            return NULL;
+        }
+        core_timer_init(&client->controller[i]->timer, controller_run);
     }
-    core_timer_init(&client->controller->timer, controller_run);
-    client->urgent = queue_new(client, quorum->secure);
-    if (!client->urgent) {
-        queue_free(client->controller);
-        free(client);
-        return NULL;
-    }
-    core_timer_init(&client->urgent->timer, controller_run);
     return client;
 }
 
 void cluster_client_end(struct cluster_client *client)
 {
-    cluster_channel_abort(client->controller->channel, LEAVING);
-    queue_fail(client->controller);
-    cluster_channel_abort(client->urgent->channel, LEAVING);
-    queue_fail(client->urgent);
+    for (size_t i = 0; i < QUEUE_COUNT; i++) {
+        cluster_channel_abort(client->controller[i]->channel, LEAVING);
+        queue_fail(client->controller[i]);
+    }
 }
 
 void cluster_client_free(struct cluster_client *client)
@@ -385,7 +386,7 @@ void cluster_client_free(struct cluster_client *client)
             core_task_cancel(&queue->task);
             queue_free(queue);
         }
-    queue_free(client->controller);
-    queue_free(client->urgent);
+    for (size_t i = 0; i < QUEUE_COUNT && client->controller[i]; i++)
+        queue_free(client->controller[i]);
     free(client);
 }

@@ -1,7 +1,7 @@
 // Sends requests to the active controller and to other brokers, singly or as batches of operations.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The client has two queues for the controller, and for each broker one queue for single requests
+// The client has three queues for the controller, and for each broker one queue for single requests
 // and one for each type of batch. Every queue has its own connection with one request in flight, so
 // a queue keeps its order and a long poll does not delay the other queues. When a request to a
 // fenced broker gets no response, the requests behind it fail without being sent.
@@ -69,6 +69,9 @@ void cluster_client_send_controller(struct cluster_client *client,
  * leader, on which writes wait. */
 void cluster_client_send_urgent(struct cluster_client *client,
                                 struct cluster_client_request *request);
+/* Likewise, in a queue for the reads of clients, which may be slow and must delay nothing else. */
+void cluster_client_send_read(struct cluster_client *client,
+                              struct cluster_client_request *request);
 /* Queues a request for a broker: one attempt of at most 5 s. done is never called synchronously,
  * and not at all if the result is ERR_NO_MEMORY. */
 NODISCARD enum err cluster_client_send(struct cluster_client *client, int32_t broker,

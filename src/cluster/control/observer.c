@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/control/observer_watermark.h"
 #include "cluster/metadata/image_loader.h"
 #include "lib/base/backoff.h"
 #include "lib/base/units.h"
@@ -378,27 +379,19 @@ static void fetched(void *arg, const void *message, const char *why)
         partition_take(observer, partition);
 }
 
-static void fetch(struct cluster_observer *observer)
+/* Builds a Fetch for the records after those that have arrived. Returns false if out of memory. */
+static bool fetch_build(const struct cluster_observer *observer, struct arena *arena,
+                        struct kafka_fetch_request *request)
 {
-    struct kafka_fetch_request *request = &observer->request.fetch;
-    struct kafka_fetch_request_topic *topic = arena_alloc(&observer->arena, sizeof(*topic));
-    struct kafka_fetch_request_partition *partition =
-        arena_alloc(&observer->arena, sizeof(*partition));
+    struct kafka_fetch_request_topic *topic = arena_alloc(arena, sizeof(*topic));
+    struct kafka_fetch_request_partition *partition = arena_alloc(arena, sizeof(*partition));
     const struct held *last = held_last(observer);
-    if (!topic || !partition) {
-        fetch_later(observer);
-        return;
-    }
+    if (!topic || !partition)
+        return false;
     kafka_fetch_request_init(request);
     kafka_fetch_request_topic_init(topic);
     kafka_fetch_request_partition_init(partition);
     request->cluster_id = observer->cluster_id;
-    request->replica_state.replica_id = observer->options.node_id;
-    const struct cluster_quorum *quorum = observer->options.quorum;
-    bool is_probe =
-        observer->probe_ms > 0 && quorum->leader_id >= 0 && quorum->epoch == observer->silent_epoch;
-    observer->timeout_ms = is_probe ? observer->probe_ms : REQUEST_TIMEOUT_MS;
-    request->max_wait_ms = is_probe ? 0 : FETCH_WAIT_MS;
     request->max_bytes = FETCH_SIZE_MAX;
     request->topics = topic;
     request->topics_count = 1;
@@ -408,13 +401,49 @@ static void fetch(struct cluster_observer *observer)
     partition->current_leader_epoch = observer->options.quorum->epoch;
     partition->fetch_offset = last ? last->offset_last + 1 : observer->loader.offset_next;
     partition->last_fetched_epoch = last ? last->epoch : observer->loader.epoch;
-    partition->replica_directory_id = observer->options.directory_id;
     partition->high_watermark = observer->high_watermark;
+    return true;
+}
+
+/* The request has no replica id, so that the controller does not record it as this node's progress.
+ */
+struct kafka_fetch_request *
+cluster_observer_watermark_fetch(const struct cluster_observer *observer, struct arena *arena)
+{
+    struct kafka_fetch_request *request = arena_alloc(arena, sizeof(*request));
+    return request && fetch_build(observer, arena, request) ? request : NULL;
+}
+
+int64_t cluster_observer_watermark_of(const struct kafka_fetch_response *response)
+{
+    if (response->error_code != KAFKA_NONE || response->responses_count != 1 ||
+        response->responses[0].partitions_count != 1)
+        return -1;
+    const struct kafka_fetch_response_partition *partition = response->responses[0].partitions;
+    return partition->error_code == KAFKA_NONE && partition->high_watermark > 0
+               ? partition->high_watermark
+               : -1;
+}
+
+static void fetch(struct cluster_observer *observer)
+{
+    struct kafka_fetch_request *request = &observer->request.fetch;
+    if (!fetch_build(observer, &observer->arena, request)) {
+        fetch_later(observer);
+        return;
+    }
+    request->replica_state.replica_id = observer->options.node_id;
+    request->topics->partitions->replica_directory_id = observer->options.directory_id;
+    const struct cluster_quorum *quorum = observer->options.quorum;
+    bool is_probe =
+        observer->probe_ms > 0 && quorum->leader_id >= 0 && quorum->epoch == observer->silent_epoch;
+    observer->timeout_ms = is_probe ? observer->probe_ms : REQUEST_TIMEOUT_MS;
+    request->max_wait_ms = is_probe ? 0 : FETCH_WAIT_MS;
     struct cluster_request outgoing = {
         .request = &kafka_fetch_request_codec,
         .message = request,
         .response = &kafka_fetch_response_codec,
-        .version_min = 17,
+        .version_min = CLUSTER_OBSERVER_FETCH_VERSION,
         .timeout_ms = observer->timeout_ms,
         .done = fetched,
         .arg = observer,
