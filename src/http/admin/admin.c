@@ -138,7 +138,7 @@ static void probe(const struct admin_call *asked, struct buf *bytes)
     call->is_probe = true;
     call->request.keep_alive = false;
     struct admin_conn *conn = call->conn;
-    admin_upload_init(&conn->upload, conn->conn, &conn->admin->uploads_size, &asked->request,
+    admin_upload_init(&conn->upload, conn->conn, &conn->admin->uploads, &asked->request,
                       asked->page->body_size_max);
     conn->refused_size = conn->upload.size_max;
     admin_call_start(call);
@@ -318,6 +318,7 @@ enum err admin_open(const struct admin_options *options, struct admin **out)
         return ERR_NO_MEMORY;
     admin->options = *options;
     list_init(&admin->conns);
+    list_init(&admin->uploads.list);
     list_init(&admin->session_list);
     map_init(&admin->sessions, core_random(reactor_core(options->reactor, 0)));
     *out = admin;

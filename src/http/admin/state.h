@@ -13,7 +13,7 @@ struct admin {
     struct list conns;
     struct map sessions; /* by token */
     struct list session_list;
-    size_t uploads_size;      /* admin_upload.total_size */
+    struct admin_uploads uploads;
     struct security_tls *tls; /* NULL without TLS */
     const char *refusal;      /* see admin_refuse_all(); NULL before it */
     unsigned warned_rules;    /* the rules for which a refused origin has been logged */

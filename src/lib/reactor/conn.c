@@ -360,6 +360,7 @@ void conn_arm_timer(struct conn *conn)
     if (conn->phase >= CONN_CLOSED)
         return;
     uint64_t deadline_ns = conn_deadline(conn, &reason);
+    deadline_ns = MIN(deadline_ns, conn_stall_check_ns(conn));
     if (conn->is_blocked)
         deadline_ns = MIN(deadline_ns, after_ms(conn->core->now_ns, CONN_STALLED_MS));
     if (deadline_ns == UINT64_MAX)
@@ -387,7 +388,7 @@ static void conn_timer_run(struct core *core, struct core_timer *timer)
         return;
     if (conn_deadline(conn, &reason) <= core->now_ns)
         conn_abort(conn, reason);
-    else if (conn_is_in_the_way(conn))
+    else if (conn_is_in_the_way(conn) || conn_stall_check(conn))
         conn_abort(conn, CONN_CLOSED_MEMORY);
     else
         conn_arm_timer(conn);

@@ -207,6 +207,8 @@ static void input_starve(struct conn *conn)
         conn_abort(conn, CONN_CLOSED_MEMORY);
         return;
     }
+    conn->progress_ns = 0;
+    conn_stall_note_shortage(core);
     metric_add(&core->metrics.starved, 1);
     list_push_back(&core->conns.starved, &conn->starved_node);
     if (!core_timer_is_set(&core->conns.starved_timer))
@@ -413,6 +415,8 @@ void conn_input_read(struct conn *conn)
     if (conn->tls || conn->layer)
         input_rest(conn);
     input_set_low_water(conn);
+    if (conn->in) /* the frame may have got a large buffer */
+        conn_arm_timer(conn);
 }
 
 /* Closing with unread input makes the kernel send a reset, which can overtake the last output. */

@@ -136,6 +136,9 @@ struct conn {
     uint64_t output_ns;  /* last progress of blocked output */
     uint64_t linger_ns;  /* deadline of a closing connection */
     uint64_t starved_ns; /* start of the wait for memory; 0: none */
+
+    uint64_t progress_ns;   /* when conn_stall_check() last saw the frame grow; 0: never */
+    uint32_t progress_size; /* bytes of the frame at that time */
     struct sockaddr_storage local;
     struct sockaddr_storage peer;
 };
@@ -168,6 +171,14 @@ void conn_input_process(struct conn *conn);
 void conn_input_free(struct conn *conn);
 void conn_input_starved_run(struct core *core, struct core_timer *timer);
 void conn_input_discard(struct conn *conn);
+
+/* conn_stall.c */
+/* Returns the time of the next conn_stall_check(), or UINT64_MAX if none is needed. */
+uint64_t conn_stall_check_ns(const struct conn *conn);
+/* Notes the progress of an incomplete frame. Returns true if the connection must be closed. */
+bool conn_stall_check(struct conn *conn);
+/* Tells all cores that memory is needed. */
+void conn_stall_note_shortage(struct core *core);
 
 /* conn_output.c */
 void conn_output_queue_flush(struct conn *conn);

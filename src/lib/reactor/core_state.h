@@ -147,6 +147,7 @@ struct reactor_conns {
     size_t count;
     uint64_t short_until_ns; /* suppresses further warnings about too few descriptors */
     struct list listeners;
+    _Atomic uint64_t shortage_until_ns; /* of memory; any core; see conn_stall.c */
     _Atomic bool draining;
     _Atomic bool aborting;
     const struct conn_verifier *verifier; /* NULL: none */
