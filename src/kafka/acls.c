@@ -6,6 +6,7 @@
 
 #include "broker/authorizer.h"
 #include "kafka/account.h"
+#include "kafka/acls_filter.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
@@ -14,55 +15,10 @@
 
 #define NO_AUTHORIZER SLICE_LITERAL("No Authorizer is configured.")
 
-/* Values that are valid only in filters. */
-enum filter_code { FILTER_ANY = 1, FILTER_MATCH = 2 };
-
 /* --- filters ---------------------------------------------------------------------------------- */
 
-struct filter {
-    int8_t resource;
-    int8_t pattern;
-    int8_t operation;
-    int8_t permission;
-    struct slice name; /* for name, principal and host, null matches any */
-    struct slice principal;
-    struct slice host;
-};
-
-static bool number_matches(int8_t wanted, unsigned found)
-{
-    return wanted == FILTER_ANY || wanted == (int8_t)found;
-}
-
-static bool text_matches(struct slice wanted, struct slice found)
-{
-    return !wanted.data || slice_equal(wanted, found);
-}
-
-/* MATCH selects the ACLs that apply to a resource of this name: literal, prefixed or wildcard. */
-static bool name_matches(const struct filter *filter, const struct security_acl *acl)
-{
-    if (filter->pattern != FILTER_MATCH)
-        return number_matches(filter->pattern, acl->pattern) &&
-               text_matches(filter->name, acl->name);
-    if (!filter->name.data)
-        return true;
-    if (acl->pattern == SECURITY_ACL_LITERAL)
-        return slice_equal(acl->name, filter->name) || slice_equal_text(acl->name, "*");
-    return acl->name.size <= filter->name.size &&
-           memcmp(acl->name.data, filter->name.data, acl->name.size) == 0;
-}
-
-static bool filter_matches(const struct filter *filter, const struct security_acl *acl)
-{
-    return number_matches(filter->resource, acl->resource) && name_matches(filter, acl) &&
-           number_matches(filter->operation, acl->operation) &&
-           number_matches(filter->permission, acl->permission) &&
-           text_matches(filter->principal, acl->principal) && text_matches(filter->host, acl->host);
-}
-
 /* Rejects UNKNOWN (0), which Kafka's clients never send. Other unknown codes match nothing. */
-static const char *filter_error(const struct filter *filter)
+static const char *filter_error(const struct kafka_acls_filter *filter)
 {
     if (filter->resource <= 0 || filter->pattern <= 0 || filter->operation <= 0 ||
         filter->permission <= 0)
@@ -70,32 +26,75 @@ static const char *filter_error(const struct filter *filter)
     return NULL;
 }
 
+/* One pass over the ACLs of the request's account, for any number of sorted filters. */
+struct scan {
+    const struct kafka_request *request;
+    const struct kafka_acls_filter *filters;
+    size_t filter_count;
+    const struct security_acl *acl;
+    size_t acl_position;
+    size_t filter_position;
+};
+
+/* Finds the next match, and returns its filter or NULL. scan->acl is its ACL. */
+static const struct kafka_acls_filter *scan_next(struct scan *scan)
+{
+    struct slice account = kafka_account_ids(scan->request);
+    const struct kafka_acls_filter *filter;
+    do {
+        while (scan->acl && (filter = kafka_acls_filter_next(scan->filters, scan->filter_count,
+                                                             scan->acl, &scan->filter_position)))
+            if (kafka_acls_filter_matches(filter, scan->acl))
+                return filter;
+        scan->filter_position = 0;
+        scan->acl = broker_authorizer_next_of(scan->request->core, account, &scan->acl_position);
+    } while (scan->acl);
+    return NULL;
+}
+
+struct match {
+    struct match *next;
+    const struct security_acl *acl;
+    size_t filter_index;
+};
+
+/* An ACL occurs once for each filter that matches it. */
+struct matches {
+    struct match *first;
+    size_t count;
+    struct security_acl *copies; /* in the order of the list */
+};
+
 /* Copies the matching ACLs and their strings into the request's arena. Returns false if the request
  * was rejected. */
-static bool filter_collect(struct kafka_request *request, const struct filter *filter,
-                           struct security_acl **out, size_t *out_count)
+static bool matches_collect(struct kafka_request *request, const struct kafka_acls_filter *filters,
+                            size_t filter_count, struct matches *matches)
 {
-    struct slice account = kafka_account_ids(request);
-    const struct security_acl *acl;
-    size_t position = 0, count = 0;
-    while ((acl = broker_authorizer_next_of(request->core, account, &position)))
-        count += filter_matches(filter, acl);
-    *out = kafka_request_alloc(request, count, sizeof(**out));
-    *out_count = 0;
-    if (!*out)
+    struct scan scan = {.request = request, .filters = filters, .filter_count = filter_count};
+    const struct kafka_acls_filter *filter;
+    *matches = (struct matches){0};
+    while ((filter = scan_next(&scan))) {
+        struct match *match = kafka_request_alloc(request, 1, sizeof(*match));
+        if (!match)
+            return false;
+        *match = (struct match){matches->first, scan.acl, filter->index};
+        matches->first = match;
+        matches->count++;
+    }
+    struct security_acl *copy = kafka_request_alloc(request, matches->count, sizeof(*copy));
+    if (!copy)
         return false;
-    for (position = 0; (acl = broker_authorizer_next_of(request->core, account, &position));) {
-        if (!filter_matches(filter, acl))
-            continue;
-        struct security_acl *copy = &(*out)[(*out_count)++];
-        *copy = *acl;
-        copy->name = arena_copy(&request->arena, acl->name);
-        copy->principal = arena_copy(&request->arena, acl->principal);
-        copy->host = arena_copy(&request->arena, acl->host);
+    matches->copies = copy;
+    for (struct match *match = matches->first; match; match = match->next) {
+        *copy = *match->acl;
+        copy->name = arena_copy(&request->arena, copy->name);
+        copy->principal = arena_copy(&request->arena, copy->principal);
+        copy->host = arena_copy(&request->arena, copy->host);
         if (!copy->name.data || !copy->principal.data || !copy->host.data) {
             kafka_request_reject_memory(request);
             return false;
         }
+        match->acl = copy++;
     }
     return true;
 }
@@ -149,18 +148,18 @@ void kafka_describe_acls_handle(struct kafka_request *request)
 {
     struct kafka_describe_acls_request asked;
     struct kafka_describe_acls_response response;
-    struct security_acl *acls;
-    size_t count;
+    struct matches matches;
     if (!kafka_request_decode(request, &kafka_describe_acls_request_codec, &asked))
         return;
-    const struct filter filter = {.resource = asked.resource_type_filter,
-                                  .pattern = asked.pattern_type_filter,
-                                  .operation = asked.operation,
-                                  .permission = asked.permission_type,
-                                  .name = asked.resource_name_filter,
-                                  .principal = asked.principal_filter,
-                                  .host = asked.host_filter};
+    struct kafka_acls_filter filter = {.resource = asked.resource_type_filter,
+                                       .pattern = asked.pattern_type_filter,
+                                       .operation = asked.operation,
+                                       .permission = asked.permission_type,
+                                       .name = asked.resource_name_filter,
+                                       .principal = asked.principal_filter,
+                                       .host = asked.host_filter};
     const char *error = filter_error(&filter);
+    kafka_acls_filter_sort(&filter, 1);
     kafka_describe_acls_response_init(&response);
     if (!broker_authorizer_is_enabled(request->core)) {
         response.error_code = KAFKA_SECURITY_DISABLED;
@@ -168,8 +167,8 @@ void kafka_describe_acls_handle(struct kafka_request *request)
     } else if (error) {
         response.error_code = KAFKA_INVALID_REQUEST;
         response.error_message = slice_text(error);
-    } else if (!filter_collect(request, &filter, &acls, &count) ||
-               !describe_fill(request, acls, count, &response)) {
+    } else if (!matches_collect(request, &filter, 1, &matches) ||
+               !describe_fill(request, matches.copies, matches.count, &response)) {
         return;
     }
     kafka_request_answer(request, &kafka_describe_acls_response_codec, &response);
@@ -186,9 +185,18 @@ struct create {
 static void create_done(struct broker_call *call)
 {
     struct create *state = CONTAINER_OF(call, struct create, alter.call);
-    for (size_t i = 0; call->err && i < state->response.results_count; i++)
-        if (!state->response.results[i].error_code)
-            state->response.results[i].error_code = kafka_error_of_change(call->err);
+    if (call->err == ERR_LIMIT)
+        diag_set(&call->diag, "The request would exceed the limit of %d ACLs",
+                 BROKER_AUTHORIZER_ACLS_MAX);
+    struct slice message =
+        call->err ? kafka_request_words(state->request, &call->diag) : SLICE_NULL;
+    for (size_t i = 0; call->err && i < state->response.results_count; i++) {
+        struct kafka_create_acls_response_result *result = &state->response.results[i];
+        if (result->error_code)
+            continue;
+        result->error_code = kafka_error_of_change(call->err);
+        result->error_message = message;
+    }
     kafka_request_answer(state->request, &kafka_create_acls_response_codec, &state->response);
 }
 
@@ -267,60 +275,59 @@ static void delete_done(struct broker_call *call)
     kafka_request_answer(state->request, &kafka_delete_acls_response_codec, &state->response);
 }
 
-static struct filter delete_filter_of(const struct kafka_delete_acls_request_filter *asked)
+static void delete_filters_sort(const struct kafka_delete_acls_request *asked,
+                                struct kafka_acls_filter *out)
 {
-    return (struct filter){.resource = asked->resource_type_filter,
-                           .pattern = asked->pattern_type_filter,
-                           .operation = asked->operation,
-                           .permission = asked->permission_type,
-                           .name = asked->resource_name_filter,
-                           .principal = asked->principal_filter,
-                           .host = asked->host_filter};
+    for (size_t i = 0; i < asked->filters_count; i++) {
+        const struct kafka_delete_acls_request_filter *from = &asked->filters[i];
+        out[i] = (struct kafka_acls_filter){.resource = from->resource_type_filter,
+                                            .pattern = from->pattern_type_filter,
+                                            .operation = from->operation,
+                                            .permission = from->permission_type,
+                                            .name = from->resource_name_filter,
+                                            .principal = from->principal_filter,
+                                            .host = from->host_filter,
+                                            .index = i};
+    }
+    kafka_acls_filter_sort(out, asked->filters_count);
 }
 
 size_t kafka_acls_matches_size(const struct kafka_request *request,
                                const struct kafka_delete_acls_request *asked, size_t overhead,
                                size_t size_max)
 {
-    struct slice account = kafka_account_ids(request);
+    struct kafka_acls_filter *filters = calloc(asked->filters_count + 1, sizeof(*filters));
+    struct scan scan = {
+        .request = request, .filters = filters, .filter_count = asked->filters_count};
     size_t size = 0;
-    for (size_t i = 0; i < asked->filters_count && size <= size_max; i++) {
-        const struct filter filter = delete_filter_of(&asked->filters[i]);
-        const struct security_acl *acl;
-        for (size_t at = 0; (acl = broker_authorizer_next_of(request->core, account, &at));)
-            if (filter_matches(&filter, acl))
-                size += overhead + acl->name.size + acl->principal.size + acl->host.size;
-    }
+    if (!filters)
+        return size_max + 1;
+    delete_filters_sort(asked, filters);
+    while (size <= size_max && scan_next(&scan))
+        size += overhead + scan.acl->name.size + scan.acl->principal.size + scan.acl->host.size;
+    free(filters);
     return size;
 }
 
-/* Collects the ACLs that one filter matches. Returns false if the request was rejected. */
-static bool delete_filter(struct delete *state,
-                          const struct kafka_delete_acls_request_filter *asked,
-                          struct kafka_delete_acls_response_filter_result *out,
-                          struct security_acl **out_found, size_t *out_count)
+/* Lists each match in the result of its filter. Returns false if the request was rejected. */
+static bool delete_fill(struct delete *state, const struct matches *matches)
 {
-    const struct filter filter = delete_filter_of(asked);
-    const char *error = filter_error(&filter);
-    *out_count = 0;
-    if (!broker_authorizer_is_enabled(state->request->core)) {
-        out->error_code = KAFKA_SECURITY_DISABLED;
-        out->error_message = NO_AUTHORIZER;
-        return true;
-    }
-    if (error) {
-        out->error_code = KAFKA_INVALID_REQUEST;
-        out->error_message = slice_text(error);
-        return true;
-    }
-    if (!filter_collect(state->request, &filter, out_found, out_count))
+    struct kafka_delete_acls_response_filter_result *results = state->response.filter_results;
+    struct kafka_delete_acls_response_acl *all =
+        kafka_request_alloc(state->request, matches->count, sizeof(*all));
+    if (!all)
         return false;
-    out->matching_acls =
-        kafka_request_alloc(state->request, *out_count, sizeof(*out->matching_acls));
-    if (!out->matching_acls)
-        return false;
-    for (size_t i = 0; i < *out_count; i++) {
-        const struct security_acl *acl = &(*out_found)[i];
+    for (const struct match *match = matches->first; match; match = match->next)
+        results[match->filter_index].matching_acls_count++;
+    for (size_t i = 0; i < state->response.filter_results_count; i++) {
+        results[i].matching_acls = all;
+        all += results[i].matching_acls_count;
+        results[i].matching_acls_count = 0;
+    }
+    for (const struct match *match = matches->first; match; match = match->next) {
+        struct kafka_delete_acls_response_filter_result *out = &results[match->filter_index];
+        const struct security_acl *acl = match->acl;
+        CHECK(!out->error_code); /* no ACL has the code UNKNOWN */
         out->matching_acls[out->matching_acls_count++] =
             (struct kafka_delete_acls_response_acl){.resource_type = (int8_t)acl->resource,
                                                     .resource_name = acl->name,
@@ -338,29 +345,32 @@ static bool delete_filter(struct delete *state,
 static bool delete_prepare(struct delete *state, const struct kafka_delete_acls_request *asked)
 {
     struct kafka_request *request = state->request;
-    struct security_acl *all = NULL;
-    size_t room = 0;
+    struct kafka_acls_filter *filters =
+        kafka_request_alloc(request, asked->filters_count, sizeof(*filters));
+    bool is_enabled = broker_authorizer_is_enabled(request->core);
+    struct matches matches;
+    if (!filters)
+        return false;
+    delete_filters_sort(asked, filters);
     for (size_t i = 0; i < asked->filters_count; i++) {
-        struct security_acl *found;
-        size_t count;
-        if (!delete_filter(state, &asked->filters[i], &state->response.filter_results[i], &found,
-                           &count))
-            return false;
-        if (state->alter.remove_count + count > room) {
-            room = 2 * (state->alter.remove_count + count);
-            struct security_acl *more = kafka_request_alloc(request, room, sizeof(*more));
-            if (!more)
-                return false;
-            if (state->alter.remove_count > 0)
-                memcpy(more, all, state->alter.remove_count * sizeof(*more));
-            all = more;
+        struct kafka_delete_acls_response_filter_result *out =
+            &state->response.filter_results[filters[i].index];
+        const char *error = filter_error(&filters[i]);
+        if (!is_enabled) {
+            out->error_code = KAFKA_SECURITY_DISABLED;
+            out->error_message = NO_AUTHORIZER;
+        } else if (error) {
+            out->error_code = KAFKA_INVALID_REQUEST;
+            out->error_message = slice_text(error);
         }
-        if (count > 0)
-            memcpy(all + state->alter.remove_count, found, count * sizeof(*all));
-        state->alter.remove_count += count;
     }
-    state->alter.remove = all;
-    return true;
+    if (!is_enabled)
+        return true;
+    if (!matches_collect(request, filters, asked->filters_count, &matches))
+        return false;
+    state->alter.remove = matches.copies;
+    state->alter.remove_count = matches.count;
+    return delete_fill(state, &matches);
 }
 
 void kafka_delete_acls_handle(struct kafka_request *request)
