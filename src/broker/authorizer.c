@@ -123,6 +123,8 @@ struct authorizer_set {
 
 struct authorizer_sets {
     const struct authorizer_sets *base; /* the sets of the base table, or NULL */
+    const struct broker_authorizer_options *options;
+    uint64_t seed;
     struct security_acl_set *global;
     struct security_acl_set *none; /* the empty set, for accounts without ACLs */
     struct map accounts;           /* account -> struct authorizer_set */
@@ -155,17 +157,18 @@ static const struct security_acl_set *account_find(const struct authorizer_sets 
     return set ? set->acls : NULL;
 }
 
-static struct security_acl_set *set_new(struct core *core, const struct security_acl *acls,
-                                        size_t count, const struct security_acl_set *base)
+static struct security_acl_set *set_new(const struct authorizer_sets *sets,
+                                        const struct security_acl *acls, size_t count,
+                                        const struct security_acl_set *base)
 {
-    const struct broker_authorizer_options *authorizer = broker_of(core)->authorizer;
+    const struct broker_authorizer_options *authorizer = sets->options;
     return security_acl_set_new(
         &(struct security_acl_options){.acls = acls,
                                        .count = count,
                                        .super_users = authorizer->super_users,
                                        .super_user_count = authorizer->super_user_count,
                                        .allows_without = authorizer->allows_without,
-                                       .seed = core_random(core),
+                                       .seed = sets->seed,
                                        .base = base});
 }
 
@@ -176,9 +179,8 @@ static int account_compare(const void *a, const void *b)
 }
 
 /* All entries must belong to one account. */
-static bool account_add(struct core *core, struct authorizer_sets *sets,
-                        const struct authorizer_entry *const *entries, size_t count,
-                        struct security_acl *acls)
+static bool account_add(struct authorizer_sets *sets, const struct authorizer_entry *const *entries,
+                        size_t count, struct security_acl *acls)
 {
     struct slice account = entries[0]->account;
     struct authorizer_set *set = malloc(sizeof(*set) + account.size);
@@ -188,7 +190,7 @@ static bool account_add(struct core *core, struct authorizer_sets *sets,
         acls[i] = entries[i]->acl;
     memcpy(set + 1, account.data, account.size);
     set->account = slice_make(set + 1, account.size);
-    set->acls = set_new(core, acls, count, account_find(sets->base, account));
+    set->acls = set_new(sets, acls, count, account_find(sets->base, account));
     if (set->acls && map_put(&sets->accounts, set->account, set, NULL))
         return true;
     security_acl_set_free(set->acls);
@@ -197,9 +199,8 @@ static bool account_add(struct core *core, struct authorizer_sets *sets,
 }
 
 /* Sorts the entries, $G first and then by account, and builds one set per account. */
-static bool sets_fill(struct core *core, struct authorizer_sets *sets,
-                      const struct authorizer_entry **entries, size_t count,
-                      struct security_acl *acls)
+static bool sets_fill(struct authorizer_sets *sets, const struct authorizer_entry **entries,
+                      size_t count, struct security_acl *acls)
 {
     size_t global = 0;
     for (size_t i = 0; i < count; i++) {
@@ -210,8 +211,8 @@ static bool sets_fill(struct core *core, struct authorizer_sets *sets,
         entries[global] = entry;
         acls[global++] = entry->acl;
     }
-    sets->global = set_new(core, acls, global, sets->base ? sets->base->global : NULL);
-    sets->none = set_new(core, acls, 0, NULL);
+    sets->global = set_new(sets, acls, global, sets->base ? sets->base->global : NULL);
+    sets->none = set_new(sets, acls, 0, NULL);
     if (!sets->global || !sets->none)
         return false;
     if (count > global)
@@ -219,12 +220,13 @@ static bool sets_fill(struct core *core, struct authorizer_sets *sets,
     for (size_t i = global, end; i < count; i = end) {
         for (end = i + 1; end < count && account_compare(&entries[i], &entries[end]) == 0;)
             end++;
-        if (!account_add(core, sets, entries + i, end - i, acls))
+        if (!account_add(sets, entries + i, end - i, acls))
             return false;
     }
     return true;
 }
 
+/* This may run on a worker thread, so it reads only constants of the core. */
 static enum err entries_compile(struct core *core, const struct map *entries, const void *base,
                                 void **out)
 {
@@ -237,12 +239,14 @@ static enum err entries_compile(struct core *core, const struct map *entries, co
     if (!sets)
         return ERR_NO_MEMORY;
     sets->base = base;
-    map_init(&sets->accounts, core_random(core));
+    sets->options = broker_of(core)->authorizer;
+    sets->seed = entries->seed[0];
+    map_init(&sets->accounts, sets->seed);
     struct security_acl *acls = reallocarray(NULL, entries->count + 1, sizeof(*acls));
     const struct authorizer_entry **all = reallocarray(NULL, entries->count + 1, sizeof(*all));
     while (all && (entry = map_next(entries, &position)))
         all[count++] = entry;
-    bool is_made = acls && all && sets_fill(core, sets, all, count, acls);
+    bool is_made = acls && all && sets_fill(sets, all, count, acls);
     free(acls);
     free(all);
     if (!is_made) {

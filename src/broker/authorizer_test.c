@@ -218,6 +218,10 @@ static void additions_to_many_acls_copy_few(void **state)
          MANY + MORE + 1,
          MANY + MORE - 1,
          {{1, 0}, {1, 1}}},
+        {{.remove = &acls[6], .remove_count = 2, .add = &acls[7], .add_count = 2},
+         MANY + MORE + 1,
+         MANY + MORE - 1,
+         {{1, 1}, {1, 1}}},
     };
     for (size_t i = 0; i < COUNT_OF(steps); i++) {
         assert_int_equal(change(f, 0, steps[i].alter), ERR_OK);

@@ -101,11 +101,15 @@ static enum err table_put(struct broker_table *table, struct table_entry *take_e
     return ERR_NO_MEMORY;
 }
 
-static enum err table_put_all(struct broker_table *table, const struct map *entries)
+/* `except` has keys to omit, and may be NULL. */
+static enum err table_put_all(struct broker_table *table, const struct map *entries,
+                              const struct map *except)
 {
     size_t position = 0;
     struct table_entry *entry;
     while ((entry = map_next(entries, &position))) {
+        if (except && map_get(except, entry->key))
+            continue;
         if (!map_put(&table->entries, entry->key, entry, NULL))
             return ERR_NO_MEMORY;
         atomic_fetch_add_explicit(&entry->refs, 1, memory_order_relaxed);
@@ -113,11 +117,11 @@ static enum err table_put_all(struct broker_table *table, const struct map *entr
     return ERR_OK;
 }
 
-/* Copies the entries of the base, so that they can be replaced or removed. */
-static enum err table_merge(struct broker_table *table)
+/* Copies the entries of the base, other than those that were replaced or removed. */
+static enum err table_merge(struct broker_table *table, const struct map *dropped)
 {
     struct broker_table *base = table->base;
-    enum err err = base ? table_put_all(table, &base->entries) : ERR_OK;
+    enum err err = base ? table_put_all(table, &base->entries, dropped) : ERR_OK;
     table->base = NULL;
     table_unref(base);
     return err;
@@ -132,22 +136,26 @@ static struct broker_table *table_copy(struct core *core, struct broker_table *o
     table->generation = core_random(core) | 1;
     map_init(&table->entries, core_random(core));
     table->base = table_ref(old && old->base ? old->base : old);
-    if (old && old->base && table_put_all(table, &old->entries)) {
+    if (old && old->base && table_put_all(table, &old->entries, NULL)) {
         table_unref(table);
         return NULL;
     }
     return table;
 }
 
-/* Finalizes a table before it is published. */
+static bool table_keeps_base(const struct broker_table *table, const struct map *dropped)
+{
+    return table_count(table->base) >= BASE_COUNT_MIN && table->entries.count <= ADDITIONS_MAX &&
+           (!dropped || dropped->count == 0);
+}
+
+/* Finalizes a table before it is published. dropped may be NULL. */
 static enum err table_complete(struct core *core, const struct broker_table_kind *kind,
-                               struct broker_table *table)
+                               struct broker_table *table, const struct map *dropped)
 {
     size_t position = 0;
     const struct table_entry *entry;
-    bool keeps_base =
-        table_count(table->base) >= BASE_COUNT_MIN && table->entries.count <= ADDITIONS_MAX;
-    if (!keeps_base && table_merge(table))
+    if (!table_keeps_base(table, dropped) && table_merge(table, dropped))
         return ERR_NO_MEMORY;
     const void *base = table->base ? table->base->compiled : NULL;
     table->flags = table->base ? table->base->flags : 0;
@@ -179,7 +187,7 @@ static struct broker_table *table_join(struct core *core, const struct broker_ta
                 err = table_put(table, broker_table_entry_ref(entry));
         }
     }
-    if (!err && !table_complete(core, kind, table))
+    if (!err && !table_complete(core, kind, table, NULL))
         return table;
     table_unref(table);
     return NULL;
@@ -230,6 +238,8 @@ struct broker_table_change {
     struct core *core;
     struct broker_call *call;
     struct broker_table *table; /* the new table; NULL until something changes */
+    struct map dropped;         /* entries of its base that are replaced or removed */
+    struct core_work work;      /* completes a large table */
     struct spread *spread;
     struct list writes; /* writes not yet submitted */
     struct list sent;
@@ -261,6 +271,7 @@ static void change_end(struct core *core, struct broker_table_change *change, en
     struct slice lock = slice_text(change->kind->prefix);
     broker_owner_spread_free(change->spread, broker_core(core)->broker->core_count);
     table_unref(change->table);
+    map_deinit(&change->dropped);
     writes_free(&change->writes);
     writes_free(&change->sent);
     free(change);
@@ -388,6 +399,8 @@ static struct broker_table *change_base(const struct broker_table_change *change
 
 const void *broker_table_change_find(const struct broker_table_change *change, struct slice key)
 {
+    if (map_get(&change->dropped, key))
+        return map_get(&change->table->entries, key);
     return table_find(change_base(change), key);
 }
 
@@ -408,7 +421,9 @@ static enum err change_note(struct broker_table_change *change, struct slice key
     struct table_write *pending = calloc(1, sizeof(*pending));
     if (!change->table)
         change->table = table_copy(change->core, change_base(change));
-    if (change->table && table_find(change->table->base, key) && table_merge(change->table))
+    struct table_entry *old =
+        change->table && change->table->base ? map_get(&change->table->base->entries, key) : NULL;
+    if (old && !map_put(&change->dropped, old->key, old, NULL))
         change->err = ERR_NO_MEMORY;
     if (!change->table || !pending || change->err) {
         free(pending);
@@ -429,9 +444,9 @@ static enum err change_note(struct broker_table_change *change, struct slice key
 
 enum err broker_table_change_put(struct broker_table_change *change, struct table_entry *take_entry)
 {
-    const struct broker_table *table = change_base(change);
+    size_t count = table_count(change_base(change)) - change->dropped.count;
     enum err err = ERR_OK;
-    if (table_count(table) >= change->kind->count_max && !table_find(table, take_entry->key))
+    if (count >= change->kind->count_max && !broker_table_change_find(change, take_entry->key))
         err = ERR_LIMIT;
     /* A request may have very many entries, so validation alone does not copy the table. */
     if (!err && !change->validate_only)
@@ -450,6 +465,33 @@ enum err broker_table_change_remove(struct broker_table_change *change, struct s
     if (!err)
         broker_table_entry_unref(map_remove(&change->table->entries, key));
     return err;
+}
+
+static void change_complete(struct core_work *work)
+{
+    struct broker_table_change *change = CONTAINER_OF(work, struct broker_table_change, work);
+    change->err = table_complete(change->core, change->kind, change->table, &change->dropped);
+}
+
+static void change_store(struct core *core, struct core_work *work)
+{
+    struct broker_table_change *change = CONTAINER_OF(work, struct broker_table_change, work);
+    change->spread = change->err ? NULL : broker_owner_spread_new(core, SLICE_NULL);
+    if (!change->spread)
+        change_end(core, change, ERR_NO_MEMORY);
+    else if (change->shared_count > 0)
+        share_send(change);
+    else
+        writes_send(change);
+}
+
+/* Copying and compiling take microseconds for each entry. Only the compiler of ACLs is written to
+ * run on a worker thread. */
+static bool change_is_for_worker(const struct broker_table_change *change)
+{
+    return table_count(change->table) >= BASE_COUNT_MIN &&
+           !table_keeps_base(change->table, &change->dropped) &&
+           (!change->kind->compile || change->kind == &broker_authorizer_table);
 }
 
 void broker_table_serve(struct core *core, struct broker_call *call,
@@ -472,21 +514,20 @@ void broker_table_serve(struct core *core, struct broker_call *call,
     change->validate_only = request->validate_only;
     change->core = core;
     change->call = call;
+    change->work = (struct core_work){.run = change_complete, .done = change_store};
+    map_init(&change->dropped, core_random(core));
     list_init(&change->writes);
     list_init(&change->sent);
     err = request->prepare(change, call);
-    err = err ? err : change->err; /* a failed merge has lost entries */
-    if (!err && change->table) {
-        err = table_complete(core, change->kind, change->table);
-        change->spread = err ? NULL : broker_owner_spread_new(core, SLICE_NULL);
-        err = change->spread ? ERR_OK : ERR_NO_MEMORY;
-    }
-    if (err || !change->table)
+    err = err ? err : change->err;
+    if (err || !change->table) {
         change_end(core, change, err);
-    else if (change->shared_count > 0)
-        share_send(change);
-    else
-        writes_send(change);
+    } else if (change_is_for_worker(change)) {
+        core_work_submit(core, CORE_LANE_COMPUTE, &change->work);
+    } else {
+        change_complete(&change->work);
+        change_store(core, &change->work);
+    }
 }
 
 /* --- entries of a cluster --------------------------------------------------------------------- */
@@ -609,7 +650,7 @@ static enum err kind_loaded(struct broker *broker, const struct broker_table_kin
         return ERR_OK;
     if (!*table)
         *table = table_copy(here->core, NULL);
-    enum err err = *table ? table_complete(here->core, kind, *table) : ERR_NO_MEMORY;
+    enum err err = *table ? table_complete(here->core, kind, *table, NULL) : ERR_NO_MEMORY;
     for (unsigned i = 1; i < broker->core_count && !err; i++)
         broker->cores[i].tables[kind->id] = table_ref(*table);
     return err;
