@@ -280,6 +280,20 @@ class Requests:
                                      if config["config_source"] == 1) for each in found],
                              [["7000"], [], ["7000", *(each["value"] for each in bound)]])
 
+    def test_each_filter_reports_the_acls_that_it_has_deleted(self):
+        def filter_of(name, pattern, principal):
+            return {"resource_type_filter": TOPIC, "resource_name_filter": name, "operation": 1,
+                    "pattern_type_filter": pattern, "principal_filter": principal,
+                    "host_filter": None, "permission_type": 1}
+        for name in ("gone-a", "gone-b", "gone-bb", "gone-c"):
+            self.allow(READ, name)
+        filters = [filter_of("gone-c", 4, "User:eve"), filter_of("gone-bbb", 2, None),
+                   filter_of("gone-a", 4, "User:other"), filter_of("gone-a", 1, "User:eve")]
+        for wanted in ([["gone-c"], ["gone-b", "gone-bb"], [], ["gone-a"]], [[]] * 4):
+            found = self.ask("root", "DeleteAcls", filters=filters)["filter_results"]
+            self.assertEqual([sorted(acl["resource_name"] for acl in each["matching_acls"])
+                              for each in found], wanted)
+
     def test_an_unknown_type_of_resource_cannot_be_listed(self):
         found = self.ask("root", "ListConfigResources", resource_types=[TOPIC, 77])
         self.assertEqual((found["error_code"], found["config_resources"]), (UNSUPPORTED, []))
@@ -460,6 +474,15 @@ class SingleTest(Requests, unittest.TestCase):
 
     def barrier(self):
         pass
+
+    def test_the_refusal_of_too_many_acls_names_the_limit(self):
+        rest = b"\3" + raw.string("User:eve") + raw.string("*") + bytes((READ, 3))
+        with api.Client(self.nodes[0].client_port, timeout_s=trio.WAIT_S) as client:
+            client.login("root", "r")
+            reader = client.call(client.schemas["CreateAcls"].api.key, 1, raw.array(
+                [bytes((TOPIC,)) + raw.string(str(i)) + rest for i in range(100001)]))
+        self.assertEqual(reader.take("iih")[2], POLICY_VIOLATION)
+        self.assertEqual(reader.string(), "The request would exceed the limit of 100000 ACLs")
 
 
 class ClusterTest(Requests, unittest.TestCase):
