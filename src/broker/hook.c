@@ -104,6 +104,13 @@ int64_t broker_hook_visible(const struct broker_partition *partition)
     return broker_partition_visible(partition);
 }
 
+bool broker_hook_is_in_tail(struct core *core, const struct broker_partition *partition,
+                            int64_t offset)
+{
+    return broker_partition_is_here(core, partition) && !broker_partition_is_gone(partition) &&
+           store_log_is_in_tail(partition->log, offset);
+}
+
 int64_t broker_hook_end(const struct broker_partition *partition)
 {
     return store_log_end(partition->log);

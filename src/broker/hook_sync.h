@@ -9,3 +9,6 @@
 NODISCARD enum err broker_hook_sync(struct broker_partition *partition, struct store_sync *sync);
 /* Returns the high watermark, which the hook's callback reports only later in the turn. */
 int64_t broker_hook_visible(const struct broker_partition *partition);
+/* Like store_log_is_in_tail(). Returns false unless the partition is on this core. */
+bool broker_hook_is_in_tail(struct core *core, const struct broker_partition *partition,
+                            int64_t offset);

@@ -233,7 +233,6 @@ static void instance_init(struct jetstream_instance *instance,
     list_init(&js->accounts);
     list_init(&js->requests);
     list_init(&js->unanswered);
-    list_init(&js->windows);
     list_init(&js->orphans);
     list_init(&js->externals);
     list_init(&js->unread);

@@ -1,155 +1,53 @@
-// Caches the results of log reads, called windows, and evicts the least recently used.
+// Takes messages from windows, and chooses how much to read for each reader.
 // SPDX-License-Identifier: Apache-2.0
+//
+// A read is as large as the use of the preceding window justifies. A sequential reader soon gets
+// the full size. A reader of scattered messages, or one whose windows are evicted before it
+// returns, reads little more than a batch at a time.
 #include "jetstream/stream/read.h"
 
-#include <stdlib.h>
+#include "jetstream/stream/window.h"
+#include "lib/base/shrinkable.h"
 
-#include "jetstream/stream/drain.h"
+#define NEAR           8  /* records to scan instead of seeking */
+#define SCAN_DISTANCE  64 /* offsets after a window in which a read always continues it */
+#define SCAN_SIZE_MAX  ((size_t)64 << 10) /* for requests of single messages */
+#define AHEAD_SIZE_MAX SHRINKABLE("jetstream/stream: read-ahead", (size_t)256 << 10, 1)
+/* A separate read costs about as much as this many further bytes. */
+#define READ_COST_SIZE ((size_t)16 << 10)
 
-#define NEAR          8                  /* records to scan instead of seeking */
-#define SCAN_DISTANCE 64                 /* offsets after a window in which a read continues it */
-#define SCAN_SIZE     ((size_t)64 << 10) /* the least that the store reads from a file */
-
-struct jetstream_window {
-    struct list node; /* in js->windows, most recently used first */
-    /* A search reads the next few members of every window, so they are adjacent to the node. */
-    struct jetstream_stream *stream; /* NULL if closed; the window is freed after its read */
-    int64_t first;                   /* the window covers offsets first to next - 1 */
-    int64_t next;
-    uint64_t mask; /* only readers with the same mask share a window */
-    bool is_reading;
-    bool was_slow;    /* reading one batch took more than a turn, as it does from a file */
-    bool is_followed; /* the next window has been opened */
-    uint64_t opened_ns;
-    struct jetstream *js;
-    struct broker_read read;
-    struct jetstream_record_iter iter;
-    struct list waits; /* struct jetstream_wait */
-    struct core_task task;
-    int64_t at;   /* the iterator has passed all offsets below this one */
-    enum err err; /* why the window has no records */
-};
-
-static void window_free(struct jetstream_window *window)
+/* Returns how many bytes a reader has earned by its use of the window before the offset. */
+static size_t earned_size(const struct jetstream_window *before, int64_t offset)
 {
-    struct jetstream *js = window->js;
-    jetstream_record_iter_end(&window->iter);
-    broker_read_release(&window->read);
-    core_task_cancel(&window->task);
-    list_remove(&window->node);
-    js->window_count--;
-    free(window);
+    if (!before)
+        return 0;
+    int64_t count = before->next - before->key.first;
+    size_t size = before->read.store.size;
+    if (offset - before->next >= MAX(count, (int64_t)SCAN_DISTANCE))
+        return 0;
+    size_t used_size = MIN(before->taken, (size_t)count) * (size / (size_t)count + READ_COST_SIZE);
+    return 2 * MIN(used_size, MAX(size, before->read.size_max));
 }
 
-static void wake(struct core *core, struct core_task *task)
+/* A client that requests old messages one by one needs no worker thread for each. */
+static size_t read_size(const struct jetstream_window_key *key, bool is_ahead)
 {
-    struct jetstream_window *window = CONTAINER_OF(task, struct jetstream_window, task);
-    struct list waits;
-    struct list *node;
-    list_init(&waits);
-    list_splice_back(&waits, &window->waits);
-    if (!window->stream)
-        window_free(window);
-    while ((node = list_pop_front(&waits))) {
-        struct jetstream_wait *wait = LIST_ENTRY(node, struct jetstream_wait, node);
-        wait->ready(wait);
-    }
+    const struct jetstream_window *before = jetstream_window_before(key);
+    size_t size = earned_size(before, key->first);
+    if (is_ahead)
+        return MIN(MAX(size, READ_COST_SIZE), AHEAD_SIZE_MAX);
+    return size > 0 && before->is_file ? MIN(size, SCAN_SIZE_MAX) : 1;
 }
 
-static void read_done(struct broker_call *call)
-{
-    struct jetstream_window *window = CONTAINER_OF(call, struct jetstream_window, read.call);
-    struct broker_read *read = &window->read;
-    window->is_reading = false;
-    window->was_slow = read->size_max == 1 && core_now_ns(window->js->core) != window->opened_ns;
-    window->err =
-        read->call.err ? read->call.err : jetstream_record_iter_start(&window->iter, read);
-    bool has_range = !window->err || window->err == ERR_CORRUPT;
-    window->next = has_range ? MAX(read->store.offset_next, window->first + 1) : window->first + 1;
-    struct jetstream *js = window->js;
-    wake(js->core, &window->task);
-    jetstream_drain_release(js);
-}
-
-static struct jetstream_window *window_find(struct jetstream *js,
-                                            const struct jetstream_stream *stream, int64_t offset,
-                                            uint64_t mask)
-{
-    list_for_each (node, &js->windows) {
-        struct jetstream_window *window = LIST_ENTRY(node, struct jetstream_window, node);
-        bool is_there = window->is_reading ? offset == window->first
-                                           : offset >= window->first && offset < window->next;
-        if (window->stream == stream && is_there && window->mask == mask)
-            return window;
-    }
-    return NULL;
-}
-
-/* Returns the size_max for reading a single message. If it closely follows a slow read, a client is
- * probably scanning old messages, and one read then serves many of its requests. */
-static size_t single_size(struct jetstream *js, const struct jetstream_stream *stream,
-                          int64_t offset)
-{
-    list_for_each (node, &js->windows) {
-        const struct jetstream_window *window = LIST_ENTRY(node, struct jetstream_window, node);
-        if (window->was_slow && window->stream == stream && offset >= window->next &&
-            offset - window->next < SCAN_DISTANCE)
-            return SCAN_SIZE;
-    }
-    return 1;
-}
-
-static void make_room(struct jetstream *js)
-{
-    for (struct list *node = js->windows.prev, *before = node->prev;
-         node != &js->windows && js->window_count >= JETSTREAM_READ_WINDOWS_MAX;
-         node = before, before = node->prev) {
-        struct jetstream_window *window = LIST_ENTRY(node, struct jetstream_window, node);
-        if (!window->is_reading && list_empty(&window->waits))
-            window_free(window);
-    }
-}
-
-static struct jetstream_window *window_open(struct jetstream_stream *stream, int64_t offset,
-                                            bool is_ahead, uint64_t mask)
-{
-    struct jetstream *js = stream->js;
-    size_t size_max = is_ahead ? JETSTREAM_READ_AHEAD_SIZE : single_size(js, stream, offset);
-    make_room(js);
-    struct jetstream_window *window = calloc(1, sizeof(*window));
-    if (!window)
-        return NULL;
-    window->js = js;
-    window->stream = stream;
-    window->first = offset;
-    window->mask = mask;
-    window->is_reading = true;
-    window->opened_ns = core_now_ns(js->core);
-    list_init(&window->waits);
-    core_task_init(&window->task, wake);
-    list_push_front(&js->windows, &window->node);
-    js->window_count++;
-    window->read = (struct broker_read){
-        .call.done = read_done,
-        .offset = offset,
-        .epoch = BROKER_EPOCH_ANY,
-        .size_max = size_max,
-        .want_one = true,
-        .want_memory = true,
-        .mask = mask,
-    };
-    jetstream_drain_hold(js);
-    broker_read_own(js->core, broker_partition_at(stream->topic, 0), &window->read);
-    return window;
-}
-
-static enum err window_take(const struct jetstream_window *window, const struct record *record,
+static enum err window_take(struct jetstream_window *window, const struct record *record,
                             struct jetstream_read_result *out)
 {
     const struct jetstream_record_iter *iter = &window->iter;
+    window->taken++;
     out->time_ms = jetstream_record_iter_time_ms(iter, record);
-    return jetstream_record_read(&window->stream->place, iter->header.attributes & BATCH_DELIVERED,
-                                 record, &window->js->scratch, &out->parts);
+    return jetstream_record_read(&window->key.stream->place,
+                                 iter->header.attributes & BATCH_DELIVERED, record,
+                                 &window->js->scratch, &out->parts);
 }
 
 static enum err window_get(struct jetstream_window *window, int64_t offset,
@@ -160,11 +58,11 @@ static enum err window_get(struct jetstream_window *window, int64_t offset,
     if (window->err == ERR_CORRUPT)
         return ERR_NOT_FOUND;
     if (window->err) { /* the next request reads again */
-        window->next = window->first;
-        if (window->err == ERR_RECORD_INVALID)
-            return window->err;
-        return window->err == ERR_OUT_OF_RANGE || window->err == ERR_NOT_FOUND ? ERR_NOT_FOUND
-                                                                               : ERR_NO_MEMORY;
+        enum err err = window->err;
+        jetstream_window_drop(window);
+        if (err == ERR_RECORD_INVALID)
+            return err;
+        return err == ERR_OUT_OF_RANGE || err == ERR_NOT_FOUND ? ERR_NOT_FOUND : ERR_NO_MEMORY;
     }
     bool is_next = iter->batch.data && offset >= window->at && offset - window->at < NEAR &&
                    offset <= batch_last_offset(&iter->header);
@@ -181,17 +79,16 @@ static enum err window_get(struct jetstream_window *window, int64_t offset,
     }
 }
 
-/* Opens the next window ahead of a sequential reader. */
+/* Opens the next window ahead of a reader that has earned the full size. */
 static void window_follow(struct jetstream_window *window)
 {
-    struct jetstream_stream *stream = window->stream;
-    if (window->is_followed || window->err || window->next >= (int64_t)stream->durable_seq)
-        return;
+    struct jetstream_window_key key = window->key;
+    key.first = window->next;
     window->is_followed = true;
-    list_remove(&window->node); /* protects it from eviction */
-    if (!window_find(stream->js, stream, window->next, window->mask))
-        (void)window_open(stream, window->next, true, window->mask);
-    list_push_front(&stream->js->windows, &window->node);
+    if (!window->err && window->next < (int64_t)key.stream->durable_seq &&
+        !jetstream_window_is_congested(window->js) &&
+        read_size(&window->key, true) == AHEAD_SIZE_MAX && !jetstream_window_find(&key))
+        (void)jetstream_window_open(&key, AHEAD_SIZE_MAX);
 }
 
 static enum err message_get(struct jetstream_stream *stream,
@@ -205,18 +102,17 @@ static enum err message_get(struct jetstream_stream *stream,
         list_push_back(&stream->early, &wait->node);
         return ERR_AGAIN;
     }
-    struct jetstream_window *window = window_find(js, stream, offset, options->mask);
-    if (window && !window->is_reading) {
-        if (js->windows.next != &window->node) {
-            list_remove(&window->node);
-            list_push_front(&js->windows, &window->node);
-        }
-        if (options->is_ahead)
+    const struct jetstream_window_key key = {
+        .stream = stream, .mask = options->mask, .first = offset};
+    struct jetstream_window *window = jetstream_window_find(&key);
+    if (window && window->stage >= JETSTREAM_WINDOW_PINNED) {
+        jetstream_window_use(window);
+        if (options->is_ahead && !window->is_followed)
             window_follow(window);
         return window_get(window, offset, out);
     }
     if (!window)
-        window = window_open(stream, offset, options->is_ahead, options->mask);
+        window = jetstream_window_open(&key, read_size(&key, options->is_ahead));
     if (!window)
         return ERR_NO_MEMORY;
     list_push_back(&window->waits, &wait->node);
@@ -245,14 +141,9 @@ enum err jetstream_read_masked(struct jetstream_stream *stream,
     return ERR_OK;
 }
 
-static struct jetstream_window *window_used_last(struct jetstream *js)
-{
-    return LIST_ENTRY(js->windows.next, struct jetstream_window, node);
-}
-
 bool jetstream_read_next(struct jetstream *js, struct jetstream_read_result *out)
 {
-    struct jetstream_window *window = window_used_last(js);
+    struct jetstream_window *window = js->windows->last;
     struct slice *records = &window->iter.records;
     struct record record;
     jetstream_record_iter_prefetch(*records);
@@ -268,10 +159,10 @@ bool jetstream_read_next(struct jetstream *js, struct jetstream_read_result *out
 
 bool jetstream_read_run(struct jetstream *js, int64_t time_ms, struct jetstream_record_run *out)
 {
-    const struct jetstream_window *window = window_used_last(js);
+    const struct jetstream_window *window = js->windows->last;
     const struct batch_header *header = &window->iter.header;
     if (window->iter.records.size == 0 || !(header->attributes & BATCH_DELIVERED) ||
-        window->stream->place.key_prefix.data)
+        window->key.stream->place.key_prefix.data)
         return false;
     bool has_one_time = header->attributes & BATCH_LOG_APPEND_TIME;
     *out = (struct jetstream_record_run){
@@ -283,48 +174,33 @@ bool jetstream_read_run(struct jetstream *js, int64_t time_ms, struct jetstream_
 
 void jetstream_read_run_consume(struct jetstream *js, struct slice rest, size_t count)
 {
-    struct jetstream_window *window = window_used_last(js);
+    struct jetstream_window *window = js->windows->last;
     window->iter.records = rest;
     window->at += (int64_t)count;
+    window->taken += count;
 }
 
 void jetstream_read_durable(struct jetstream_stream *stream)
 {
-    struct list waits;
-    struct list *node;
-    list_init(&waits);
-    list_splice_back(&waits, &stream->early);
-    while ((node = list_pop_front(&waits))) {
-        struct jetstream_wait *wait = LIST_ENTRY(node, struct jetstream_wait, node);
-        wait->ready(wait);
-    }
+    jetstream_window_wake(&stream->early);
 }
 
 bool jetstream_read_is_idle(const struct jetstream_stream *stream)
 {
-    list_for_each (node, &stream->js->windows) {
-        const struct jetstream_window *window = LIST_ENTRY(node, struct jetstream_window, node);
-        if (window->stream == stream && !list_empty(&window->waits))
+    for (struct jetstream_window *at = NULL; (at = jetstream_window_next(stream, at));)
+        if (!list_empty(&at->waits))
             return false;
-    }
     return list_empty(&stream->early);
 }
 
 void jetstream_read_forget(struct jetstream_stream *stream)
 {
     jetstream_read_durable(stream);
-    list_for_each_safe (node, following, &stream->js->windows) {
-        struct jetstream_window *window = LIST_ENTRY(node, struct jetstream_window, node);
-        if (window->stream != stream)
-            continue;
-        window->stream = NULL;
-        if (!window->is_reading && list_empty(&window->waits))
-            window_free(window);
-    }
+    for (struct jetstream_window *window; (window = jetstream_window_next(stream, NULL));)
+        jetstream_window_drop(window);
 }
 
 void jetstream_read_close(struct jetstream *js)
 {
-    list_for_each_safe (node, following, &js->windows)
-        window_free(LIST_ENTRY(node, struct jetstream_window, node));
+    jetstream_window_close(js);
 }

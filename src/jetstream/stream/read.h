@@ -5,9 +5,6 @@
 #include "jetstream/stream/record_iter.h"
 #include "jetstream/stream/state.h"
 
-#define JETSTREAM_READ_WINDOWS_MAX 64 /* for all streams together */
-#define JETSTREAM_READ_AHEAD_SIZE  ((size_t)256 << 10)
-
 struct jetstream_read_result {
     struct jetstream_parts parts;
     int64_t time_ms;

@@ -153,14 +153,13 @@ struct jetstream {
     void (*holds_released)(struct jetstream *js); /* NULL unless draining */
     void (*saved)(struct jetstream *js); /* called when the final checkpoints are written */
     size_t saves_left;
-    struct list windows;   /* read.c */
-    struct list orphans;   /* struct jetstream_source whose origin does not exist */
+    struct jetstream_windows *windows; /* window.h; NULL before the first read */
+    struct list orphans;               /* struct jetstream_source whose origin does not exist */
     struct list externals; /* struct jetstream_source whose origin is in another account */
     const struct jetstream_source_ops *feed_ops; /* source.h; NULL unless clustered */
-    struct list unread; /* struct jetstream_stream: loading streams first, then cold streams */
-    size_t window_count;
-    struct map zones;                            /* time zones used by schedules: zones.h */
-    struct text scratch;                         /* backs the message that was read last */
+    struct list unread;  /* struct jetstream_stream: loading streams first, then cold streams */
+    struct map zones;    /* time zones used by schedules: zones.h */
+    struct text scratch; /* backs the message that was read last */
     struct jetstream_ack_subject ack_subject;    /* ack subject of the message sent last */
     struct jetstream_dispatcher *ack_dispatcher; /* target of the last ack, or NULL */
     struct build build;                          /* memory for the next batch */

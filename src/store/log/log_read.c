@@ -2,6 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "store/crypt/crypt.h"
 #include "store/log/log.h"
+#include "store/log/store_sync.h"
+
+bool store_log_is_in_tail(const struct store_log *log, int64_t offset)
+{
+    const struct tail *tail = &log->tail;
+    return tail->next > tail->first && tail_at(tail, tail->first)->base_offset <= offset;
+}
 
 enum err store_log_read(struct store_log *log, struct store_read *read)
 {
@@ -24,9 +31,7 @@ enum err store_log_read(struct store_log *log, struct store_read *read)
         return ERR_OK;
     if (read->offset < log->start)
         return log->tier.state ? log->store->tier_ops->read(log, read) : ERR_IO;
-    const struct tail *tail = &log->tail;
-    bool in_tail =
-        tail->next > tail->first && tail_at(tail, tail->first)->base_offset <= read->offset;
+    bool in_tail = store_log_is_in_tail(log, read->offset);
     if (!in_tail && read != &log->home->scrub.read)
         log->behind_until_s = log_now_s(log) + LOG_BEHIND_S;
     if ((log->state == LOG_OPEN && !log->compaction.is_swapping) || in_tail) {

@@ -16,3 +16,5 @@ struct store_sync {
  * the log has lost some of them. The calls for one log complete in their order. Call it on the
  * log's core. */
 NODISCARD enum err store_log_sync(struct store_log *log, struct store_sync *sync);
+/* Whether a read from this offset needs no file. Call it on the log's core. */
+bool store_log_is_in_tail(const struct store_log *log, int64_t offset);
