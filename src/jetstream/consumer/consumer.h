@@ -198,6 +198,9 @@ bool jetstream_consumer_has_finished(struct jetstream_consumer *consumer, uint64
  * change of its filters, these may include messages that the filters do not match. Returns an upper
  * bound for their sequences, or 0 if there is none. Visits all unacknowledged messages. */
 uint64_t jetstream_consumer_last_unmatched(struct jetstream_consumer *consumer);
+/* Returns a lower bound for the messages that the consumer holds, or UINT64_MAX if it holds none.
+ */
+uint64_t jetstream_consumer_first_held(const struct jetstream_consumer *consumer);
 /* Returns false if the consumer holds no message at or below `seq`. */
 bool jetstream_consumer_holds_up_to(const struct jetstream_consumer *consumer, uint64_t seq);
 /* Like jetstream_filter_count_some(), for the messages not yet delivered. Until it returns true,

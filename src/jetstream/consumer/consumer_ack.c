@@ -169,21 +169,43 @@ static void sample(struct jetstream_consumer *consumer, const struct jetstream_d
     jetstream_consumer_event_advisory(consumer, &draft);
 }
 
+/* Reports only the matching messages after the ack floor and up to seq. Those between them belong
+ * to other consumers, of which there may be thousands. */
+static void finish_matches(struct jetstream_consumer *consumer, uint64_t seq)
+{
+    for (uint64_t at = consumer->ack_floor.stream_seq; at < seq;) {
+        at = jetstream_filter_next(consumer->filter, at + 1);
+        if (at == 0 || at > seq)
+            return;
+        jetstream_consumer_event_finished(consumer, at, at);
+        if (!jetstream_consumer_event_reserve(consumer)) {
+            jetstream_consumer_event_finished(consumer, at, seq); /* extends the last range */
+            return;
+        }
+    }
+}
+
 /* Forgets the unacknowledged messages up to seq. Between them, a work queue has messages that were
  * never delivered, so it learns of each one. Returns the sequence that was reached, which is lower
  * than seq if memory runs out. */
 static uint64_t finish_until(struct jetstream_consumer *consumer, uint64_t seq)
 {
     bool is_queue = consumer->stream->retention == JETSTREAM_RETENTION_WORKQUEUE;
+    bool has_only_matches = consumer->stream->retention == JETSTREAM_RETENTION_INTEREST &&
+                            consumer->config->filter_count > 0 && consumer->exhausted.count == 0;
     struct jetstream_unacked_message *message = NULL;
     while ((message = jetstream_unacked_first(&consumer->unacked)) && message->seq <= seq) {
         if (is_queue && !jetstream_consumer_event_reserve(consumer))
             return message->seq - 1;
         if (is_queue)
             jetstream_consumer_event_finished(consumer, message->seq, message->seq);
+        has_only_matches =
+            has_only_matches && jetstream_filter_matches(consumer->filter, message->seq);
         jetstream_unacked_remove(&consumer->unacked, message);
     }
-    if (!is_queue)
+    if (has_only_matches)
+        finish_matches(consumer, seq);
+    else if (!is_queue)
         jetstream_consumer_event_finished(consumer, consumer->ack_floor.stream_seq + 1, seq);
     return seq;
 }
@@ -341,12 +363,18 @@ uint64_t jetstream_consumer_last_unmatched(struct jetstream_consumer *consumer)
     return last;
 }
 
-bool jetstream_consumer_holds_up_to(const struct jetstream_consumer *consumer, uint64_t seq)
+uint64_t jetstream_consumer_first_held(const struct jetstream_consumer *consumer)
 {
     const struct jetstream_unacked_message *first = jetstream_unacked_first(&consumer->unacked);
     const struct tree_node *exhausted = tree_first(&consumer->exhausted);
-    return consumer->heads.until > 0 || (first && first->seq <= seq) ||
-           (exhausted && exhausted_seq(exhausted) <= seq);
+    if (consumer->heads.until > 0)
+        return 0;
+    return MIN(first ? first->seq : UINT64_MAX, exhausted ? exhausted_seq(exhausted) : UINT64_MAX);
+}
+
+bool jetstream_consumer_holds_up_to(const struct jetstream_consumer *consumer, uint64_t seq)
+{
+    return jetstream_consumer_first_held(consumer) <= seq;
 }
 
 static void trim(struct jetstream_consumer *consumer, uint64_t seq)

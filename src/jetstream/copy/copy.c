@@ -19,13 +19,15 @@
 #include "jetstream/source/source_position.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/creator.h"
+#include "jetstream/stream/crowd.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/backoff.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 
-#define CLOCK_CHECK_EVERY 32                  /* messages between clock checks */
+#define CLOCK_CHECK_EVERY SHRINKABLE("jetstream/copy: messages of a turn", 32u, 1)
 #define RETRY_NS          UINT64_C(125000000) /* after the first error */
 #define RETRY_NS_MAX      NS_PER_S
 
@@ -314,6 +316,8 @@ static void source_run(struct core *core, struct core_task *task)
 {
     struct jetstream_source *source = CONTAINER_OF(task, struct jetstream_source, task);
     struct jetstream_source_batch *batch = NULL;
+    if (jetstream_crowd_yield(source->account->js, task, &source->has_yielded))
+        return;
     list_remove(&source->wait.node);
     source->is_blocked = !has_room(source);
     if (!jetstream_source_is_attached(source) || source->is_blocked)

@@ -4,9 +4,11 @@
 
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 
-#define CONSUMERS_MIN 64 /* with fewer, testing each one is cheaper than the trie */
+/* With fewer, testing each one is cheaper than the trie. */
+#define CONSUMERS_MIN SHRINKABLE("jetstream/delivery: consumers without a trie", 64u, 1)
 #define CACHE_ENTRIES 64 /* small, because interest_match_series() rarely needs the cache */
 
 /* One filter of a consumer. The filter strings follow the consumer's array of these. */

@@ -10,17 +10,17 @@
 #include "jetstream/delivery/delivery_run.h"
 #include "jetstream/delivery/dispatcher_record.h"
 #include "jetstream/delivery/subscriber.h"
-#include "jetstream/source/source.h"
 #include "jetstream/stream/advisory.h"
 #include "jetstream/stream/creator.h"
+#include "jetstream/stream/crowd.h"
 #include "jetstream/stream/mask.h"
 #include "jetstream/stream/stream.h"
-#include "lib/base/subject.h"
+#include "lib/base/shrinkable.h"
 
 /* Estimated bytes for a consumer's filter entries, its lines in /metrics and malloc overhead. */
 #define SMALL_PARTS_SIZE 1536
 
-#define CLOCK_CHECK_EVERY 32                  /* steps between clock checks */
+#define CLOCK_CHECK_EVERY SHRINKABLE("jetstream/delivery: steps", 32u, 2)
 #define RETRY_NS          INT64_C(1000000000) /* interval for rechecking denied deliveries */
 #define JUMP_NS           INT64_C(1000000000) /* a smaller change of the clock is ignored */
 
@@ -62,47 +62,6 @@ jetstream_dispatcher_next(const struct jetstream_dispatcher *dispatcher)
 size_t jetstream_dispatcher_count(const struct jetstream_stream *stream)
 {
     return stream->dispatchers->by_name.count;
-}
-
-bool jetstream_dispatcher_matches(const struct jetstream_dispatcher *dispatcher,
-                                  struct slice subject)
-{
-    const struct jetstream_consumer_config *config =
-        jetstream_consumer_config_of(dispatcher->consumer);
-    for (size_t i = 0; i < config->filter_count; i++)
-        if (subject_matches(subject, config->filters[i]))
-            return true;
-    return config->filter_count == 0;
-}
-
-bool jetstream_dispatcher_any_needs(struct jetstream_stream *stream, uint64_t seq)
-{
-    if (stream->is_suspended)
-        return true; /* a lost consumer may need it */
-    const struct interest_match *match = jetstream_consumer_match_message(stream, seq);
-    bool is_known = match != NULL;
-    for (uint32_t i = 0; is_known && i < match->plain_count; i++)
-        if (jetstream_consumer_needs(jetstream_consumer_match_dispatcher(match->plain[i])->consumer,
-                                     seq))
-            return true;
-    struct tree_node *node = is_known ? NULL : tree_first(&stream->dispatchers->by_name);
-    for (; node; node = tree_next(node))
-        if (jetstream_consumer_needs(dispatcher_at(node)->consumer, seq))
-            return true;
-    return jetstream_source_any_needs(stream, seq);
-}
-
-bool jetstream_dispatcher_any_matches(const struct jetstream_stream *stream, struct slice subject)
-{
-    const struct interest_match *match = NULL;
-    bool is_known = jetstream_consumer_match_find(stream, subject, &match);
-    if (is_known && match->plain_count > 0)
-        return true;
-    struct tree_node *node = is_known ? NULL : tree_first(&stream->dispatchers->by_name);
-    for (; node; node = tree_next(node))
-        if (jetstream_dispatcher_matches(dispatcher_at(node), subject))
-            return true;
-    return jetstream_source_any_matches(stream, subject);
 }
 
 static int64_t clock_of(const struct jetstream *js)
@@ -379,6 +338,7 @@ void jetstream_dispatcher_review(struct jetstream_dispatcher *dispatcher)
 bool jetstream_dispatcher_is_counted(struct jetstream_dispatcher *dispatcher)
 {
     int64_t now_ns = jetstream_dispatcher_now_ns(dispatcher);
+    jetstream_holders_touch(dispatcher);
     while (!jetstream_consumer_count_some(dispatcher->consumer, now_ns))
         if (core_time_is_up(dispatcher->stream->js->core))
             return false;
@@ -389,6 +349,9 @@ static void dispatcher_run(struct core *core, struct core_task *task)
 {
     struct jetstream_dispatcher *dispatcher = CONTAINER_OF(task, struct jetstream_dispatcher, task);
     struct jetstream *js = dispatcher->stream->js;
+    if (jetstream_crowd_yield(js, task, &dispatcher->has_yielded))
+        return;
+    jetstream_holders_run(dispatcher);
     int64_t now_ns = jetstream_dispatcher_now_ns(dispatcher);
     /* A pull request gets the message that was being read for it, even if it has since expired. */
     bool has_read = dispatcher->read_ns > 0;
@@ -442,6 +405,7 @@ static void dispatcher_run(struct core *core, struct core_task *task)
 
 void jetstream_dispatcher_wake(struct jetstream_dispatcher *dispatcher)
 {
+    jetstream_holders_touch(dispatcher);
     /* A dispatcher that waits for a read resumes when the read completes. */
     if (list_empty(&dispatcher->wait.node))
         core_task_post(dispatcher->stream->js->core, &dispatcher->task);
@@ -449,6 +413,7 @@ void jetstream_dispatcher_wake(struct jetstream_dispatcher *dispatcher)
 
 void jetstream_dispatcher_wake_soon(struct jetstream_dispatcher *dispatcher)
 {
+    jetstream_holders_touch(dispatcher);
     if (list_empty(&dispatcher->wait.node))
         core_task_post_end(dispatcher->stream->js->core, &dispatcher->task, 1);
 }
@@ -496,6 +461,7 @@ void jetstream_dispatcher_init_all(struct jetstream_dispatchers *dispatchers)
     list_init(&dispatchers->waiters);
     subject_set_init(&dispatchers->filters);
     list_init(&dispatchers->unmatched);
+    jetstream_holders_init(&dispatchers->holders);
 }
 
 static void watch_start(struct jetstream_dispatcher *dispatcher)
@@ -563,6 +529,7 @@ struct jetstream_dispatcher *jetstream_dispatcher_new(struct jetstream_stream *s
     core_timer_init(&dispatcher->timer, timer_run);
     stream->store->consumer_init(dispatcher);
     jetstream_held_init(dispatcher);
+    jetstream_holders_add(dispatcher);
     CHECK(!tree_insert(&stream->dispatchers->by_name, &dispatcher->node));
     jetstream_consumer_match_add(dispatcher);
     watch_start(dispatcher);
@@ -591,6 +558,9 @@ void jetstream_dispatcher_close(struct jetstream_dispatcher *dispatcher, const c
     core_timer_cancel(stream->js->core, &dispatcher->timer);
     stream->store->consumer_deinit(dispatcher);
     jetstream_consumer_match_remove(dispatcher);
+    jetstream_holders_remove(dispatcher);
+    if (stream->dispatchers->slowest == dispatcher)
+        stream->dispatchers->slowest = NULL;
     if (stream->js->ack_dispatcher == dispatcher)
         stream->js->ack_dispatcher = NULL;
     tree_remove(&stream->dispatchers->by_name, &dispatcher->node);
@@ -634,84 +604,7 @@ void jetstream_dispatcher_reconfigured(struct jetstream_stream *stream)
     for (struct tree_node *node = tree_first(&stream->dispatchers->by_name); node;
          node = tree_next(node)) {
         jetstream_consumer_set_stream(dispatcher_at(node)->consumer, stream->config);
+        jetstream_holders_touch(dispatcher_at(node));
         jetstream_dispatcher_record_review(dispatcher_at(node)); /* its replicas may have changed */
     }
-}
-
-static void tell_removed(struct jetstream_dispatcher *dispatcher, uint64_t seq)
-{
-    jetstream_held_removed(dispatcher, seq);
-    if (jetstream_consumer_removed(dispatcher->consumer, seq))
-        jetstream_dispatcher_wake(dispatcher);
-}
-
-void jetstream_dispatcher_removed(struct jetstream_stream *stream, uint64_t seq,
-                                  const struct interest_match *match)
-{
-    if (!match) {
-        for (struct tree_node *at = tree_first(&stream->dispatchers->by_name); at;
-             at = tree_next(at))
-            tell_removed(dispatcher_at(at), seq);
-        return;
-    }
-    for (uint32_t i = 0; i < match->plain_count; i++)
-        tell_removed(jetstream_consumer_match_dispatcher(match->plain[i]), seq);
-    list_for_each_safe (node, following, &stream->dispatchers->unmatched) {
-        struct jetstream_dispatcher *dispatcher =
-            LIST_ENTRY(node, struct jetstream_dispatcher, unmatched);
-        tell_removed(dispatcher, seq);
-        if (!jetstream_consumer_holds_up_to(dispatcher->consumer, dispatcher->unmatched_seq))
-            list_remove(node);
-    }
-}
-
-void jetstream_dispatcher_trimmed(struct jetstream_stream *stream, uint64_t seq)
-{
-    for (struct tree_node *node = tree_first(&stream->dispatchers->by_name); node;
-         node = tree_next(node)) {
-        jetstream_held_removed(dispatcher_at(node), seq - 1);
-        if (jetstream_consumer_trimmed(dispatcher_at(node)->consumer, seq))
-            jetstream_dispatcher_wake(dispatcher_at(node));
-    }
-}
-
-void jetstream_dispatcher_purged(struct jetstream_stream *stream, uint64_t seq)
-{
-    for (struct tree_node *node = tree_first(&stream->dispatchers->by_name); node;
-         node = tree_next(node)) {
-        jetstream_held_removed(dispatcher_at(node), seq - 1);
-        jetstream_consumer_purged(dispatcher_at(node)->consumer, seq);
-        jetstream_dispatcher_wake(dispatcher_at(node));
-    }
-}
-
-/* Wakes the dispatchers whose filters match the message. Returns false if no lookup is possible. */
-static bool wake_matching(struct jetstream_stream *stream, uint64_t seq)
-{
-    struct jetstream_message message;
-    const struct interest_match *match = NULL;
-    if (!jetstream_index_get(stream->index, seq, &message))
-        return true;
-    if (!jetstream_consumer_match_find(stream, message.subject, &match))
-        return false;
-    for (uint32_t i = 0; i < match->plain_count; i++) {
-        struct jetstream_dispatcher *dispatcher =
-            jetstream_consumer_match_dispatcher(match->plain[i]);
-        if (list_empty(&dispatcher->waiters))
-            continue;
-        list_remove(&dispatcher->waiters);
-        jetstream_dispatcher_wake(dispatcher);
-    }
-    return true;
-}
-
-void jetstream_dispatcher_notify(struct jetstream_stream *stream)
-{
-    struct list *node;
-    uint64_t seq = stream->dispatchers->notified_seq + 1;
-    stream->dispatchers->notified_seq = stream->durable_seq;
-    while (stream->dispatchers->matches && seq <= stream->durable_seq && wake_matching(stream, seq))
-        seq++;
-    while (seq <= stream->durable_seq && (node = list_pop_front(&stream->dispatchers->waiters)))
-        jetstream_dispatcher_wake(LIST_ENTRY(node, struct jetstream_dispatcher, waiters));
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "jetstream/delivery/held.h"
+#include "jetstream/delivery/holders.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/state.h"
 
@@ -16,6 +17,7 @@ struct jetstream_dispatcher {
     int64_t created_ns;
     int64_t clock_ns;      /* the wall clock minus the monotonic one, for the consumer's times */
     struct core_task task; /* executes the consumer's steps */
+    bool has_yielded;      /* crowd.h */
     struct core_timer timer;
     struct core_task interest_task;
     struct bus_watch watch;  /* the deliver subject of a push consumer */
@@ -43,6 +45,7 @@ struct jetstream_dispatcher {
     uint64_t unmatched_seq; /* which is at or below this sequence */
     struct budget_overhead overhead;
     struct jetstream_held held;
+    struct jetstream_holder holder;
     union { /* Only the stream's store uses these. */
         struct {
             struct jetstream_state_write *write; /* pending write of the record, or NULL */
@@ -62,6 +65,9 @@ struct jetstream_dispatchers {
     struct interest *matches;   /* consumer_match.h; NULL if there are few consumers */
     struct subject_set filters; /* the filters in matches */
     struct list unmatched;      /* dispatchers that hold messages outside their filters */
+    struct jetstream_holders holders;
+    /* The one that was last found to need a message, or NULL. It probably needs the next too. */
+    struct jetstream_dispatcher *slowest;
 };
 
 void jetstream_dispatcher_init_all(struct jetstream_dispatchers *dispatchers);
@@ -94,7 +100,7 @@ void jetstream_dispatcher_authorize(struct jetstream_dispatcher *dispatcher);
 void jetstream_dispatcher_review(struct jetstream_dispatcher *dispatcher);
 /* Returns the time for a call of the consumer, after moving its waits if the clock has jumped. */
 int64_t jetstream_dispatcher_now_ns(struct jetstream_dispatcher *dispatcher);
-/* Schedules the dispatcher, because steps may be due. */
+/* Schedules the dispatcher, because steps may be due. Call it after each change of the consumer. */
 void jetstream_dispatcher_wake(struct jetstream_dispatcher *dispatcher);
 /* Like jetstream_dispatcher_wake(), for use in a task: the steps run before this turn's output is
  * sent, not after the next poll. */

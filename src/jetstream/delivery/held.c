@@ -6,9 +6,10 @@
 
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/stream/state_store.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 
-#define SIZE_FULL   ((size_t)512 << 10)
+#define SIZE_FULL   SHRINKABLE("jetstream/delivery: held output", (size_t)512 << 10, 1)
 #define RESPONSE_NS (5 * NS_PER_S) /* the usual timeout of clients */
 
 struct message {
@@ -60,15 +61,20 @@ void jetstream_held_deinit(struct jetstream_dispatcher *dispatcher)
     held->is_collecting = false;
 }
 
-void jetstream_held_removed(struct jetstream_dispatcher *dispatcher, uint64_t seq)
+uint64_t jetstream_held_first_skippable(const struct jetstream_dispatcher *dispatcher)
 {
     const struct jetstream_consumer *consumer = dispatcher->consumer;
-    if (!dispatcher->stream->store->barrier ||
+    if (!dispatcher->stream->store->barrier || dispatcher->held.has_skipped ||
         jetstream_state_store_persists(dispatcher->stream, jetstream_consumer_config_of(consumer)))
-        return;
+        return UINT64_MAX;
     /* While it delivers the last message of each subject, its next sequence is beyond them all. */
-    dispatcher->held.has_skipped |=
-        seq >= jetstream_consumer_next_seq(consumer) || jetstream_consumer_holds_up_to(consumer, 0);
+    return jetstream_consumer_holds_up_to(consumer, 0) ? 0 : jetstream_consumer_next_seq(consumer);
+}
+
+void jetstream_held_removed(struct jetstream_dispatcher *dispatcher, uint64_t seq)
+{
+    uint64_t first_seq = jetstream_held_first_skippable(dispatcher);
+    dispatcher->held.has_skipped |= first_seq != UINT64_MAX && seq >= first_seq;
 }
 
 void jetstream_held_await_response(struct jetstream_dispatcher *dispatcher)

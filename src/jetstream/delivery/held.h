@@ -28,6 +28,8 @@ void jetstream_held_init(struct jetstream_dispatcher *dispatcher);
 void jetstream_held_deinit(struct jetstream_dispatcher *dispatcher);
 /* Messages up to seq have been removed. */
 void jetstream_held_removed(struct jetstream_dispatcher *dispatcher, uint64_t seq);
+/* Returns the lowest sequence for which that call has an effect, or UINT64_MAX. */
+uint64_t jetstream_held_first_skippable(const struct jetstream_dispatcher *dispatcher);
 /* Keeps a new consumer from running before the response to its creation, for a few seconds at most,
  * since the request may also end without one. */
 void jetstream_held_await_response(struct jetstream_dispatcher *dispatcher);

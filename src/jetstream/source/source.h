@@ -52,6 +52,7 @@ struct jetstream_source {
     struct jetstream_filter *filter; /* on the origin's index, while both streams are open */
     struct jetstream_wait wait;      /* waits for a message of the origin */
     struct core_task task;
+    bool has_yielded; /* crowd.h */
     struct core_timer retry;
     struct jetstream_source_position *position; /* for a source, once it has started */
     uint64_t next_seq;         /* next origin sequence to copy; 0 if not known yet */

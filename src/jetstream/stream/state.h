@@ -116,6 +116,13 @@ struct jetstream_home {
     int64_t used[2]; /* bytes of all replicas of the node, by enum jetstream_storage */
 };
 
+/* The tasks of consumers and sources in the current turn: crowd.h. */
+struct jetstream_crowd {
+    uint64_t turn_ns;
+    unsigned task_count;
+    uint64_t until_ns; /* they yield before this time */
+};
+
 /* The shared state of a set of streams on one core. The room above embeds it in its own. */
 struct jetstream {
     enum jetstream_role role;
@@ -143,6 +150,7 @@ struct jetstream {
     struct list requests;      /* struct jetstream_request, in arrival order */
     struct list unanswered;    /* every request that has not been freed */
     struct core_task request_task;
+    struct jetstream_crowd crowd;
 
     /* The state store: state_store.c. Only local streams use its topic. */
     struct statelog log;
