@@ -176,6 +176,7 @@ enum err jetstream_consumer_configure(struct jetstream_consumer *consumer,
         jetstream_consumer_find_skipped(consumer);
     }
     consumer->config = take_config;
+    jetstream_consumer_untrack(consumer);
     use_waits(consumer);
     jetstream_consumer_push_start(consumer, now_ns);
     if (!slice_equal(before->deliver_subject, take_config->deliver_subject)) {
@@ -200,6 +201,7 @@ void jetstream_consumer_pause(struct jetstream_consumer *consumer, int64_t until
         consumer->has_pause_advisory || consumer->pause_until_ns != until_ns;
     consumer->pause_until_ns = until_ns;
     consumer->config->pause_until_ns = until_ns;
+    jetstream_consumer_untrack(consumer);
     consumer->version++;
 }
 

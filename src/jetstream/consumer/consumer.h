@@ -280,6 +280,18 @@ void jetstream_consumer_encode_lagging(const struct jetstream_consumer *consumer
  * be freed. */
 NODISCARD enum err jetstream_consumer_restore(struct jetstream_consumer *consumer,
                                               struct slice state, int64_t now_ns);
+/* Call after jetstream_consumer_encode(). If that state has at least count_min messages, tracks the
+ * changes since, and returns true. */
+bool jetstream_consumer_track(struct jetstream_consumer *consumer, size_t count_min);
+void jetstream_consumer_untrack(struct jetstream_consumer *consumer);
+/* Encodes all changes since jetstream_consumer_track(). Returns false, and appends nothing, if they
+ * are not tracked, or if encoding them has by now cost as much as the whole state. */
+NODISCARD bool jetstream_consumer_encode_changes(struct jetstream_consumer *consumer,
+                                                 struct text *out);
+/* Like jetstream_consumer_restore(), for a state with its later changes, which may be null. */
+NODISCARD enum err jetstream_consumer_restore_changed(struct jetstream_consumer *consumer,
+                                                      struct slice state, struct slice changes,
+                                                      int64_t now_ns);
 /* Prepares a restored push consumer for a subscriber of the previous leader, which had messages up
  * to last_seq. It sends a heartbeat as soon as it is idle. If its stored state may lag, it skips
  * every consumer sequence that the previous leader may have used, so the subscriber sees a gap. */

@@ -17,6 +17,7 @@ static struct jetstream_exhausted *exhausted_of(const struct tree_node *node)
 static void exhausted_free(struct jetstream_consumer *consumer,
                            struct jetstream_exhausted *exhausted)
 {
+    jetstream_changes_note(&consumer->unacked.changes, exhausted->seq);
     tree_remove(&consumer->exhausted, &exhausted->node);
     if (consumer->budget)
         budget_release(consumer->budget, sizeof(*exhausted));

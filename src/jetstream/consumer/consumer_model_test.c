@@ -24,6 +24,8 @@ struct model {
     uint64_t first_new;
     uint64_t consumer_seq;
     uint64_t run_messages; /* messages delivered in runs */
+    struct text whole;     /* the last whole state that was stored */
+    uint64_t merges;
     struct known messages[MESSAGES_MAX + 1];
 };
 
@@ -159,6 +161,37 @@ static void restart(struct model *m)
     text_deinit(&again);
 }
 
+static void restore_and_encode(struct model *m, struct slice state, struct slice changes,
+                               struct text *out)
+{
+    struct jetstream_consumer *running = m->f.consumer;
+    start(m);
+    assert_int_equal(jetstream_consumer_restore_changed(m->f.consumer, state, changes, m->f.now_ns),
+                     ERR_OK);
+    jetstream_consumer_encode(m->f.consumer, out);
+    jetstream_consumer_free(m->f.consumer);
+    m->f.consumer = running;
+}
+
+/* The last whole state with the changes since must equal the current state. */
+static void store(struct model *m)
+{
+    struct text changes = {0}, current = {0}, merged = {0};
+    if (jetstream_consumer_encode_changes(m->f.consumer, &changes)) {
+        jetstream_consumer_encode(m->f.consumer, &current);
+        restore_and_encode(m, text_slice(&m->whole), text_slice(&changes), &merged);
+        assert_true(slice_equal(text_slice(&current), text_slice(&merged)));
+        m->merges++;
+    } else {
+        text_clear(&m->whole);
+        jetstream_consumer_encode(m->f.consumer, &m->whole);
+        assert_true(jetstream_consumer_track(m->f.consumer, 0));
+    }
+    text_deinit(&changes);
+    text_deinit(&current);
+    text_deinit(&merged);
+}
+
 static void remove_one(struct model *m)
 {
     uint64_t seq = 1 + pick(m, MAX(m->last, 1));
@@ -244,7 +277,10 @@ static void play(uint64_t seed, int64_t pending_max, int64_t deliver_max, size_t
     for (int i = 0; i < OPERATIONS; i++) {
         operate(m);
         run(m);
+        store(m);
     }
+    assert_true(m->merges > OPERATIONS / 2);
+    text_deinit(&m->whole);
     finish(m);
     assert_true(filter_count > 0 || m->run_messages > 0);
     fixture_close(&m->f);

@@ -65,7 +65,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     budget_init(&budget, (size_t)1 << 20);
     struct jetstream_index *index = make_index();
     struct jetstream_consumer *consumer = make_consumer(index, &budget);
-    enum err err = jetstream_consumer_restore(consumer, slice_make(data, size), 1);
+    const uint8_t *bar = size > 0 ? memchr(data, '|', size) : NULL; /* changes follow it */
+    struct slice state = slice_make(data, bar ? (size_t)(bar - data) : size);
+    struct slice changes = bar ? slice_make(bar + 1, size - state.size - 1) : SLICE_NULL;
+    enum err err = jetstream_consumer_restore_changed(consumer, state, changes, 1);
     CHECK(err == ERR_OK || err == ERR_CORRUPT || err == ERR_NO_MEMORY);
     if (!err) {
         text_init(&first);

@@ -56,12 +56,14 @@ void jetstream_unacked_clear(struct jetstream_unacked *unacked)
 {
     unacked->count = unacked->redelivered = unacked->queued = 0;
     reset(unacked, CAPACITY_IDLE);
+    jetstream_changes_abandon(&unacked->changes);
 }
 
 void jetstream_unacked_deinit(struct jetstream_unacked *unacked)
 {
     unacked->count = unacked->redelivered = unacked->queued = 0;
     reset(unacked, 0);
+    jetstream_changes_abandon(&unacked->changes);
 }
 
 /* Deliveries leave half of the margin of a full budget, which the requests of an operator and the
@@ -132,6 +134,7 @@ void jetstream_unacked_remove(struct jetstream_unacked *unacked,
     if (message->ticket > 0)
         unacked->queued--;
     message->count = 0;
+    jetstream_changes_note(&unacked->changes, message->seq);
     if (--unacked->count == 0) {
         reset(unacked, CAPACITY_IDLE);
         return;
@@ -280,6 +283,7 @@ void jetstream_unacked_shift(struct jetstream_unacked *unacked, int64_t delta_ns
         if (__builtin_add_overflow(*sent_ns, delta_ns, sent_ns))
             *sent_ns = delta_ns > 0 ? INT64_MAX : INT64_MIN;
     }
+    jetstream_changes_abandon(&unacked->changes);
     timers_rebuild(unacked);
 }
 
@@ -292,6 +296,7 @@ static void set_sent(struct jetstream_unacked *unacked, struct jetstream_unacked
     message->ticket = 0;
     message->sent_ns = sent_ns;
     message->has_timer = 1;
+    jetstream_changes_note(&unacked->changes, message->seq);
     timer_add(unacked, (struct unacked_item){deadline_of(unacked, message), message->seq});
 }
 
@@ -356,6 +361,7 @@ void jetstream_unacked_add(struct jetstream_unacked *unacked, uint64_t seq, uint
     unacked->messages[unacked->end++] = (struct jetstream_unacked_message){
         .seq = seq, .consumer_seq = consumer_seq, .sent_ns = now_ns, .count = 1};
     unacked->count++;
+    jetstream_changes_note(&unacked->changes, seq);
 }
 
 void jetstream_unacked_resend(struct jetstream_unacked *unacked,
@@ -425,6 +431,7 @@ enum err jetstream_unacked_enqueue(struct jetstream_unacked *unacked,
     message->ticket = unacked->ticket & TICKET_MAX;
     unacked->queue[unacked->queue_end++] = (struct unacked_item){message->ticket, message->seq};
     unacked->queued++;
+    jetstream_changes_note(&unacked->changes, message->seq);
     return ERR_OK;
 }
 
@@ -433,6 +440,7 @@ void jetstream_unacked_unsend(struct jetstream_unacked *unacked,
 {
     if (--message->count == 1)
         unacked->redelivered--;
+    jetstream_changes_note(&unacked->changes, message->seq);
     (void)!jetstream_unacked_enqueue(unacked, message);
 }
 

@@ -7,6 +7,7 @@
 // message whose deadline has changed needs a timer.
 #pragma once
 
+#include "jetstream/consumer/changes.h"
 #include "lib/base/budget.h"
 #include "lib/base/err.h"
 
@@ -40,6 +41,7 @@ struct jetstream_unacked {
     size_t queued; /* messages queued for redelivery */
     uint32_t ticket;
     bool is_loading; /* set by the owner while it adds stored messages */
+    struct jetstream_changes changes;
 };
 
 /* `waits` is borrowed. */

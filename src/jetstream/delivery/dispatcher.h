@@ -34,10 +34,13 @@ struct jetstream_dispatcher {
     int64_t read_ns;                    /* when the wait began; 0 if none since the last run */
     uint64_t lost_seq;                  /* a message in the index but not in the log; 0 if none */
     uint64_t version_stored;            /* consumer version in the stored record */
-    bool is_restored;    /* it may have made deliveries that its record did not have */
-    int64_t restored_ms; /* when the record that it comes from was written; 0 if unknown */
-    bool has_record;     /* it comes from a record, or a cut has one */
-    struct list waiters; /* in the stream's list of waiting dispatchers */
+    bool is_restored;      /* it may have made deliveries that its record did not have */
+    int64_t restored_ms;   /* when the record that it comes from was written; 0 if unknown */
+    bool has_record;       /* it comes from a record, or a cut has one */
+    bool has_changes;      /* it may have a second record: state_store.h */
+    uint32_t tag;          /* of its last whole record */
+    uint64_t whole_due_ns; /* with has_changes: when that record is replaced, on the core's clock */
+    struct list waiters;   /* in the stream's list of waiting dispatchers */
     struct jetstream_consumer_match *matches;
     size_t match_count;
     struct budget_overhead match_overhead;

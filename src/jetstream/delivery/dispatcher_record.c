@@ -8,6 +8,13 @@
 #include "jetstream/gocompat/time.h"
 #include "jetstream/stream/damage.h"
 #include "jetstream/stream/state_store.h"
+#include "lib/base/shrinkable.h"
+
+/* A state with fewer messages is always stored whole. The default max_ack_pending is below it. */
+#define LARGE_COUNT   SHRINKABLE("jetstream/delivery: messages of a small record", (size_t)1024, 1)
+#define CHANGES_LEVEL 4 /* of the nodes that read a record of changes */
+/* Release 0.5 reads only the whole record, which therefore lags no longer than this. */
+#define WHOLE_LAG_NS (10 * NS_PER_S)
 
 /* A double acknowledgement whose reply waits for the state to be durable. */
 struct acked {
@@ -24,10 +31,19 @@ bool jetstream_dispatcher_record_persists(const struct jetstream_dispatcher *dis
                                           jetstream_consumer_config_of(dispatcher->consumer));
 }
 
+static bool allows_changes(const struct jetstream_dispatcher *dispatcher)
+{
+    const struct jetstream *js = dispatcher->stream->js;
+    return !js->is_draining &&
+           (js->role != JETSTREAM_ROLE_HOME || js->home.nodes_level >= CHANGES_LEVEL) &&
+           (!dispatcher->has_changes || core_now_ns(js->core) < dispatcher->whole_due_ns);
+}
+
 bool jetstream_dispatcher_record_is_outdated(const struct jetstream_dispatcher *dispatcher)
 {
     return jetstream_dispatcher_record_persists(dispatcher) &&
-           jetstream_consumer_version(dispatcher->consumer) != dispatcher->version_stored;
+           (jetstream_consumer_version(dispatcher->consumer) != dispatcher->version_stored ||
+            (dispatcher->has_changes && !allows_changes(dispatcher)));
 }
 
 bool jetstream_dispatcher_record_is_lazy(const struct jetstream_dispatcher *dispatcher)
@@ -49,8 +65,8 @@ bool jetstream_dispatcher_record_is_due(const struct jetstream_dispatcher *dispa
              jetstream_consumer_version(consumer) != dispatcher->version_stored));
 }
 
-void jetstream_dispatcher_record_encode(const struct jetstream_dispatcher *dispatcher, bool may_lag,
-                                        struct text *out)
+static void encode_head(const struct jetstream_dispatcher *dispatcher, bool may_lag,
+                        struct text *out)
 {
     struct text json;
     text_init(&json);
@@ -58,10 +74,40 @@ void jetstream_dispatcher_record_encode(const struct jetstream_dispatcher *dispa
     jetstream_state_store_encode_head(dispatcher->created_ns, text_slice(&json), out);
     out->failed |= json.failed;
     text_deinit(&json);
+}
+
+void jetstream_dispatcher_record_encode(const struct jetstream_dispatcher *dispatcher, bool may_lag,
+                                        struct text *out)
+{
+    encode_head(dispatcher, may_lag, out);
     if (may_lag)
         jetstream_consumer_encode_lagging(dispatcher->consumer, out);
     else
         jetstream_consumer_encode(dispatcher->consumer, out);
+}
+
+enum jetstream_capture jetstream_dispatcher_record_capture(struct jetstream_dispatcher *dispatcher,
+                                                           bool needs_whole, struct text *out)
+{
+    struct jetstream_consumer *consumer = dispatcher->consumer;
+    struct core *core = dispatcher->stream->js->core;
+    bool had_changes = dispatcher->has_changes;
+    CHECK(out->size == 0);
+    encode_head(dispatcher, false, out);
+    dispatcher->has_changes = !needs_whole && allows_changes(dispatcher) &&
+                              jetstream_consumer_encode_changes(consumer, out);
+    if (!dispatcher->has_changes) {
+        jetstream_consumer_encode(consumer, out);
+        dispatcher->tag =
+            jetstream_consumer_track(consumer, LARGE_COUNT) ? (uint32_t)core_random(core) | 1 : 0;
+    } else if (!had_changes) {
+        dispatcher->whole_due_ns = core_now_ns(core) + WHOLE_LAG_NS;
+        jetstream_dispatcher_wake(dispatcher); /* sets its timer */
+    }
+    jetstream_state_store_set_tag(out, dispatcher->tag);
+    if (dispatcher->has_changes)
+        return JETSTREAM_CAPTURE_CHANGES;
+    return had_changes ? JETSTREAM_CAPTURE_MERGED : JETSTREAM_CAPTURE_WHOLE;
 }
 
 void jetstream_dispatcher_record_write(struct jetstream_dispatcher *dispatcher,
@@ -115,20 +161,55 @@ void jetstream_dispatcher_record_acked(struct jetstream_dispatcher *dispatcher,
 
 /* --- restoring -------------------------------------------------------------------------------- */
 
+/* The two records of a consumer. */
+struct stored {
+    struct jetstream_state_value value;
+    struct slice changes; /* null if none apply */
+    bool has_changes;     /* their record exists, even if it is for an earlier state */
+    int64_t written_ms;
+};
+
+static enum err stored_read(const struct jetstream_stream *stream,
+                            const struct jetstream_state_entry *whole, struct stored *out)
+{
+    struct text name = {0};
+    jetstream_state_store_changes_name(whole->name, &name);
+    bool has_name = !name.failed;
+    const struct jetstream_state_entry *changes =
+        has_name ? jetstream_state_store_find(stream, text_slice(&name)) : NULL;
+    text_deinit(&name);
+    if (!has_name)
+        return ERR_NO_MEMORY;
+    struct stored stored = {.has_changes = changes != NULL, .written_ms = whole->written_ms};
+    struct jetstream_state_value later;
+    if (!jetstream_state_store_decode(whole->value, &stored.value))
+        return ERR_CORRUPT;
+    bool may_apply = changes && stored.value.tag != 0;
+    if (may_apply && !jetstream_state_store_decode(changes->value, &later))
+        return ERR_CORRUPT;
+    if (may_apply && later.tag == stored.value.tag) {
+        stored.value.config = later.config;
+        stored.changes = later.state;
+        stored.written_ms = changes->written_ms;
+    }
+    *out = stored;
+    return ERR_OK;
+}
+
 static enum err restore_one(struct jetstream_stream *stream,
                             const struct jetstream_state_entry *loaded)
 {
     struct jetstream *js = stream->js;
-    struct jetstream_state_value value;
-    if (!jetstream_state_store_decode(loaded->value, &value))
-        return ERR_CORRUPT;
+    struct stored stored;
     struct jetstream_consumer_config *config = NULL;
-    enum err err = jetstream_consumer_config_load(value.config, SLICE_NULL, &config);
+    enum err err = stored_read(stream, loaded, &stored);
+    if (!err)
+        err = jetstream_consumer_config_load(stored.value.config, SLICE_NULL, &config);
     if (err)
         return err;
     /* A record from the future is restored at its own time, and then moved to the present. */
     int64_t now_ns = jetstream_state_now_ns(js);
-    int64_t then_ns = MAX(jetstream_time_ns(loaded->written_ms), now_ns);
+    int64_t then_ns = MAX(jetstream_time_ns(stored.written_ms), now_ns);
     struct jetstream_consumer_options options = {
         .take_config = config,
         .stream = stream->config,
@@ -143,19 +224,22 @@ static enum err restore_one(struct jetstream_stream *stream,
         .now_ns = then_ns,
     };
     struct jetstream_consumer *consumer = jetstream_consumer_new(&options);
-    err = consumer ? jetstream_consumer_restore(consumer, value.state, then_ns) : ERR_NO_MEMORY;
+    err = consumer ? jetstream_consumer_restore_changed(consumer, stored.value.state,
+                                                        stored.changes, then_ns)
+                   : ERR_NO_MEMORY;
     if (err) {
         jetstream_consumer_free(consumer);
         return err;
     }
     jetstream_consumer_shift(consumer, now_ns - then_ns);
     struct jetstream_dispatcher *dispatcher =
-        jetstream_dispatcher_new(stream, consumer, value.created_ns);
+        jetstream_dispatcher_new(stream, consumer, stored.value.created_ns);
     if (!dispatcher)
         return ERR_NO_MEMORY;
     dispatcher->version_stored = jetstream_consumer_version(consumer);
     dispatcher->has_record = dispatcher->is_restored = true;
-    dispatcher->restored_ms = loaded->written_ms;
+    dispatcher->restored_ms = stored.written_ms;
+    dispatcher->has_changes = stored.has_changes; /* a whole record is due at once */
     if (!jetstream_dispatcher_record_persists(dispatcher))
         jetstream_dispatcher_record_review(dispatcher); /* replaces the record of a hand-over */
     return ERR_OK;
@@ -164,6 +248,10 @@ static enum err restore_one(struct jetstream_stream *stream,
 /* A damaged record is kept, so that a reopened stream finds the damage again. */
 static bool is_restored(struct jetstream_stream *stream, struct slice name)
 {
+    struct slice owner = jetstream_state_store_changes_owner(name);
+    if (owner.data)
+        return jetstream_dispatcher_find(stream, owner) ||
+               !jetstream_state_store_has(stream, owner);
     return jetstream_stream_config_is_name(name) && jetstream_dispatcher_find(stream, name);
 }
 
@@ -199,6 +287,12 @@ bool jetstream_dispatcher_record_stash(const struct jetstream_dispatcher *dispat
     bool is_kept =
         !value.failed && jetstream_state_store_remember(dispatcher->stream, dispatcher->name,
                                                         text_slice(&value), 0) == ERR_OK;
+    /* The restored consumer must know that the record of changes exists. */
+    text_clear(&value);
+    jetstream_state_store_changes_name(dispatcher->name, &value);
+    if (is_kept && dispatcher->has_changes && !value.failed)
+        (void)!jetstream_state_store_remember(dispatcher->stream, text_slice(&value),
+                                              SLICE_LITERAL(""), 0);
     text_deinit(&value);
     return is_kept;
 }

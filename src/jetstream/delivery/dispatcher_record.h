@@ -6,7 +6,7 @@
 
 /* Whether the consumer has a record, and so survives a restart. */
 bool jetstream_dispatcher_record_persists(const struct jetstream_dispatcher *dispatcher);
-/* Whether it persists, and has changed since its record was written. */
+/* Whether it persists, and has changed since its record was written or needs a whole record. */
 bool jetstream_dispatcher_record_is_outdated(const struct jetstream_dispatcher *dispatcher);
 /* Whether it is configured like an ordered consumer or KV watcher, on a cluster stream. It does not
  * persist, but has a lazy record, which may lag. Without one, its client would notice the failure
@@ -17,6 +17,16 @@ bool jetstream_dispatcher_record_is_due(const struct jetstream_dispatcher *dispa
 /* Appends the value of the record. may_lag is that of jetstream_consumer_encode_config(). */
 void jetstream_dispatcher_record_encode(const struct jetstream_dispatcher *dispatcher, bool may_lag,
                                         struct text *out);
+
+enum jetstream_capture {
+    JETSTREAM_CAPTURE_WHOLE,
+    JETSTREAM_CAPTURE_MERGED,  /* also whole; the record of changes is to be erased after it */
+    JETSTREAM_CAPTURE_CHANGES, /* the value of that record */
+};
+/* Fills an empty text with the next value to store for a consumer that persists. The previous value
+ * must be durable, unless needs_whole is set or jetstream_consumer_untrack() has been called. */
+enum jetstream_capture jetstream_dispatcher_record_capture(struct jetstream_dispatcher *dispatcher,
+                                                           bool needs_whole, struct text *out);
 /* Writes the record; done is called when it is durable, or when the consumer's deletion is. For a
  * consumer without a record, done is called inside the call. */
 void jetstream_dispatcher_record_write(struct jetstream_dispatcher *dispatcher,

@@ -330,7 +330,7 @@ static void unindexed(struct jetstream_stream *stream, uint64_t seq)
 /* A reopened stream needs the records that remain. Obsolete records of removals are also erased. */
 static bool is_spent(struct jetstream_stream *stream, struct slice name)
 {
-    if (jetstream_stream_config_is_name(name))
+    if (jetstream_stream_config_is_name(name) || jetstream_state_store_changes_owner(name).data)
         return false; /* a damaged consumer */
     if (jetstream_removals_keep_or_erase(stream, name))
         return false;

@@ -33,6 +33,8 @@ struct jetstream_state_write {
     struct text key;
     struct text value;
     bool is_erased;
+    bool erases_changes; /* the consumer's second record, once this one is durable */
+    bool is_durable;
     uint64_t version;
     struct list waits; /* struct write_wait */
 };
@@ -45,6 +47,7 @@ struct write_wait {
 };
 
 static void write_start(struct jetstream_dispatcher *dispatcher);
+static void write_serve(struct core *core, struct broker_call *call);
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
@@ -70,13 +73,16 @@ static void write_done(struct broker_call *call)
     struct jetstream_state_write *write = CONTAINER_OF(call, struct jetstream_state_write, call);
     struct jetstream_dispatcher *dispatcher = write->dispatcher;
     struct jetstream *js = write->js;
-    enum err err = call->err;
+    enum err err = write->is_durable ? ERR_OK : call->err;
     if (err)
         log_warn(core_logger(js->core), "jetstream",
                  "cannot store the state of a consumer error=%s", err_name(err));
     if (dispatcher) {
         dispatcher->write = NULL;
-        if (!err)
+        dispatcher->has_changes |= write->erases_changes;
+        if (err)
+            jetstream_consumer_untrack(dispatcher->consumer);
+        else
             dispatcher->version_stored = write->version;
     }
     waits_end(&write->waits, err);
@@ -90,12 +96,35 @@ static void write_done(struct broker_call *call)
     jetstream_drain_release(js);
 }
 
+static void key_to_changes(struct text *key)
+{
+    struct text changed = {0};
+    if (key->failed)
+        return;
+    text_add(&changed, slice_make(key->data, KEY_SIZE_MIN));
+    jetstream_state_store_changes_name(
+        slice_make(key->data + KEY_SIZE_MIN, key->size - KEY_SIZE_MIN), &changed);
+    text_deinit(key);
+    *key = changed;
+}
+
+/* Obsolete changes do no harm if their erasure fails, because they have another tag. */
 static void write_appended(struct broker_call *call)
 {
     struct jetstream_state_write *write =
         CONTAINER_OF(call, struct jetstream_state_write, append.call);
     buf_unref(write->append.batch.buf);
-    broker_call_finish(write->js->counted->core, &write->call, call->err);
+    write->is_durable |= !call->err;
+    bool continues = write->is_durable && write->erases_changes;
+    if (continues) {
+        write->erases_changes = false;
+        write->is_erased = true;
+        key_to_changes(&write->key);
+    }
+    if (continues && !write->key.failed)
+        write_serve(write->js->counted->core, &write->call);
+    else
+        broker_call_finish(write->js->counted->core, &write->call, call->err);
 }
 
 static void write_serve(struct core *core, struct broker_call *call)
@@ -181,7 +210,11 @@ static void write_start(struct jetstream_dispatcher *dispatcher)
     write->dispatcher = dispatcher;
     (void)jetstream_dispatcher_now_ns(dispatcher); /* its times must match that of the record */
     write->version = jetstream_consumer_version(dispatcher->consumer);
-    jetstream_dispatcher_record_encode(dispatcher, false, &write->value);
+    enum jetstream_capture capture =
+        jetstream_dispatcher_record_capture(dispatcher, false, &write->value);
+    write->erases_changes = capture == JETSTREAM_CAPTURE_MERGED;
+    if (capture == JETSTREAM_CAPTURE_CHANGES)
+        key_to_changes(&write->key);
     list_splice_back(&write->waits, &dispatcher->acked);
     dispatcher->write = write;
     write_send(dispatcher->stream, write, jetstream_consumer_next_seq(dispatcher->consumer) - 1);
@@ -233,6 +266,7 @@ void jetstream_state_topic_erase(struct jetstream_dispatcher *dispatcher)
     if (!write)
         return;
     write->is_erased = true;
+    write->erases_changes = dispatcher->has_changes;
     list_splice_back(&write->waits, &dispatcher->acked);
     /* A loaded record of this name, which could not be restored, is forgotten too. */
     if (jetstream_state_store_has(dispatcher->stream, dispatcher->name))

@@ -87,19 +87,43 @@ static void add_record(struct text *out, struct slice name, struct slice value)
     jetstream_cut_write_state(out, &(struct jetstream_cut_state){name, value});
 }
 
-static void add_consumer(struct jetstream_dispatcher *dispatcher, struct text *value,
+static void add_changes(struct text *out, struct slice consumer, struct slice value)
+{
+    struct text name = {0};
+    jetstream_state_store_changes_name(consumer, &name);
+    add_record(out, text_slice(&name), value);
+    out->failed |= name.failed;
+    text_deinit(&name);
+}
+
+/* A hand-over has whole records, because the node may return with an earlier release. */
+static void add_consumer(struct jetstream_dispatcher *dispatcher, bool is_full, struct text *value,
                          struct text *out)
 {
     bool is_handing_over = dispatcher->stream->replica->writer.is_handing_over;
     bool is_lazy = jetstream_dispatcher_record_is_lazy(dispatcher);
-    bool is_wanted = is_handing_over || is_lazy || jetstream_dispatcher_record_persists(dispatcher);
+    bool persists = jetstream_dispatcher_record_persists(dispatcher);
+    bool is_wanted = is_handing_over || is_lazy || persists;
+    enum jetstream_capture capture =
+        dispatcher->has_changes ? JETSTREAM_CAPTURE_MERGED : JETSTREAM_CAPTURE_WHOLE;
     list_remove(&dispatcher->changed);
     text_clear(value);
     (void)jetstream_dispatcher_now_ns(dispatcher); /* its times must match that of the cut */
-    if (is_wanted)
-        jetstream_dispatcher_record_encode(dispatcher, is_lazy && !is_handing_over, value);
-    if (is_wanted || dispatcher->has_record)
+    if (persists) {
+        capture =
+            jetstream_dispatcher_record_capture(dispatcher, is_full || is_handing_over, value);
+    } else {
+        jetstream_consumer_untrack(dispatcher->consumer);
+        dispatcher->has_changes = false;
+        if (is_wanted)
+            jetstream_dispatcher_record_encode(dispatcher, is_lazy && !is_handing_over, value);
+    }
+    if (capture == JETSTREAM_CAPTURE_CHANGES)
+        add_changes(out, dispatcher->name, text_slice(value));
+    else if (is_wanted || dispatcher->has_record)
         add_record(out, dispatcher->name, text_slice(value));
+    if (capture == JETSTREAM_CAPTURE_MERGED)
+        add_changes(out, dispatcher->name, SLICE_NULL);
     out->failed |= value->failed;
     dispatcher->has_record = is_wanted;
     dispatcher->version_stored = jetstream_consumer_version(dispatcher->consumer);
@@ -118,13 +142,13 @@ static void add_states(struct jetstream_stream *stream, bool is_full, struct tex
             add_record(out, entry->name, entry->value);
         struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
         for (; dispatcher; dispatcher = jetstream_dispatcher_next(dispatcher))
-            add_consumer(dispatcher, &value, out);
+            add_consumer(dispatcher, true, &value, out);
     } else {
         text_add(out, text_slice(&writer->states));
         out->failed |= writer->states.failed;
     }
     while ((node = list_first(&writer->dispatchers)))
-        add_consumer(LIST_ENTRY(node, struct jetstream_dispatcher, changed), &value, out);
+        add_consumer(LIST_ENTRY(node, struct jetstream_dispatcher, changed), is_full, &value, out);
     text_deinit(&writer->states);
     text_deinit(&value);
 }

@@ -8,6 +8,7 @@
 
 #define RECORD_VERSION 1
 #define VALUE_SIZE_MIN (1 + 4 + 8 + 4)
+#define CHANGES_PREFIX "*changes " /* no consumer's name begins with it */
 #define TRIM_SIZE      ((size_t)4 << 20)
 
 /* The records of one stream. */
@@ -37,6 +38,26 @@ void jetstream_state_store_encode_head(int64_t created_ns, struct slice config, 
     text_add(out, config);
 }
 
+void jetstream_state_store_set_tag(struct text *value, uint32_t tag)
+{
+    if (!value->failed)
+        be32_put((uint8_t *)value->data + 1, tag);
+}
+
+void jetstream_state_store_changes_name(struct slice consumer, struct text *out)
+{
+    text_add_text(out, CHANGES_PREFIX);
+    text_add(out, consumer);
+}
+
+struct slice jetstream_state_store_changes_owner(struct slice name)
+{
+    size_t size = strlen(CHANGES_PREFIX);
+    return name.size > size && memcmp(name.data, CHANGES_PREFIX, size) == 0
+               ? slice_make(name.data + size, name.size - size)
+               : SLICE_NULL;
+}
+
 bool jetstream_state_store_decode(struct slice value, struct jetstream_state_value *out)
 {
     if (value.size < VALUE_SIZE_MIN || value.data[0] != RECORD_VERSION)
@@ -45,6 +66,7 @@ bool jetstream_state_store_decode(struct slice value, struct jetstream_state_val
     struct slice rest = slice_make(value.data + VALUE_SIZE_MIN, value.size - VALUE_SIZE_MIN);
     if (size > rest.size)
         return false;
+    out->tag = be32_get(value.data + 1);
     out->created_ns = (int64_t)be64_get(value.data + 5);
     out->config = slice_make(rest.data, size);
     out->state = slice_make(rest.data + size, rest.size - size);
@@ -175,17 +197,21 @@ void jetstream_state_store_drop_one(const struct jetstream_stream *stream, struc
         jetstream_state_store_forget(stream);
 }
 
+const struct jetstream_state_entry *
+jetstream_state_store_find(const struct jetstream_stream *stream, struct slice name)
+{
+    const struct jetstream_state_records *records = map_get(&stream->js->loaded, topic_key(stream));
+    return records ? map_get(&records->records, name) : NULL;
+}
+
 bool jetstream_state_store_has(const struct jetstream_stream *stream, struct slice name)
 {
-    struct slice topic = topic_key(stream);
-    const struct jetstream_state_records *records = map_get(&stream->js->loaded, topic);
-    return records && map_get(&records->records, name);
+    return jetstream_state_store_find(stream, name) != NULL;
 }
 
 struct slice jetstream_state_store_get(const struct jetstream_stream *stream, struct slice name)
 {
-    const struct jetstream_state_records *records = map_get(&stream->js->loaded, topic_key(stream));
-    const struct jetstream_state_entry *loaded = records ? map_get(&records->records, name) : NULL;
+    const struct jetstream_state_entry *loaded = jetstream_state_store_find(stream, name);
     struct jetstream_state_value value;
     return loaded && jetstream_state_store_decode(loaded->value, &value) ? value.state : SLICE_NULL;
 }

@@ -1,9 +1,13 @@
 // The records of a stream's consumers, and of its other stored state.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A record has a name within its stream. Value (null for a deletion): version u8 (1), u32 (0),
+// A record has a name within its stream. Value (null for a deletion): version u8 (1), tag u32,
 // created i64 (ns), size u32 and JSON of the configuration, state (consumer.h). The stream's store
 // (store.h) makes the records durable.
+//
+// A consumer with a large state has a second record, named "*changes " and its own name, with the
+// changes since the first. It applies only if both have the same tag. Other records have the tag 0.
+// Release 0.5 ignores both the tag and the second record, and writes the tag 0.
 #pragma once
 
 #include "jetstream/stream/state.h"
@@ -34,7 +38,15 @@ static inline void jetstream_state_store_put(struct jetstream_stream *stream,
 /* Appends the part of a value that precedes the state. */
 void jetstream_state_store_encode_head(int64_t created_ns, struct slice config, struct text *out);
 
+/* Sets the tag of the value with which the text begins. */
+void jetstream_state_store_set_tag(struct text *value, uint32_t tag);
+/* Appends the name of the record with a consumer's changes. */
+void jetstream_state_store_changes_name(struct slice consumer, struct text *out);
+/* Returns the consumer whose changes have this name, or null for another record. */
+struct slice jetstream_state_store_changes_owner(struct slice name);
+
 struct jetstream_state_value {
+    uint32_t tag;
     int64_t created_ns;
     struct slice config;
     struct slice state;
@@ -51,6 +63,9 @@ struct jetstream_state_entry {
     uint8_t bytes[];
 };
 
+/* Returns the record in memory with this name, or NULL. */
+const struct jetstream_state_entry *
+jetstream_state_store_find(const struct jetstream_stream *stream, struct slice name);
 /* Whether a record with this name was loaded from the previous run. */
 bool jetstream_state_store_has(const struct jetstream_stream *stream, struct slice name);
 /* Returns the state of the loaded record with this name, or null. Records are kept until the stream
