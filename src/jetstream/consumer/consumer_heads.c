@@ -6,9 +6,10 @@
 // the heads are sorted.
 #include "jetstream/consumer/consumer_state.h"
 #include "jetstream/index/memory.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 
-#define STEPS_AT_ONCE 2048
+#define STEPS_AT_ONCE SHRINKABLE("jetstream/consumer: steps for heads", 2048u, 2)
 
 /* --- incremental search ----------------------------------------------------------------------- */
 

@@ -1,6 +1,10 @@
 // Delivery runs: consecutive first deliveries with no other step between them.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer/consumer_state.h"
+#include "lib/base/shrinkable.h"
+
+#define MESSAGES_MAX                                                                               \
+    SHRINKABLE("jetstream/consumer: run", (uint64_t)JETSTREAM_DELIVERY_RUN_MESSAGES_MAX, 2)
 
 /* Returns true if the consumer's configuration requires work for each delivery, which rules out
  * delivery runs. */
@@ -41,7 +45,7 @@ bool jetstream_consumer_run_next(struct jetstream_consumer *consumer, uint64_t d
     uint64_t count = MIN(consumer->run.end, durable_seq + 1) - seq;
     if (pending_max > 0)
         count = MIN(count, pending_max - MIN(pending_max, consumer->unacked.count));
-    out->count = (size_t)MIN(MIN(count, taken), (uint64_t)JETSTREAM_DELIVERY_RUN_MESSAGES_MAX);
+    out->count = (size_t)MIN(MIN(count, taken), MESSAGES_MAX);
     out->first = (struct jetstream_delivery){.count = 1,
                                              .stream_seq = seq,
                                              .consumer_seq = consumer->delivered.consumer_seq + 1,

@@ -16,11 +16,13 @@
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/digits.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 #include "lib/record/build.h"
 #include "lib/wire/nats_headers.h"
 
-#define SIZE_MAX_BYTES ((size_t)1 << 20) /* limit for a batch of several messages */
+/* The limit for a batch of several messages. */
+#define SIZE_MAX_BYTES SHRINKABLE("jetstream/copy: batch", (size_t)1 << 20, 1)
 
 struct jetstream_source_batch {
     struct broker_append append;

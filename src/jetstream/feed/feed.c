@@ -8,9 +8,12 @@
 #include "jetstream/feed/feed_frame.h"
 #include "jetstream/feed/state.h"
 #include "jetstream/stream/account.h"
+#include "jetstream/stream/crowd.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 
-#define ANSWER_SIZE ((size_t)1 << 20) /* one message may exceed it */
+/* One message may exceed it. It must be larger than the head of an answer. */
+#define ANSWER_SIZE SHRINKABLE("jetstream/feed: answer", (size_t)1 << 20, 256)
 #define BRIEF_MS    20
 
 /* The origin's side of one mirror or source. */
@@ -66,6 +69,8 @@ static void feed_run(struct core *core, struct core_task *task)
     struct jetstream_source *source = CONTAINER_OF(task, struct jetstream_source, task);
     struct feed *feed = source->feed;
     enum err err = ERR_OK;
+    if (jetstream_crowd_yield(source->account->js, task, &source->has_yielded))
+        return;
     list_remove(&source->wait.node);
     if (!feed->question || !source->filter)
         return;

@@ -14,13 +14,15 @@
 #include "jetstream/publish/state.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/base/units.h"
 #include "lib/base/varint.h"
 
 #define NAME           "*ids "
-#define INHERITED_NAME NAME "inherited"    /* only in memory */
-#define RECORD_SIZE    ((size_t)512 << 10) /* a record ends with the id that exceeds it */
+#define INHERITED_NAME NAME "inherited" /* only in memory */
+/* A record ends with the id that exceeds it. */
+#define RECORD_SIZE    SHRINKABLE("jetstream/local: record of ids", (size_t)512 << 10, SMALL_SIZE)
 #define SMALL_SIZE     4096
 #define SLOT_COUNT_MAX ((size_t)1 << 24)
 

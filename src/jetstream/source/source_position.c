@@ -52,6 +52,18 @@ struct jetstream_source_position *jetstream_source_position_get(struct jetstream
     return position;
 }
 
+static void keep_durable(struct jetstream_source_position *position, uint64_t durable_seq)
+{
+    size_t count = 0;
+    while (count < position->copy_count && position->copies[count].own_seq <= durable_seq)
+        position->kept_seq = position->copies[count++].seq;
+    if (count == 0)
+        return;
+    position->copy_count -= count;
+    memmove(position->copies, position->copies + count,
+            position->copy_count * sizeof(*position->copies));
+}
+
 void jetstream_source_position_advance(struct jetstream_stream *stream,
                                        struct jetstream_source_position *position, uint64_t seq,
                                        uint64_t own_seq)
@@ -62,21 +74,13 @@ void jetstream_source_position_advance(struct jetstream_stream *stream,
     CHECK(position->copy_count < JETSTREAM_COPIES_MAX);
     position->copies[position->copy_count].own_seq = own_seq;
     position->copies[position->copy_count++].seq = seq;
-    jetstream_source_position_durable(stream);
+    keep_durable(position, stream->durable_seq);
 }
 
 void jetstream_source_position_durable(struct jetstream_stream *stream)
 {
-    list_for_each (node, &stream->sources->positions) {
-        struct jetstream_source_position *position = position_at(node);
-        size_t count = 0;
-        while (count < position->copy_count &&
-               position->copies[count].own_seq <= stream->durable_seq)
-            position->kept_seq = position->copies[count++].seq;
-        position->copy_count -= count;
-        memmove(position->copies, position->copies + count,
-                position->copy_count * sizeof(*position->copies));
-    }
+    list_for_each (node, &stream->sources->positions)
+        keep_durable(position_at(node), stream->durable_seq);
 }
 
 /* --- recovery from the log -------------------------------------------------------------------- */

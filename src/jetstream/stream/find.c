@@ -7,9 +7,10 @@
 #include "jetstream/gocompat/time.h"
 #include "jetstream/index/filter.h"
 #include "jetstream/stream/stream.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 
-#define SUBJECTS_FEW 1000
+#define SUBJECTS_FEW SHRINKABLE("jetstream/stream: subjects of a get", 1000u, 1)
 
 /* A request that is waiting for its message to be read. */
 struct get_wait {
