@@ -102,6 +102,33 @@ class Growth(jetstream.StreamCase):
         limits = itertools.count(10**6)
         self.assert_flat(put, 50_000, update)
 
+    def test_idle_consumers_without_filters(self):
+        def put():
+            self.requests([("g.key", "x")] * 500)
+
+        def create(count):
+            self.consumers(count, lambda i: {"ack_policy": "explicit"})
+
+        self.stream(max_msgs=10)
+        create(70)
+        self.assert_flat(create, 4000, put)
+
+    def test_consumers_that_have_finished(self):
+        """Each acknowledgement, even a repeated one, seeks a consumer that needs the message."""
+        def acknowledge():
+            self.talk.send(b"".join(self.talk.encode(message.reply) for message in messages))
+            self.talk.request(messages[0].reply)
+
+        def create(count):
+            self.consumers(count, lambda i: {"ack_policy": "explicit", "deliver_policy": "new"})
+
+        self.stream(retention="interest")
+        first = next(self.numbers) + 1
+        create(70)
+        self.requests([("g.key", "x")] * 500)
+        messages, _ = self.talk.pull("G", f"c{first}", 500)
+        self.assert_flat(create, 2000, acknowledge)
+
     def test_streams(self):
         def create(count=8):
             self.requests((f"$JS.API.STREAM.CREATE.S{i}", json.dumps({

@@ -5,6 +5,7 @@
 # Also runs against a nats-server named by LEATD.
 import unittest
 
+from lib import case
 from lib import jetstream
 
 COUNT = 100  # more consumers than a stream matches by linear scan
@@ -19,12 +20,12 @@ class ManyConsumers(jetstream.StreamCase):
     def stream(self, **config):
         self.talk.must("STREAM.CREATE.M", {"name": "M", "subjects": ["m.>"], **config})
 
-    def consumer(self, name, *filters):
+    def consumer(self, name, *filters, ack_policy="explicit"):
         key = {"filter_subjects": filters} if len(filters) > 1 else {
             "filter_subject": filters[0]} if filters else {}
         self.talk.must(f"CONSUMER.CREATE.M.{name}", {
             "stream_name": "M", "config": {"name": name, "durable_name": name,
-                                           "ack_policy": "explicit", **key}})
+                                           "ack_policy": ack_policy, **key}})
 
     def wait(self, name):
         """Sends a pull request for one message; returns the subscription that receives it."""
@@ -105,6 +106,38 @@ class ManyConsumers(jetstream.StreamCase):
         self.assertEqual((state["messages"], state["last_seq"]), (1, 2))
         self.talk.must("CONSUMER.DELETE.M.c5")
         self.assertEqual(self.talk.must("STREAM.INFO.M")["state"]["messages"], 0)
+
+    def count(self):
+        return self.talk.must("STREAM.INFO.M")["state"]["messages"]
+
+    def test_interest_ends_with_the_last_acknowledgement(self):
+        """Each consumer acknowledges the shared message together with its own."""
+        self.stream(retention="interest")
+        for i in range(COUNT):
+            self.consumer(f"c{i}", "m.all", f"m.{i}", ack_policy="all")
+        for subject in ("all", *range(COUNT)):
+            self.put(f"m.{subject}")
+        for i in range(COUNT):
+            case.eventually_equal(self.count, 1 + COUNT - i, jetstream.TIMEOUT_S)
+            self.talk.request(self.talk.pull("M", f"c{i}", 2)[0][1].reply)
+        case.eventually_equal(self.count, 0, jetstream.TIMEOUT_S)
+
+    def test_limits_reach_the_few_consumers_that_hold_a_message(self):
+        def pending():
+            return [self.talk.must(f"CONSUMER.INFO.M.{name}")["num_ack_pending"]
+                    for name in ("c7", "c70")]
+
+        self.stream(max_msgs=2)
+        for i in range(COUNT):
+            self.consumer(f"c{i}")
+        self.put("m.1")
+        self.put("m.2")
+        self.talk.pull("M", "c7", 1)
+        self.talk.pull("M", "c70", 2)
+        self.put("m.3")
+        case.eventually_equal(pending, [0, 1], jetstream.TIMEOUT_S)
+        self.talk.must("STREAM.UPDATE.M", {"name": "M", "subjects": ["m.>"], "max_age": 10**8})
+        case.eventually_equal(pending, [0, 0], jetstream.TIMEOUT_S)
 
     def test_interest_of_a_copy(self):
         """A message that only a sourcing stream needs is retained until it has been copied."""

@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""Lagging readers read little, and an acknowledgement beside many pending ones writes little."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import pathlib
+import random
+import re
+import unittest
+
+from lib import jetstream
+
+BATCH = 10  # messages of 1 KB that are published together
+HOUR_NS = 3600 * 10**9
+
+
+class Backlog(unittest.TestCase):
+    def setUp(self):
+        self.server = jetstream.server(memory="32mib")
+        self.addCleanup(self.server.close)
+        self.server.start()
+        self.nodes = list(getattr(self.server, "cluster", [self.server]))
+        self.replicas = min(len(self.nodes), 2)
+        self.connect()
+        self.talk.must("STREAM.CREATE.B", {
+            "name": "B", "subjects": ["b.>"], "allow_direct": True, "num_replicas": self.replicas})
+
+    def connect(self):
+        self.talk = jetstream.Client(self.server.nats_port)
+        self.addCleanup(self.talk.close)
+        self.inbox = self.talk.subscribe("inbox")
+
+    def restart(self, kill=False):
+        self.server.restart(kill)
+        self.connect()
+        self.talk.must("STREAM.INFO.B")
+
+    def file_io(self, field):
+        texts = (pathlib.Path(f"/proc/{node.process.pid}/io").read_text() for node in self.nodes)
+        return sum(int(re.search(rf"{field}: (\d+)", text)[1]) for text in texts)
+
+    def exchange(self, requests, each=1):
+        """Sends (subject, body) pairs in one write, and returns the responses."""
+        self.talk.send(b"".join(self.talk.encode(*one, reply="inbox") for one in requests))
+        return [self.talk.next(self.inbox) for _ in range(each * len(requests))]
+
+    def consumers(self, configs):
+        for response in self.exchange([(f"$JS.API.CONSUMER.CREATE.B.c{i}", json.dumps({
+                "stream_name": "B", "config": {"durable_name": f"c{i}", **config}}))
+                for i, config in enumerate(configs)]):
+            self.assertNotIn("error", response.json())
+
+    def fetch(self, consumer_count, batch):
+        return self.exchange([(f"$JS.API.CONSUMER.MSG.NEXT.B.c{i}", str(batch))
+                              for i in range(consumer_count)], batch)
+
+
+class Reads(Backlog):
+    COUNT = 6000
+    READERS = 300
+
+    def assert_reads(self, read, numbers, size_max):
+        """The restart leaves no message in memory."""
+        self.restart()
+        before = self.file_io("rchar")
+        self.assertEqual(sorted(int(message.data) for message in read()), sorted(numbers))
+        self.assertLess(self.file_io("rchar") - before, size_max)
+
+    def fill(self):
+        owners = [i % self.READERS for i in range(self.COUNT)]
+        random.Random(1).shuffle(owners)
+        for first in range(0, self.COUNT, BATCH):
+            self.exchange([(f"b.{owners[i]}", b"%1000d" % i) for i in range(first, first + BATCH)])
+
+    def test_consumers_of_one_subject_each(self):
+        self.fill()
+        self.consumers({"filter_subject": f"b.{i}"} for i in range(self.READERS))
+        self.assert_reads(lambda: self.fetch(self.READERS, self.COUNT // self.READERS),
+                          range(self.COUNT), self.COUNT * 40_000)
+
+    def test_consumers_at_different_positions(self):
+        share = self.COUNT // self.READERS
+        self.fill()
+        self.consumers({"deliver_policy": "by_start_sequence", "opt_start_seq": 1 + i * share}
+                       for i in range(self.READERS))
+        self.assert_reads(lambda: [one for _ in range(share // BATCH)
+                                   for one in self.fetch(self.READERS, BATCH)],
+                          range(self.COUNT), self.COUNT * 10_000)
+
+    def test_concurrent_gets(self):
+        numbers = random.Random(2).sample(range(self.COUNT), 2000)
+        self.fill()
+        self.assert_reads(lambda: self.exchange([
+            ("$JS.API.DIRECT.GET.B", json.dumps({"seq": i + 1})) for i in numbers]),
+            numbers, len(numbers) * 40_000)
+
+    def test_a_sequential_reader_gets_large_reads(self):
+        """Each read also searches 8 KiB for its first batch."""
+        self.fill()
+        self.consumers([{}])
+        self.assert_reads(lambda: [one for _ in range(self.COUNT // 500)
+                                   for one in self.fetch(1, 500)],
+                          range(self.COUNT), self.COUNT * 1200)
+
+
+class Acknowledgements(Backlog):
+    COUNT = 30_000
+    CONFIG = {"ack_policy": "explicit", "max_ack_pending": -1, "ack_wait": HOUR_NS}
+
+    def setUp(self):
+        """Leaves every second message pending, so that the state has no long runs."""
+        super().setUp()
+        self.consumers([self.CONFIG])
+        self.pending = []
+        for _ in range(self.COUNT // 2000):
+            self.talk.send(self.talk.encode("b.0") * 1999)
+            self.exchange([("b.0",)])
+            replies = [message.reply for message in self.fetch(1, 2000)]
+            self.talk.send(b"".join(map(self.talk.encode, replies[::2])))
+            self.pending += replies[1::2]
+        random.Random(3).shuffle(self.pending)
+
+    def acknowledge(self, count):
+        for _ in range(count):
+            self.assertEqual(self.exchange([(self.pending.pop(),)])[0].status, "")
+
+    def pending_count(self):
+        return self.talk.must("CONSUMER.INFO.B.c0")["num_ack_pending"]
+
+    def test_they_write_little_and_are_durable(self):
+        before = self.file_io("wchar")
+        self.acknowledge(400)
+        self.assertLess(self.file_io("wchar") - before, 400 * 40_000 * self.replicas)
+        for kill in (True, True, False):
+            self.acknowledge(20)
+            self.restart(kill)
+            self.assertEqual(self.pending_count(), len(self.pending))
+        self.talk.send(b"".join(map(self.talk.encode, self.pending[:-1])))
+        self.acknowledge(1)
+        self.assertEqual(self.pending_count(), 0)
+
+    def test_a_new_consumer_of_the_same_name_inherits_nothing(self):
+        self.acknowledge(20)
+        self.talk.must("CONSUMER.DELETE.B.c0")
+        self.consumers([self.CONFIG])
+        self.pending = [message.reply for message in self.fetch(1, 2000)]
+        self.acknowledge(1)
+        self.restart(kill=True)
+        self.assertEqual(self.pending_count(), len(self.pending))
+
+
+if __name__ == "__main__":
+    unittest.main()
