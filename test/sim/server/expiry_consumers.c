@@ -22,7 +22,8 @@ struct consumer {
     uint64_t pull_due_ns; /* UINT64_MAX: it pulls nothing until the end */
     uint64_t pulled_ns;   /* also the sid of the last pull */
     uint64_t batch_left;
-    uint64_t info_ns; /* when it last asked for its information, and the token of that request */
+    uint64_t batch_seq; /* of the last first delivery for that pull */
+    uint64_t info_ns;   /* when it last asked for its information, and the token of that request */
     bool is_finished;
     struct progress {
         uint64_t confirmed_ns; /* of a double acknowledgement */
@@ -60,6 +61,7 @@ static void pull_send(struct consumer *consumer)
                    "PUB $JS.API.CONSUMER.MSG.NEXT." EXPIRY_STREAM ".%s %s %zu\r\n%s\r\n",
                    consumer->pulled_ns, inbox, now_ns, consumer->name, inbox, strlen(body), body)));
     consumer->pulled_ns = now_ns;
+    consumer->batch_seq = 0;
     consumer->pull_due_ns = later_ns(&sim->site, pauses ? LAG_MS_MAX : 1) + PULL_MS * MS;
 }
 
@@ -103,7 +105,9 @@ static void delivery_take(struct consumer *consumer, const struct nats_received 
            "again before ack_wait has passed");
     if (message->sid == consumer->pulled_ns) {
         DEMAND(consumer, seq, consumer->batch_left > 0, "beyond the size of its batch");
+        DEMAND(consumer, seq, count > 1 || seq > consumer->batch_seq, "out of order");
         consumer->batch_left--;
+        consumer->batch_seq = count > 1 ? consumer->batch_seq : seq;
     }
     delivery_answer(consumer, seq, message->reply);
 }

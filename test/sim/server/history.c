@@ -24,8 +24,13 @@ static const struct workload *const background_workloads[] = {&reports_workload,
 /* These have the writers and readers of the ledger's logs, which most workloads need. */
 static const struct workload *const ledger_workloads[] = {&kafka_workload, &jetstream_workload,
                                                           NULL};
-static const struct workload *const independent_workloads[] = {
-    &transactions_workload, &streams_workload, &expiry_workload, &wills_workload, NULL};
+static const struct workload *const independent_workloads[] = {&transactions_workload,
+                                                               &streams_workload,
+                                                               &expiry_workload,
+                                                               &wills_workload,
+                                                               &retention_workload,
+                                                               &compaction_workload,
+                                                               NULL};
 
 static const struct workload *workloads[COUNT_OF(all_workloads)];
 static size_t workload_count;
@@ -288,6 +293,9 @@ static void faults_run(struct sim *sim)
         if (delays_workers)
             worker_delay(sim);
     }
+    /* Only a recovery shows what the servers have failed to sync. */
+    if (sim_dice(sim, 3) == 0)
+        fault(site, 1u << FAULT_BLACKOUT);
     taps_set_faults(false);
 }
 

@@ -179,14 +179,3 @@ void nats_insist(struct sim *sim, struct member *member, const char *verb, const
     (void)format_into(admin.lack, "%s gets no response", verb);
     sim_await(sim, admin_lack, NULL);
 }
-
-void peer_stop(struct peer *peer)
-{
-    core_timer_cancel(peer->sim->clients.core, &peer->timer);
-    if (peer->dial)
-        dial_cancel(peer->dial);
-    peer->dial = NULL;
-    peer_leave(peer, true);
-    peer_leave(peer, false); /* closes the abandoned connection */
-    host_wake(&peer->sim->clients);
-}

@@ -98,6 +98,17 @@ void peer_start(struct peer *peer)
     sim_wake_in(peer->sim, &peer->timer, 0);
 }
 
+void peer_stop(struct peer *peer)
+{
+    core_timer_cancel(peer->sim->clients.core, &peer->timer);
+    if (peer->dial)
+        dial_cancel(peer->dial);
+    peer->dial = NULL;
+    peer_leave(peer, true);
+    peer_leave(peer, false); /* closes the abandoned connection */
+    host_wake(&peer->sim->clients);
+}
+
 void peer_write(struct peer *peer, struct slice bytes)
 {
     if (peer->conn)

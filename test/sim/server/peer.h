@@ -32,6 +32,8 @@ struct peer {
 };
 
 void peer_start(struct peer *peer);
+/* Closes its connections. The client does nothing until it is started again. */
+void peer_stop(struct peer *peer);
 void peer_write(struct peer *peer, struct slice bytes);
 /* Whether to leave after a refusal: once in so many times, but soon if the node is cut off for
  * good. */

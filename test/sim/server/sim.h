@@ -97,8 +97,6 @@ uint64_t sim_skew_ns(struct sim *sim);
 void sim_restart(struct sim *sim, struct member *member);
 /* Kills the process of all clients, and starts an empty one. */
 void sim_clients_end(struct sim *sim);
-struct peer;
-void peer_stop(struct peer *peer);
 
 /* --- logs.c ----------------------------------------------------------------------------------- */
 
