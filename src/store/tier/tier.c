@@ -369,7 +369,7 @@ enum err tier_open(const struct tier_options *options, struct tier **out)
         tier_read_init(home);
     }
     tier->cache_size_max =
-        SHRINKABLE("store: tier cache", budget_of(tier)->size_max / CACHE_SHARE, 16 << 10);
+        SHRINKABLE("store: tier cache", budget_of(tier)->size_max / CACHE_SHARE, 256 << 10);
     store->tier = tier;
     store->tier_ops = &ops;
     *out = tier;
