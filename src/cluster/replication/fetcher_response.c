@@ -31,6 +31,17 @@ static void replica_refused(struct cluster_replica *replica, struct cluster_fetc
     replica->refusals++;
 }
 
+/* The append queue drains with the next commit. A follower that always waited for long would never
+ * catch up with a busy leader, so the waits grow only while it appends nothing. */
+static void replica_queue_wait(struct cluster_replica *replica,
+                               struct cluster_fetch_session *session, bool has_appended)
+{
+    if (has_appended)
+        replica->refusals = 0;
+    replica_refused(replica, session);
+    replica->err = ERR_BUSY;
+}
+
 /* Formats the partition's name for log messages, such as "orders-0". */
 static void name_fill(const struct cluster_fetch_session *session,
                       const struct cluster_replica *replica, struct diag *out)
@@ -415,7 +426,10 @@ static void records_take(struct cluster_fetch_session *session, struct cluster_r
         ahead_update(session, replica, part->end);
         return;
     }
-    replica_wait(replica, session, err);
+    if (err == ERR_BUSY)
+        replica_queue_wait(replica, session, store_log_end(replica->log) > part->end);
+    else
+        replica_wait(replica, session, err);
     if (err == before)
         return;
     name_fill(session, replica, &name);
@@ -519,7 +533,8 @@ static void partition_take(struct cluster_fetch_session *session, struct fetch_p
         session->session_epoch > 0 && replica->leader_end >= 0 && replica->leader_end <= part->end;
     if (was_caught_up || partition->high_watermark <= part->end)
         replica->caught_up_ns = core_now_ns(session->all->options.home->core);
-    replica->refusals = 0;
+    if (replica->err != ERR_BUSY)
+        replica->refusals = 0;
     replica->refusal = KAFKA_NONE;
     replica->leader_end = partition->high_watermark;
     if (part->purpose == FETCH_LOG_START) {
