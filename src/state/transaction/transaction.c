@@ -1,9 +1,21 @@
 // The face of transactions: each call goes to core 0, waits there for its turn, and is served.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/leader.h"
 #include "state/group/group.h"
 #include "state/transaction/coordinator.h"
 
 static void call_serve_again(struct broker_call *asked);
+
+/* A refusal is fatal for the producer, and no append proves that the state behind it is current.
+ * Without the lease, a successor may have continued the transaction, so the client must retry. */
+static void refuse(const struct transaction_partition *partition, struct transaction_call *of,
+                   enum err err)
+{
+    const struct broker_partition *log =
+        broker_partition_at(statelog_topic(&partition->log), (int32_t)partition->log.index);
+    bool is_current = log && broker_leader_is_certain(log);
+    broker_call_finish(partition->transactions->core, &of->call, is_current ? err : ERR_MOVED);
+}
 
 /* The entry that the call is about, or NULL: the call waits, or is answered. */
 static struct transaction_entry *enter(struct core *core, struct transaction_call *of)
@@ -13,8 +25,10 @@ static struct transaction_entry *enter(struct core *core, struct transaction_cal
         return NULL;
     struct transaction_entry *entry =
         partition ? transaction_entry_find(partition->transactions, of->id) : NULL;
-    if (!entry)
+    if (!partition)
         broker_call_finish(core, &of->call, ERR_PRODUCER_MAPPING);
+    else if (!entry)
+        refuse(partition, of, ERR_PRODUCER_MAPPING);
     return entry;
 }
 
@@ -22,10 +36,11 @@ static void step_take(struct transaction_entry *entry, struct transaction_call *
                       enum transaction_step step)
 {
     struct core *core = entry->partition->transactions->core;
-    if (err || step == TRANSACTION_STAY) {
-        if (!err)
-            transaction_state_result(&entry->transaction, of);
-        broker_call_finish(core, &of->call, err);
+    if (err) {
+        refuse(entry->partition, of, err);
+    } else if (step == TRANSACTION_STAY) {
+        transaction_state_result(&entry->transaction, of);
+        broker_call_finish(core, &of->call, ERR_OK);
     } else if (step == TRANSACTION_WANT_ID) {
         entry->is_asking = true;
         of->asking = entry;

@@ -51,6 +51,19 @@ static struct client *client_of(struct caller *caller)
     return CONTAINER_OF(caller, struct client, caller);
 }
 
+/* As in Kafka, a coordinator refuses by its old state until it learns that it was replaced. Only
+ * a fenced node must know that by itself. */
+static int16_t error_take(struct caller *caller, int16_t code)
+{
+    const struct controller *c = &caller->sim->site.controller;
+    bool is_refusal = code == KAFKA_INVALID_TXN_STATE || code == KAFKA_PRODUCER_FENCED ||
+                      code == KAFKA_INVALID_PRODUCER_EPOCH;
+    for (int32_t id = 1; is_refusal && id <= caller->sim->site.cluster_count; id++)
+        if (is_active(c, id) && c->brokers[id].seen + 1 < c->end)
+            return KAFKA_NOT_COORDINATOR;
+    return code;
+}
+
 /* --- writing ---------------------------------------------------------------------------------- */
 
 /* Low keys change often, so that the others have old values and tombstones. */
@@ -125,7 +138,7 @@ static int16_t produced(struct caller *caller, const void *message)
     const struct kafka_produce_response_partition *result =
         ((const struct kafka_produce_response *)message)->responses->partition_responses;
     if (result->error_code)
-        return result->error_code;
+        return error_take(caller, result->error_code);
     /* As in Kafka, a replica does not know the producer of a batch that expired before its copy. */
     while (partition->end < result->base_offset && !partition->topic->has_transactions) {
         batch_place(client, partition->end);
@@ -178,7 +191,7 @@ static int16_t ended(struct caller *caller, const void *message)
     struct client *client = client_of(caller);
     const struct kafka_end_txn_response *response = message;
     if (response->error_code)
-        return response->error_code;
+        return error_take(caller, response->error_code);
     TRACE(&caller->sim->clients, "%s %s from offset %" PRId64, caller->name,
           client->outcome == CLEANUP_COMMITTED ? "commits" : "aborts", client->open_from);
     cleanup_decide(client->partition, client->open_from, client->outcome);
