@@ -7,6 +7,7 @@
 #include "sim/server/kafka_client.h"
 
 #define RECORDS_MAX 4
+#define MOVE_MS     200 /* until a replaced leader refuses a Fetch */
 
 struct producer {
     struct kafka_peer client;
@@ -220,7 +221,7 @@ static const char *end_lack(struct sim *sim, void *arg)
 
 /* Every log is read once more from its start. A pending Fetch then returns records above the
  * consumer's position, so it is aborted. */
-static void check(struct sim *sim)
+static void logs_reread(struct sim *sim)
 {
     for (unsigned i = 0; i < sim->ledger.log_count; i++) {
         struct cluster_channel *channel = consumers[i].client.channel;
@@ -231,6 +232,32 @@ static void check(struct sim *sim)
     }
     host_wake(&sim->clients);
     sim_await(sim, end_lack, NULL);
+}
+
+/* Returns false if the node has no replica that could take over a log. */
+static bool leaders_move(struct sim *sim, int32_t id)
+{
+    struct controller *c = &sim->site.controller;
+    bool has_moved = false;
+    for (unsigned i = 0; i < sim->ledger.log_count; i++) {
+        int32_t at = partition_named(c, slice_text(sim->ledger.logs[i].name), 0);
+        if (consumers[i].client.sim && at >= 0 && c->partitions[at].leader != id)
+            has_moved |= leader_set(c, at, id);
+    }
+    host_wake(&c->host);
+    return has_moved;
+}
+
+/* A replica that differs from the others may not have led since, so each one serves the logs. */
+static void check(struct sim *sim)
+{
+    logs_reread(sim);
+    for (int32_t id = 1; id <= sim->site.cluster_count; id++) {
+        if (!leaders_move(sim, id))
+            continue;
+        sim_run_for(sim, MOVE_MS);
+        logs_reread(sim);
+    }
 }
 
 const struct workload kafka_workload = {"kafka", 100, .start = start, .check = check};
