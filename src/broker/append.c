@@ -5,11 +5,13 @@
 #include "broker/leader_state.h"
 #include "broker/state.h"
 #include "broker/topic_name.h"
+#include "lib/base/shrinkable.h"
 
-#define APPEND_QUEUE_SIZE_MAX ((size_t)16 << 20) /* of one partition, waiting for the store */
-#define APPEND_WAIT_NS_MAX    30000000000ull
-#define APPEND_DRAIN_WAIT_NS  2000000000ull
-#define APPEND_RETRY_NS       20000000ull
+#define APPEND_QUEUE_SIZE_MAX                                                                      \
+    SHRINKABLE("broker: appends queued for a partition", (size_t)16 << 20, 4096)
+#define APPEND_WAIT_NS_MAX   30000000000ull
+#define APPEND_DRAIN_WAIT_NS 2000000000ull
+#define APPEND_RETRY_NS      20000000ull
 
 static struct broker_append *append_of(struct broker_call *call)
 {

@@ -16,11 +16,12 @@
 #include "cluster/cluster.h"
 #include "lib/base/endian.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 #include "lib/record/ticket.h"
 
 #define WAIT_NS         UINT64_C(30000000000) /* timeout for finding a leader and replicating */
 #define RETRY_NS        UINT64_C(100000000)
-#define GATHER_SIZE_MAX ((size_t)512 << 10)
+#define GATHER_SIZE_MAX SHRINKABLE("broker: gathered appends", (size_t)512 << 10, 256)
 #define GROWTH_SIZE_MAX 16 /* growth of a record's varints when it is rebatched */
 #define ARENA_SIZE_MAX  ((size_t)64 << 20)
 #define KEY_SIZE        21

@@ -13,11 +13,13 @@
 
 #include "broker/hook.h"
 #include "broker/state.h"
+#include "lib/base/shrinkable.h"
 
-#define MOVE_PARKED_SIZE_MAX ((size_t)16 << 20) /* of one partition on one core */
-#define MOVE_CALL_SIZE       512                /* what a call without a batch counts */
-#define MOVE_PARKED_NS_MAX   5000000000ull
-#define MOVE_COUNT_MAX       8 /* from one core at a time */
+#define MOVE_PARKED_SIZE_MAX                                                                       \
+    SHRINKABLE("broker: calls parked during a move", (size_t)16 << 20, 4096)
+#define MOVE_CALL_SIZE     512 /* what a call without a batch counts */
+#define MOVE_PARKED_NS_MAX 5000000000ull
+#define MOVE_COUNT_MAX     SHRINKABLE("broker: moves at a time", 8u, 1)
 
 enum move_state {
     MOVE_MARKING,    /* tokens are missing */

@@ -5,9 +5,10 @@
 #include "broker/binding.h"
 #include "broker/ignored_config.h"
 #include "broker/plan_state.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/text.h"
 
-#define TURN_STEPS 50 /* topics that are looked at before others have their turn */
+#define TURN_STEPS SHRINKABLE("broker: topics of a plan in a turn", 50u, 1)
 
 static void plan_continue(struct broker_plan_apply *apply);
 

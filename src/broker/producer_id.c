@@ -5,9 +5,10 @@
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
 #include "broker/owner.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/text.h"
 
-#define PRODUCER_BLOCK_SIZE 1000
+#define PRODUCER_BLOCK_SIZE SHRINKABLE("broker: block of producer ids", 1000, 1)
 
 struct producer_block {
     struct core *core;

@@ -8,11 +8,12 @@
 #include "broker/replication.h"
 #include "broker/state.h"
 #include "cluster/replication/throttle.h"
+#include "lib/base/shrinkable.h"
 #include "lib/record/build.h"
 #include "store/log/store_remote.h"
 
 /* Limit on one masked read, so that it does not occupy a worker thread for long. */
-#define MASKED_SIZE_MAX ((size_t)1 << 20)
+#define MASKED_SIZE_MAX SHRINKABLE("broker: masked read", (size_t)1 << 20, 128)
 
 /* ERR_CORRUPT lets the reader skip the damage; other replicas of a cluster may have the records. */
 static enum err damage_judge(const struct broker_read *read)

@@ -3,8 +3,9 @@
 #include <stdlib.h>
 
 #include "broker/state.h"
+#include "lib/base/shrinkable.h"
 
-#define RECODE_COUNT_MAX 4                  /* at work for one core */
+#define RECODE_COUNT_MAX SHRINKABLE("broker: batches recoded at a time", 4u, 1)
 #define RECORD_SIZE_ANY  2147483639         /* the default of max.decompressed.message.bytes */
 #define RECODE_SIZE_MAX  ((size_t)64 << 20) /* of the records, decompressed */
 

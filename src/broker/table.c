@@ -6,14 +6,15 @@
 
 #include "broker/authorizer_state.h"
 #include "broker/owner.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/slice_prefix.h"
 
 /* Limit on one change's catalogue writes in flight, so that other calls on core 0 can run. */
-#define TABLE_WRITES_MAX 128
+#define TABLE_WRITES_MAX SHRINKABLE("broker: writes of a table in flight", 128u, 1)
 /* A smaller table is copied for each change. */
-#define BASE_COUNT_MIN 1024
+#define BASE_COUNT_MIN SHRINKABLE("broker: entries of a copied table", 1024u, 1)
 /* A table with more additions is merged with its base. */
-#define ADDITIONS_MAX 256
+#define ADDITIONS_MAX SHRINKABLE("broker: additions to a table", 256u, 1)
 
 /* --- entries ---------------------------------------------------------------------------------- */
 
@@ -117,7 +118,7 @@ static enum err table_put_all(struct broker_table *table, const struct map *entr
     return ERR_OK;
 }
 
-/* Copies the entries of the base, other than those that were replaced or removed. */
+/* Copies the entries of the base that were not replaced or removed. */
 static enum err table_merge(struct broker_table *table, const struct map *dropped)
 {
     struct broker_table *base = table->base;

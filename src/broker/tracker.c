@@ -4,9 +4,10 @@
 
 #include "broker/leader_state.h"
 #include "cluster/cluster.h"
+#include "lib/base/shrinkable.h"
 #include "lib/record/codec.h"
 
-#define READ_SIZE ((size_t)1 << 20)
+#define READ_SIZE SHRINKABLE("broker: read of a tracker", (size_t)1 << 20, 128)
 
 static void step_end(struct broker_tracker *tracker, enum err err)
 {

@@ -4,6 +4,7 @@
 
 #include "cluster/proof.h"
 #include "lib/base/hash.h"
+#include "lib/base/shrinkable.h"
 #include "lib/record/ticket.h"
 #include "lib/wire/kafka_produce.h"
 
@@ -11,7 +12,8 @@
 #define ALL_IN_SYNC        (-1)
 #define IN_SYNC_MS         10000 /* how long the leader waits for its in-sync replicas */
 #define REQUEST_TIMEOUT_MS 15000
-#define REQUEST_SIZE       ((size_t)16 << 20) /* batch bytes per request; a soft limit */
+/* Batch bytes per request; a soft limit. */
+#define REQUEST_SIZE SHRINKABLE("cluster: bytes of a forwarded produce", (size_t)16 << 20, 256)
 
 CLUSTER_RPC_OPERATION(append, cluster_append)
 

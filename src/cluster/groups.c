@@ -7,6 +7,7 @@
 #include "cluster/rpc.h"
 #include "cluster/state.h"
 #include "lib/base/hash.h"
+#include "lib/base/shrinkable.h"
 #include "lib/wire/kafka_consumer.h"
 #include "lib/wire/kafka_consumer_group_describe.h"
 #include "lib/wire/kafka_describe_groups.h"
@@ -16,7 +17,7 @@
 #include "lib/wire/kafka_share_group_describe.h"
 #include "lib/wire/kafka_streams_group_describe.h"
 
-#define REQUEST_ITEMS_MAX 100 /* groups in one request */
+#define REQUEST_ITEMS_MAX SHRINKABLE("cluster: groups in a request", 100u, 1)
 
 struct cluster_coordinator_query {
     struct cluster_groups *groups;

@@ -3,9 +3,10 @@
 #include "cluster/markers.h"
 
 #include "cluster/state.h"
+#include "lib/base/shrinkable.h"
 #include "lib/wire/kafka_write_txn_markers.h"
 
-#define MARKERS_MAX 1000 /* in one request */
+#define MARKERS_MAX SHRINKABLE("cluster: markers in a request", 1000u, 1)
 
 CLUSTER_RPC_OPERATION(marker, cluster_marker)
 

@@ -5,17 +5,18 @@
 #include <stdlib.h>
 
 #include "cluster/state.h"
+#include "lib/base/shrinkable.h"
 #include "lib/wire/kafka_fetch.h"
 #include "lib/wire/kafka_list_offsets.h"
 
 #define WAIT_MS            500 /* how long the leader waits for the first record */
-#define SIZE_MAX_FETCH     (10 << 20)
+#define SIZE_MAX_FETCH     SHRINKABLE("cluster: bytes of a forwarded fetch", 10 << 20, 256)
 #define FETCH_MIN          13 /* the first version with topic ids */
 #define OFFSETS_MIN        7  /* the first version with the max timestamp lookup */
 #define REQUEST_TIMEOUT_MS 10000
 #define PROMPT_MS          5000
 #define GATHER_MS          1
-#define ENDS_MAX           1000 /* in one request */
+#define ENDS_MAX           SHRINKABLE("cluster: offsets listed in a request", 1000u, 1)
 #define READ_COMMITTED     1
 #define LATEST             (-1)
 #define EARLIEST           (-2)

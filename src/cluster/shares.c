@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "cluster/state.h"
+#include "lib/base/shrinkable.h"
 #include "lib/wire/kafka_delete_share_group_state.h"
 #include "lib/wire/kafka_initialize_share_group_state.h"
 #include "lib/wire/kafka_read_share_group_state.h"
@@ -12,7 +13,7 @@
 #include "lib/wire/kafka_write_share_group_state.h"
 
 #define PARTITION_DIGITS 12
-#define SHARES_MAX       1000 /* in one request */
+#define SHARES_MAX       SHRINKABLE("cluster: share states in a request", 1000u, 1)
 
 CLUSTER_RPC_OPERATION(share, cluster_share)
 

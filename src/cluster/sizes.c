@@ -3,10 +3,11 @@
 #include "cluster/sizes.h"
 
 #include "cluster/state.h"
+#include "lib/base/shrinkable.h"
 #include "lib/wire/kafka_describe_log_dirs.h"
 
 #define REQUEST_TIMEOUT_MS 5000
-#define REQUEST_ITEMS_MAX  1000 /* in one request */
+#define REQUEST_ITEMS_MAX  SHRINKABLE("cluster: sizes in a request", 1000u, 1)
 #define VERSION_MIN        1
 
 CLUSTER_RPC_OPERATION(size, cluster_size)

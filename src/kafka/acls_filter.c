@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The shape of a filter is the set of its strings that are not null, and whether it uses MATCH.
-// Filters are sorted by shape, principal, host and name. Among those of one shape, the ones that
-// fit an ACL are therefore adjacent, also if the ACL's name is a prefix.
+// Filters are sorted by shape, principal, host and name. Within one shape, the filters that fit an
+// ACL are therefore adjacent, also if the ACL's name is a prefix.
 #include "kafka/acls_filter.h"
 
 #include <stdlib.h>
@@ -73,8 +73,8 @@ void kafka_acls_filter_sort(struct kafka_acls_filter *filters, size_t count)
     }
 }
 
-/* Returns 0 if the filter's strings fit the ACL, and otherwise its order relative to those that do.
- */
+/* Returns 0 if the filter's strings fit the ACL. Otherwise the sign gives the filter's position
+ * relative to the filters that fit. */
 static int acl_compare(const struct kafka_acls_filter *filter, const struct security_acl *acl)
 {
     struct slice name = filter->name;

@@ -15,12 +15,14 @@
 #include "kafka/share.h"
 #include "kafka/state.h"
 #include "lib/base/endian.h"
+#include "lib/base/shrinkable.h"
 #include "lib/security/certificate.h"
 
 /* key, version, correlation id: less cannot be a request */
 #define KAFKA_FRAME_SIZE_MIN 8
 /* Bytes of requests outstanding on one connection, unless it is a single one. */
-#define KAFKA_CONN_BYTES_MAX ((size_t)32 << 20)
+#define KAFKA_CONN_BYTES_MAX                                                                       \
+    SHRINKABLE("kafka: bytes in flight on a connection", (size_t)32 << 20, 256)
 /* For the handshake, from the connection on. */
 #define KAFKA_TLS_TIMEOUT_MS 10000
 
@@ -252,8 +254,9 @@ static bool kafka_conn_may_start(const struct kafka_conn *conn, const struct kaf
         return false;
     if (list_empty(&conn->requests))
         return true;
-    if (conn->request_count >= KAFKA_CONN_REQUESTS_MAX || !handler || !handler->overlap ||
-        conn->request_bytes + size > KAFKA_CONN_BYTES_MAX)
+    if (conn->request_count >= SHRINKABLE("kafka: requests in flight on a connection",
+                                          (size_t)KAFKA_CONN_REQUESTS_MAX, 1) ||
+        !handler || !handler->overlap || conn->request_bytes + size > KAFKA_CONN_BYTES_MAX)
         return false;
     const struct kafka_request *last = LIST_ENTRY(conn->requests.prev, struct kafka_request, node);
     const struct kafka_handler *before = kafka_handlers_find(last->frame.api->key);

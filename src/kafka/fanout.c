@@ -2,7 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/fanout.h"
 
-#define CALLS_MAX 32
+#include "lib/base/shrinkable.h"
+
+#define CALLS_MAX SHRINKABLE("kafka: calls of a request at a time", 32u, 1)
 
 static void fanout_release(struct kafka_request *request)
 {

@@ -8,9 +8,10 @@
 #include "kafka/redirects.h"
 #include "kafka/request.h"
 #include "kafka/session.h"
+#include "lib/base/shrinkable.h"
 
 /* Reads started at the same time, so that many idle partitions do not cost a turn each. */
-#define KAFKA_FETCH_READS_MAX 64
+#define KAFKA_FETCH_READS_MAX SHRINKABLE("kafka: reads of a fetch at a time", 64u, 1)
 
 struct fetch_part {
     struct kafka_session_want want;

@@ -10,6 +10,7 @@
 #include "kafka/conn.h"
 #include "kafka/gate.h"
 #include "kafka/state.h"
+#include "lib/base/shrinkable.h"
 
 /* A request that has begun must go on at this rate, or its connection is closed (slow loris). */
 #define KAFKA_FRAME_TIMEOUT_MS 30000
@@ -48,8 +49,10 @@ enum err kafka_open(const struct kafka_options *options, struct kafka **out)
         struct core *core = reactor_core(options->reactor, i);
         int slots = broker_settings_now(core)->max_incremental_fetch_session_cache_slots;
         cores[i].kafka = kafka;
-        kafka_session_cache_init(&cores[i].sessions, reactor_budget(options->reactor),
-                                 ((size_t)slots + count - 1) / count, core_random(core));
+        kafka_session_cache_init(
+            &cores[i].sessions, reactor_budget(options->reactor),
+            SHRINKABLE("kafka: fetch sessions", ((size_t)slots + count - 1) / count, 1),
+            core_random(core));
         cores[i].cluster_topics.changed = cluster_topic_changed;
         broker_cluster_listen(core, &cores[i].cluster_topics);
         list_init(&cores[i].free_requests);

@@ -10,9 +10,10 @@
 #include "kafka/routing.h"
 #include "kafka/topic.h"
 #include "lib/base/map.h"
+#include "lib/base/shrinkable.h"
 
 /* A request for more of them takes long. */
-#define METADATA_TOPICS_AT_ONCE 256
+#define METADATA_TOPICS_AT_ONCE SHRINKABLE("kafka: topics listed without a long task", 256u, 0)
 
 struct metadata_create {
     struct broker_topic_create create;

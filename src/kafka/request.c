@@ -11,11 +11,12 @@
 #include "kafka/endpoint.h"
 #include "kafka/quota.h"
 #include "kafka/state.h"
+#include "lib/base/shrinkable.h"
 
 /* Arrays decoded from a request: a multiple of its size, see the wire room's invariant 2. */
 #define KAFKA_ARENA_SIZE_MAX ((size_t)512 << 20)
 /* Frames up to this size are copied. */
-#define KAFKA_COPY_SIZE_MAX 4096
+#define KAFKA_COPY_SIZE_MAX SHRINKABLE("kafka: bytes of a copied request", 4096u, 32)
 /* Memory that every request may have, whatever the budget says. */
 #define KAFKA_ARENA_FREE_SIZE ((size_t)64 << 10)
 
@@ -78,7 +79,8 @@ void kafka_request_free(struct kafka_request *request)
         budget_release(reactor_budget(core_reactor(request->core)), request->charged);
     struct kafka_core *core = kafka_core(request->core);
     arena_reset(&request->arena);
-    if (core->free_count < KAFKA_FREE_REQUESTS_MAX) {
+    if (core->free_count <
+        SHRINKABLE("kafka: spare requests", (size_t)KAFKA_FREE_REQUESTS_MAX, 1)) {
         /* the one used last is the next: it is in the processor's cache */
         list_push_front(&core->free_requests, &request->node);
         core->free_count++;

@@ -5,9 +5,10 @@
 #include <stdlib.h>
 
 #include "lib/base/endian.h"
+#include "lib/base/shrinkable.h"
 
 #define HURRY_NS        UINT64_C(500000000) /* followers learn of a new leader within this time */
-#define SPARE_RESTS_MAX 128
+#define SPARE_RESTS_MAX SHRINKABLE("kafka: spare watches of fetch sessions", 128u, 1)
 
 /* --- resting partitions ----------------------------------------------------------------------- */
 

@@ -12,13 +12,14 @@
 #include "kafka/quota.h"
 #include "kafka/topic.h"
 #include "kafka/users.h"
+#include "lib/base/shrinkable.h"
 #include "lib/wire/kafka_share_acknowledge.h"
 #include "lib/wire/kafka_share_fetch.h"
 #include "state/share/share.h"
 
 /* What the answer of one request may take of memory beside the records. */
 #define SHARE_ARENA_SIZE_MAX ((size_t)64 << 20)
-#define RECORD_COUNT_MAX     10000
+#define RECORD_COUNT_MAX     SHRINKABLE("kafka: records of a share fetch", 10000, 1)
 #define MODE_RECORD_LIMIT    1
 
 struct share_state {

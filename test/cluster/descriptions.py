@@ -132,9 +132,9 @@ class DescriptionsTest(unittest.TestCase):
                  "DescribeAcls": {"resource_type_filter": 1, "operation": 1, "permission_type": 1},
                  "ListPartitionReassignments": {"timeout_ms": 60000}}
         for name, fields in reads.items():
-            events = []
+            events, usual = [], self.controller.before.get(name)
 
-            def hold(request, name=name, events=events, usual=self.controller.before.get(name)):
+            def hold(request, name=name, events=events, usual=usual):
                 events.append("held")
                 events.append(self.controller.changed.wait_for(
                     lambda: name in self.controller.partitions, 20))

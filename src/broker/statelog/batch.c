@@ -6,16 +6,17 @@
 
 #include "broker/broker.h"
 #include "lib/base/poison.h"
+#include "lib/base/shrinkable.h"
 
 /* Limits on the free lists. */
-#define BATCHES_KEEP      64
-#define BUILDERS_KEEP     4
+#define BATCHES_KEEP      SHRINKABLE("broker: spare state batches", 64u, 1)
+#define BUILDERS_KEEP     SHRINKABLE("broker: spare state builders", 4u, 1)
 #define BUILDER_KEEP_SIZE ((size_t)64 << 10)
 /* Size of the buffer that small batches share; larger batches get their own. */
-#define BATCHES_SIZE (16u << 10)
+#define BATCHES_SIZE SHRINKABLE("broker: buffer of small state batches", 16u << 10, 512)
 #define CACHE_LINE   64u
 /* A gathered batch is sent early once it reaches this size. */
-#define GATHER_SIZE_MAX ((size_t)64 << 10)
+#define GATHER_SIZE_MAX SHRINKABLE("broker: gathered state records", (size_t)64 << 10, 128)
 
 static struct statelog_builder *builder_get(struct statelog_memory *memory)
 {

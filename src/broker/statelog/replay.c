@@ -3,10 +3,11 @@
 #include <stdlib.h>
 
 #include "broker/statelog/statelog.h"
+#include "lib/base/shrinkable.h"
 #include "lib/record/codec.h"
 
 /* Bytes read at once. */
-#define REPLAY_READ_BYTES ((size_t)1 << 20)
+#define REPLAY_READ_BYTES SHRINKABLE("broker: read of a state log", (size_t)1 << 20, 128)
 
 static void replay_read(struct statelog_partition *partition);
 

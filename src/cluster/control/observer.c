@@ -11,11 +11,12 @@
 #include "cluster/control/observer_watermark.h"
 #include "cluster/metadata/image_loader.h"
 #include "lib/base/backoff.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "lib/wire/kafka_fetch.h"
 #include "lib/wire/kafka_fetch_snapshot.h"
 
-#define FETCH_SIZE_MAX     (1 << 20)
+#define FETCH_SIZE_MAX     SHRINKABLE("cluster: bytes of a metadata fetch", 1 << 20, 1024)
 #define FETCH_WAIT_MS      500
 #define REQUEST_TIMEOUT_MS 2000 /* default of controller.quorum.fetch.timeout.ms */
 #define PROBE_TIMEOUT_MS   500  /* for an active controller that has timed out once; it doubles */
@@ -379,7 +380,7 @@ static void fetched(void *arg, const void *message, const char *why)
         partition_take(observer, partition);
 }
 
-/* Builds a Fetch for the records after those that have arrived. Returns false if out of memory. */
+/* Builds a Fetch for the next records. Returns false if out of memory. */
 static bool fetch_build(const struct cluster_observer *observer, struct arena *arena,
                         struct kafka_fetch_request *request)
 {

@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/slice_prefix.h"
 
 static int entry_compare(const struct tree_node *a, const struct tree_node *b)
@@ -107,7 +108,9 @@ void cluster_image_here_note(struct cluster_image *image, const struct uuid *top
 static bool is_kept(uint64_t change, uint64_t next)
 {
     uint64_t first = next & ~(uint64_t)UINT32_MAX; /* this image's first change */
-    return change >= first && change <= next && next - change <= IMAGE_CHANGES_KEPT;
+    return change >= first && change <= next &&
+           next - change <=
+               SHRINKABLE("cluster: metadata changes kept", (size_t)IMAGE_CHANGES_KEPT, 1);
 }
 
 bool cluster_image_here_changed(const struct cluster_image *image, uint64_t change,

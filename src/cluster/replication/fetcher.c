@@ -23,15 +23,18 @@
 
 #include "cluster/replication/fetcher_state.h"
 #include "cluster/replication/throttle.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 
-#define FETCH_WAIT_MS      500
-#define OVERDUE_MS         20         /* a Fetch that finds records returns sooner */
-#define FETCH_SIZE_MIN     (32 << 10) /* its response counts as a small charge */
-#define FETCH_SIZE_MAX     (10 << 20)
-#define PARTITION_SIZE_MAX (4 << 20)  /* a lagging replica syncs once per this many bytes */
+#define FETCH_WAIT_MS  500
+#define OVERDUE_MS     20         /* a Fetch that finds records returns sooner */
+#define FETCH_SIZE_MIN (32 << 10) /* its response counts as a small charge */
+#define FETCH_SIZE_MAX SHRINKABLE("cluster: bytes of a replica's fetch", 10 << 20, 1024)
+/* A lagging replica syncs once per this many bytes. */
+#define PARTITION_SIZE_MAX SHRINKABLE("cluster: fetched bytes of a partition", 4 << 20, 256)
 #define FULL_SIZE_MAX      (64 << 10) /* of a stream while the disk is full */
-#define AHEAD_SIZE_MAX     (8 << 20)  /* fetching pauses above this many unsynced bytes */
+/* Fetching pauses above this many unsynced bytes. */
+#define AHEAD_SIZE_MAX     SHRINKABLE("cluster: unsynced bytes of a fetcher", 8u << 20, 256)
 #define REQUEST_TIMEOUT_MS 30000
 #define EARLIEST           (-2)
 #define FETCH_MIN          13 /* the first version with topic ids */

@@ -12,13 +12,15 @@
 #include <stdlib.h>
 
 #include "cluster/replication/replication.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "lib/wire/kafka_assign_replicas_to_dirs.h"
 #include "lib/wire/kafka_elect_leaders.h"
 
-#define CHECK_MS       500
-#define PARTITIONS_MAX 2000 /* per request; Kafka sends at most 2250 */
-#define RESERVED       100  /* directory ids below this value have special meanings */
+#define CHECK_MS 500
+/* Per request; Kafka sends at most 2250. */
+#define PARTITIONS_MAX SHRINKABLE("cluster: directories assigned in a request", 2000u, 4)
+#define RESERVED       100 /* directory ids below this value have special meanings */
 
 static const struct uuid lost = {{[15] = 2}};
 

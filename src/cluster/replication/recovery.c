@@ -16,14 +16,15 @@
 #include "cluster/replication/log_dirs.h"
 #include "cluster/replication/positions.h"
 #include "cluster/replication/replication.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "lib/wire/kafka_alter_partition.h"
 
 #define WAIT_MS            10000 /* for replicas that are down or do not respond */
 #define RETRY_MS           200
 #define REQUEST_TIMEOUT_MS 5000
-#define PARTITIONS_MAX     1000 /* in one request */
-#define ALTER_MIN          3    /* the first version with broker epochs (KIP-903) */
+#define PARTITIONS_MAX     SHRINKABLE("cluster: partitions compared in a request", 1000u, 1)
+#define ALTER_MIN          3 /* the first version with broker epochs (KIP-903) */
 
 enum progress { UNASKED, FAILED, ANSWERED };
 

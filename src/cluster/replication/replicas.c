@@ -12,6 +12,7 @@
 #include "cluster/replication/homes.h"
 #include "cluster/replication/isr.h"
 #include "cluster/replication/joining.h"
+#include "lib/base/shrinkable.h"
 #include "store/replica.h"
 
 #define PREFIX      "replica/"
@@ -21,7 +22,7 @@
 #define KEY_SIZE    sizeof(((struct cluster_replica *)NULL)->bytes)
 #define DAY_MS      INT64_C(86400000)
 /* A side log's start moves often, and only whole segments free their space. */
-#define SIDE_SEGMENT_SIZE (4 << 20)
+#define SIDE_SEGMENT_SIZE SHRINKABLE("cluster: segment of a side log", 4 << 20, 4096)
 
 struct cluster_replicas {
     struct cluster_home *home;

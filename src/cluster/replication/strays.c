@@ -9,12 +9,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/text.h"
 
 #define PATH_SIZE_MAX 4800
 #define KEEP_MS       INT64_C(86400000)
 #define CHECK_NS      UINT64_C(1000000000)
-#define REMOVALS_MAX  256 /* per job, because client reads use the same worker threads */
+/* Per job, because client reads use the same worker threads. */
+#define REMOVALS_MAX SHRINKABLE("cluster: files removed by a job", 256u, 1)
 /* Strays are deleted while free space is below both 5% and 8 GiB, which is before appends stop. */
 #define FREE_SHARE     20
 #define FREE_BYTES_MAX (UINT64_C(8) << 30)

@@ -10,9 +10,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "store/disk/write_all.h"
 
-#define READ_SIZE_MAX (4 << 20)
+#define READ_SIZE_MAX SHRINKABLE("cluster: read of a diverged tail", 4 << 20, 256)
 
 struct tail {
     struct cluster_home *home;

@@ -2,35 +2,38 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "lib/base/shrinkable.h"
 #include "lib/reactor/core_state.h"
 #include "lib/reactor/layer.h"
 
-#define CONN_BUFFER_SIZE       65536u         /* of shared input and output buffers */
-#define CONN_BUFFER_REST_MIN   16384u         /* with less room left, take a new buffer */
-#define CONN_STASH_SIZE        2048u          /* partial frames up to this size are copied */
-#define CONN_STASH_BUFFER_SIZE 4096u          /* into a buffer of this size */
-#define CONN_BLOCKED_BUFFER    16384u         /* copied output of a blocked connection */
-#define CONN_SCATTERED_MIN     8u             /* pieces queued: copied output gets its own buffer */
-#define CONN_INPUT_TURN_MAX    (256u * 1024)  /* bytes read from one connection in one turn */
-#define CONN_LOW_WATER_MIN     32768u         /* fewer missing bytes do not raise SO_RCVLOWAT */
-#define CONN_INPUT_CORE_MAX    (4096u * 1024) /* from all: above it one buffer each */
-#define CONN_OUTPUT_TURN_MAX   (1024u * 1024) /* bytes sent to one connection in one turn */
-#define CONN_AHEAD_MAX         (2048u * 1024) /* limit on room reserved for announced bytes */
-#define CONN_WANTED_MAX        (1024u << 20)  /* handlers bound their frames below this */
-#define CONN_PARTS_MAX         64             /* of one sendv */
-#define CONN_COPY_MAX          512u  /* ranges up to this size are copied, not referenced */
-#define CONN_COPY_BLOCKED_MAX  4096u /* the same while the peer does not read */
-#define CONN_CHUNK_SEGMENTS    15
-#define CONN_CHUNKS_KEEP       64
-#define CONN_LINGER_MS         5000u /* for the last output after conn_close */
-#define CONN_DISCARD_MAX       4     /* buffers thrown away before closing */
-#define CONN_STALLED_MS        2000u /* without output, before a shortage of memory closes it */
-#define CONN_STARVED_RETRY_NS  10000000ull
-#define CONN_STARVED_BATCH     64
-#define CONN_STARVED_MAX_NS    60000000000ull /* then its memory is released */
-#define LISTENER_ACCEPT_MAX    64             /* in one turn */
-#define LISTENER_PAUSE_NS      100000000ull   /* pause after running out of descriptors */
-#define LISTENER_BACKLOG       4096
+#define CONN_BUFFER_SIZE       65536u        /* of shared input and output buffers */
+#define CONN_BUFFER_REST_MIN   16384u        /* with less room left, take a new buffer */
+#define CONN_STASH_SIZE        2048u         /* partial frames up to this size are copied */
+#define CONN_STASH_BUFFER_SIZE 4096u         /* into a buffer of this size */
+#define CONN_BLOCKED_BUFFER    16384u        /* copied output of a blocked connection */
+#define CONN_SCATTERED_MIN     8u            /* pieces queued: copied output gets its own buffer */
+#define CONN_INPUT_TURN_MAX    (256u * 1024) /* bytes read from one connection in one turn */
+#define CONN_LOW_WATER_MIN     32768u        /* fewer missing bytes do not raise SO_RCVLOWAT */
+/* Above it, each connection reads one buffer. */
+#define CONN_INPUT_CORE_MAX SHRINKABLE("reactor: input of a core in a turn", 4096u * 1024, 1024)
+#define CONN_OUTPUT_TURN_MAX                                                                       \
+    SHRINKABLE("reactor: output of a connection in a turn", 1024u * 1024, 512)
+#define CONN_AHEAD_MAX        (2048u * 1024) /* limit on room reserved for announced bytes */
+#define CONN_WANTED_MAX       (1024u << 20)  /* handlers bound their frames below this */
+#define CONN_PARTS_MAX        64             /* of one sendv */
+#define CONN_COPY_MAX         512u           /* ranges up to this size are copied, not referenced */
+#define CONN_COPY_BLOCKED_MAX 4096u          /* the same while the peer does not read */
+#define CONN_CHUNK_SEGMENTS   15
+#define CONN_CHUNKS_KEEP      SHRINKABLE("reactor: spare output chunks", 64u, 1)
+#define CONN_LINGER_MS        5000u /* for the last output after conn_close */
+#define CONN_DISCARD_MAX      4     /* buffers thrown away before closing */
+#define CONN_STALLED_MS       2000u /* without output, before a shortage of memory closes it */
+#define CONN_STARVED_RETRY_NS 10000000ull
+#define CONN_STARVED_BATCH    SHRINKABLE("reactor: starved connections in a turn", 64u, 1)
+#define CONN_STARVED_MAX_NS   60000000000ull /* then its memory is released */
+#define LISTENER_ACCEPT_MAX   SHRINKABLE("reactor: accepts in a turn", 64u, 1)
+#define LISTENER_PAUSE_NS     100000000ull /* pause after running out of descriptors */
+#define LISTENER_BACKLOG      4096
 
 enum conn_phase {
     CONN_OPEN,

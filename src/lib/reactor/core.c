@@ -5,6 +5,7 @@
 #include <sys/epoll.h>
 
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 #include "lib/reactor/core_state.h"
 
 static void core_waker_run(struct core *core, struct core_watch *watch, uint32_t events)
@@ -160,7 +161,9 @@ static int core_wait(struct core *core, int64_t timeout_ns)
     bool slept = timeout_ns != 0;
     if (slept)
         atomic_store_explicit(&core->load.asleep_since_ns, from_ns, memory_order_relaxed);
-    int count = os->ops->poll_wait(os, core->poll_fd, core->events, CORE_EVENTS_MAX, timeout_ns);
+    int count =
+        os->ops->poll_wait(os, core->poll_fd, core->events,
+                           SHRINKABLE("reactor: events in a turn", CORE_EVENTS_MAX, 4), timeout_ns);
     CHECK(count >= 0 || count == -EINTR);
     if (slept) {
         atomic_store_explicit(&core->sleeping, false, memory_order_relaxed);

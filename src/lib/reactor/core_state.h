@@ -4,12 +4,13 @@
 
 #include "lib/base/map.h"
 #include "lib/base/ring.h"
+#include "lib/base/shrinkable.h"
 #include "lib/os/pool.h"
 #include "lib/reactor/conn.h"
 
-#define CORE_EVENTS_MAX     256        /* fetched in one turn */
-#define CORE_PIPE_SIZE      1024       /* messages in the ring of a pair of cores */
-#define CORE_PIPE_BATCH     1024       /* drained of one ring in one turn */
+#define CORE_EVENTS_MAX     256 /* fetched in one turn */
+#define CORE_PIPE_SIZE      SHRINKABLE("reactor: ring between cores", 1024u, 2)
+#define CORE_PIPE_BATCH     SHRINKABLE("reactor: messages in a turn", 1024u, 2)
 #define CORE_SLICE_NS       1000000ull /* time per turn for new input, and again for late input */
 #define CORE_LOAD_BUCKETS   9          /* eight full buckets and the current one */
 #define CORE_LOAD_BUCKET_NS 125000000ull

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "state/group/changes.h"
 
+#include "lib/base/shrinkable.h"
+
 static void changes_add(struct group_changes *changes, const struct broker_topic *before,
                         const struct broker_topic *after)
 {
@@ -47,7 +49,8 @@ void group_changes_close(struct group_changes *changes)
 struct slice group_changes_at(const struct group_changes *changes, uint64_t generation)
 {
     if (generation == 0 || generation > changes->generation ||
-        changes->generation - generation >= GROUP_CHANGES_KEPT)
+        changes->generation - generation >=
+            SHRINKABLE("group: topic changes kept", (size_t)GROUP_CHANGES_KEPT, 1))
         return SLICE_NULL;
     const struct group_change *change = &changes->all[generation % GROUP_CHANGES_KEPT];
     return slice_make(change->name, change->size);

@@ -4,6 +4,7 @@
 
 #include "broker/broker.h"
 #include "broker/statelog/statelog.h"
+#include "lib/base/shrinkable.h"
 #include "state/group/changes.h"
 #include "state/group/entry.h"
 #include "state/group/offsets.h"
@@ -16,12 +17,12 @@
 /* segment.bytes of __consumer_offsets: a rewrite frees disk space by whole segments. */
 #define GROUP_SEGMENT_SIZE "8388608"
 /* A partition is rewritten when its log exceeds this size and this multiple of its live bytes. */
-#define GROUP_REWRITE_SIZE_MIN (4 << 20)
+#define GROUP_REWRITE_SIZE_MIN SHRINKABLE("group: log before a rewrite", 4 << 20, 1024)
 #define GROUP_REWRITE_FACTOR   4
 /* Limits of a rewrite: offsets and groups visited per turn, batches in flight, batch bytes. */
-#define GROUP_REWRITE_VISITS     256
-#define GROUP_REWRITE_WINDOW     32
-#define GROUP_REWRITE_BATCH_SIZE ((size_t)32 << 10)
+#define GROUP_REWRITE_VISITS     SHRINKABLE("group: rewrite steps in a turn", 256u, 2)
+#define GROUP_REWRITE_WINDOW     SHRINKABLE("group: rewrite batches in flight", 32u, 1)
+#define GROUP_REWRITE_BATCH_SIZE SHRINKABLE("group: batch of a rewrite", (size_t)32 << 10, 128)
 /* Delay before busy entries are visited again, and before a failed rewrite is retried. */
 #define GROUP_REWRITE_AGAIN_MS 100
 #define GROUP_REWRITE_RETRY_MS 10000

@@ -1,10 +1,11 @@
 // The face of groups: each call goes to core 0, waits there for its group's state, and is served.
 // SPDX-License-Identifier: Apache-2.0
+#include "lib/base/shrinkable.h"
 #include "lib/base/text.h"
 #include "state/group/coordinator.h"
 
 /* A commit of more offsets has a batch of its own. */
-#define COMMIT_GATHER_MAX 64
+#define COMMIT_GATHER_MAX SHRINKABLE("group: offsets of a gathered commit", 64u, 1)
 
 void group_result_release(void *private)
 {

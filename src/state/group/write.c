@@ -3,10 +3,11 @@
 #include <stdlib.h>
 
 #include "broker/statelog/batch.h"
+#include "lib/base/shrinkable.h"
 #include "state/group/coordinator.h"
 
 /* What is kept to be used again. */
-#define WRITES_KEEP        256
+#define WRITES_KEEP        SHRINKABLE("group: spare writes", 256u, 1)
 #define WRITE_OFFSETS_KEEP 16u
 
 struct append_offset {

@@ -3,10 +3,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "lib/base/shrinkable.h"
 #include "state/share/share_state.h"
 
 /* Only a batch with a single letter may be larger. */
-#define BATCH_SIZE_MAX   ((size_t)512 << 10)
+#define BATCH_SIZE_MAX   SHRINKABLE("share: batch of dead letters", (size_t)512 << 10, 128)
 #define RECORDS_SIZE_MAX ((size_t)64 << 20) /* of one batch of the source, decompressed */
 
 /* Walks over the records of a read in the order of their offsets. */

@@ -18,7 +18,7 @@ static struct cursor_limits limits_now(const struct share_group *group)
 {
     struct group_settings settings;
     group_settings_get(group->shares->core, group->id, &settings);
-    return (struct cursor_limits){.window_max = settings.share_partition_max_record_locks,
+    return (struct cursor_limits){.window_max = SHARE_WINDOW(settings),
                                   .count_max = (int16_t)settings.share_delivery_count_limit};
 }
 

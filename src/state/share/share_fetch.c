@@ -316,7 +316,7 @@ static bool part_resolve(struct share_call *call, struct share_group *group,
             broker_topic_unref(part->cursor->topic);
         part->cursor->topic = broker_topic_ref(topic);
     }
-    part->cursor->cursor.window_max = call->settings.share_partition_max_record_locks;
+    part->cursor->cursor.window_max = SHARE_WINDOW(call->settings);
     part->cursor->cursor.count_max = (int16_t)call->settings.share_delivery_count_limit;
     part->cursor->is_read_committed = group_settings_is_read_committed(&call->settings);
     part->err = share_cursor_revive(part->cursor);

@@ -4,8 +4,12 @@
 
 #include "broker/broker.h"
 #include "cluster/shares.h"
+#include "lib/base/shrinkable.h"
 #include "state/group/entry.h"
 #include "state/share/share.h"
+
+#define SHARE_WINDOW(settings)                                                                     \
+    SHRINKABLE("share: window of a partition", (settings).share_partition_max_record_locks, 2)
 
 #define SHARE_TOPIC        "__share_group_state"
 #define SHARE_SEGMENT_SIZE "1048576"

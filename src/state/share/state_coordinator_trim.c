@@ -2,12 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/cluster.h"
 #include "broker/statelog/batch.h"
+#include "lib/base/shrinkable.h"
 #include "state/share/share_state.h"
 
 /* A log is trimmed when it reaches this size and this multiple of its size after the last trim. */
-#define TRIM_SIZE_MIN   (UINT64_C(8) << 20)
+#define TRIM_SIZE_MIN   SHRINKABLE("share: log before a trim", UINT64_C(8) << 20, 1024)
 #define TRIM_FACTOR     4
-#define BATCH_SIZE_GOAL ((size_t)64 << 10)
+#define BATCH_SIZE_GOAL SHRINKABLE("share: batch of a trim", (size_t)64 << 10, 128)
 
 static void trim_next(struct share_state_partition *partition);
 

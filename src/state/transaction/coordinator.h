@@ -4,6 +4,7 @@
 
 #include "broker/broker.h"
 #include "broker/statelog/statelog.h"
+#include "lib/base/shrinkable.h"
 #include "state/group/entry.h"
 #include "state/transaction/state.h"
 
@@ -17,10 +18,11 @@
 #define TRANSACTION_RETRY_MS     200
 #define TRANSACTION_RETRY_MS_MAX 10000
 /* Limit on one transaction's markers in flight. */
-#define TRANSACTION_MARKERS_MAX 256
+#define TRANSACTION_MARKERS_MAX SHRINKABLE("transaction: markers in flight", 256u, 1)
 /* Limit on the memory of the aborts and tombstones that are in flight for overdue ids. Many ids can
  * be overdue at once, and their records must leave the memory that it takes to commit them. */
-#define TRANSACTION_SWEEP_SIZE_MAX ((size_t)256 << 10)
+#define TRANSACTION_SWEEP_SIZE_MAX                                                                 \
+    SHRINKABLE("transaction: writes of a sweep", (size_t)256 << 10, 4096)
 /* Maximum interval between checks whether an idle transactional id has expired. */
 #define TRANSACTION_CHECK_MS 3600000
 #define TRANSACTION_NEVER_MS INT64_MAX
