@@ -13,17 +13,7 @@
 #include "broker/query_names.h"
 #include "broker/state.h"
 #include "broker/tenant.h"
-#include "cluster/metadata/image.h"
 #include "lib/security/acl_host.h"
-
-/* The stored principal is prefixed with the account, so that a Leat version without accounts does
- * not apply an account's ACL to a user of $G with the same name. */
-struct authorizer_entry {
-    struct table_entry entry;
-    struct uuid id;
-    struct slice account;    /* null for $G */
-    struct security_acl acl; /* its strings point into the key, where account precedes principal */
-};
 
 /* --- the table -------------------------------------------------------------------------------- */
 
@@ -49,8 +39,8 @@ static void key_of(struct slice account, const struct security_acl *acl, struct 
     key_add(out, SLICE_NULL, acl->host);
 }
 
-static enum err entry_new(struct core *core, const struct uuid *id, struct slice account,
-                          const struct security_acl *acl, struct table_entry **out)
+enum err broker_authorizer_entry_new(struct core *core, const struct uuid *id, struct slice account,
+                                     const struct security_acl *acl, struct table_entry **out)
 {
     struct text key;
     key_of(account, acl, &key);
@@ -73,11 +63,11 @@ static enum err entry_new(struct core *core, const struct uuid *id, struct slice
     return ERR_OK;
 }
 
-/* Like entry_new(), for an ACL in the form that Leat stores. */
+/* Like broker_authorizer_entry_new(), for an ACL in the form that Leat stores. */
 static enum err entry_new_stored(struct core *core, const struct uuid *id, struct slice account,
                                  const struct security_acl *acl, struct table_entry **out)
 {
-    enum err err = entry_new(core, id, account, acl, out);
+    enum err err = broker_authorizer_entry_new(core, id, account, acl, out);
     if (!err)
         broker_authorizer_network_unwrap(&CONTAINER_OF(*out, struct authorizer_entry, entry)->acl);
     return err;
@@ -495,62 +485,6 @@ enum err broker_authorizer_import(struct slice record, struct text *out_key, str
     out_key->failed |= key.failed;
     text_deinit(&key);
     return ERR_OK;
-}
-
-/* --- ACLs of a cluster ------------------------------------------------------------------------ */
-
-bool broker_authorizer_is_adopted(const struct core *core)
-{
-    return atomic_load_explicit(&broker_of(core)->has_cluster_acls, memory_order_acquire);
-}
-
-static enum err record_adopt(struct core *core, struct slice value, struct table_entry **out)
-{
-    struct uuid id;
-    struct security_acl acl;
-    enum err err = broker_authorizer_record_adopt(value, &id, &acl);
-    if (!err)
-        err = entry_new(core, &id, SLICE_NULL, &acl, out);
-    if (!err && acl.permission == SECURITY_ACL_DENY &&
-        security_acl_host_parse(acl.host).kind == SECURITY_ACL_HOST_MALFORMED &&
-        !broker_table_find(core, BROKER_TABLE_ACL, (*out)->key))
-        log_warn(core_logger(core), "broker",
-                 "a deny rule for the resource '%.*s' has the host '%.*s', which is not a valid "
-                 "network, so it applies to every address; replace it with leat acl",
-                 (int)MIN(acl.name.size, (size_t)80), (const char *)acl.name.data,
-                 (int)MIN(acl.host.size, (size_t)80), (const char *)acl.host.data);
-    return err;
-}
-
-/* An unreadable ACL could be a deny rule, so if there is one, the whole new set is discarded and
- * the previous ACLs stay in effect. */
-bool broker_authorizer_adopt(void *arg, const struct cluster_image *image)
-{
-    struct broker *broker = arg;
-    struct core *core = reactor_core(broker->reactor, 0);
-    const enum cluster_record_type type = CLUSTER_RECORD_ACCESS_CONTROL_ENTRY;
-    const struct cluster_entry *each = cluster_image_first(image, type);
-    size_t count = 0;
-    enum err err = ERR_OK;
-    if (!broker->authorizer)
-        return true;
-    struct table_entry **entries =
-        reallocarray(NULL, cluster_image_count(image, type) + 1, sizeof(*entries));
-    if (!entries)
-        return false;
-    for (; each && !err; each = cluster_image_next(each)) {
-        err = record_adopt(core, each->value, &entries[count]);
-        count += !err;
-    }
-    for (size_t i = 0; err && i < count; i++)
-        broker_table_entry_unref(entries[i]);
-    if (!err)
-        err = broker_table_adopt(core, &broker_authorizer_table, BROKER_TABLE_METADATA, entries,
-                                 count);
-    free(entries);
-    if (err)
-        log_error(broker->logger, "broker", "cannot apply the cluster's ACLs: %s", err_text(err));
-    return !err;
 }
 
 /* --- listing and changing ACLs ---------------------------------------------------------------- */

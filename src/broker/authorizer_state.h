@@ -7,6 +7,20 @@
 
 extern const struct broker_table_kind broker_authorizer_table;
 
+/* The stored principal is prefixed with the account, so that a Leat version without accounts does
+ * not apply an account's ACL to a user of $G with the same name. */
+struct authorizer_entry {
+    struct table_entry entry;
+    struct uuid id;
+    struct slice account;    /* null for $G */
+    struct security_acl acl; /* its strings point into the key, where account precedes principal */
+};
+
+/* Copies the ACL into an entry with one reference. */
+NODISCARD enum err broker_authorizer_entry_new(struct core *core, const struct uuid *id,
+                                               struct slice account, const struct security_acl *acl,
+                                               struct table_entry **out);
+
 /* Returns the ACLs of an account, or of $G for a null one. NULL if no authorizer is configured. */
 const struct security_acl_set *broker_authorizer_set(const struct core *core, struct slice account);
 /* Whether the resource belongs to the account. If so, *name becomes the name used within the

@@ -4,6 +4,7 @@
 
 #include "broker/authorizer_state.h"
 #include "broker/broker_fixture.h"
+#include "cluster/metadata/image.h"
 
 static const struct slice supers[] = {SLICE_LITERAL("User:admin")};
 static const struct broker_authorizer_options authorizer = {.super_users = supers,
@@ -235,6 +236,84 @@ static void additions_to_many_acls_copy_few(void **state)
     fixture_free(f);
 }
 
+static void adopt_fn(struct core *core, void *image)
+{
+    CHECK(broker_authorizer_adopt(broker_of(core), image));
+}
+
+/* Lets carl read the topic under the ACL id, or removes that id if the topic is NULL. */
+static void image_set(struct cluster_image *image, uint16_t number, const char *topic)
+{
+    struct uuid id = {{1, (uint8_t)number, (uint8_t)(number >> 8)}};
+    struct cluster_record record = {.type = CLUSTER_RECORD_REMOVE_ACCESS_CONTROL_ENTRY,
+                                    .remove_access_control_entry.id = id};
+    struct wire_writer w;
+    if (topic)
+        record = (struct cluster_record){
+            .type = CLUSTER_RECORD_ACCESS_CONTROL_ENTRY,
+            .access_control_entry = {.id = id,
+                                     .resource_type = SECURITY_ACL_TOPIC,
+                                     .resource_name = slice_text(topic),
+                                     .pattern_type = SECURITY_ACL_LITERAL,
+                                     .principal = SLICE_LITERAL("User:carl"),
+                                     .host = SLICE_LITERAL("*"),
+                                     .operation = SECURITY_ACL_READ,
+                                     .permission_type = SECURITY_ACL_ALLOW}};
+    wire_writer_init_growing(&w);
+    cluster_record_encode(&record, &w);
+    assert_int_equal(cluster_image_apply(image, wire_writer_output(&w), NULL), ERR_OK);
+    wire_writer_deinit(&w);
+}
+
+/* Random changes reuse ids, and give one ACL several ids. */
+static void changes_check(struct fixture *f, struct cluster_image *image)
+{
+    static const char *const topics[] = {"a", "b", "c", "d", "e", "f", "g", "h"};
+    const char *granted[4] = {NULL};
+    uint32_t seed = 1;
+    for (unsigned step = 0; step < 200; step++) {
+        seed = seed * 1664525u + 1013904223u;
+        size_t slot = seed >> 30;
+        granted[slot] = granted[slot] ? NULL : topics[(seed >> 16) % COUNT_OF(topics)];
+        image_set(image, (uint16_t)(0x8000 + 85 * slot), granted[slot]);
+        if (seed >> 24 & 1)
+            continue;
+        fixture_on(f, 0, adopt_fn, image);
+        for (size_t i = 0; i < COUNT_OF(topics); i++) {
+            struct question question = {
+                .user = "carl", .operation = SECURITY_ACL_READ, .topic = topics[i]};
+            bool is_granted = false;
+            for (size_t j = 0; j < COUNT_OF(granted); j++)
+                is_granted |= granted[j] == topics[i];
+            fixture_on(f, 0, ask_fn, &question);
+            assert_int_equal(question.is_allowed, is_granted);
+        }
+    }
+}
+
+static void additions_to_many_acls_of_a_cluster_copy_few(void **state)
+{
+    enum { MANY = 1100 };
+    struct fixture *f = guarded_new();
+    struct budget budget;
+    budget_init(&budget, SIZE_MAX);
+    struct cluster_image *image = cluster_image_new(&budget);
+    for (unsigned i = 0; i < MANY; i++) {
+        char name[8];
+        (void)snprintf(name, sizeof(name), "t%u", i);
+        image_set(image, (uint16_t)i, name);
+    }
+    fixture_on(f, 0, adopt_fn, image);
+    image_set(image, MANY, "orders");
+    fixture_on(f, 0, adopt_fn, image);
+    assert_int_equal(ask(f, 0, "carl", SECURITY_ACL_READ).count, MANY + 1);
+    assert_int_equal(copied(f), 1);
+    changes_check(f, image);
+    assert_true(ask(f, 0, "carl", SECURITY_ACL_READ).is_allowed);
+    cluster_image_free(image);
+    fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -242,6 +321,7 @@ int main(void)
         cmocka_unit_test(without_an_authorizer_everybody_may_do_everything),
         cmocka_unit_test(acls_hold_on_every_core_and_after_a_restart),
         cmocka_unit_test(additions_to_many_acls_copy_few),
+        cmocka_unit_test(additions_to_many_acls_of_a_cluster_copy_few),
         cmocka_unit_test(a_record_is_read_back_whole_or_not_at_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

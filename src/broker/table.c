@@ -6,6 +6,7 @@
 
 #include "broker/authorizer_state.h"
 #include "broker/owner.h"
+#include "broker/table_delta.h"
 #include "lib/base/shrinkable.h"
 #include "lib/base/slice_prefix.h"
 
@@ -15,44 +16,6 @@
 #define BASE_COUNT_MIN SHRINKABLE("broker: entries of a copied table", 1024u, 1)
 /* A table with more additions is merged with its base. */
 #define ADDITIONS_MAX SHRINKABLE("broker: additions to a table", 256u, 1)
-
-/* --- entries ---------------------------------------------------------------------------------- */
-
-void *broker_table_entry_new(struct core *core, size_t size, struct slice key)
-{
-    struct budget *budget = reactor_budget(core_reactor(core));
-    if (!budget_charge(budget, size + key.size))
-        return NULL;
-    struct table_entry *entry = calloc(1, size + key.size);
-    if (!entry) {
-        budget_release(budget, size + key.size);
-        return NULL;
-    }
-    atomic_init(&entry->refs, 1);
-    entry->budget = budget;
-    entry->size_bytes = size + key.size;
-    entry->key = slice_make((uint8_t *)entry + size, key.size);
-    if (key.size > 0)
-        memcpy((uint8_t *)entry + size, key.data, key.size);
-    return entry;
-}
-
-void *broker_table_entry_ref(const struct table_entry *entry)
-{
-    struct table_entry *shared = (struct table_entry *)(uintptr_t)entry;
-    atomic_fetch_add_explicit(&shared->refs, 1, memory_order_relaxed);
-    return shared;
-}
-
-void broker_table_entry_unref(struct table_entry *entry)
-{
-    if (!entry || atomic_fetch_sub_explicit(&entry->refs, 1, memory_order_acq_rel) != 1)
-        return;
-    if (entry->release)
-        entry->release(entry);
-    budget_release(entry->budget, entry->size_bytes);
-    free(entry);
-}
 
 /* --- tables ----------------------------------------------------------------------------------- */
 
@@ -560,14 +523,32 @@ static void adoption_end(struct core *core, void *arg)
     free(adoption);
 }
 
+/* The table is NULL if memory has run out. */
+static enum err adoption_spread(struct core *core, const struct broker_table_kind *kind,
+                                enum broker_table_source source, struct broker_table *take_table)
+{
+    struct adoption *adoption = take_table ? malloc(sizeof(*adoption)) : NULL;
+    struct spread *spread = adoption ? broker_owner_spread_new(core, SLICE_NULL) : NULL;
+    if (!spread) {
+        table_unref(take_table);
+        free(adoption);
+        return ERR_NO_MEMORY;
+    }
+    *adoption = (struct adoption){kind, source, take_table};
+    spread->apply = adoption_arrives;
+    spread->done = adoption_end;
+    spread->arg = adoption;
+    broker_owner_spread(core, spread);
+    return ERR_OK;
+}
+
 enum err broker_table_adopt(struct core *core, const struct broker_table_kind *kind,
                             enum broker_table_source source, struct table_entry **take_entries,
                             size_t count)
 {
     struct broker_table **adopted = &broker_of(core)->adopted[kind->id][source], *old = *adopted;
-    struct adoption *adoption = calloc(1, sizeof(*adoption));
     *adopted = table_copy(core, NULL);
-    enum err err = adoption && *adopted ? ERR_OK : ERR_NO_MEMORY;
+    enum err err = *adopted ? ERR_OK : ERR_NO_MEMORY;
     for (size_t i = 0; i < count; i++) {
         take_entries[i]->is_adopted = true;
         if (err)
@@ -577,21 +558,57 @@ enum err broker_table_adopt(struct core *core, const struct broker_table_kind *k
     }
     struct broker_table *table =
         err ? NULL : table_join(core, kind, broker_table_now(core, kind->id));
-    struct spread *spread = table ? broker_owner_spread_new(core, SLICE_NULL) : NULL;
-    if (!spread) {
-        table_unref(table);
-        table_unref(*adopted);
+    err = adoption_spread(core, kind, source, table);
+    table_unref(err ? *adopted : old);
+    if (err)
         *adopted = old;
-        free(adoption);
-        return ERR_NO_MEMORY;
+    return err;
+}
+
+/* Applies all of the delta or nothing. */
+static enum err delta_apply(struct broker_table *adopted, const struct broker_table_delta *delta)
+{
+    for (size_t i = 0; i < delta->added_count; i++) {
+        struct table_entry *entry = delta->added[i];
+        entry->is_adopted = true;
+        enum err err = table_find(adopted, entry->key)
+                           ? ERR_EXISTS
+                           : table_put(adopted, broker_table_entry_ref(entry));
+        for (size_t j = 0; err && j < i; j++)
+            broker_table_entry_unref(map_remove(&adopted->entries, delta->added[j]->key));
+        if (err)
+            return err;
     }
-    table_unref(old);
-    *adoption = (struct adoption){kind, source, table};
-    spread->apply = adoption_arrives;
-    spread->done = adoption_end;
-    spread->arg = adoption;
-    broker_owner_spread(core, spread);
+    for (size_t i = 0; i < delta->removed_count; i++)
+        broker_table_entry_unref(map_remove(&adopted->entries, delta->removed[i]->key));
     return ERR_OK;
+}
+
+/* Returns a complete table, or NULL if the delta does more than add keys or memory has run out. */
+static struct broker_table *table_extend(struct core *core, const struct broker_table_kind *kind,
+                                         const struct broker_table_delta *delta)
+{
+    struct broker_table *table = table_copy(core, broker_core(core)->tables[kind->id]);
+    bool is_made = table && delta->removed_count == 0;
+    for (size_t i = 0; is_made && i < delta->added_count; i++)
+        is_made = !table_find(table, delta->added[i]->key) &&
+                  table_put(table, broker_table_entry_ref(delta->added[i])) == ERR_OK;
+    if (is_made && table_complete(core, kind, table, NULL) == ERR_OK)
+        return table;
+    table_unref(table);
+    return NULL;
+}
+
+enum err broker_table_delta_adopt(struct core *core, const struct broker_table_kind *kind,
+                                  const struct broker_table_delta *delta)
+{
+    enum err err = delta_apply(broker_of(core)->adopted[kind->id][BROKER_TABLE_METADATA], delta);
+    if (err)
+        return err;
+    struct broker_table *table = table_extend(core, kind, delta);
+    if (!table)
+        table = table_join(core, kind, broker_table_now(core, kind->id));
+    return adoption_spread(core, kind, BROKER_TABLE_METADATA, table);
 }
 
 /* The registry's ACLs are adopted after its other tables. */
