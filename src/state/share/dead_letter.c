@@ -13,12 +13,13 @@
 #include "broker/account.h"
 #include "broker/features.h"
 #include "broker/mask_letters.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "state/share/share_state.h"
 
 #define ATTEMPTS_MAX  5
 #define PAUSE_MS      1000 /* doubles with each failed attempt */
-#define READ_SIZE_MAX ((size_t)1 << 20)
+#define READ_SIZE_MAX SHRINKABLE("share: read of dead letters", (size_t)1 << 20, 128)
 
 struct share_letters {
     struct share_cursor *cursor;

@@ -21,7 +21,8 @@ struct consumer {
     int32_t session_id; /* with the follower */
     int32_t session_epoch;
     int64_t session_offset;
-    uint64_t read_ns; /* when a follower last gave it a record */
+    bool is_session_denied; /* the follower's cache of sessions is full */
+    uint64_t read_ns;       /* when a follower last gave it a record */
     struct kafka_fetch_request request;
     struct kafka_fetch_request_topic topic;
     struct kafka_fetch_request_partition partition;
@@ -107,6 +108,7 @@ static void fetched(void *arg, const void *message, const char *why)
         return;
     }
     consumer->session_id = response->session_id;
+    consumer->is_session_denied = consumer->follower && response->session_id == 0;
     consumer->session_epoch = response->session_id ? consumer->session_epoch + 1 : 0;
     if (response->responses_count == 0) {
         round_end(consumer, KAFKA_NONE, false);
@@ -216,7 +218,8 @@ static void timed_act(struct kafka_peer *client)
 static const char *session_lack(struct sim *sim, void *arg)
 {
     const struct consumer *consumer = arg;
-    return consumer->follower && consumer->session_epoch > 1 ? NULL : "no follower has a consumer";
+    bool is_settled = consumer->session_epoch > 1 || consumer->is_session_denied;
+    return consumer->follower && is_settled ? NULL : "no follower has a consumer";
 }
 
 static const char *timed_lack(struct sim *sim, void *arg)
