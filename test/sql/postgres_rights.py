@@ -1,5 +1,7 @@
 """Logins, rights, accounts, masks, TLS and reloads on the PostgreSQL listener."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
+import http.client
 import json
 import pathlib
 import signal
@@ -9,6 +11,7 @@ import warnings
 
 import psycopg
 
+from lib import browser
 from lib import case
 from lib import command
 from lib import leatd
@@ -126,6 +129,28 @@ class RightsTest(Case):
             connection.execute("SELECT 1")
         with self.assertRaisesRegex(psycopg.OperationalError, "removed or changed"):
             holder.execute("FETCH c")
+
+    def test_no_record_follows_the_deletion_of_a_user(self):
+        self.topic("news", {"n": "before"})
+        self.leat("user", "create", "tom", stdin=b"tom\n")
+        self.leat("acl", "allow", "tom", "read", "news")
+        fetcher = self.follow("tom", "news").pgconn
+        fetcher.send_query(b"FETCH c")
+        responses = []
+        for client in (browser.Client(self.http, "tom", "tom"),
+                       browser.Client(self.http, "tom", "tom").log_in()):
+            connection, response = client.start("sql", json.dumps({"sql": "SUBSCRIBE news"}))
+            self.addCleanup(connection.close)
+            self.assertEqual(response.status, 200)
+            responses.append(response)
+        self.leat("user", "delete", "tom", "--yes")
+        self.leat("produce", "news", json.dumps({"n": "after"}))
+        with self.subTest("PostgreSQL"):
+            self.assertIn(b"removed or changed", fetcher.get_result().error_message)
+        for response in responses:
+            with contextlib.suppress(http.client.IncompleteRead, ConnectionError):
+                for line in response:
+                    self.assertNotIn(b"after", line)
 
     def test_acls_and_masks(self):
         self.topic("pay", {"card": "4111", "n": 1})

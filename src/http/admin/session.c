@@ -149,6 +149,14 @@ void admin_session_recheck(struct core *core, struct core_timer *timer)
         conn_abort(call->conn->conn, CONN_CLOSED_BY_US);
 }
 
+bool admin_session_confirm(struct admin_call *call)
+{
+    if (!call->conn || !core_timer_is_set(&call->session_timer) || is_still_known(call))
+        return true;
+    conn_abort(call->conn->conn, CONN_CLOSED_BY_US);
+    return false;
+}
+
 void admin_session_watch(struct admin_call *call)
 {
     struct core *core = core_of(call->admin);

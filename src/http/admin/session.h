@@ -16,5 +16,8 @@ void admin_session_set_stamp(struct admin_call *call, uint64_t stamp);
  * token), ERR_LIMIT, ERR_NO_MEMORY. */
 NODISCARD enum err admin_session_start(struct admin_call *call,
                                        uint8_t out_token[ADMIN_SESSION_TOKEN_SIZE]);
+/* Call before records are sent in a long response. If the call's session or password is no longer
+ * valid, it aborts the connection and returns false. */
+bool admin_session_confirm(struct admin_call *call);
 /* Ends the call's session, if it has one. Its other requests are aborted within a second. */
 void admin_session_stop(struct admin_call *call);

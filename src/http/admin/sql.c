@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "http/admin/events.h"
+#include "http/admin/session.h"
 #include "http/admin/state.h"
 #include "http/admin/statement.h"
 #include "sql/query/json.h"
@@ -94,7 +95,7 @@ static void on_rows(void *arg, struct slice bytes)
 {
     struct running_query *running_query = arg;
     begin(running_query);
-    if (!write_rows(running_query, bytes))
+    if (!admin_session_confirm(running_query->call) || !write_rows(running_query, bytes))
         query_cancel(running_query->query);
     else if (admin_is_full(running_query->call))
         running_query->is_waiting = true;

@@ -184,6 +184,8 @@ static bool continue_rows(struct postgres_session *session)
     struct postgres_portal *source = job->source;
     if (source->is_defining || (!source->is_described && !source->error.code))
         return false;
+    if (source->rows.size > 0 && !postgres_renew(session)) /* a statement can outlast its user */
+        return false;
     if (!job->has_begun && source->is_described && (source->rows.size > 0 || !source->error.code))
         begin_rows(session);
     send_rows(session);
