@@ -1,8 +1,9 @@
-"""Confluent's deserializers read masked Avro, Protobuf and JSON Schema values."""
+"""Confluent's deserializers read masked Avro, Protobuf and JSON Schema values, under ACLs."""
 # SPDX-License-Identifier: Apache-2.0
 import datetime
 import decimal
 import json
+import re
 import unittest
 import uuid
 
@@ -17,6 +18,7 @@ from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
 from confluent_kafka.serialization import MessageField
 from confluent_kafka.serialization import SerializationContext
 
+from lib import api
 from lib import case
 from lib import masked
 from schemas import OLD_FORMAT
@@ -81,6 +83,32 @@ class DeserializersTest(masked.MaskedCase):
             "json", JSONSerializer(PERSON, self.registry("admin")),
             {"name": "Zoe", "age": 30, "note": "x"}, "--others", "null"))
         self.assertEqual(found, {"name": "", "age": 0, "note": None})
+
+
+class SecureServerTest(masked.MaskedCase):
+    """ana gets the rights of the guide's producer."""
+
+    kafka_settings = "leat.schemas.acls: subjects"
+    guide = "secure-server.md"
+
+    def test_the_producer_serializes(self):
+        self.leat("topic", "create", "orders")
+        text = (api.ROOT / "docs" / self.guide).read_text(encoding="utf-8")
+        for grant in re.findall(r"^leat acl allow shop ([^#\n]*)", text, re.M):
+            self.leat("acl", "allow", "ana", *grant.split())
+        registry = SchemaRegistryClient({"url": f"http://{self.http}",
+                                         "basic.auth.user.info": "ana:ana"})
+        context = SerializationContext("orders", MessageField.VALUE)
+        producer = confluent_kafka.Producer(case.connect(self.kafka) | self.login("ana"))
+        producer.produce("orders", AvroSerializer(registry, '"string"')("one", context))
+        self.assertEqual(producer.flush(30 * case.SLOWER), 0)
+        self.leat("produce", "orders", "--schema", "orders-value", '"two"', user="ana")
+        found = self.leat("sql", "--format", "csv", "SELECT _value ->> '$' AS v FROM orders").out
+        self.assertCountEqual(found.split(), ["v", "one", "two"])
+
+
+class SecureClusterTest(SecureServerTest):
+    guide = "secure-cluster.md"
 
 
 if __name__ == "__main__":

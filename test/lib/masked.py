@@ -18,6 +18,7 @@ class MaskedCase(unittest.TestCase):
     """The password of each user is the user's name."""
 
     settings = ""
+    kafka_settings = ""
 
     @classmethod
     def setUpClass(cls):
@@ -35,6 +36,7 @@ class MaskedCase(unittest.TestCase):
             kafka {{
                 listeners: "SASL_PLAINTEXT://{cls.kafka}"
                 nats_users: true
+                {cls.kafka_settings}
                 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
                 super.users: "User:admin"
             }}""")
