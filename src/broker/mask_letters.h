@@ -1,7 +1,7 @@
 // Keeps the dead letters of continuous queries from users who may not read a masked source.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A dead letter is a copy of a record that nobody asked for. If a source has a mask, READ on the
+// A dead letter is a whole record, whatever the query selects. If a source has a mask, READ on the
 // letters therefore also needs READ on that source. If the sources are not known, as after the
 // query was dropped, every masked topic of the account counts as one.
 #pragma once

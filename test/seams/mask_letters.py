@@ -201,7 +201,8 @@ class PathsTest(LettersCase):
         self.addCleanup(self.revoke_read, "eve")
         self.acl("eve", self.name, rights.READ, permission=masks.DENY)
         self.sql(f"CREATE MATERIALIZED VIEW {self.view}_2 WITH (parallelism = 2, commit = '5ms') "
-                 f"AS SELECT card, count(*) AS n FROM {self.name} GROUP BY card HAVING n > 9", "admin")
+                 f"AS SELECT card, count(*) AS n FROM {self.name} GROUP BY card HAVING n > 9",
+                 "admin")
         case.eventually(lambda: self.sql(
             f"SELECT 1 FROM sys.queries WHERE name = '{self.view}_2' AND records_in > 0", "admin"),
             masks.TIMEOUT_S)

@@ -299,13 +299,14 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
      * Likewise, another node may be deleting the topics of a query that it has dropped. */
     bool needs_sync =
         is_created || takes_over(before, after) || (!after && continuous_settle_is_marked(before));
-    if (continuous->shared && !continuous->is_stopping && needs_sync) {
+    if (continuous->shared && !continuous->is_stopping) {
         continuous->is_loading |= is_created && broker_cluster_is_new(continuous->core);
-        continuous_shared_sync(continuous->shared);
+        if (needs_sync)
+            continuous_shared_sync(continuous->shared);
+        /* New dead letters count as those of a dropped query until their definition is known. */
+        if (!before && continuous_settle_is_marked(after))
+            continuous_shared_hurry(continuous->shared);
     }
-    /* New dead letters count as those of a dropped query until their definition is known. */
-    if (continuous->shared && !before && continuous_settle_is_marked(after))
-        continuous_shared_hurry(continuous->shared);
     list_for_each (node, &continuous->queries)
         continuous_task_notice(LIST_ENTRY(node, struct continuous_query, node), name);
 }

@@ -10,7 +10,6 @@
 #include "lib/base/units.h"
 #include "sql/continuous/shared.h"
 
-#define LEASE_NS (5 * NS_PER_S)
 #define RETRY_NS NS_PER_S
 /* Limits the size of a definition. With more former sources, they count as unknown. */
 #define FORMER_MAX 256
@@ -115,7 +114,8 @@ static void announce_run(struct core *core, struct core_timer *timer)
     const struct continuous_shared *shared = continuous->shared;
     if (shared ? !shared->was_synced : continuous->load_err != ERR_OK)
         return;
-    bool is_outdated = shared && core_now_ns(core) >= shared->known_ns + LEASE_NS;
+    uint64_t end_ns = shared ? shared->known_ns + continuous->letters.lease_ns : UINT64_MAX;
+    bool is_outdated = core_now_ns(core) >= end_ns;
     if (continuous->letters.is_due || is_outdated != continuous->letters.is_outdated) {
         struct arena arena;
         arena_init(&arena, 0);
@@ -126,7 +126,7 @@ static void announce_run(struct core *core, struct core_timer *timer)
     if (continuous->letters.is_due)
         announce_at(continuous, core_now_ns(core) + RETRY_NS);
     else if (shared && !is_outdated)
-        announce_at(continuous, shared->known_ns + LEASE_NS);
+        announce_at(continuous, end_ns);
 }
 
 void continuous_letters_init(struct continuous *continuous)
@@ -150,7 +150,7 @@ void continuous_letters_define(struct continuous_query *query,
     bool keeps_letters = old && definition && old->dead.stored.data;
     for (size_t i = 0; keeps_letters && i < definition->input_count; i++)
         if (!has_source(old, definition->inputs[i].stored))
-            query->letters_ns = core_now_ns(continuous->core) + (continuous->shared ? LEASE_NS : 0);
+            query->letters_ns = core_now_ns(continuous->core) + continuous->letters.lease_ns;
     continuous->letters.is_due = true;
     announce_at(continuous, 0);
 }

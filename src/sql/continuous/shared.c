@@ -15,6 +15,7 @@
 
 #define POLL_NS  UINT64_C(250000000)
 #define HURRY_NS UINT64_C(5000000)
+#define LEASE_NS (20 * POLL_NS) /* see letters.c */
 
 struct pending_record {
     struct list node;
@@ -279,6 +280,7 @@ enum err continuous_shared_open(struct continuous *continuous)
     broker_tracker_init(&shared->tracker, &ops, continuous->core);
     continuous_status_init(shared);
     continuous->shared = shared;
+    continuous->letters.lease_ns = LEASE_NS;
     continuous_shared_sync(shared);
     return ERR_OK;
 }

@@ -54,8 +54,9 @@ struct continuous {
     struct list waiters;
     struct {
         struct core_timer timer;
-        bool is_due;      /* the broker lacks a change */
-        bool is_outdated; /* the lease of the definitions has ended */
+        uint64_t lease_ns; /* 0 if no other node has the definitions */
+        bool is_due;       /* the broker lacks a change */
+        bool is_outdated;  /* the lease of the definitions has ended */
     } letters;
     struct core_task next;    /* begins the next change */
     struct core_timer retry;  /* for delayed, and for a failed load */

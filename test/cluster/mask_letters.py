@@ -1,0 +1,64 @@
+"""Each node protects dead letters by itself, also as a follower or without the definitions."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import unittest
+
+import followers
+import tenants
+import trio
+
+from lib import api
+from lib import browser
+from lib import case
+from lib import racks
+
+CARD, LETTERS = b'{"card":"4111111111111234"}', "report.dead"
+RETRY, DENIED = 3, 29
+
+
+class LettersTest(tenants.Case):
+    settings = followers.GuardsTest.settings
+    options = followers.GuardsTest.options
+
+    def wait_read(self, node, wanted):
+        case.eventually_equal(lambda: racks.values(self.ask(
+            node, "gus", "Fetch", 12, session_epoch=-1, topics=racks.topics(LETTERS)
+        )["responses"][0]["partitions"][0]), wanted, trio.WAIT_S, 0.1)
+
+    def mask(self, topic):
+        self.cluster.ask("IncrementalAlterConfigs", resources=[{"resource_type": 4, "configs": [
+            {"name": f"leat.mask.{topic}",
+             "value": json.dumps({"topic": topic, "rules": ["card=null"]})}]}])
+
+    def test_a_follower_that_loses_the_definitions(self):
+        self.cluster.create_topic("pay", [[1, 2, 3]])
+        with api.Client(self.cluster[1].port, trio.WAIT_S) as client:
+            trio.until(lambda: client.produce("pay", 0, followers.records(CARD))[0] == 0)
+        self.cluster.ask("CreateAcls", creations=[
+            {"resource_type": 2, "resource_name": "*", "resource_pattern_type": 3,
+             "principal": "User:gus", "host": "*", "operation": 2, "permission_type": 3}])
+        statement = json.dumps({"sql": "CREATE MATERIALIZED VIEW IF NOT EXISTS report AS "
+                                       "SELECT json_extract('{}', card) AS x FROM pay"})
+        http = browser.Client(self.cluster[1].http_port, "gus", "g")
+        trio.until(lambda: http.post("sql", statement)[0] == 200,
+                   lambda: http.post("sql", statement))
+        self.cluster.lead(1, LETTERS)
+        self.cluster.lead(3, "__queries")
+        self.wait_read(2, [CARD])
+        self.cluster.ask("CreateAcls", creations=[
+            {"resource_type": 2, "resource_name": name, "resource_pattern_type": 3,
+             "principal": "User:gus", "host": "*", "operation": 3, "permission_type": 2}
+            for name in ("pay", "other")])
+        self.mask("other")
+        self.wait_read(2, [CARD])
+        self.cluster.freeze(3, fence=False)
+        self.wait_read(2, RETRY)
+        self.cluster.thaw(3)
+        self.wait_read(2, [CARD])
+        self.mask("pay")
+        for node in self.cluster:
+            self.wait_read(node.id, DENIED)
+
+
+if __name__ == "__main__":
+    unittest.main()
