@@ -70,21 +70,22 @@ static uint64_t size_of(const struct sums *sums)
     return sums->of[JETSTREAM_SUM_STORAGE] + sums->of[JETSTREAM_SUM_MEMORY];
 }
 
-static void add_consumers(struct json_writer *w, const struct jetstream_stream *stream,
-                          enum jetstream_info kind)
+/* The strings of a stream's part. */
+enum { JSZ_STREAM, JSZ_CONSUMERS };
+
+static void add_consumer(struct jetstream_dispatcher *dispatcher,
+                         const struct jetstream_report_options *options, struct text *list)
 {
-    struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
-    json_array(w, "consumer_detail");
-    for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name)) {
-        json_object(w, NULL);
-        jetstream_info_consumer(w, dispatcher, kind);
-        json_end(w);
-    }
+    text_add_text(list, list->size > 0 ? "," : "");
+    struct json_writer *w = JSON_WRITER(list, JSON_GO);
+    json_object(w, NULL);
+    jetstream_info_consumer(w, dispatcher,
+                            options->is_brief ? JETSTREAM_INFO_BRIEF : JETSTREAM_INFO_REQUESTED);
     json_end(w);
 }
 
 static void add_stream(struct json_writer *w, const struct jetstream_stream *stream,
-                       const struct jetstream_report_options *options)
+                       const struct jetstream_report_options *options, struct slice consumers)
 {
     json_object(w, NULL);
     json_string(w, "name", stream->name);
@@ -99,12 +100,27 @@ static void add_stream(struct json_writer *w, const struct jetstream_stream *str
     }
     if (is_open(stream)) {
         jetstream_info_state(w, "state", stream, NULL);
-        if (options->consumers)
-            add_consumers(w, stream,
-                          options->is_brief ? JETSTREAM_INFO_BRIEF : JETSTREAM_INFO_REQUESTED);
+        if (options->consumers) {
+            json_array(w, "consumer_detail");
+            json_raw(w, NULL, consumers);
+            json_end(w);
+        }
         jetstream_copy_info_write(w, stream);
     }
     json_end(w);
+}
+
+static void add_part(struct json_writer *w, const struct jetstream_stream *stream,
+                     struct jetstream_draft *draft)
+{
+    if (!is_open(stream)) {
+        add_stream(w, stream, draft->options, SLICE_NULL);
+        return;
+    }
+    const struct text *texts = jetstream_draft_part(draft, stream);
+    if (texts)
+        json_raw(w, NULL, text_slice(&texts[JSZ_STREAM]));
+    w->out->failed |= !texts;
 }
 
 static void add_stats(struct json_writer *w, const struct sums *sums, uint64_t accounts)
@@ -137,8 +153,7 @@ static void add_stream_rows(struct json_writer *w, const struct jetstream_survey
 }
 
 static void add_details(struct json_writer *w, const struct jetstream_account *account,
-                        const struct jetstream_survey *survey,
-                        const struct jetstream_report_options *options)
+                        const struct jetstream_survey *survey, struct jetstream_draft *draft)
 {
     struct sums sums = {0};
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
@@ -151,7 +166,7 @@ static void add_details(struct json_writer *w, const struct jetstream_account *a
     json_string(w, "name", account->name);
     json_string(w, "id", account->name);
     add_stats(w, &sums, 0);
-    if (options->streams || options->consumers) {
+    if (draft->options->streams || draft->options->consumers) {
         json_array(w, "stream_detail");
         size_t at = 0;
         for (; stream; stream = jetstream_stream_after(account, stream->name)) {
@@ -159,7 +174,7 @@ static void add_details(struct json_writer *w, const struct jetstream_account *a
             if (stream->is_placeholder)
                 add_stream_rows(w, survey, &last, &at);
             else
-                add_stream(w, stream, options);
+                add_part(w, stream, draft);
         }
         add_stream_rows(w, survey, &(struct jetstream_survey_row){.account = account->name}, &at);
         json_end(w);
@@ -248,9 +263,11 @@ static void write_summary(struct jetstream *js, const struct jetstream_survey *s
     json_end(w);
 }
 
-static void write_jsz(struct jetstream *js, const struct jetstream_survey *survey,
-                      const struct jetstream_report_options *options, struct text *out)
+static void write_jsz(struct jetstream_draft *draft, const struct jetstream_survey *survey,
+                      struct text *out)
 {
+    struct jetstream *js = draft->js;
+    const struct jetstream_report_options *options = draft->options;
     struct sums sums = {0};
     const struct jetstream_account *account;
     uint64_t count = add_accounts(js, survey, &sums);
@@ -276,7 +293,7 @@ static void write_jsz(struct jetstream *js, const struct jetstream_survey *surve
                                                      : account->limits.has_jetstream;
             if (!is_selected || at++ < options->offset)
                 continue;
-            add_details(w, account, survey, options);
+            add_details(w, account, survey, draft);
             shown++;
         }
         json_end(w);
@@ -412,23 +429,6 @@ static void add_labels(const struct jetstream_stream *stream,
     text_add_text(out, "} ");
 }
 
-static uint64_t stream_value(const struct jetstream_stream *stream, size_t which)
-{
-    struct jetstream_index_state state;
-    jetstream_index_state(stream->index, &state);
-    const uint64_t values[] = {
-        state.messages,
-        state.bytes,
-        state.first_seq,
-        state.last_seq,
-        state.subject_count,
-        jetstream_dispatcher_count(stream),
-        (uint64_t)MAX(stream->config->max_bytes, INT64_C(0)),
-        (uint64_t)MAX(stream->config->max_msgs, INT64_C(0)),
-    };
-    return values[which];
-}
-
 static const struct family stream_families[] = {
     {"nats_stream_total_messages", "Messages in the stream."},
     {"nats_stream_total_bytes", "Bytes of the messages in the stream."},
@@ -447,26 +447,6 @@ static uint64_t seconds_since(int64_t then_ns, int64_t now_ns)
     return then_ns > 0 ? (uint64_t)(MAX(now_ns - then_ns, INT64_C(0)) / 1000000000) : NEVER;
 }
 
-static uint64_t consumer_value(struct jetstream_dispatcher *dispatcher, size_t which)
-{
-    struct jetstream_consumer_state state;
-    int64_t now_ns = jetstream_state_now_ns(dispatcher->stream->js);
-    jetstream_consumer_state(dispatcher->consumer, now_ns, &state);
-    const uint64_t values[] = {
-        state.delivered.consumer_seq,
-        state.delivered.stream_seq,
-        state.ack_floor.consumer_seq,
-        state.ack_floor.stream_seq,
-        state.ack_pending,
-        state.pending,
-        state.redelivered,
-        state.waiting,
-        seconds_since(state.delivered.last_active_ns, now_ns),
-        seconds_since(state.ack_floor.last_active_ns, now_ns),
-    };
-    return values[which];
-}
-
 static const struct family consumer_families[] = {
     {"nats_consumer_delivered_consumer_seq", "Consumer sequence of the last delivery."},
     {"nats_consumer_delivered_stream_seq", "Stream sequence of the last delivery."},
@@ -480,29 +460,8 @@ static const struct family consumer_families[] = {
     {"nats_consumer_last_ack_seconds", "Time since the last acknowledgement, in seconds."},
 };
 
-static void add_stream_lines(const struct jetstream_stream *stream, size_t which, bool of_consumers,
-                             struct text *out)
-{
-    if (!is_open(stream))
-        return;
-    if (!of_consumers) {
-        text_add_text(out, stream_families[which].name);
-        add_labels(stream, NULL, out);
-        text_add_format(out, "%" PRIu64 "\n", stream_value(stream, which));
-        return;
-    }
-    struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
-    for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name)) {
-        uint64_t value = consumer_value(dispatcher, which);
-        if (value == NEVER)
-            continue;
-        text_add_text(out, consumer_families[which].name);
-        add_labels(stream, dispatcher, out);
-        text_add_format(out, "%" PRIu64 "\n", value);
-    }
-}
-
 #define FAMILY_COUNT (COUNT_OF(stream_families) + COUNT_OF(consumer_families))
+_Static_assert(FAMILY_COUNT == JETSTREAM_DRAFT_TEXTS, "each family has a text");
 
 /* The families of streams come first, and then those of consumers. */
 static const struct family *family_at(size_t index)
@@ -511,21 +470,92 @@ static const struct family *family_at(size_t index)
     return index < count ? &stream_families[index] : &consumer_families[index - count];
 }
 
-static void add_lines(const struct jetstream *js, size_t index, struct text *out)
+/* Adds a line to each family of the consumer, or without one, of the stream. */
+static void add_values(const struct jetstream_stream *stream,
+                       const struct jetstream_dispatcher *dispatcher, const uint64_t *values,
+                       struct text *texts)
 {
-    bool of_consumers = index >= COUNT_OF(stream_families);
-    size_t which = of_consumers ? index - COUNT_OF(stream_families) : index;
-    const struct jetstream_account *account = jetstream_account_after(js, NULL);
-    for (; account; account = jetstream_account_after(js, account)) {
+    size_t first = dispatcher ? COUNT_OF(stream_families) : 0;
+    size_t end = dispatcher ? FAMILY_COUNT : COUNT_OF(stream_families);
+    struct text labels = {0};
+    add_labels(stream, dispatcher, &labels);
+    for (size_t i = first; i < end; i++) {
+        if (dispatcher && values[i - first] == NEVER)
+            continue;
+        text_add_text(&texts[i], family_at(i)->name);
+        text_add(&texts[i], text_slice(&labels));
+        text_add_format(&texts[i], "%" PRIu64 "\n", values[i - first]);
+    }
+    texts[first].failed |= labels.failed;
+    text_deinit(&labels);
+}
+
+static void add_stream_values(const struct jetstream_stream *stream, struct text *texts)
+{
+    struct jetstream_index_state state;
+    jetstream_index_state(stream->index, &state);
+    const uint64_t values[COUNT_OF(stream_families)] = {
+        state.messages,
+        state.bytes,
+        state.first_seq,
+        state.last_seq,
+        state.subject_count,
+        jetstream_dispatcher_count(stream),
+        (uint64_t)MAX(stream->config->max_bytes, INT64_C(0)),
+        (uint64_t)MAX(stream->config->max_msgs, INT64_C(0)),
+    };
+    add_values(stream, NULL, values, texts);
+}
+
+static void add_consumer_values(struct jetstream_dispatcher *dispatcher, struct text *texts)
+{
+    struct jetstream_consumer_state state;
+    int64_t now_ns = jetstream_state_now_ns(dispatcher->stream->js);
+    jetstream_consumer_state(dispatcher->consumer, now_ns, &state);
+    const uint64_t values[COUNT_OF(consumer_families)] = {
+        state.delivered.consumer_seq,
+        state.delivered.stream_seq,
+        state.ack_floor.consumer_seq,
+        state.ack_floor.stream_seq,
+        state.ack_pending,
+        state.pending,
+        state.redelivered,
+        state.waiting,
+        seconds_since(state.delivered.last_active_ns, now_ns),
+        seconds_since(state.ack_floor.last_active_ns, now_ns),
+    };
+    add_values(dispatcher->stream, dispatcher, values, texts);
+}
+
+/* Fills an array with a pointer to the part of each open stream. */
+static void list_parts(struct jetstream_draft *draft, struct text *parts)
+{
+    const struct jetstream_account *account = jetstream_account_after(draft->js, NULL);
+    for (; account; account = jetstream_account_after(draft->js, account)) {
         const struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
-        for (; stream; stream = jetstream_stream_after(account, stream->name))
-            add_stream_lines(stream, which, of_consumers, out);
+        for (; stream; stream = jetstream_stream_after(account, stream->name)) {
+            if (!is_open(stream))
+                continue;
+            const struct text *texts = jetstream_draft_part(draft, stream);
+            parts->failed |= !texts;
+            text_add(parts, slice_make(&texts, sizeof(void *)));
+        }
     }
 }
 
-static void write_metrics(const struct jetstream *js, const struct jetstream_survey *survey,
+static void add_lines(const struct text *parts, size_t family, struct text *out)
+{
+    const struct text *const *list = (const void *)parts->data;
+    out->failed |= parts->failed;
+    for (size_t i = 0; !out->failed && i < parts->size / sizeof(void *); i++)
+        text_add(out, text_slice(&list[i][family]));
+}
+
+static void write_metrics(struct jetstream_draft *draft, const struct jetstream_survey *survey,
                           struct text *out)
 {
+    const struct jetstream *js = draft->js;
+    struct text parts = {0};
     struct sums sums = {0};
     (void)add_accounts(js, survey, &sums);
     exposition_gauge(out, "nats_varz_jetstream_config_max_memory",
@@ -549,17 +579,38 @@ static void write_metrics(const struct jetstream *js, const struct jetstream_sur
                      spread.away);
     exposition_counter(out, "leat_streams_moved_total",
                        "Moves of local streams from one core to another.", spread.moves);
+    list_parts(draft, &parts);
     for (size_t index = 0; index < FAMILY_COUNT; index++) {
         const struct family *family = family_at(index);
         exposition_family(out, family->name, "gauge", family->help);
-        add_lines(js, index, out);
+        add_lines(&parts, index, out);
         for (size_t i = 0; i < survey->count && !survey->rows[i].account.data; i++)
             if (slice_equal_text(survey->rows[i].name, family->name))
                 text_add(out, survey->rows[i].text);
     }
+    text_deinit(&parts);
 }
 
 /* --- the parts of a report -------------------------------------------------------------------- */
+
+void jetstream_report_consumer(struct jetstream_dispatcher *dispatcher,
+                               const struct jetstream_report_options *options, struct text *texts)
+{
+    if (options->kind == JETSTREAM_REPORT_METRICS)
+        add_consumer_values(dispatcher, texts);
+    else
+        add_consumer(dispatcher, options, &texts[JSZ_CONSUMERS]);
+}
+
+void jetstream_report_stream(const struct jetstream_stream *stream,
+                             const struct jetstream_report_options *options, struct text *texts)
+{
+    if (options->kind == JETSTREAM_REPORT_METRICS)
+        add_stream_values(stream, texts);
+    else
+        add_stream(JSON_WRITER(&texts[JSZ_STREAM], JSON_GO), stream, options,
+                   text_slice(&texts[JSZ_CONSUMERS]));
+}
 
 static void add_row(struct jetstream_survey_row *row, struct text *text, struct text *out)
 {
@@ -569,11 +620,11 @@ static void add_row(struct jetstream_survey_row *row, struct text *text, struct 
     text_clear(text);
 }
 
-static void add_account_rows(const struct jetstream_account *account,
-                             const struct jetstream_report_options *options, struct text *out)
+static void add_account_rows(const struct jetstream_account *account, struct jetstream_draft *draft,
+                             struct text *out)
 {
-    bool has_details = (options->streams || options->consumers) &&
-                       (!options->account.data || slice_equal(options->account, account->name));
+    bool has_details = draft->options->kind == JETSTREAM_REPORT_JSZ &&
+                       jetstream_draft_is_needed(draft->options, account->name);
     struct jetstream_survey_row row = {.account = account->name};
     struct text text = {0};
     row.sums[JETSTREAM_SUM_REQUESTS] = account->request_count;
@@ -585,17 +636,18 @@ static void add_account_rows(const struct jetstream_account *account,
         row = (struct jetstream_survey_row){.account = account->name, .name = stream->name};
         count_stream(stream, row.sums);
         if (has_details)
-            add_stream(JSON_WRITER(&text, JSON_GO), stream, options);
+            add_part(JSON_WRITER(&text, JSON_GO), stream, draft);
         add_row(&row, &text, out);
     }
     text_deinit(&text);
 }
 
-void jetstream_report_home(const struct jetstream *home,
-                           const struct jetstream_report_options *options, struct text *out)
+void jetstream_report_home(struct jetstream_draft *draft, struct text *out)
 {
+    const struct jetstream *home = draft->js;
+    const struct jetstream_report_options *options = draft->options;
     struct jetstream_survey_row row = {0};
-    struct text text = {0};
+    struct text text = {0}, parts = {0};
     bool is_health = options->kind == JETSTREAM_REPORT_HEALTH;
     row.sums[JETSTREAM_SUM_ERRORS] =
         is_health ? (uint64_t)health_of_streams(home, options, &text) : 0;
@@ -604,24 +656,29 @@ void jetstream_report_home(const struct jetstream *home,
     const struct jetstream_account *account =
         is_health ? NULL : jetstream_account_after(home, NULL);
     for (; account; account = jetstream_account_after(home, account))
-        add_account_rows(account, options, out);
+        add_account_rows(account, draft, out);
+    if (options->kind == JETSTREAM_REPORT_METRICS)
+        list_parts(draft, &parts);
     for (size_t i = 0; options->kind == JETSTREAM_REPORT_METRICS && i < FAMILY_COUNT; i++) {
         row.name = slice_text(family_at(i)->name);
-        add_lines(home, i, &text);
+        add_lines(&parts, i, &text);
         add_row(&row, &text, out);
     }
+    text_deinit(&parts);
     text_deinit(&text);
 }
 
-int jetstream_report_write(struct jetstream *js, const struct jetstream_survey *survey,
-                           const struct jetstream_report_options *options, struct text *out)
+int jetstream_report_write(struct jetstream_draft *draft, const struct jetstream_survey *survey,
+                           struct text *out)
 {
+    struct jetstream *js = draft->js;
+    const struct jetstream_report_options *options = draft->options;
     if (options->kind == JETSTREAM_REPORT_JSZ)
-        write_jsz(js, survey, options, out);
+        write_jsz(draft, survey, out);
     else if (options->kind == JETSTREAM_REPORT_SUMMARY)
         write_summary(js, survey, out);
     else if (options->kind == JETSTREAM_REPORT_METRICS)
-        write_metrics(js, survey, out);
+        write_metrics(draft, survey, out);
     if (options->kind != JETSTREAM_REPORT_HEALTH)
         return 0;
     int status = write_health(js, options, out);

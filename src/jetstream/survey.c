@@ -28,6 +28,8 @@ struct call {
     struct jetstream *js;
     struct jetstream_report_options options; /* its slices point into question */
     struct text question;
+    struct jetstream_draft own;
+    struct jetstream_draft guests; /* of the core that is being visited */
     jetstream_report_fn done;
     void *arg;
 };
@@ -87,13 +89,33 @@ static bool read_row(struct slice *rest, struct jetstream_survey_row *out)
     return true;
 }
 
+struct response {
+    struct jetstream_draft draft;
+    struct jetstream_report_options options;
+    struct jetstream_question *question;
+};
+
+static void respond(struct jetstream_draft *draft)
+{
+    struct response *response = CONTAINER_OF(draft, struct response, draft);
+    jetstream_report_home(draft, &response->question->out);
+    jetstream_draft_deinit(draft);
+    jetstream_ask_answer(response->question, ERR_OK);
+    free(response);
+}
+
 static void serve(struct jetstream_question *question)
 {
-    struct jetstream_report_options options = {0};
-    bool is_valid = read_question(question->body, &options);
-    if (is_valid)
-        jetstream_report_home(question->js, &options, &question->out);
-    jetstream_ask_answer(question, is_valid ? ERR_OK : ERR_INVALID);
+    struct response *response = calloc(1, sizeof(*response));
+    if (!response || !read_question(question->body, &response->options)) {
+        jetstream_ask_answer(question, response ? ERR_INVALID : ERR_NO_MEMORY);
+        free(response);
+        return;
+    }
+    response->question = question;
+    jetstream_draft_init(&response->draft, question->js, &response->options);
+    if (!jetstream_draft_start(&response->draft, respond))
+        respond(&response->draft);
 }
 
 void jetstream_survey_open(struct jetstream *js)
@@ -217,28 +239,36 @@ static void add_silent(struct jetstream *js, struct jetstream_survey *survey, st
     }
 }
 
-static void finish(struct jetstream *js, const struct jetstream_survey *survey,
-                   const struct jetstream_report_options *options, jetstream_report_fn done,
-                   void *arg)
+/* Answers and frees the call. survey is NULL if out of memory. */
+static void finish(struct call *call, const struct jetstream_survey *survey)
 {
     struct text text = {0};
     text_add_text(&text, "");
-    int status = survey ? jetstream_report_write(js, survey, options, &text) : 0;
-    done(arg, status, text.failed || !survey ? SLICE_NULL : text_slice(&text));
+    int status = survey ? jetstream_report_write(&call->own, survey, &text) : 0;
+    jetstream_draft_deinit(&call->own);
+    call->done(call->arg, status, text.failed || !survey ? SLICE_NULL : text_slice(&text));
     text_deinit(&text);
-}
-
-static void call_free(struct call *call)
-{
     text_deinit(&call->question);
     text_deinit(&call->rows);
     free(call);
 }
 
+static void guests_add(struct jetstream_draft *draft)
+{
+    struct call *call = CONTAINER_OF(draft, struct call, guests);
+    jetstream_report_home(draft, &call->rows);
+    jetstream_draft_deinit(draft);
+    if (call->visit.is_paused)
+        jetstream_spread_resume(draft->js->core, &call->visit);
+}
+
 static void visit_guests(struct jetstream_spread_visit *visit, struct jetstream *js)
 {
     struct call *call = CONTAINER_OF(visit, struct call, visit);
-    jetstream_report_home(js, &call->options, &call->rows);
+    jetstream_draft_init(&call->guests, js, &call->options);
+    visit->is_paused = jetstream_draft_start(&call->guests, guests_add);
+    if (!visit->is_paused)
+        guests_add(&call->guests);
 }
 
 static void visited(struct jetstream_spread_visit *visit)
@@ -254,9 +284,8 @@ static void visited(struct jetstream_spread_visit *visit)
         survey.count = list_rows(call, &answer, 1, survey.rows);
         qsort(survey.rows, survey.count, sizeof(*survey.rows), compare_rows);
     }
-    finish(call->js, survey.rows ? &survey : NULL, &call->options, call->done, call->arg);
+    finish(call, survey.rows ? &survey : NULL);
     free(survey.rows);
-    call_free(call);
 }
 
 static void answered(struct jetstream_ask *ask, const struct jetstream_answer *answers,
@@ -278,10 +307,9 @@ static void answered(struct jetstream_ask *ask, const struct jetstream_answer *a
         if (call->options.kind == JETSTREAM_REPORT_JSZ)
             add_silent(js, &survey, &arena);
     }
-    finish(js, survey.rows ? &survey : NULL, &call->options, call->done, call->arg);
+    finish(call, survey.rows ? &survey : NULL);
     arena_deinit(&arena);
     free(survey.rows);
-    call_free(call);
 }
 
 /* Returns the node that has what the report needs. */
@@ -317,16 +345,21 @@ static bool call_start(struct call *call)
     return jetstream_ask_send(js, &call->ask) == ERR_OK;
 }
 
+static void own_drafted(struct jetstream_draft *draft)
+{
+    struct call *call = CONTAINER_OF(draft, struct call, own);
+    if (call->js->role == JETSTREAM_ROLE_SINGLE && !jetstream_spread_has_guests(call->js))
+        finish(call, &(struct jetstream_survey){0});
+    else if (!call_start(call))
+        finish(call, NULL);
+}
+
 void jetstream_survey_run(struct jetstream *js, const struct jetstream_report_options *options,
                           jetstream_report_fn done, void *arg)
 {
-    if (js->role == JETSTREAM_ROLE_SINGLE && !jetstream_spread_has_guests(js)) {
-        finish(js, &(struct jetstream_survey){0}, options, done, arg);
-        return;
-    }
     struct call *call = calloc(1, sizeof(*call));
     if (!call) {
-        finish(js, NULL, options, done, arg);
+        done(arg, 0, SLICE_NULL);
         return;
     }
     const uint8_t head[HEAD_SIZE] = {(uint8_t)options->kind, options->streams, options->consumers,
@@ -336,9 +369,9 @@ void jetstream_survey_run(struct jetstream *js, const struct jetstream_report_op
     add_field(&call->question, options->account);
     add_field(&call->question, options->stream);
     add_field(&call->question, options->consumer);
-    if (!call->question.failed && read_question(text_slice(&call->question), &call->options) &&
-        call_start(call))
-        return;
-    call_free(call);
-    finish(js, NULL, options, done, arg);
+    jetstream_draft_init(&call->own, js, &call->options);
+    if (call->question.failed || !read_question(text_slice(&call->question), &call->options))
+        finish(call, NULL);
+    else if (!jetstream_draft_start(&call->own, own_drafted))
+        own_drafted(&call->own);
 }

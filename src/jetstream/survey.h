@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "jetstream/report.h"
+#include "jetstream/draft.h"
 
 /* The order is part of the protocol between nodes. */
 enum jetstream_survey_sum {
@@ -45,11 +45,10 @@ void jetstream_survey_run(struct jetstream *js, const struct jetstream_report_op
 void jetstream_survey_add(struct text *out, const struct jetstream_survey_row *row);
 
 /* report.c: appends the rows of a home. */
-void jetstream_report_home(const struct jetstream *home,
-                           const struct jetstream_report_options *options, struct text *out);
+void jetstream_report_home(struct jetstream_draft *draft, struct text *out);
 /* report.c: appends the text of the report, and returns its status. */
-int jetstream_report_write(struct jetstream *js, const struct jetstream_survey *survey,
-                           const struct jetstream_report_options *options, struct text *out);
+int jetstream_report_write(struct jetstream_draft *draft, const struct jetstream_survey *survey,
+                           struct text *out);
 /* Appends the reason of the first failed health check, and returns its status, or else 0. */
 int jetstream_survey_first_failure(const struct jetstream_survey *survey, struct text *out);
 /* Checks the meta leader and this node's replicas, with the results of JETSTREAM_REPORT_HEALTH. */

@@ -10,10 +10,12 @@
 #include "broker/routed.h"
 #include "broker/usage.h"
 #include "lib/base/exposition.h"
+#include "lib/base/shrinkable.h"
 #include "state/group/group.h"
 
 #define GROUP_ARENA_SIZE_MAX ((size_t)64 << 20)
 #define STEP_OFFSETS         256 /* end offsets that are requested at once */
+#define STEP_TOPICS          SHRINKABLE("admin: topics of a step", 128, 1)
 
 enum family {
 #define FAMILY(name, ...) FAMILY_##name,
@@ -65,6 +67,7 @@ struct report {
     bool has_leaderless;
     bool is_whole; /* a line for each partition */
     bool failed;
+    struct core_task task; /* continues after a step of topics that other nodes lead */
 
     const struct broker_topic *topic; /* a reference; the one being asked */
     size_t in_sync_min;               /* of that topic */
@@ -634,8 +637,12 @@ static void followed_skip(struct report *report)
 
 static void topic_next(struct report *report)
 {
-    for (;;) {
+    for (int count = 0;; count++) {
         const struct broker_topic *old = report->topic;
+        if (count == STEP_TOPICS) {
+            core_task_post(report->core, &report->task);
+            return;
+        }
         if (old)
             followed_skip(report);
         if (old && (uint32_t)report->partition < old->partition_count) {
@@ -660,6 +667,11 @@ static void topic_next(struct report *report)
     group_list(report->core, &report->list);
 }
 
+static void step_run(struct core *core, struct core_task *task)
+{
+    topic_next(CONTAINER_OF(task, struct report, task));
+}
+
 void admin_topics_report(struct core *core, enum admin_topics_names names, bool has_leaderless,
                          admin_topics_fn fn, void *arg)
 {
@@ -675,6 +687,7 @@ void admin_topics_report(struct core *core, enum admin_topics_names names, bool 
         return;
     }
     report->core = core;
+    core_task_init(&report->task, step_run);
     report->names = names;
     report->has_leaderless = has_leaderless;
     report->ends = (struct broker_routed_batch){.done = ends_are_known, .list = calls};

@@ -181,7 +181,8 @@ static void visit_arrives(struct core *core, struct core_message *message)
     struct jetstream_spread *spread = visit->spread;
     if (core_id(core) != 0) {
         visit->run(visit, spread->cores[core_id(core)]->js);
-        visit_next(core, visit);
+        if (!visit->is_paused)
+            visit_next(core, visit);
         return;
     }
     visit->done(visit);
@@ -192,8 +193,16 @@ static void visit_arrives(struct core *core, struct core_message *message)
 void jetstream_spread_visit(struct jetstream *js, struct jetstream_spread_visit *visit)
 {
     visit->spread = js->spread;
+    visit->is_paused = false;
     list_push_back(&js->spread->visits, &visit->node);
     wake(js->spread);
+}
+
+void jetstream_spread_resume(struct core *core, struct jetstream_spread_visit *visit)
+{
+    CHECK(visit->is_paused);
+    visit->is_paused = false;
+    visit_next(core, visit);
 }
 
 struct jetstream_spread_counts jetstream_spread_counts(const struct jetstream *js)

@@ -10,11 +10,13 @@
 #include "lib/base/hash.h"
 #include "lib/base/metrics.h"
 #include "lib/base/units.h"
+#include "sql/query/steps.h"
 
-#define STEP_NS   (MONITOR_SERIES_SECONDS * NS_PER_S)
-#define STEPS_MAX ((uint64_t)MONITOR_SERIES_PART * MONITOR_SERIES_COARSE) /* a day */
-#define TOPIC     "topic"
-#define PARTITION "partition" /* a group's partition, named group/topic/partition */
+#define STEP_NS      (MONITOR_SERIES_SECONDS * NS_PER_S)
+#define STEPS_MAX    ((uint64_t)MONITOR_SERIES_PART * MONITOR_SERIES_COARSE) /* a day */
+#define TURN_ENTRIES 8 /* of sys.history; after a day, each has nearly 500 numbers */
+#define TOPIC        "topic"
+#define PARTITION    "partition" /* a group's partition, named group/topic/partition */
 
 /* Server-wide measures. */
 enum measure { WRITTEN, SENT, RECEIVED, COMMIT, CONNECTIONS, FREE, MEASURE_COUNT };
@@ -496,6 +498,30 @@ static bool may_see(const struct monitor_history *history, const struct query_ro
                         name);
 }
 
+/* A sample between two turns can add and drop entries, so they are found by their keys. */
+struct listing {
+    const struct monitor_history *history;
+    uint64_t *keys;
+    size_t count;
+};
+
+static bool listing_next(void *state, struct core *core, struct query_rows *rows)
+{
+    struct listing *listing = state;
+    const struct monitor_history *history = listing->history;
+    if (listing->count == 0) {
+        free(listing->keys);
+        return false;
+    }
+    const struct entry *entry = map_get_u64(&history->entries, listing->keys[--listing->count]);
+    if (entry && may_see(history, rows, entry))
+        add_rows(history,
+                 &(struct row){strcmp(entry->type, TOPIC) == 0 ? "written" : "lag", entry->type,
+                               slice_make(entry->name, entry->name_size), &entry->series},
+                 rows);
+    return true;
+}
+
 void monitor_history_rows(const struct monitor_history *history, struct query_rows *rows)
 {
     static const char *const names[MEASURE_COUNT] = {
@@ -505,18 +531,22 @@ void monitor_history_rows(const struct monitor_history *history, struct query_ro
     };
     const struct entry *entry;
     size_t position = 0;
-    if (history &&
-        broker_tenant_allows_server(history->core, query_rows_caller(rows), SECURITY_ACL_DESCRIBE))
+    if (!history) {
+        query_rows_end(rows);
+        return;
+    }
+    if (broker_tenant_allows_server(history->core, query_rows_caller(rows), SECURITY_ACL_DESCRIBE))
         for (int i = 0; i < MEASURE_COUNT; i++)
             add_rows(history,
                      &(struct row){names[i], "server", SLICE_NULL, &history->own[i].series}, rows);
-    while (history && (entry = map_next(&history->entries, &position)))
-        if (may_see(history, rows, entry))
-            add_rows(history,
-                     &(struct row){strcmp(entry->type, TOPIC) == 0 ? "written" : "lag", entry->type,
-                                   slice_make(entry->name, entry->name_size), &entry->series},
-                     rows);
-    query_rows_end(rows);
+    struct listing listing = {history, calloc(history->entries.count + 1, sizeof(uint64_t)), 0};
+    if (!listing.keys)
+        query_rows_fail(rows);
+    while (listing.keys && (entry = map_next(&history->entries, &position)))
+        listing.keys[listing.count++] = entry->key;
+    query_steps_run(
+        history->core, rows,
+        &(struct query_steps_options){listing_next, &listing, sizeof(listing), TURN_ENTRIES});
 }
 
 /* --- lifecycle -------------------------------------------------------------------------------- */

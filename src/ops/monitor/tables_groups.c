@@ -8,14 +8,17 @@
 #include "jetstream/report.h"
 #include "lib/base/arena.h"
 #include "lib/base/map.h"
+#include "lib/base/shrinkable.h"
 #include "lib/wire/kafka_consumer.h"
 #include "ops/monitor/tables.h"
 #include "sql/query/json.h"
+#include "sql/query/steps.h"
 #include "state/group/group.h"
 #include "state/share/share.h"
 
 #define ARENA_SIZE_MAX ((size_t)64 << 20)
 #define STEP_PLACES    256 /* partitions queried at once */
+#define STEP_CONSUMERS 128
 
 /* A group's committed offset in one partition. */
 struct place {
@@ -186,47 +189,62 @@ static void add_consumer(struct walk *walk, struct slice stream, struct slice co
     text_deinit(&name);
 }
 
-static void add_stream(struct walk *walk, struct slice stream)
-{
-    struct text scratch;
-    struct slice name = query_json_member(stream, "name");
-    struct slice list = query_json_member(stream, "consumer_detail");
-    struct slice consumer;
-    text_init(&scratch);
-    if (name.data && list.data && query_json_begin_array(&list))
-        while (query_json_next_element(&list, &consumer))
-            add_consumer(walk, slice_or_empty(query_json_text(name, &scratch)), consumer);
-    text_deinit(&scratch);
-}
-
 static void walk_free(struct walk *walk)
 {
     arena_deinit(&walk->list.arena);
     arena_deinit(&walk->remote.arena);
-    query_rows_end(walk->rows);
     free(walk->looks.list);
     free(walk);
 }
 
+struct consumers {
+    struct walk *walk;
+    struct text report;
+    struct text scratch;
+    struct slice streams;   /* the rest of the report's list, or null */
+    struct slice stream;    /* the name of the current stream */
+    struct slice consumers; /* the rest of its list, or null */
+};
+
+/* Returns the elements of an object's array, or a null slice. */
+static struct slice elements_of(struct slice object, const char *name)
+{
+    struct slice list = query_json_member(object, name);
+    return list.data && query_json_begin_array(&list) ? list : SLICE_NULL;
+}
+
+static bool consumer_next(void *state, struct core *core, struct query_rows *rows)
+{
+    struct consumers *at = state;
+    struct slice element;
+    if (at->consumers.data && query_json_next_element(&at->consumers, &element)) {
+        add_consumer(at->walk, at->stream, element);
+        return true;
+    }
+    if (at->streams.data && query_json_next_element(&at->streams, &element)) {
+        struct slice name = query_json_member(element, "name");
+        at->stream = name.data ? slice_or_empty(query_json_text(name, &at->scratch)) : SLICE_NULL;
+        at->consumers = name.data ? elements_of(element, "consumer_detail") : SLICE_NULL;
+        return true;
+    }
+    text_deinit(&at->report);
+    text_deinit(&at->scratch);
+    walk_free(at->walk);
+    return false;
+}
+
 static void on_jetstream(void *arg, int status, struct slice report)
 {
-    struct walk *walk = arg;
-    struct slice account, stream;
-    struct text text = {0};
-    text_add_text(&text, "{");
-    text_add(&text, report);
-    struct slice accounts = query_json_member(text_slice(&text), "account_details");
-    if (accounts.data && query_json_begin_array(&accounts))
-        while (query_json_next_element(&accounts, &account)) {
-            struct slice streams = query_json_member(account, "stream_detail");
-            if (streams.data && query_json_begin_array(&streams))
-                while (query_json_next_element(&streams, &stream))
-                    add_stream(walk, stream);
-        }
-    if (text.failed || !report.data)
-        query_rows_fail(walk->rows);
-    text_deinit(&text);
-    walk_free(walk);
+    struct consumers at = {.walk = arg};
+    text_add_text(&at.report, "{");
+    text_add(&at.report, report);
+    struct slice account, accounts = elements_of(text_slice(&at.report), "account_details");
+    if (accounts.data && query_json_next_element(&accounts, &account))
+        at.streams = elements_of(account, "stream_detail");
+    if (at.report.failed || !report.data)
+        query_rows_fail(at.walk->rows);
+    query_steps_run(at.walk->core, at.walk->rows,
+                    &(struct query_steps_options){consumer_next, &at, sizeof(at), STEP_CONSUMERS});
 }
 
 /* Adds the consumers of the caller's account only; other accounts are hidden, as from clients. */
@@ -245,7 +263,7 @@ static void walk_end(struct walk *walk)
     if (walk->jetstream)
         jetstream_report(walk->jetstream, &options, on_jetstream, walk);
     else
-        walk_free(walk);
+        on_jetstream(walk, 0, SLICE_LITERAL("}"));
 }
 
 /* --- committed offsets ------------------------------------------------------------------------ */
@@ -295,8 +313,9 @@ static void on_end_offsets(struct broker_routed_batch *looks)
 static void place_next(struct walk *walk)
 {
     struct broker_routed_batch *looks = &walk->looks;
+    size_t count_max = SHRINKABLE("monitor: partitions of a step", (size_t)STEP_PLACES, 1);
     looks->count = 0;
-    for (; walk->place < walk->place_count && looks->count < STEP_PLACES; walk->place++) {
+    for (; walk->place < walk->place_count && looks->count < count_max; walk->place++) {
         const struct place *place = &walk->places[walk->place];
         const struct broker_topic *topic =
             broker_topic_find(walk->core, BROKER_SCOPE_BOTH, place->topic);

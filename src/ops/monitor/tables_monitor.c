@@ -1,7 +1,12 @@
 // Fills sys.metrics and sys.errors, the table of recent warnings and errors.
 // SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
 #include "broker/tenant.h"
 #include "ops/monitor/tables.h"
+#include "sql/query/steps.h"
+
+#define STEP_LINES 1024
 
 static bool may_see(const struct core *core, const struct query_rows *rows)
 {
@@ -55,32 +60,57 @@ static void add_metric(struct query_rows *rows, struct slice line, struct text *
     query_rows_add_real(rows, value);
 }
 
+struct lines {
+    struct core *core;
+    struct query_rows *rows;
+    struct text body;
+    size_t at;
+    struct text scratch;
+};
+
+static bool line_next(void *state, struct core *core, struct query_rows *rows)
+{
+    struct lines *lines = state;
+    if (lines->at >= lines->body.size) {
+        text_deinit(&lines->body);
+        text_deinit(&lines->scratch);
+        return false;
+    }
+    const char *start = lines->body.data + lines->at;
+    size_t size = strcspn(start, "\n");
+    add_metric(rows, slice_make(start, size), &lines->scratch);
+    lines->at += size + 1;
+    return true;
+}
+
 static void on_metrics(void *arg, int status, struct slice body)
 {
-    struct query_rows *rows = arg;
-    struct text scratch;
-    text_init(&scratch);
-    if (status != 200)
-        query_rows_fail(rows);
-    for (const uint8_t *end; status == 200 && body.size > 0;) {
-        end = memchr(body.data, '\n', body.size);
-        size_t size = end ? (size_t)(end - body.data) : body.size;
-        add_metric(rows, slice_make(body.data, size), &scratch);
-        size_t used = MIN(size + 1, body.size);
-        body = slice_make(body.data + used, body.size - used);
-    }
-    text_deinit(&scratch);
-    query_rows_end(rows);
+    struct lines *lines = arg;
+    if (status == 200)
+        text_add(&lines->body, body);
+    if (status != 200 || lines->body.failed)
+        query_rows_fail(lines->rows);
+    query_steps_run(lines->core, lines->rows,
+                    &(struct query_steps_options){line_next, lines, sizeof(*lines), STEP_LINES});
+    free(lines);
 }
 
 void monitor_tables_metrics(void *arg, struct core *core, struct query_rows *rows)
 {
     const struct monitor_tables *tables = arg;
-    const struct admin_question question = {.path = "/metrics", .done = on_metrics, .arg = rows};
-    if (may_see(core, rows))
-        admin_ask(tables->pages->pages, tables->pages->count, &question);
-    else
+    if (!may_see(core, rows)) {
         query_rows_end(rows);
+        return;
+    }
+    struct lines *lines = malloc(sizeof(*lines));
+    if (!lines) {
+        query_rows_fail(rows);
+        query_rows_end(rows);
+        return;
+    }
+    *lines = (struct lines){.core = core, .rows = rows};
+    const struct admin_question question = {.path = "/metrics", .done = on_metrics, .arg = lines};
+    admin_ask(tables->pages->pages, tables->pages->count, &question);
 }
 
 /* --- errors ----------------------------------------------------------------------------------- */

@@ -5,9 +5,11 @@
 #include "lib/json/json.h"
 #include "nats/auth/config.h"
 #include "ops/monitor/tables.h"
+#include "sql/query/steps.h"
 #include "state/users/scram.h"
 
-#define USER "User:"
+#define USER      "User:"
+#define STEP_ACLS 1024
 
 static bool may_see(const struct core *core, const struct query_rows *rows)
 {
@@ -123,23 +125,51 @@ void monitor_tables_users(void *arg, struct core *core, struct query_rows *rows)
 
 /* --- ACLs ------------------------------------------------------------------------------------- */
 
-void monitor_tables_acls(void *arg, struct core *core, struct query_rows *rows)
+struct acls {
+    uint64_t generation;
+    size_t position;
+};
+
+/* Returns false after the last ACL. */
+static bool acl_add(const struct core *core, struct query_rows *rows, size_t *position)
 {
     uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
     struct slice account = broker_account_prefix(query_rows_caller(rows)->principal, memory);
-    const struct security_acl *acl;
-    size_t position = 0;
-    while (may_see(core, rows) && (acl = broker_authorizer_next_of(core, account, &position))) {
-        struct slice user = security_acl_user(acl->principal);
-        query_rows_add_text(rows, user.data ? user : acl->principal);
-        query_rows_add_text(rows, acl->permission == SECURITY_ACL_DENY ? SLICE_LITERAL("deny")
-                                                                       : SLICE_LITERAL("allow"));
-        query_rows_add_text(rows, slice_text(security_acl_operation_name(acl->operation)));
-        query_rows_add_text(rows, slice_text(security_acl_resource_name(acl->resource)));
-        query_rows_add_text(rows, acl->name);
-        query_rows_add_text(rows, acl->pattern == SECURITY_ACL_PREFIXED ? SLICE_LITERAL("prefix")
-                                                                        : SLICE_LITERAL("whole"));
-        query_rows_add_text(rows, acl->host);
+    const struct security_acl *acl = broker_authorizer_next_of(core, account, position);
+    if (!acl)
+        return false;
+    struct slice user = security_acl_user(acl->principal);
+    query_rows_add_text(rows, user.data ? user : acl->principal);
+    query_rows_add_text(rows, acl->permission == SECURITY_ACL_DENY ? SLICE_LITERAL("deny")
+                                                                   : SLICE_LITERAL("allow"));
+    query_rows_add_text(rows, slice_text(security_acl_operation_name(acl->operation)));
+    query_rows_add_text(rows, slice_text(security_acl_resource_name(acl->resource)));
+    query_rows_add_text(rows, acl->name);
+    query_rows_add_text(rows, acl->pattern == SECURITY_ACL_PREFIXED ? SLICE_LITERAL("prefix")
+                                                                    : SLICE_LITERAL("whole"));
+    query_rows_add_text(rows, acl->host);
+    return true;
+}
+
+/* A change invalidates the position. The table is then filled at once, so that it is consistent and
+ * is finished even if the changes go on. */
+static bool acl_next(void *state, struct core *core, struct query_rows *rows)
+{
+    struct acls *acls = state;
+    if (acls->generation == broker_authorizer_generation(core))
+        return acl_add(core, rows, &acls->position);
+    query_rows_clear(rows);
+    for (size_t position = 0; acl_add(core, rows, &position);) {
     }
-    query_rows_end(rows);
+    return false;
+}
+
+void monitor_tables_acls(void *arg, struct core *core, struct query_rows *rows)
+{
+    struct acls acls = {.generation = broker_authorizer_generation(core)};
+    if (may_see(core, rows))
+        query_steps_run(core, rows,
+                        &(struct query_steps_options){acl_next, &acls, sizeof(acls), STEP_ACLS});
+    else
+        query_rows_end(rows);
 }

@@ -9,6 +9,7 @@
 #include "lib/base/hash.h"
 #include "lib/wire/postgres_value.h"
 #include "sql/query/postgres_types.h"
+#include "sql/query/steps.h"
 #include "sql/query/system.h"
 #include "sql/query/tables.h"
 #include "sql/query/topic.h"
@@ -16,6 +17,8 @@
 /* As in PostgreSQL, the identifiers of the system's own objects are below those of the users'. */
 #define OID_SYSTEM 12000
 #define OID_USER   16384
+
+#define STEP_TOPICS 256
 
 /* The columns of sys.columns. */
 enum column { SCHEMA, TABLE, OID, POSITION, NAME, TYPE, TYPE_OID, TYPE_MODIFIER, TYPE_SIZE, KEY };
@@ -69,24 +72,38 @@ static void add_topic(struct query_rows *rows, const struct broker_topic *topic,
     add_key(rows, declaration.source);
 }
 
-void query_catalog_fill(void *arg, struct core *core, struct query_rows *rows)
+struct listing {
+    const struct broker_topic *topic;
+    struct map taken;
+};
+
+static bool listing_next(void *state, struct core *core, struct query_rows *rows)
 {
     const struct query_options *options = query_rows_options(rows);
     const struct broker_caller *caller = query_rows_caller(rows);
-    const struct broker_topic *topic = NULL;
-    struct map taken;
-    map_init(&taken, core_random(core));
-    while ((topic = broker_topic_after(core, BROKER_SCOPE_BOTH, topic ? topic->name : SLICE_NULL)))
-        if (broker_tenant_has_topic(caller->principal, topic->name) &&
-            broker_authorizer_allows(core, caller, SECURITY_ACL_TOPIC, SECURITY_ACL_DESCRIBE,
-                                     topic->name))
-            add_topic(rows, topic, &taken);
-    map_deinit(&taken);
+    struct listing *listing = state;
+    if (query_steps_next_topic(core, &listing->topic)) {
+        struct slice name = listing->topic->name;
+        if (broker_tenant_has_topic(caller->principal, name) &&
+            broker_authorizer_allows(core, caller, SECURITY_ACL_TOPIC, SECURITY_ACL_DESCRIBE, name))
+            add_topic(rows, listing->topic, &listing->taken);
+        return true;
+    }
+    map_deinit(&listing->taken);
     for (size_t i = 0; i < QUERY_TABLES_COUNT; i++)
         add_system(rows, &query_tables[i], i);
     for (size_t i = 0; i < options->table_count; i++)
         add_system(rows, &options->tables[i], QUERY_TABLES_COUNT + i);
-    query_rows_end(rows);
+    return false;
+}
+
+void query_catalog_fill(void *arg, struct core *core, struct query_rows *rows)
+{
+    struct listing listing = {0};
+    map_init(&listing.taken, core_random(core));
+    query_steps_run(
+        core, rows,
+        &(struct query_steps_options){listing_next, &listing, sizeof(listing), STEP_TOPICS});
 }
 
 /* --- sys.columns ------------------------------------------------------------------------------ */

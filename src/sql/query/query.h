@@ -51,6 +51,8 @@ void query_rows_add_unknown(struct query_rows *rows); /* adds NULL in place of a
 /* Attaches a message that explains why rows are missing or incomplete. It is reported with the
  * query's statistics. */
 void query_rows_note(struct query_rows *rows, struct slice words);
+/* Removes the rows that were added so far. */
+void query_rows_clear(struct query_rows *rows);
 /* Fails the query because memory ran out. */
 void query_rows_fail(struct query_rows *rows);
 void query_rows_end(struct query_rows *rows);

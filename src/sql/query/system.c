@@ -119,6 +119,11 @@ void query_rows_note(struct query_rows *rows, struct slice words)
     rows->note = arena_copy(&rows->arena, words);
 }
 
+void query_rows_clear(struct query_rows *rows)
+{
+    rows->count = 0;
+}
+
 void query_rows_fail(struct query_rows *rows)
 {
     rows->failed = true;

@@ -9,10 +9,13 @@
 #include "broker/routed.h"
 #include "broker/stream_config.h"
 #include "broker/tenant.h"
+#include "lib/base/shrinkable.h"
 #include "lib/json/json.h"
 #include "sql/query/catalog.h"
+#include "sql/query/steps.h"
 
-#define STEP_PARTITIONS 256
+#define STEP_PARTITIONS SHRINKABLE("query: partitions of a step", (size_t)256, 1)
+#define STEP_SETTINGS   32 /* topics */
 
 static bool may_describe(const struct core *core, const struct query_rows *rows, struct slice name,
                          enum security_acl_operation operation)
@@ -244,14 +247,21 @@ static void add_setting(void *arg, const struct config_entry *entry)
     query_rows_add_integer(to->rows, entry->source != CONFIG_SOURCE_TOPIC);
 }
 
+static bool settings_next(void *state, struct core *core, struct query_rows *rows)
+{
+    struct setting_rows *to = state;
+    if (!query_steps_next_topic(core, &to->topic))
+        return false;
+    if (may_describe(core, rows, to->topic->name, SECURITY_ACL_DESCRIBE_CONFIGS))
+        broker_topic_config_each(core, to->topic, add_setting, to);
+    return true;
+}
+
 static void fill_settings(void *arg, struct core *core, struct query_rows *rows)
 {
     struct setting_rows to = {.rows = rows};
-    while ((to.topic = broker_topic_after(core, BROKER_SCOPE_BOTH,
-                                          to.topic ? to.topic->name : SLICE_NULL)))
-        if (may_describe(core, rows, to.topic->name, SECURITY_ACL_DESCRIBE_CONFIGS))
-            broker_topic_config_each(core, to.topic, add_setting, &to);
-    query_rows_end(rows);
+    query_steps_run(core, rows,
+                    &(struct query_steps_options){settings_next, &to, sizeof(to), STEP_SETTINGS});
 }
 
 const struct query_table query_tables[QUERY_TABLES_COUNT] = {
