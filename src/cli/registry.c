@@ -133,7 +133,10 @@ static enum cli_exit imports_add(struct cli_registry *registry, const struct jso
         if (result)
             return result;
         if (depth == IMPORTS_DEPTH_MAX || imports->count == IMPORTS_MAX)
-            return cli_fail(cli, CLI_FAILED, NULL, "the schema has too many references");
+            return cli_fail(
+                cli, CLI_FAILED, NULL,
+                "the schema has too many references; the limits are %d schemas and a depth of %d",
+                IMPORTS_MAX, IMPORTS_DEPTH_MAX);
         imports->list[imports->count++] = (struct schemas_import){
             name, slice_or_empty(json_get_string(import, "schema")), depth == 0};
     }

@@ -11,7 +11,6 @@
 #define ADMIN_UNKNOWN_SIZE_MAX ((size_t)64 << 10) /* of a request before authentication */
 
 #define HEAD_TOO_LARGE "the request header is too large\n"
-#define BODY_TOO_LARGE "the request body exceeds the limit of this endpoint\n"
 #define NO_MEMORY      "the server has no memory for this request now; try again, or send less\n"
 
 /* --- which page ------------------------------------------------------------------------------- */
@@ -96,8 +95,15 @@ static int find_fault(const struct admin_call *call, const char **out_words)
     *out_words = "cross-origin requests are not allowed for this endpoint\n";
     if (call->method != ADMIN_GET && !admin_origin_is_same(&call->request))
         return 403;
-    *out_words = BODY_TOO_LARGE;
-    return call->request.body_size > page->body_size_max ? 413 : 0;
+    return 0;
+}
+
+static void refuse_body(struct admin_conn *conn, const struct admin_page *page)
+{
+    struct diag message;
+    diag_set(&message, "the request body exceeds the limit of this endpoint, which is %zu bytes\n",
+             page->body_size_max);
+    admin_call_refuse(conn, 413, slice_text(message.text));
 }
 
 /* The client may wait for a word before it sends the body. */
@@ -166,7 +172,9 @@ static struct conn_taken begin(struct admin_conn *conn, struct buf_range range,
     struct slice input = buf_range_slice(range);
     input = slice_make(input.data + request->head_size, input.size - request->head_size);
     enum err err = range.size < size ? ERR_AGAIN : ERR_OK;
-    if (request->has_chunks) {
+    if (request->body_size > asked.page->body_size_max) {
+        err = ERR_TOO_LARGE;
+    } else if (request->has_chunks) {
         err = admin_chunks_scan(&conn->chunks, input, asked.page->body_size_max);
         size += conn->chunks.scanned;
     }
@@ -180,8 +188,10 @@ static struct conn_taken begin(struct admin_conn *conn, struct buf_range range,
         return (struct conn_taken){.wanted = request->has_chunks ? 0 : size};
     }
     if (err) {
-        words = err == ERR_TOO_LARGE ? BODY_TOO_LARGE : "malformed chunked body\n";
-        admin_call_refuse(conn, err == ERR_TOO_LARGE ? 413 : 400, slice_text(words));
+        if (err == ERR_TOO_LARGE)
+            refuse_body(conn, asked.page);
+        else
+            admin_call_refuse(conn, 400, SLICE_LITERAL("malformed chunked body\n"));
         return (struct conn_taken){.consumed = range.size};
     }
     struct admin_call *call = call_new(&asked, range.buf, conn->chunks.body_size);

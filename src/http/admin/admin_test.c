@@ -333,6 +333,8 @@ static void test_refused(void **state)
         assert_int_equal(setup((void **)&world), 0);
         send_request(world, all[i].request, "\n");
         assert_memory_equal(world->got + 9, all[i].status, 3);
+        if (strcmp(all[i].status, "413") == 0)
+            assert_non_null(strstr(world->got, "which is 100000 bytes"));
         assert_int_equal(teardown((void **)&world), 0);
     }
 }

@@ -281,6 +281,9 @@ static void append_done(struct broker_call *call)
     struct run *run = CONTAINER_OF(call, struct run, append.call);
     struct produce_writer *writer = run->writer;
     const char *message = NULL;
+    if (call->err == ERR_TOO_LARGE && !run->append.batch.buf)
+        diag_set(&call->diag, "The record is too large: max.message.bytes of the topic is %d.",
+                 (int)writer->topic->config->max_message_bytes);
     if (call->err) {
         const char *text = call->diag.text;
         message = (const char *)arena_copy(&writer->arena, slice_make(text, strlen(text) + 1)).data;

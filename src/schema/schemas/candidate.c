@@ -186,9 +186,12 @@ static bool parse(struct schemas_call *call, struct schemas_candidate *candidate
     enum err err = schemas_candidate_imports(call->state, candidate->content.references,
                                              call->arena, &candidate->source, &missing);
     if (err == ERR_NOT_FOUND || err == ERR_TOO_LARGE) {
+        diag_set(&diag,
+                 "The schema has too many references; the limits are %d schemas and a depth of %d",
+                 SCHEMAS_IMPORTS_MAX, SCHEMAS_IMPORTS_DEPTH_MAX);
         schemas_call_fail(call, SCHEMAS_CODE_INVALID_SCHEMA,
                           err == ERR_NOT_FOUND ? "The reference '%' does not resolve to a schema"
-                                               : "The schema has too many references",
+                                               : diag.text,
                           missing);
         return false;
     }
