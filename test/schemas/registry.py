@@ -157,6 +157,38 @@ class RegistryTest(case.ServerCase):
                                    "_value": '{"what":"tea","price":2.25}'})
         self.assertEqual([row["what"] for row in rows], ["tea", None, None])
 
+    def turns(self):
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/metrics") as answer:
+            return next(int(line.split()[1]) for line in answer if line.startswith(b"leat_turns_"))
+
+    def test_sql_looks_each_of_many_schemas_up_once(self):
+        """Each lookup takes a turn of core 0."""
+        heads = []
+        for i in range(200):
+            schema = {"type": "enum", "name": "E", "symbols": [f"s{i}"]}
+            number = self.registry.register(f"kind-{i}", json.dumps(schema))[1]["id"]
+            heads.append(struct.pack(">bi", 0, number))
+        producer = confluent_kafka.Producer(case.connect(self.server.address))
+        for i in range(20000):
+            producer.produce("kinds", heads[i * 77 % 200] + b"\0", partition=0)
+        self.assertEqual(producer.flush(DEADLINE_S), 0)
+        query = ("SELECT count(*) AS n FROM kinds "
+                 "WHERE _value = json_quote('s' || (_offset * 77 % 200))")
+        before = self.turns()
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/api/v1/sql",
+                                    json.dumps({"sql": query}).encode(), DEADLINE_S) as answer:
+            self.assertEqual(json.load(answer), {"n": 20000})
+        self.assertLess(self.turns() - before, 10000)
+
+    def test_a_chain_of_references_names_its_limit(self):
+        references = []
+        for i in range(52):
+            schema = json.dumps({"type": "fixed", "name": f"C{i}", "size": 1})
+            status, answer = self.registry.register(f"chain-{i}", schema, references=references)
+            references = [{"name": f"C{i}", "subject": f"chain-{i}", "version": 1}]
+        self.assertEqual(status, 422)
+        self.assertIn("a depth of 50", answer["message"])
+
     def test_schemas_are_taken_as_they_are_on_disk(self):
         register = self.registry.register
         plain = ('{"type":"record","name":"a","doc":"\\"// /* kept */","fields":['

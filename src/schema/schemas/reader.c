@@ -162,6 +162,11 @@ struct schemas_reader *schemas_reader_new(enum schemas_type type, struct slice t
     return NULL;
 }
 
+size_t schemas_reader_size(const struct schemas_reader *reader)
+{
+    return sizeof(*reader) + reader->arena.size_total;
+}
+
 const struct schemas_parsed *schemas_reader_parsed(const struct schemas_reader *reader)
 {
     return reader->parsed;

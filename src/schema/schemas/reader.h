@@ -37,6 +37,8 @@ NODISCARD bool schemas_reader_read(const struct schemas_reader *reader,
                                    const struct schemas_decode_input *input, struct text *out);
 /* Returns true if the schema is a version of the subject TOPIC-key or TOPIC-value. */
 bool schemas_reader_is_of_topic(const struct schemas_reader *reader);
+/* Returns the bytes of memory that the reader holds. */
+size_t schemas_reader_size(const struct schemas_reader *reader);
 const struct schemas_parsed *schemas_reader_parsed(const struct schemas_reader *reader);
 const struct schemas_source *schemas_reader_source(const struct schemas_reader *reader);
 /* Makes the source refer to copies of its text and its imports. Errors: ERR_NO_MEMORY. */

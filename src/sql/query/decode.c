@@ -5,8 +5,11 @@
 #include <stdlib.h>
 
 #include "lib/base/hex.h"
+#include "lib/base/shrinkable.h"
 #include "sql/query/json.h"
 
+#define CACHE_COUNT  SHRINKABLE("query: cached schemas", (size_t)QUERY_DECODE_SCHEMAS_MAX, 1)
+#define CACHE_SHARE  16 /* a cache may grow by 1/n of the memory budget */
 #define KEY_HEADER   "__key_schema_id"
 #define VALUE_HEADER "__value_schema_id"
 
@@ -60,26 +63,71 @@ static struct schemas_reader *find(struct query_decode *decode, const struct sch
     return reader;
 }
 
+/* Returns the index of the first entry that does not precede the id. */
+static size_t place_of(const struct query_decode_cache *cache, const struct schemas_decode_id *id)
+{
+    size_t low = 0, high = cache->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        const struct schemas_decode_id *other = &cache->known[middle].id;
+        bool are_guids = other->number < 0 && id->number < 0;
+        if (are_guids ? memcmp(other->guid, id->guid, sizeof(id->guid)) < 0
+                      : other->number < id->number)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* A miss waits for core 0 to parse the schema, which costs as much as a hundred records. A topic
+ * that mixes many types therefore needs room for all of them. */
+static bool cache_grow(const struct query_decode *decode, struct query_decode_cache *cache,
+                       const struct schemas_reader *reader)
+{
+    struct budget *budget = reactor_budget(decode->options->reactor);
+    size_t size = schemas_reader_size(reader);
+    if (cache->extra_size + size > budget->size_max / CACHE_SHARE ||
+        budget_total(budget) > budget->size_max / 2 || !budget_try(budget, size, BUDGET_STAYS))
+        return false;
+    cache->extra_size += size;
+    cache->extra_count++;
+    return true;
+}
+
+static void cache_evict(struct query_decode_cache *cache)
+{
+    size_t place = cache->next++ % cache->count;
+    schemas_reader_free(cache->known[place].reader);
+    cache->count--;
+    memmove(&cache->known[place], &cache->known[place + 1],
+            (cache->count - place) * sizeof(*cache->known));
+}
+
 static const struct schemas_reader *reader_of(struct query_decode *decode,
                                               const struct schemas_decode_id *id, bool is_key)
 {
     struct query_decode_cache *cache = is_key ? &decode->keys : &decode->values;
-    for (size_t i = 0; i < cache->count; i++)
-        if (schemas_decode_id_equal(&cache->known[i].id, id))
-            return cache->known[i].reader;
+    size_t place = place_of(cache, id);
+    if (place < cache->count && schemas_decode_id_equal(&cache->known[place].id, id))
+        return cache->known[place].reader;
     if (cache->unknown >= QUERY_DECODE_UNKNOWN_MAX && (is_key || !decode->is_exact))
         return NULL;
-    size_t place = cache->count;
-    if (cache->count < QUERY_DECODE_SCHEMAS_MAX)
-        cache->count++;
-    else
-        place = cache->next++ % QUERY_DECODE_SCHEMAS_MAX;
-    struct query_decode_known *known = &cache->known[place];
-    schemas_reader_free(known->reader);
-    known->id = *id;
-    known->reader = find(decode, id, is_key);
-    cache->unknown += !known->reader;
-    return known->reader;
+    struct query_decode_known *known = reallocarray(cache->known, cache->count + 1, sizeof(*known));
+    decode->is_registry_unavailable |= !known;
+    if (!known)
+        return NULL;
+    cache->known = known;
+    struct schemas_reader *reader = find(decode, id, is_key);
+    bool is_full = cache->count > 0 && cache->count >= CACHE_COUNT + cache->extra_count;
+    if (is_full && !(reader && cache_grow(decode, cache, reader)))
+        cache_evict(cache);
+    place = place_of(cache, id);
+    memmove(&known[place + 1], &known[place], (cache->count - place) * sizeof(*known));
+    known[place] = (struct query_decode_known){*id, reader};
+    cache->count++;
+    cache->unknown += !reader;
+    return reader;
 }
 
 /* Returns the value of the last header with this name, or null. Most records have too few bytes
@@ -257,10 +305,17 @@ void query_decode_refresh(struct query_decode *decode)
     cache_refresh(&decode->values);
 }
 
+static void cache_deinit(const struct query_decode *decode, struct query_decode_cache *cache)
+{
+    for (size_t i = 0; i < cache->count; i++)
+        schemas_reader_free(cache->known[i].reader);
+    free(cache->known);
+    if (cache->extra_size > 0)
+        budget_release(reactor_budget(decode->options->reactor), cache->extra_size);
+}
+
 void query_decode_deinit(struct query_decode *decode)
 {
-    for (size_t i = 0; i < decode->keys.count; i++)
-        schemas_reader_free(decode->keys.known[i].reader);
-    for (size_t i = 0; i < decode->values.count; i++)
-        schemas_reader_free(decode->values.known[i].reader);
+    cache_deinit(decode, &decode->keys);
+    cache_deinit(decode, &decode->values);
 }

@@ -9,7 +9,7 @@
 #include "sql/query/source.h"
 
 enum query_decode_limit {
-    QUERY_DECODE_SCHEMAS_MAX = 64, /* size of the cache */
+    QUERY_DECODE_SCHEMAS_MAX = 64, /* a cache grows beyond this only while memory is plentiful */
     /* After this many unknown ids the topic is assumed to hold other binary data, and the registry
      * is not queried again. Schemas already found stay in use. */
     QUERY_DECODE_UNKNOWN_MAX = 16,
@@ -20,9 +20,11 @@ struct query_decode_cache {
     struct query_decode_known {
         struct schemas_decode_id id;
         struct schemas_reader *reader; /* NULL if the id is unknown */
-    } known[QUERY_DECODE_SCHEMAS_MAX];
+    } * known;                         /* sorted by id */
     size_t count;
-    size_t next; /* next entry to replace */
+    size_t extra_count; /* the room that it has gained by growing, */
+    size_t extra_size;  /* which is charged to the budget */
+    size_t next;        /* next entry to replace */
     unsigned unknown;
 };
 
