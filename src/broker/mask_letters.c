@@ -57,7 +57,7 @@ static bool is_announced(const struct core *core, const struct broker_mask_lette
 enum err broker_mask_letters_announce(struct core *core,
                                       const struct broker_mask_letters_topic *topics, size_t count)
 {
-    /* An entry that names no topic tells an empty table from one that was never announced. */
+    /* This entry distinguishes a table without topics from one that was never announced. */
     const struct broker_mask_letters_topic end = {.name = SLICE_LITERAL("/")};
     /* A new table has every consumer authorized again. */
     bool is_unchanged = broker_table_count(core, BROKER_TABLE_LETTERS) == count + 1;
@@ -146,7 +146,7 @@ static enum broker_mask_letters_verdict visit(struct walk *walk, struct slice na
     if (topic && (!known || !(uuid_is_zero(&known->id) || uuid_equal(&known->id, &topic->id))))
         return has_settings_of_letters(topic) ? BROKER_MASK_LETTERS_UNKNOWN
                                               : BROKER_MASK_LETTERS_ALLOWED;
-    /* A source that was deleted with its query has left its letters in those of its reader. */
+    /* The dead letters of a deleted source may still have copies in the first topic. */
     if (!known)
         return walk->count > 1 ? BROKER_MASK_LETTERS_UNKNOWN : BROKER_MASK_LETTERS_ALLOWED;
     bool is_complete = !known->has_unknown_sources;

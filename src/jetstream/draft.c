@@ -14,7 +14,7 @@
 
 struct part {
     struct uuid topic_id;
-    struct text consumer; /* the name of the last one that was added */
+    struct text consumer; /* the name of the last consumer in the part */
     bool is_complete;
     struct text texts[JETSTREAM_DRAFT_TEXTS];
 };

@@ -1,5 +1,5 @@
-// Writes the streams' parts of a report ahead, in steps, so that many consumers do not stall a
-// core. SPDX-License-Identifier: Apache-2.0
+// Writes the streams' parts of a report in steps, so that many consumers do not stall a core.
+// SPDX-License-Identifier: Apache-2.0
 //
 // The report itself is assembled in one turn, from the streams that exist then. A part that is
 // missing, as that of a new stream, is written at that time.

@@ -32,7 +32,7 @@ bool jetstream_spread_has_guests(const struct jetstream *js);
 struct jetstream_spread_visit {
     void (*run)(struct jetstream_spread_visit *visit, struct jetstream *js); /* on each in turn */
     void (*done)(struct jetstream_spread_visit *visit);                      /* on core 0 */
-    bool is_paused; /* run sets it to go on in later turns, until jetstream_spread_resume() */
+    bool is_paused; /* run sets it to continue in later turns, until jetstream_spread_resume() */
     struct list node;
     struct core_message message;
     struct jetstream_spread *spread;

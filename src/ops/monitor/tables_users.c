@@ -152,7 +152,7 @@ static bool acl_add(const struct core *core, struct query_rows *rows, size_t *po
 }
 
 /* A change invalidates the position. The table is then filled at once, so that it is consistent and
- * is finished even if the changes go on. */
+ * is finished even if the changes continue. */
 static bool acl_next(void *state, struct core *core, struct query_rows *rows)
 {
     struct acls *acls = state;

@@ -1,4 +1,4 @@
-// Tells the authorizer from which topics the dead letters of each query come.
+// Passes the sources of each query's dead letters to the authorizer.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
