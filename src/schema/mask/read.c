@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/record/build.h"
 #include "schema/mask/state.h"
 #include "state/audit/audit.h"
@@ -14,7 +15,7 @@
 #define PLAIN_SIZE_MIN  ((size_t)16 << 10)
 #define COPY_COUNT      4 /* a run needs about n times the size of the uncompressed batch */
 #define RESERVE_SHARE   4 /* a job reserves at most 1/n of the memory budget */
-#define IDLE_COUNT_MAX  32
+#define IDLE_COUNT_MAX  SHRINKABLE("mask: idle rewriters", (size_t)32, 1)
 #define REWRITER_NS     UINT64_C(10000000000) /* the idle rewriters are freed at this interval */
 #define WARNING_NS      UINT64_C(60000000000) /* between two warnings about one mask */
 

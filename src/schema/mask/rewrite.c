@@ -7,14 +7,15 @@
 #include <stdlib.h>
 
 #include "lib/base/map.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/varint.h"
 #include "lib/record/build.h"
 #include "schema/mask/walk.h"
 
 /* Beyond this number, the schemas are forgotten after a batch. */
-#define SCHEMAS_KEPT_MAX 1024
+#define SCHEMAS_KEPT_MAX SHRINKABLE("mask: kept schemas", (size_t)1024, 1)
 /* Scratch memory beyond this size is not kept between runs. */
-#define SCRATCH_KEPT_MAX ((size_t)4 << 20)
+#define SCRATCH_KEPT_MAX SHRINKABLE("mask: kept scratch memory", (size_t)4 << 20, 1)
 
 struct schema {
     uint8_t name[1 + 1 + SCHEMAS_DECODE_UUID_SIZE]; /* is_key, and the id as in a record */

@@ -2,11 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "sql/continuous/task.h"
 
 /* A batch of this size, or of 1/n of the memory budget, takes no further record. Its compaction
  * needs four times as much. */
-#define BATCH_SIZE      ((size_t)512 << 10)
+#define BATCH_SIZE      SHRINKABLE("continuous: output batch", (size_t)512 << 10, 1)
 #define BATCH_SHARE     256
 #define OUTBOX_KEY_SIZE 5
 

@@ -37,6 +37,7 @@
 #include "broker/mask.h"
 #include "lib/base/backoff.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "sql/continuous/letters.h"
 #include "sql/continuous/rights.h"
@@ -172,6 +173,9 @@ static void sizes_choose(struct continuous_task *task)
     task->cache_size =
         MAX(memory_size / QUERY_MEMORY_SHARE / CACHE_SHARE / task->query->continuous->task_count,
             CACHE_SIZE_MIN);
+    task->cache_size = SHRINKABLE("continuous: cache of the state", task->cache_size, 1024);
+    task->step_size = SHRINKABLE("continuous: step", task->step_size, 4096);
+    task->loan_size_max = SHRINKABLE("continuous: loan", task->loan_size_max, 0);
 }
 
 /* Open state files must not take the memory that steps and ad-hoc queries need. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "lib/base/exposition.h"
+#include "lib/base/shrinkable.h"
 #include "lib/os/zones.h"
 #include "sql/postgres/state.h"
 
@@ -13,7 +14,7 @@
 #define SECOND_NS       UINT64_C(1000000000)
 #define LOGIN_S         10
 #define STALL_S         600 /* for a client that holds a running query, but reads no rows */
-#define STEPS_MAX       64  /* messages and statements of a session in one turn */
+#define STEPS_MAX       SHRINKABLE("postgres: messages and statements of a turn", 64U, 1)
 
 /* --- sessions --------------------------------------------------------------------------------- */
 

@@ -5,13 +5,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/json/json.h"
 #include "sql/query/json.h"
 #include "sql/query/postgres.h"
 #include "sql/query/subscription.h"
 #include "sql/query/tail.h"
 
-#define CHUNK_SIZE    ((size_t)64 << 10) /* size of an output chunk */
+#define CHUNK_SIZE    SHRINKABLE("query: output chunk", (size_t)64 << 10, 1)
 #define CHUNK_TIME_NS UINT64_C(100000000)
 #define SLICE_NS      UINT64_C(50000000) /* time slice before other queries run */
 

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "lib/base/hash.h"
+#include "lib/base/shrinkable.h"
 #include "lib/json/json.h"
 #include "sql/query/cursor.h"
 #include "sql/query/key_index.h"
@@ -237,7 +238,8 @@ static enum err partition_update(struct query_key_lookup *lookup, struct query_k
         partition->end = reader->offset + 1;
         if (query_cursor_truncates(&lookup->cursor))
             partition->truncated_end = partition->end;
-        if (++*record_count >= PIECE_RECORDS)
+        if (++*record_count >=
+            SHRINKABLE("query: records of an indexing step", (size_t)PIECE_RECORDS, 1))
             return ERR_AGAIN;
     }
     if (err == ERR_NOT_FOUND)

@@ -7,11 +7,12 @@
 #include <stdlib.h>
 
 #include "broker/mask.h"
+#include "lib/base/shrinkable.h"
 #include "sql/query/find.h"
 #include "sql/query/skim.h"
 
 #define UNPACKED_SIZE_MAX ((size_t)1 << 30)
-#define CACHE_SIZE_MAX    ((size_t)1 << 20)
+#define CACHE_SIZE_MAX    SHRINKABLE("query: cached batch", (size_t)1 << 20, 1)
 #define STEP_MIN          64
 #define STEP_MAX          65536
 
