@@ -180,7 +180,7 @@ void conn_input_discard(struct conn *conn);
 uint64_t conn_stall_check_ns(const struct conn *conn);
 /* Notes the progress of an incomplete frame. Returns true if the connection must be closed. */
 bool conn_stall_check(struct conn *conn);
-/* Tells all cores that memory is needed. */
+/* Records a shortage of memory, for all cores. */
 void conn_stall_note_shortage(struct core *core);
 
 /* conn_output.c */
