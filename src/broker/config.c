@@ -45,6 +45,9 @@ static const char *const config_words[] = {
     "private",
     "shared",
     "subjects",
+    "any",
+    "subscribable",
+    "own",
     "topic",
 };
 

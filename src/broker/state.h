@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "broker/authorizer_binding.h"
 #include "broker/broker.h"
 #include "broker/config.h"
 #include "broker/table.h"
@@ -376,6 +377,7 @@ struct cluster_defaults {
 
 struct broker_core {
     bool has_tenants;                                /* broker/tenant.h */
+    broker_authorizer_binding_fn check_subscriber;   /* NULL without the NATS room */
     struct broker_stream_config_guard *stream_guard; /* on core 0, or NULL */
     struct broker *broker;
     struct core *core;

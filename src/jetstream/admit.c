@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/admit.h"
 
+#include "broker/authorizer_binding.h"
 #include "jetstream/gocompat/json_read.h"
 #include "jetstream/lifecycle/admission.h"
 #include "jetstream/meta/state.h"
@@ -213,6 +214,46 @@ static bool overlaps(const struct jetstream_account *account,
             jetstream_directory_overlaps(js->front->directory, account->name, config));
 }
 
+/* A new stream takes over the subjects of the topic that it adopts. */
+static void find_subjects_before(const struct jetstream_request *request,
+                                 struct broker_authorizer_binding *binding)
+{
+    const struct jetstream_stream_config *stream =
+        jetstream_account_config(request->account, binding->name);
+    const struct broker_topic *topic =
+        broker_topic_find(request->js->core, BROKER_SCOPE_BOTH, binding->name);
+    if (stream) {
+        binding->before = stream->subjects;
+        binding->before_count = stream->subject_count;
+    } else if (request->account == request->js->global && topic && topic->binding) {
+        binding->before = topic->binding->filters;
+        binding->before_count = topic->binding->count;
+    }
+}
+
+static bool may_bind(const struct jetstream_request *request,
+                     const struct jetstream_stream_config *config,
+                     struct jetstream_api_error *api_error)
+{
+    struct broker_authorizer_binding binding = {.account = request->account->name,
+                                                .run_as = request->run_as,
+                                                .name = config->name,
+                                                .subjects = config->subjects,
+                                                .subject_count = config->subject_count};
+    struct diag why;
+    /* A node asks only for an existing stream, which joins the cluster or gets other limits. */
+    if (request->question)
+        return true;
+    find_subjects_before(request, &binding);
+    enum err err = broker_authorizer_binding_check(request->js->core, &binding, &why);
+    if (err == ERR_AGAIN)
+        jetstream_api_error_set(api_error, JETSTREAM_ADMIT_NOT_YET);
+    else if (err)
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG, "%s",
+                                   why.text);
+    return !err;
+}
+
 bool jetstream_admit_check(const struct jetstream_request *request,
                            const struct jetstream_stream_config *config,
                            struct jetstream_api_error *api_error)
@@ -221,6 +262,7 @@ bool jetstream_admit_check(const struct jetstream_request *request,
     bool is_new = !jetstream_account_config(account, config->name);
     if (!jetstream_reserved_check(request, config, api_error) ||
         !jetstream_reserved_fits(account, config, api_error) ||
+        !may_bind(request, config, api_error) ||
         (is_new && !jetstream_mask_admits(account, config->name, api_error)))
         return false;
     if (!jetstream_creator_may_copy(request, config)) {

@@ -4,6 +4,9 @@
 
 #include "jetstream/stream/state.h"
 
+/* The error of jetstream_admit_check() while the user's JWT is on its way to the meta leader. */
+#define JETSTREAM_ADMIT_NOT_YET JETSTREAM_ERROR_CLUSTER_NOT_AVAIL
+
 /* A creation or an update of a local stream that has been admitted, but is not durable yet. */
 struct jetstream_admit_pending {
     struct list node; /* in jetstream_main.changes */

@@ -95,6 +95,16 @@ static bool read_config(struct jetstream_call *call, enum jetstream_stream_actio
     return call->config != NULL;
 }
 
+static void refuse_or_wait(struct jetstream_call *call)
+{
+    if (call->error.error != JETSTREAM_ADMIT_NOT_YET) {
+        jetstream_api_call_refuse(call);
+        return;
+    }
+    call->error.error = JETSTREAM_ERROR_NONE;
+    jetstream_api_call_wait(call, jetstream_api_call_decide_again);
+}
+
 static void conflict_answered(struct jetstream_poll *poll, const struct jetstream_answer *answer)
 {
     struct jetstream_call *call = CONTAINER_OF(poll, struct jetstream_call, poll);
@@ -294,7 +304,7 @@ static void decide_creation(struct jetstream_call *call)
     else if (row)
         await_ready(call);
     else if (!is_known_to_all_nodes(call) || !admit_creation(call, &entry))
-        jetstream_api_call_refuse(call);
+        refuse_or_wait(call);
     else if (!call->is_checked)
         check_local_streams(call, jetstream_api_call_decide_again);
     else
@@ -393,7 +403,7 @@ static void decide_restore(struct jetstream_call *call)
     else if (row)
         jetstream_api_call_refuse_with(call, JETSTREAM_ERROR_STREAM_NAME_EXIST_RESTORE_FAILED);
     else if (!read_restored_config(call) || !admit_creation(call, &entry))
-        jetstream_api_call_refuse(call);
+        refuse_or_wait(call);
     else if (!call->is_checked && !call->request->question)
         check_local_streams(call, jetstream_api_call_decide_again);
     else
@@ -520,7 +530,7 @@ static void decide_update(struct jetstream_call *call)
              plan_replicas(call, row, &entry))
         entry.config_json = encode_config(call, entry.topic);
     if (call->error.error)
-        jetstream_api_call_refuse(call);
+        refuse_or_wait(call);
     else if (!call->is_checked && !is_of_topic)
         check_local_streams(call, check_consumers);
     else

@@ -3,6 +3,7 @@
 #include "broker/topic_config.h"
 #include "kafka/account.h"
 #include "kafka/authorizer.h"
+#include "kafka/binding.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/quota.h"
@@ -306,6 +307,8 @@ static bool topics_prepare(struct kafka_request *request, struct topics_create *
         if (out->error_code)
             continue;
         out->error_code = topic_judge(request, &state->asked.topics[i], &diag);
+        if (!out->error_code)
+            out->error_code = kafka_binding_check_creation(request, &state->asked.topics[i], &diag);
         if (!out->error_code)
             out->error_code = create_draw(request, &state->asked.topics[i], &diag);
         out->error_message = kafka_request_words(request, &diag);

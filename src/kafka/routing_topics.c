@@ -9,6 +9,7 @@
 #include "broker/topic_name.h"
 #include "kafka/account.h"
 #include "kafka/authorizer.h"
+#include "kafka/binding.h"
 #include "kafka/configs.h"
 #include "kafka/error.h"
 #include "kafka/quota.h"
@@ -190,7 +191,7 @@ int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *setti
     return KAFKA_NONE;
 }
 
-/* --- tiered topics ---------------------------------------------------------------------------- */
+/* --- tiered and bound topics ------------------------------------------------------------------ */
 
 /* An existing topic or an unauthorized client gets the controller's error instead. */
 static bool tier_is_refused(const struct kafka_request *request,
@@ -206,16 +207,40 @@ static bool tier_is_refused(const struct kafka_request *request,
     return false;
 }
 
-static bool refused_add(struct kafka_request *request, struct kafka_create_topics_response *refused,
-                        size_t count_max, struct slice name, const struct diag *diag)
+struct refusal {
+    int16_t code;
+    struct diag diag;
+};
+
+/* routing_subjects.c binds nothing for a client that may not create the topic. */
+static bool is_refused(const struct kafka_request *request,
+                       const struct kafka_create_topics_request_topic *topic, struct refusal *why)
 {
-    struct slice words = kafka_request_words(request, diag);
+    *why = (struct refusal){.code = KAFKA_INVALID_CONFIG};
+    if (tier_is_refused(request, topic, &why->diag))
+        return true;
+    why->code = kafka_binding_check_creation(request, topic, &why->diag);
+    if (!why->code || !kafka_authorizer_may_create(request, topic->name))
+        return false;
+    /* The controller cannot give this answer, because it may have deleted the topic by now. */
+    if (kafka_topic_find(request, topic->name)) {
+        why->code = KAFKA_TOPIC_ALREADY_EXISTS;
+        diag_set(&why->diag, "Topic '%.*s' already exists.", (int)topic->name.size,
+                 (const char *)topic->name.data);
+    }
+    return true;
+}
+
+static bool refused_add(struct kafka_request *request, struct kafka_create_topics_response *refused,
+                        size_t count_max, struct slice name, const struct refusal *why)
+{
+    struct slice words = kafka_request_words(request, &why->diag);
     if (!refused->topics)
         refused->topics = kafka_request_alloc(request, count_max, sizeof(*refused->topics));
     if (refused->topics)
         refused->topics[refused->topics_count++] =
             (struct kafka_create_topics_response_topic){.name = name,
-                                                        .error_code = KAFKA_INVALID_CONFIG,
+                                                        .error_code = why->code,
                                                         .error_message = words,
                                                         .num_partitions = -1,
                                                         .replication_factor = -1};
@@ -227,11 +252,11 @@ bool kafka_routing_topics_omit_tier(struct kafka_request *request, struct cluste
                                     struct kafka_create_topics_response *refused)
 {
     const struct kafka_create_topics_request *create = call->asked;
-    struct diag diag;
+    struct refusal why;
     size_t at = 0;
     if (request->frame.api->key != KAFKA_API_CREATE_TOPICS)
         return true;
-    while (at < create->topics_count && !tier_is_refused(request, &create->topics[at], &diag))
+    while (at < create->topics_count && !is_refused(request, &create->topics[at], &why))
         at++;
     if (at == create->topics_count)
         return true;
@@ -245,10 +270,9 @@ bool kafka_routing_topics_omit_tier(struct kafka_request *request, struct cluste
         return false;
     kafka_create_topics_response_init(refused);
     for (size_t i = 0; i < create->topics_count; i++)
-        if (!tier_is_refused(request, &create->topics[i], &diag))
+        if (!is_refused(request, &create->topics[i], &why))
             kept->topics[kept->topics_count++] = create->topics[i];
-        else if (!refused_add(request, refused, create->topics_count, create->topics[i].name,
-                              &diag))
+        else if (!refused_add(request, refused, create->topics_count, create->topics[i].name, &why))
             return false;
     if (kept->topics_count == 0) {
         kafka_request_answer(request, &kafka_create_topics_response_codec, refused);

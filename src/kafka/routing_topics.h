@@ -17,8 +17,9 @@ bool kafka_routing_topics_may_delete(const struct kafka_request *request, struct
  * error code of its response. Returns false if the request was rejected. */
 bool kafka_routing_topics_prepare(struct kafka_request *request, void *asked,
                                   int16_t (**out_code)(const void *response));
-/* Moves the tiered topics that the cluster cannot have from a call with CreateTopics to `refused`,
- * which the caller has zeroed. Returns false if it has answered or rejected the request. */
+/* Moves the tiered topics that the cluster cannot have, and those with denied subjects, from a call
+ * with CreateTopics to `refused`, which the caller has zeroed. Returns false if it has answered or
+ * rejected the request. */
 bool kafka_routing_topics_omit_tier(struct kafka_request *request, struct cluster_call *call,
                                     struct kafka_create_topics_response *refused);
 /* Adds those topics to the controller's response. Returns false if the request was rejected. */

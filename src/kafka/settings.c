@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/settings.h"
 
+#include "kafka/binding.h"
 #include "kafka/configs.h"
 #include "kafka/error.h"
 #include "lib/base/map.h"
@@ -143,6 +144,8 @@ struct kafka_settings *kafka_settings_read(struct kafka_request *request, const 
         changes_check(&ones[i]);
         if (!ones[i].code && ones[i].type == KAFKA_RESOURCE_GROUP)
             kafka_settings_check_dead_letters(&ones[i]);
+        if (ones[i].type == KAFKA_RESOURCE_TOPIC)
+            kafka_binding_check_settings(&ones[i]);
     }
     if (doubles_refuse(settings, request->core))
         return settings;

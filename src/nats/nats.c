@@ -62,6 +62,7 @@ static bool core_open(struct nats *nats, struct core *core)
     home->announce = interest.announce;
     home->config = nats_config_ref(nats->options.config);
     nats_authorizer_configure(home);
+    broker_authorizer_binding_set_logins(core, nats_creator_check_binding);
     home->view_interest = interest_new(&interest);
     interest.tap = nats_bound_find;
     home->is_guarded = broker_authorizer_is_enabled(core);

@@ -315,6 +315,7 @@ struct query {
     struct slice token;   /* in the form of the table's values; null: that of the table applies */
     struct slice adopted; /* stored name of a topic that becomes a stream, or null */
     int64_t age_ms;       /* a token is checked as it was this long ago */
+    struct broker_authorizer_binding *binding; /* subjects that the user wants to bind, or NULL */
 };
 
 /* The owner of a stream must be allowed to read, write and delete its topic. */
@@ -341,6 +342,8 @@ static bool may_own(const struct query *query, const struct security_permissions
 
 static bool permits(const struct query *query, const struct security_permissions *permissions)
 {
+    if (query->binding)
+        return broker_authorizer_binding_permits(query->binding, permissions);
     return query->adopted.data ? may_own(query, permissions)
                                : security_permissions_publish(permissions, query->run_as.subject);
 }
@@ -456,6 +459,26 @@ bool nats_creator_may_adopt(struct nats_core *home, struct slice account, struct
     if (!broker_run_as_parse(run_as, &query.run_as))
         return !home->is_guarded && !nats_config_needs_login(home->config);
     return authorize(&query) > core_wall_ms(home->core);
+}
+
+enum err nats_creator_check_binding(struct core *core, struct broker_authorizer_binding *binding)
+{
+    struct query query = {
+        .home = nats_state_of(core), .account = binding->account, .binding = binding};
+    const struct nats_config *config = query.home->config;
+    if (!broker_run_as_parse(binding->run_as, &query.run_as))
+        return ERR_ACCESS;
+    if (authorize(&query) > core_wall_ms(core))
+        return ERR_OK;
+    if (config->has_operator || config->callout) {
+        /* Every valid login may bind no subjects. */
+        query.binding = &(struct broker_authorizer_binding){.subject_count = 0};
+        return authorize(&query) > core_wall_ms(core) ? ERR_ACCESS : ERR_AGAIN;
+    }
+    if (!config->no_auth_user)
+        return ERR_ACCESS;
+    query.run_as.name = config->no_auth_user->name; /* anyone can subscribe as this user */
+    return is_user(config, &query) ? ERR_OK : ERR_ACCESS;
 }
 
 void nats_creator_close(struct nats *nats)

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "broker/authorizer_binding.h"
 #include "nats/delivery/conn.h"
 
 struct nats_creators; /* core 0: JWTs being written to disk */
@@ -29,6 +30,9 @@ struct slice nats_creator_check_portable(struct nats_core *home, struct slice ac
 /* Core 0. Implements bus_ops.may_adopt. */
 bool nats_creator_may_adopt(struct nats_core *home, struct slice account, struct slice run_as,
                             struct slice topic);
+/* A broker_authorizer_binding_fn. The user may have logged in on another port. */
+NODISCARD enum err nats_creator_check_binding(struct core *core,
+                                              struct broker_authorizer_binding *binding);
 /* Call after the reactor has stopped. */
 void nats_creator_close(struct nats *nats);
 

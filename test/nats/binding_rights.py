@@ -1,0 +1,230 @@
+"""Where ACLs apply, rights on a topic or stream do not let a user take over others' subjects."""
+# SPDX-License-Identifier: Apache-2.0
+import itertools
+import json
+import typing
+import unittest
+
+from lib import api
+from lib import browser
+from lib import case
+from lib import command
+from lib import jetstream
+from lib import leatd
+from lib import rights
+
+TIMEOUT_S = 60 * case.SLOWER
+DENIED, EXISTS, FIXED_IN_CLUSTER = 29, 36, 44
+SET, APPEND, SUBTRACT = 0, 2, 3
+LIMITS = 'permissions { subscribe { allow: ["open.>", "_INBOX.>"], deny: "open.*.secret" } }'
+# team has no login for NATS, app and clerk may subscribe to few subjects, and free and ana to all.
+USERS = f"""
+authorization {{ users: [{{ user: admin, password: p }}, {{ user: free, password: p }},
+                         {{ user: app, password: p, {LIMITS} }}] }}
+accounts {{ BANK {{ jetstream: enabled, users: [
+    {{ user: boss, password: p }}, {{ user: ana, password: p }},
+    {{ user: clerk, password: p, {LIMITS} }}] }} }}
+"""
+KAFKA_USERS = "users { admin: p, team: p, app: p, free: p }"
+AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+ACCOUNTS = (("admin", "app", "free"), ("boss", "clerk", "ana"))
+
+
+class Ports(typing.NamedTuple):
+    kafka: int
+    nats: int
+    http: int
+
+
+def new_name():
+    return f"t{next(case.names)}"
+
+
+class Case(unittest.TestCase):
+    """All users have every right on the names that begin with t. Clients take turns on `nodes`."""
+
+    rule = None
+
+    @classmethod
+    def start(cls):
+        """Returns the ports of each node."""
+        ports = Ports(*(leatd.free_port() for _ in range(3)))
+        cls.server = leatd.Server(listens=False, config=f"""{USERS}
+            listen: "127.0.0.1:{ports.nats}"
+            http: "127.0.0.1:{ports.http}"
+            kafka {{
+                listeners: "SASL_PLAINTEXT://127.0.0.1:{ports.kafka}"
+                {KAFKA_USERS}
+                authorizer.class.name: {AUTHORIZER}
+                super.users: "User:admin;User:boss"
+                leat.audit.log: true
+                {f"leat.nats.bindings: {cls.rule}" if cls.rule else ""}
+            }}""")
+        cls.addClassCleanup(cls.server.close)
+        cls.server.start()
+        return [ports]
+
+    @classmethod
+    def settle(cls):
+        leatd.settle()
+
+    @classmethod
+    def setUpClass(cls):
+        cls.nodes = itertools.cycle(cls.start())
+        for admin, *users in ACCOUNTS:
+            for user in (*users, "team"):
+                cls.leat(admin, "acl", "allow", user, "all", "--prefix", "t", "KV_t", "OBJ_t")
+
+    @classmethod
+    def leat(cls, user, *args, stdin=None):
+        ports = next(cls.nodes)
+        is_doctor = args[0] == "doctor"
+        places = [f"--http=127.0.0.1:{ports.http}", f"--nats=127.0.0.1:{ports.nats}"]
+        done = command.run(f"127.0.0.1:{ports.kafka}", "-Xsecurity.protocol=sasl_plaintext",
+                           "-Xsasl.mechanism=PLAIN", f"-Xsasl.username={user}", "-Xsasl.password=p",
+                           *args, *(places if is_doctor else ()), stdin=stdin)
+        assert done.code == command.OK or is_doctor, done.err
+        cls.settle()
+        return done.out
+
+    def ask(self, user, name, **fields):
+        with api.Client(next(self.nodes).kafka, TIMEOUT_S) as client:
+            self.assertEqual(client.login(user, "p")["error_code"], 0)
+            answer = client.ask(name, **fields)
+        self.settle()
+        return answer
+
+    def dial(self, user):
+        return self.enterContext(
+            jetstream.Client(next(self.nodes).nats, user=user, **{"pass": "p"}))
+
+    def create_all(self, user, subjects_by_topic):
+        answer = self.ask(user, "CreateTopics", timeout_ms=60000, topics=[
+            {"name": name, "num_partitions": 1, "replication_factor": 1,
+             "configs": [{"name": "nats.subjects", "value": subjects}]}
+            for name, subjects in subjects_by_topic.items()])
+        return {each["name"]: each["error_code"] for each in answer["topics"]}
+
+    def create(self, user, name, subjects):
+        return self.create_all(user, {name: subjects})[name]
+
+    def alter(self, user, name, subjects, operation=None):
+        """Sends AlterConfigs unless there is an operation."""
+        config = {"name": "nats.subjects", "value": subjects}
+        request = "AlterConfigs" if operation is None else "IncrementalAlterConfigs"
+        config |= {} if operation is None else {"config_operation": operation}
+        return self.ask(user, request, resources=[
+            {"resource_type": rights.TOPIC, "resource_name": name, "configs": [config]}]
+        )["responses"][0]["error_code"]
+
+    def may(self, user, verb, name, *subjects, **more):
+        """Returns whether a request for a stream succeeds. Only its subjects may be refused."""
+        config = {"name": name, "subjects": subjects, "num_replicas": leatd.BROKER_COUNT, **more}
+        body = {"config": config, "state": {}} if verb == "RESTORE" else config
+        answer = self.dial(user).api(f"STREAM.{verb}.{name}", body)
+        self.settle()
+        if "error" in answer:
+            self.assertIn("leat.nats.bindings", answer["error"]["description"])
+        return "error" not in answer
+
+    def warnings(self, admin):
+        rows = json.loads(self.leat(admin, "doctor", "--format=json"))
+        return "\n".join(row["what"] for row in rows if row["result"] == "warning")
+
+
+class DefaultTest(Case):
+    def test_a_new_topic(self):
+        for user, subjects, code in (
+                ("team", "rpc.{}.>", DENIED), ("team", "{0},{0}.>", 0), ("team", "{}x.>", DENIED),
+                ("team", "{0}.a, *.{0}", DENIED), ("app", "rpc.{}", DENIED), ("app", "open.{}", 0),
+                ("app", "open.{}.*", DENIED), ("free", "rpc.{}.>", 0)):
+            with self.subTest(user=user, subjects=subjects):
+                name, other = new_name(), new_name()
+                self.assertEqual(self.create_all(user, {name: subjects.format(name), other: other}),
+                                 {name: code, other: 0})
+                self.assertEqual(self.create("team", name, name), 0 if code else EXISTS)
+
+    def test_only_added_subjects_of_a_topic_are_checked(self):
+        name = new_name()
+        self.assertEqual(self.create("admin", name, f"rpc.{name}.*,old.{name}"), 0)
+        self.assertEqual(self.create("team", name, f"new.{name}"), EXISTS)
+        for operation in None, SET, APPEND:
+            self.assertEqual(self.alter("team", name, f"new.{name}", operation), DENIED)
+        for subjects, operation, code in (
+                ("{}.a", APPEND, 0), ("old.{}", SUBTRACT, 0), ("old.{}", APPEND, DENIED),
+                ("rpc.{}.>", SET, DENIED), ("rpc.{0}.*,{0}.b", None, 0), ("rpc.{}.one", SET, 0)):
+            self.assertEqual(self.alter("team", name, subjects.format(name), operation), code)
+
+    def test_the_console(self):
+        console = browser.Client(next(self.nodes).http, "team", "p")
+        answer = console.kafka("alter", "CreateTopics", topics=[
+            {"name": new_name(), "num_partitions": 1, "replication_factor": 1,
+             "configs": [{"name": "nats.subjects", "value": "console.>"}]}])
+        self.assertEqual(browser.error_codes(answer), {DENIED})
+
+    def test_streams(self):
+        for admin, user, free in ACCOUNTS:
+            name = new_name()
+            for verb in "CREATE", "RESTORE":
+                self.assertFalse(self.may(user, verb, name, f"rpc.{name}"))
+            self.assertTrue(self.may(user, "CREATE", name, f"{name}.>", f"open.{name}"))
+            self.assertFalse(self.may(user, "UPDATE", name, f"{name}.>", f"rpc.{name}"))
+            self.assertTrue(self.may(free, "UPDATE", name, f"rpc.{name}"))
+            self.assertTrue(self.may(user, "UPDATE", name, f"rpc.{name}", name))
+            self.dial(admin).must(f"STREAM.DELETE.{name}")
+            self.assertTrue(self.may(user, "RESTORE", new_name(), f"open.{name}"))
+
+    def test_the_topic_of_a_stream(self):
+        name = new_name()
+        self.assertTrue(self.may("app", "CREATE", name, name))
+        self.assertIn(self.alter("team", name, f"rpc.{name}", APPEND), (DENIED, FIXED_IN_CLUSTER))
+
+    def test_alter_on_the_cluster_allows_every_subject(self):
+        for admin, user, _ in ACCOUNTS:
+            self.leat(admin, "acl", "allow", user, "alter", "cluster:")
+            self.addCleanup(self.ask, admin, "DeleteAcls", filters=[
+                rights.any_acl(f"User:{user}") | {"resource_type_filter": rights.CLUSTER}])
+            self.assertTrue(self.may(user, "CREATE", new_name(), f"rpc.{new_name()}"))
+        self.assertEqual(self.create("app", new_name(), f"rpc.{new_name()}"), 0)
+
+
+class OwnTest(Case):
+    rule = "own"
+
+    def test_a_subscriber_needs_a_grant_too(self):
+        self.assertEqual(self.create("free", new_name(), "rpc.>"), DENIED)
+        for admin, _, user in ACCOUNTS:
+            name = new_name()
+            self.assertFalse(self.may(user, "CREATE", name, f"rpc.{name}"))
+            self.assertTrue(self.may(admin, "CREATE", name, f"rpc.{name}"))
+            self.assertTrue(self.may(user, "CREATE", name, f"rpc.{name}"))
+            self.assertTrue(self.may(user, "UPDATE", name, f"rpc.{name}", f"{name}.>"))
+
+    def test_a_bucket_has_its_own_subjects(self):
+        for _, _, user in ACCOUNTS:
+            name = new_name()
+            self.assertFalse(self.may(user, "CREATE", f"KV_{name}", "$KV.other.>"))
+            self.assertTrue(self.may(user, "CREATE", f"KV_{name}", f"$KV.{name}.>"))
+            self.assertTrue(self.may(user, "CREATE", f"OBJ_{name}", f"$O.{name}.C.>"))
+
+    def test_an_adoption_keeps_the_subjects_of_its_topic(self):
+        name = new_name()
+        self.assertEqual(self.create("admin", name, f"rpc.{name}"), 0)
+        self.assertFalse(self.may("ana", "CREATE", name, f"rpc.{name}"))
+        self.assertFalse(self.may("free", "CREATE", name, f"rpc.{name}", f"more.{name}"))
+        self.assertTrue(self.may("free", "CREATE", name, f"rpc.{name}"))
+
+
+class AnyTest(Case):
+    rule = "any"
+
+    def test_rights_on_the_topic_suffice(self):
+        self.assertEqual(self.create("team", "t-log", "rpc.>"), 0)
+        self.assertEqual(self.alter("team", "t-log", "more.>", APPEND), 0)
+        self.assertEqual(self.dial("admin").request("rpc.x", b"").json()["stream"], "t-log")
+        for _, user, _ in ACCOUNTS:
+            self.assertTrue(self.may(user, "CREATE", "t-stream", "other.>"))
+
+
+if __name__ == "__main__":
+    unittest.main()
