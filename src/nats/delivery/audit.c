@@ -4,14 +4,18 @@
 
 #include <stdio.h>
 
+#include "broker/tenant.h"
+#include "lib/base/hash.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
+#include "lib/base/units.h"
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/body.h"
 #include "nats/delivery/describe.h"
 #include "state/audit/audit.h"
 
-#define API_PREFIX "$JS.API."
+#define API_PREFIX         "$JS.API."
+#define WITHHELD_PERIOD_NS (60 * NS_PER_S)
 
 struct row {
     const char *name;
@@ -50,6 +54,35 @@ void nats_audit_refuse(const struct nats_conn *conn, const char *operation, stru
     json_text(w, "resource", "subject");
     json_string_nonempty(w, "name", subject);
     audit_refusal(conn->home->core, w);
+}
+
+/* Publishers determine the rate of these denials, so a repetition must not cost an event. */
+static bool note_withheld(struct nats_withheld *recent, uint64_t now_ns, struct slice topic)
+{
+    uint32_t hash = hash_murmur2(topic);
+    if (now_ns >= recent->until_ns)
+        *recent = (struct nats_withheld){.until_ns = now_ns + WITHHELD_PERIOD_NS};
+    for (uint32_t i = 0; i < recent->count; i++)
+        if (recent->hashes[i] == hash)
+            return false;
+    if (recent->count == COUNT_OF(recent->hashes))
+        return false;
+    recent->hashes[recent->count++] = hash;
+    return true;
+}
+
+void nats_audit_withhold(struct nats_conn *conn, struct slice topic)
+{
+    struct core *core = conn->home->core;
+    uint8_t memory[BROKER_TOPIC_NAME_SIZE_MAX];
+    if (!audit_is_on(core) || !note_withheld(&conn->withheld, core_now_ns(core), topic))
+        return;
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    event_begin(conn, "refusal", "NATS", w);
+    json_text(w, "operation", "read");
+    json_text(w, "resource", "topic");
+    json_string(w, "name", broker_tenant_plain(conn->principal, topic, memory));
+    audit_refusal(core, w);
 }
 
 /* --- JetStream -------------------------------------------------------------------------------- */

@@ -10,6 +10,7 @@
 #include "lib/base/subject.h"
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/answers.h"
+#include "nats/delivery/audit.h"
 #include "nats/delivery/body.h"
 #include "nats/delivery/bound.h"
 #include "nats/delivery/mapping.h"
@@ -17,6 +18,7 @@
 #include "nats/delivery/state.h"
 #include "nats/delivery/streams.h"
 #include "nats/delivery/view.h"
+#include "state/audit/audit.h"
 
 #define STORED_SIZE_MAX                                                                            \
     (sizeof(BROKER_TOPIC_NAME_HIDDEN) + BROKER_ACCOUNT_PREFIX_SIZE_MAX +                           \
@@ -347,7 +349,7 @@ struct slice nats_authorizer_find_denied(struct nats_conn *conn,
                       : SLICE_NULL;
 }
 
-bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_message *message)
+static bool is_delivery_allowed(struct nats_conn *conn, const struct nats_message *message)
 {
     /* A consumer's delivery is a record of the stream named in its ack subject. */
     struct slice ack = message->to.data ? after_prefix(message->reply, "$JS.ACK.") : SLICE_NULL;
@@ -362,6 +364,39 @@ bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_messa
             return !err && !nats_authorizer_is_stale(conn);
     }
     return !ack.data || !nats_authorizer_applies(conn) || is_ack_allowed(conn, ack);
+}
+
+/* Returns the stored name of the topic whose ACLs deny the message, or a null slice. */
+static struct slice denying_topic(struct nats_conn *conn, const struct nats_message *message,
+                                  uint8_t *memory)
+{
+    if (!is_subject_allowed(conn, nats_conn_address(message), SECURITY_ACL_READ))
+        return topic_for(conn, nats_conn_address(message), memory);
+    const struct broker_topic *origin =
+        message->origin.is_set
+            ? broker_topic_find_id(conn->home->core, BROKER_SCOPE_BOTH, &message->origin.topic)
+            : NULL;
+    if (origin)
+        return origin->name;
+    struct slice ack = after_prefix(message->reply, "$JS.ACK.");
+    return ack.data ? stored_name(conn, ack_stream(ack), memory) : SLICE_NULL;
+}
+
+static NOINLINE void audit_withheld(struct nats_conn *conn, const struct nats_message *message)
+{
+    uint8_t memory[STORED_SIZE_MAX + BROKER_SUBJECT_VIEW_SIZE_MAX]; /* holds either name */
+    struct slice topic = denying_topic(conn, message, memory);
+    if (topic.size > 0 && !nats_streams_is_unknown(topic))
+        nats_audit_withhold(conn, topic);
+}
+
+bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_message *message)
+{
+    if (is_delivery_allowed(conn, message))
+        return true;
+    if (!conn->is_route && audit_is_on(conn->home->core) && !nats_authorizer_is_stale(conn))
+        audit_withheld(conn, message);
+    return false;
 }
 
 void nats_authorizer_anonymous(const struct nats_core *home, uint32_t account,

@@ -36,6 +36,13 @@ enum nats_wait {
     NATS_WAIT_INTEREST = 16     /* this core has not heard of the others' subscriptions yet */
 };
 
+/* The topics whose withheld messages the audit log has recorded for a connection recently. */
+struct nats_withheld {
+    uint64_t until_ns;
+    uint32_t count;
+    uint32_t hashes[8];
+};
+
 struct nats_conn {
     struct conn *conn; /* NULL: closed, only parcels and subscriptions still know it */
     struct nats_core *home;
@@ -96,6 +103,7 @@ struct nats_conn {
     uint64_t in_bytes;
     uint64_t out_messages;
     uint64_t out_bytes;
+    struct nats_withheld withheld;
 };
 
 static inline bool nats_conn_is_open(const struct nats_conn *conn)
@@ -172,6 +180,7 @@ enum nats_via {
     NATS_VIA_UNCHOSEN = 1024,     /* and has chosen another node for what any node can take */
     NATS_VIA_SPOKE_LINK = 2048, /* it comes from a hub; unlike the last two, a mapping keeps this */
     NATS_VIA_ANSWER = 4096,     /* it is the server's answer to nats_message.asker */
+    NATS_VIA_DESCRIBED = 8192,  /* its Nats-Request-Info is for JetStream, not for subscribers */
 };
 
 /* A message on its way to subscribers of one core. */
@@ -298,6 +307,8 @@ void nats_deliver_deinit(struct nats_core *home);
 void nats_replies_start(struct nats_conn *conn);
 void nats_replies_track(struct nats_conn *conn, struct slice reply);
 bool nats_replies_allow(struct nats_conn *conn, struct slice subject);
+/* Frees the reply subjects if all have expired. Otherwise new requests remove the old ones. */
+void nats_replies_expire(struct nats_conn *conn);
 void nats_replies_free(struct nats_conn *conn);
 
 /* stall.c */

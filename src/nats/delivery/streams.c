@@ -320,6 +320,11 @@ struct slice nats_streams_find(struct nats_streams *streams, struct slice accoun
     return stream ? stream->name : SLICE_NULL;
 }
 
+bool nats_streams_is_unknown(struct slice topic)
+{
+    return slice_equal_text(topic, UNKNOWN_TOPIC);
+}
+
 bool nats_streams_acknowledges(struct nats_streams *streams, struct slice account,
                                struct slice subject)
 {

@@ -25,3 +25,5 @@ struct slice nats_streams_find(struct nats_streams *streams, struct slice accoun
 /* Returns whether a stream is known to capture the subject and to answer with a PubAck. */
 bool nats_streams_acknowledges(struct nats_streams *streams, struct slice account,
                                struct slice subject);
+/* Whether this result of nats_streams_find() only stands for streams that are not known. */
+bool nats_streams_is_unknown(struct slice topic);
