@@ -308,6 +308,32 @@ paths:
                                    operation: *string, name: *string, host: *string,
                                    match: {enum: [whole, prefix]}}
         default: *failure
+  /api/v1/acls/review:
+    get:
+      operationId: reviewAccess
+      tags: [server]
+      summary: List doubtful bindings, republishing streams, and users who may have two passwords
+      description: Needs Describe on the cluster, and omits the topics without DescribeConfigs.
+      parameters:
+        - {name: after, in: query, schema: *string, description: The `next` of the last response.}
+      responses:
+        '200':
+          description: The list continues if there is a `next`.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [findings]
+                properties:
+                  next: *string
+                  findings:
+                    type: array
+                    items:
+                      type: object
+                      required: [kind, name]
+                      properties: {kind: {enum: [binding, republish, passwords]}, name: *string,
+                                   subject: *string, user: *string}
+        default: *failure
   /api/v1/connections/disconnect:
     post:
       operationId: disconnect

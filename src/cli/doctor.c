@@ -435,7 +435,9 @@ static void check_masks(struct checkup *c)
     if (c->lacks_quorum || c->lacks_http || acls_error(cli) != 0)
         return;
     if (!cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP")) {
-        report(c, CLI_ADVICE_OK, "masks are not checked without --http HOST:PORT", NULL);
+        report(c, CLI_ADVICE_OK,
+               "bound subjects, passwords and masks are not checked without --http HOST:PORT",
+               NULL);
         return;
     }
     if (cli_mask_fetch(cli, &response) || !json_get(response, "masks")) {
@@ -455,6 +457,18 @@ static void check_masks(struct checkup *c)
     }
     if (masks->count > 0 && c->problems == problems)
         report(c, CLI_ADVICE_OK, "every mask is valid, and no masked user also has READ", NULL);
+}
+
+static void report_warning(void *arg, const char *what, const char *fix)
+{
+    report(arg, CLI_ADVICE_WARNING, what, fix);
+}
+
+static void check_access(struct checkup *c)
+{
+    if (!c->lacks_quorum && !c->lacks_http &&
+        cli_profiles_address(c->cli, CLI_FLAG_HTTP, "LEAT_HTTP"))
+        cli_doctor_access(c->cli, report_warning, c);
 }
 
 /* A server without a bucket does not have the route. */
@@ -673,6 +687,7 @@ enum cli_exit cli_doctor_run(struct cli *cli)
         check_disks(&c, cli->cluster->nodes[i].id);
     check_transactions(&c);
     check_masks(&c);
+    check_access(&c);
     check_bucket(&c);
     check_queries(&c);
     check_local_topics(&c);

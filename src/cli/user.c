@@ -139,15 +139,15 @@ enum cli_exit cli_user_read_password(struct cli *cli, char out[CLI_USER_PASSWORD
 }
 
 /* Salts the password, so that the server never receives it in clear text. */
-static void salt(struct cli *cli, struct slice password, enum security_scram_hash hash,
+static void salt(struct cli *cli, struct slice password, struct slice random,
+                 enum security_scram_hash hash,
                  struct kafka_alter_user_scram_credentials_request_upsertion *out)
 {
     struct security_scram_keys *keys = cli_alloc(cli, 1, sizeof(*keys));
-    uint8_t random[32], *salted = cli_alloc(cli, SECURITY_SCRAM_KEY_MAX, 1);
+    uint8_t *salted = cli_alloc(cli, SECURITY_SCRAM_KEY_MAX, 1);
     size_t size = security_scram_key_size(hash);
     keys->hash = hash;
-    if (getentropy(random, sizeof(random)) != 0 ||
-        !security_scram_salt(keys, slice_make(random, sizeof(random)), out->name) ||
+    if (!security_scram_salt(keys, random, out->name) ||
         PKCS5_PBKDF2_HMAC((const char *)password.data, (int)password.size, keys->salt,
                           (int)keys->salt_size, keys->iterations,
                           hash == SECURITY_SCRAM_SHA_512 ? EVP_sha512() : EVP_sha256(), (int)size,
@@ -164,6 +164,9 @@ enum cli_exit cli_user_create(struct cli *cli)
     struct kafka_alter_user_scram_credentials_request request;
     struct kafka_alter_user_scram_credentials_request_upsertion both[HASH_COUNT];
     char password[CLI_USER_PASSWORD_SIZE_MAX];
+    uint8_t random[32]; /* equal salts show leat doctor that both keys have the same password */
+    if (getentropy(random, sizeof(random)) != 0)
+        cli_out_of_memory();
     enum cli_exit result = cli_cluster_open(cli);
     if (!result)
         result = cli_user_read_password(cli, password);
@@ -173,7 +176,7 @@ enum cli_exit cli_user_create(struct cli *cli)
     for (size_t i = 0; i < HASH_COUNT; i++) {
         kafka_alter_user_scram_credentials_request_upsertion_init(&both[i]);
         both[i].name = slice_text(cli->arguments[0]);
-        salt(cli, slice_text(password), hashes[i], &both[i]);
+        salt(cli, slice_text(password), slice_make(random, sizeof(random)), hashes[i], &both[i]);
     }
     OPENSSL_cleanse(password, sizeof(password));
     /* Kafka's controller refuses a request that names a user twice. */

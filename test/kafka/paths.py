@@ -26,6 +26,7 @@ OPEN = {"/", "/healthz"}  # monitoring pages that reveal nothing about users
 # Console routes, with parameters that name existing resources. None of them is public.
 CONSOLE = {
     "/api/v1/acls/why": "?user=secret&operation=read&kind=topic&name=secret-topic",
+    "/api/v1/acls/review": "",
     "/api/v1/cluster/leaves": "?node=2",
     "/api/v1/groups/why": "?group=secret-group&watch=0",
     "/api/v1/publish/nats": "?subject=secret.bound",

@@ -358,6 +358,7 @@ HTTP = (
     ("/api/v1/groups/offsets?group={group}&topic={topic}", "0 0", topic(READ), 200),
     ("/api/v1/groups/offsets?group={group}&topic={topic}", "0 0", group(READ), 200),
     ("/api/v1/groups/why?group={group}&watch=0", None, group(DESCRIBE), 200),
+    ("/api/v1/acls/review", None, cluster(DESCRIBE), 200),
     ("/api/v1/acls/why?user=u&operation=read&kind=topic&name=t", None, cluster(DESCRIBE), 200),
     ("/api/v1/connections/disconnect?id=nats-0", "", cluster(ALTER), 404),
     ("/api/v1/buckets/create?bucket={topic}&holds=keys", "", cluster(CREATE), 200),

@@ -72,7 +72,7 @@ EXEMPT_ROUTES = (
     | names("login, logout")
     | names("""console, cluster/leaves, cluster/join, cluster/repair, acls/why, groups/why,
         kafka/describe, jetstream/describe, subscribe, events, events/nats, masks, masks/why,
-        masks/test, mqtt/sessions, bucket/test, bucket/check, /iceberg/v1"""))
+        acls/review, masks/test, mqtt/sessions, bucket/test, bucket/check, /iceberg/v1"""))
 
 
 def found(pattern, files):

@@ -41,6 +41,7 @@ ROUTES = {
     "sql": ("", '{{"sql": "SELECT _value, _headers, * FROM {name}"}}'),
     "console": ("", ""), "login": ("", ""), "logout": ("", ""),
     "acls/why": ("?user=u&operation=read&kind=topic&name={name}", ""),
+    "acls/review": ("", ""),
     "groups/why": ("?group=g&watch=0", ""),
     "groups/offsets": ("?group=g&topic={name}", "0 0"),
     "publish": ("?topic={name}", "x"),

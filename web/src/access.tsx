@@ -70,8 +70,9 @@ const ITERATIONS = 4096
 
 /** Only salted hashes leave the browser. Kafka accepts one change of a user in each request. */
 async function setPassword(name: string, password: string) {
+  // Equal salts show leat doctor that both keys have the same password.
+  const salt = crypto.getRandomValues(new Uint8Array(32))
   for (const [index, hash] of [sha256, sha512].entries()) {
-    const salt = crypto.getRandomValues(new Uint8Array(32))
     const options = { c: ITERATIONS, dkLen: hash.outputLen }
     const saltedPassword = await pbkdf2Async(hash, password, salt, options)
     await alterCredentials({

@@ -140,6 +140,7 @@ static const struct {
     {"/api/v1/console", console_about, {NULL}, 0, AUDIT_EXEMPT_READ},
     {"/api/v1/cluster/leaves", console_nodes_leaves, {NULL}, 0, AUDIT_EXEMPT_READ},
     {"/api/v1/acls/why", console_acl_why, {NULL}, 0, AUDIT_EXEMPT_READ},
+    {"/api/v1/acls/review", console_acl_review, {NULL}, 0, AUDIT_EXEMPT_READ},
     {"/api/v1/groups/why", console_group_why, {NULL}, 0, AUDIT_EXEMPT_READ},
     {"/api/v1/publish/nats",
      console_nats_publish,

@@ -9,7 +9,7 @@
 
 enum console_limit {
     CONSOLE_BODY_SIZE_MAX = 64 << 20, /* each topic also enforces its own limit */
-    CONSOLE_API_PAGES = 19,           /* API endpoints, as opposed to static files */
+    CONSOLE_API_PAGES = 20,           /* API endpoints, as opposed to static files */
 };
 
 struct console_file {
@@ -36,6 +36,7 @@ void console_files_close(struct console_file *file);
 void console_about(void *arg, struct slice query, struct admin_call *call);
 void console_nodes_leaves(void *arg, struct slice query, struct admin_call *call);
 void console_acl_why(void *arg, struct slice query, struct admin_call *call);
+void console_acl_review(void *arg, struct slice query, struct admin_call *call);
 void console_group_why(void *arg, struct slice query, struct admin_call *call);
 void console_nats_publish(void *arg, struct slice query, struct admin_call *call);
 void console_offsets(void *arg, struct slice query, struct admin_call *call);

@@ -1,0 +1,99 @@
+"""The rules for binding subjects, and the reports of access, hold through every node."""
+# SPDX-License-Identifier: Apache-2.0
+import base64
+import itertools
+import json
+import types
+import unittest
+
+import tenants
+import trio
+
+from lib import jetstream
+from lib import leatd
+from lib import nkey
+from nats import access_reports
+from nats import binding_rights
+
+ISSUER = nkey.Key("A", 1)
+
+
+class OnCluster(binding_rights.Case):
+    users = binding_rights.USERS
+
+    @classmethod
+    def start(cls):
+        cls.cluster = trio.Trio(
+            config=f"{cls.users}\nkafka {{ anonymous: true, {binding_rights.KAFKA_USERS} }}",
+            settings=f"authorizer.class.name={binding_rights.AUTHORIZER}\nleat.audit.log=true\n"
+                     "super.users=User:ANONYMOUS;User:admin;User:boss\n"
+                     + (f"leat.nats.bindings={cls.rule}" if cls.rule else ""))
+        cls.addClassCleanup(cls.cluster.close)
+        cls.cluster.controller.report_no_authorizer()
+        for node in cls.cluster:
+            node.client_port = leatd.free_port()
+            cls.cluster.configure(node, settings=tenants.LISTENERS.format(node=node))
+        cls.cluster.start()
+        return [binding_rights.Ports(node.client_port, node.nats_port, node.http_port)
+                for node in cls.cluster]
+
+    @classmethod
+    def settle(cls):
+        cls.cluster.barrier()
+
+
+class DefaultTest(OnCluster, binding_rights.DefaultTest):
+    pass
+
+
+class OwnTest(OnCluster, binding_rights.OwnTest):
+    pass
+
+
+class AnyTest(OnCluster, binding_rights.AnyTest):
+    pass
+
+
+class ReportsTest(OnCluster, access_reports.ReportsTest):
+    pass
+
+
+class CalloutTest(OnCluster):
+    """Only the client's node has the permissions of such a user when its first request arrives."""
+
+    users = binding_rights.USERS.replace(
+        "authorization {",
+        f"authorization {{ timeout: {trio.WAIT_S}, "
+        f"auth_callout {{ issuer: {ISSUER.public}, auth_users: [admin, mole, mole-OUTSIDE] }},")
+
+    @classmethod
+    def setUpClass(cls):
+        cls.nodes = itertools.cycle(cls.start())
+        cls.leat("admin", "acl", "allow", "*", "all", "--prefix", "t")
+
+    def dial(self, user):
+        port = next(self.nodes).nats
+        with jetstream.Client(port, user="admin", **{"pass": "p"}) as service:
+            sid = service.subscribe("$SYS.REQ.USER.AUTH")
+            service.flush()
+            client = self.enterContext(jetstream.Client(port, connect=False))
+            client.connect(user=user)
+            message = service.next(sid)
+            claims = base64.urlsafe_b64decode(message.data.split(b".")[1] + b"==")
+            asked = json.loads(claims)["nats"]
+            key = types.SimpleNamespace(public=asked["user_nkey"])
+            token = ISSUER.token(key, "user", {"sub": {"deny": ["rpc.>"]}}, aud="$G", name=user)
+            service.publish(message.reply, ISSUER.token(
+                key, "authorization_response", {"jwt": token}, aud=asked["server_id"]["id"]))
+            client.flush()
+        return client
+
+    def test_the_first_request_of_a_user(self):
+        for stem, is_allowed in ("open", True), ("rpc", False):
+            for _ in self.cluster:
+                name = binding_rights.new_name()
+                self.assertEqual(self.may(name, "CREATE", name, f"{stem}.{name}"), is_allowed)
+
+
+if __name__ == "__main__":
+    unittest.main()
