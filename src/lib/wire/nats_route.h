@@ -30,6 +30,7 @@ enum wire_nats_route_flag {
     WIRE_NATS_ROUTE_LEAF = 1 << 9,   /* leaf is set */
     WIRE_NATS_ROUTE_ASKER = 1 << 10, /* asker is set */
     WIRE_NATS_ROUTE_FOR_ASKER = 1 << 11, /* the message is the server's answer to the asker */
+    WIRE_NATS_ROUTE_DESCRIBED = 1 << 12, /* subscribers must not get its Nats-Request-Info */
 };
 
 /* The fields that only XMSG has. */

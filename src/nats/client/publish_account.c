@@ -112,6 +112,7 @@ bool nats_publish_account_identify(struct nats_conn *conn, const struct wire_nat
     bool is_copied =
         !client.failed && !run_as.failed && nats_account_copy(home, &message, &changes, &copied);
     copied.trace = home->trace;
+    copied.via = message.via | NATS_VIA_DESCRIBED;
     if (is_copied && !nats_publish_spread(home, &copied) && request->reply.data &&
         conn->connect.no_responders)
         nats_publish_unanswered(conn, request->subject, request->reply);

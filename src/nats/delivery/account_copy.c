@@ -16,6 +16,11 @@ static bool begins_with(struct slice line, const char *name)
            strncasecmp((const char *)line.data, name, strlen(name)) == 0;
 }
 
+static bool changes_info(const struct nats_account_changes *changes)
+{
+    return changes->info.data || changes->omits_info;
+}
+
 static bool ends_trace(const struct nats_message *message,
                        const struct nats_account_changes *changes)
 {
@@ -30,7 +35,7 @@ static void add_lines(struct text *out, struct slice rest, const struct nats_mes
         const uint8_t *end = memmem(rest.data, rest.size, "\r\n", 2);
         size_t size = end ? (size_t)(end - rest.data) + 2 : rest.size;
         struct slice line = slice_make(rest.data, size);
-        if (size > 2 && !(changes->info.data && begins_with(line, INFO_HEADER)) &&
+        if (size > 2 && !(changes_info(changes) && begins_with(line, INFO_HEADER)) &&
             !begins_with(line, WIRE_NATS_RUN_AS ":") &&
             !(ends_trace(message, changes) && begins_with(line, TRACE_HEADER)))
             text_add(out, line);
@@ -97,10 +102,12 @@ bool nats_account_copy(struct nats_core *home, const struct nats_message *of,
     /* A run-as header names a user of the sending account, so it must not be forwarded. */
     bool names_user = headers.size > 0 && memmem(headers.data, headers.size, WIRE_NATS_RUN_AS,
                                                  sizeof(WIRE_NATS_RUN_AS) - 1);
-    if (changes->info.data || changes->run_as.data || (names_user && !changes->trailer.data)) {
+    if (changes_info(changes) || changes->run_as.data || (names_user && !changes->trailer.data)) {
         add_headers(&made, of, changes);
         headers = text_slice(&made);
     }
+    if (changes->omits_info && slice_equal_text(headers, "NATS/1.0\r\n\r\n"))
+        headers.size = 0;
     char digits[2][24];
     int header_digits = snprintf(digits[0], sizeof(digits[0]), "%zu", headers.size);
     int size_digits = snprintf(digits[1], sizeof(digits[1]), "%zu", headers.size + body.size);
@@ -118,6 +125,8 @@ bool nats_account_copy(struct nats_core *home, const struct nats_message *of,
         out->is_forwarded = false;
         out->trace = changes->keeps_trace ? of->trace : NULL;
         out->names_client = changes->info.data != NULL;
+        if (changes_info(changes))
+            out->via &= (uint16_t)~NATS_VIA_DESCRIBED;
         at = put(at, changes->subject, shown.data ? &out->to : &out->subject);
         if (shown.data)
             at = put(at, shown, &out->subject);
@@ -137,4 +146,15 @@ bool nats_account_copy(struct nats_core *home, const struct nats_message *of,
     }
     text_deinit(&made);
     return buf != NULL;
+}
+
+bool nats_account_copy_undescribed(struct nats_core *home, const struct nats_message *of,
+                                   struct nats_message *out)
+{
+    const struct nats_account_changes changes = {.subject = nats_conn_address(of),
+                                                 .reply = of->reply,
+                                                 .account = of->account,
+                                                 .keeps_trace = true,
+                                                 .omits_info = true};
+    return nats_account_copy(home, of, &changes, out);
 }

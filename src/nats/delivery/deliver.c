@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "lib/wire/nats_line.h"
+#include "nats/delivery/account_copy.h"
 #include "nats/delivery/answers.h"
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/bus.h"
@@ -253,6 +254,25 @@ static const char *obstacle(const struct delivery *delivery, const struct nats_s
     return sub->is_finished ? "Not delivered because auto-unsubscribe exceeded" : NULL;
 }
 
+/* As in nats-server, only JetStream learns who has sent a request in its own account. */
+static NOINLINE bool deliver_undescribed(const struct delivery *delivery, struct nats_sub *sub)
+{
+    struct nats_message plain;
+    if (!nats_account_copy_undescribed(delivery->home, delivery->message, &plain))
+        return false;
+    struct delivery own = {.home = delivery->home, .message = &plain};
+    bool is_taken = give(&own, sub);
+    delivery->message->met_full |= plain.met_full;
+    buf_unref(plain.payload.buf);
+    return is_taken;
+}
+
+static inline bool deliver_here(struct delivery *delivery, struct nats_sub *sub)
+{
+    return delivery->message->via & NATS_VIA_DESCRIBED ? deliver_undescribed(delivery, sub)
+                                                       : give(delivery, sub);
+}
+
 static bool deliver_traced(struct delivery *delivery, struct nats_sub *sub);
 
 static inline bool deliver_to(struct delivery *delivery, struct nats_sub *sub)
@@ -262,10 +282,10 @@ static inline bool deliver_to(struct delivery *delivery, struct nats_sub *sub)
     if (!sub->conn)
         return nats_bus_receive(delivery->home, sub, delivery->message);
     if (!sub->conn->move)
-        return give(delivery, sub);
+        return deliver_here(delivery, sub);
     enum nats_move_fate fate =
         nats_move_route(delivery->home, sub, delivery->message, delivery->is_last);
-    return fate == NATS_MOVE_DELIVER ? give(delivery, sub) : fate == NATS_MOVE_PARKED;
+    return fate == NATS_MOVE_DELIVER ? deliver_here(delivery, sub) : fate == NATS_MOVE_PARKED;
 }
 
 /* Whoever keeps the message does not keep its trace. Of a connection that changes cores the

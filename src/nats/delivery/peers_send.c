@@ -3,6 +3,7 @@
 //
 // Finished frames go to the core of their route in parcels, which carry back-pressure to the
 // publisher. That core only queues them (peers_output.c).
+#include "nats/delivery/account_copy.h"
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/answers.h"
 #include "nats/delivery/authorizer.h"
@@ -232,6 +233,7 @@ static void extend(struct nats_core *home, const struct nats_link *link,
         (has_asker ? WIRE_NATS_ROUTE_ASKER : 0) | (is_answer ? WIRE_NATS_ROUTE_FOR_ASKER : 0) |
         (is_groups_only ? WIRE_NATS_ROUTE_GROUPS_ONLY : 0) |
         (message->names_client ? WIRE_NATS_ROUTE_NAMES_CLIENT : 0) |
+        (message->via & NATS_VIA_DESCRIBED ? WIRE_NATS_ROUTE_DESCRIBED : 0) |
         (message->is_last ? WIRE_NATS_ROUTE_LAST : 0) |
         (message->is_forwarded ? WIRE_NATS_ROUTE_FORWARDED : 0) |
         (message->is_unchecked ? WIRE_NATS_ROUTE_UNCHECKED : 0) |
@@ -323,13 +325,27 @@ static enum bus_send_result send_message(struct nats_core *home, struct nats_lin
     return result;
 }
 
+/* A nats-server would pass the description of the client on to its subscribers. */
+static NOINLINE enum bus_send_result
+send_undescribed(struct nats_core *home, struct nats_link *link, const struct nats_message *message)
+{
+    struct nats_message plain;
+    if (!nats_account_copy_undescribed(home, message, &plain))
+        return BUS_NOT_SENT;
+    enum bus_send_result result = send_message(home, link, &plain);
+    buf_unref(plain.payload.buf);
+    return result;
+}
+
 void nats_peers_send(struct nats_core *home, struct nats_message *message)
 {
     struct nats_link *link;
     while ((link = home->peers->targets) != NULL) {
         home->peers->targets = link->next_target;
         link->is_target = false;
-        enum bus_send_result result = send_message(home, link, message);
+        enum bus_send_result result = (message->via & NATS_VIA_DESCRIBED) && !link->peer.is_leat
+                                          ? send_undescribed(home, link, message)
+                                          : send_message(home, link, message);
         if (link->groups.size > 0 || link->groups.failed)
             text_clear(&link->groups);
         if (result == BUS_NOT_SENT)

@@ -114,6 +114,8 @@ static void read_extension(const struct wire_nats_route_extension *extension,
     message->asker = extension->asker;
     if (extension->flags & WIRE_NATS_ROUTE_FOR_ASKER)
         message->via |= NATS_VIA_ANSWER;
+    if (extension->flags & WIRE_NATS_ROUTE_DESCRIBED)
+        message->via |= NATS_VIA_DESCRIBED;
     if (extension->flags & WIRE_NATS_ROUTE_LEAF)
         message->leaf = nats_leaves_origin_flip(extension->leaf, message->account);
     if (extension->flags & WIRE_NATS_ROUTE_GROUPS_ONLY)
