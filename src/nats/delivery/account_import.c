@@ -24,19 +24,18 @@
 #include "nats/delivery/body.h"
 #include "nats/delivery/describe.h"
 #include "nats/delivery/latency.h"
+#include "nats/delivery/pending.h"
 #include "nats/delivery/publish.h"
 #include "nats/delivery/refusal.h"
 #include "nats/delivery/reply.h"
 #include "nats/delivery/trace.h"
-
-#define REQUESTS_MAX 65536 /* pending requests per core */
 
 /* A pending cross-account request. */
 struct request {
     struct list node;            /* in request_order; oldest first */
     struct core_message message; /* moves a pull request to core 0 */
     struct nats_latency *sample; /* NULL unless its latency is still being measured */
-    struct core_timer timer;     /* set only with a sample; other requests expire unnoticed */
+    struct core_timer timer;     /* set only with a sample, or in a large table */
     uint64_t expires_ns;
     unsigned threshold_ms;
     uint32_t requester; /* numbers of the requesting and the serving account */
@@ -116,20 +115,23 @@ static void request_renew(struct nats_core *home, struct request *request)
     request->expires_ns = core_now_ns(home->core) + request->threshold_ms * NS_PER_MS;
     list_remove(&request->node);
     list_push_back(&home->request_order, &request->node);
+    /* Other requests expire unnoticed, but a large table must shrink without new requests. */
+    if (request->sample || home->requests.count >= NATS_PENDING_ASSURED)
+        core_timer_set(home->core, &request->timer, request->expires_ns);
 }
 
 /* Takes ownership of the request. If memory is short, its replies are dropped. */
 static void request_track(struct nats_core *home, struct request *request)
 {
-    while (!list_empty(&home->request_order)) {
+    const struct budget *budget = reactor_budget(core_reactor(home->core));
+    for (unsigned i = 0; i < NATS_PENDING_DROPS_MAX && !list_empty(&home->request_order); i++) {
         struct request *oldest = LIST_ENTRY(home->request_order.next, struct request, node);
-        if (home->requests.count < REQUESTS_MAX && oldest->expires_ns > core_now_ns(home->core))
+        if (nats_pending_has_room(budget, home->requests.count) &&
+            oldest->expires_ns > core_now_ns(home->core))
             break;
         request_fail(home, oldest, NATS_LATENCY_SERVICE_TIMEOUT);
     }
     request_renew(home, request);
-    if (request->sample)
-        core_timer_set(home->core, &request->timer, request->expires_ns);
     if (!map_put(&home->requests, slice_make(request->key, NATS_ACCOUNT_REPLY_SIZE), request, NULL))
         request_free(home, request);
 }

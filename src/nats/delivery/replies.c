@@ -4,22 +4,28 @@
 
 #include "lib/base/units.h"
 #include "nats/delivery/conn.h"
+#include "nats/delivery/pending.h"
 
 struct reply {
+    struct list node;
     uint64_t at_ns;
-    int64_t count; /* answers so far */
+    int64_t count;       /* answers so far */
+    size_t counted_size; /* in nats_replies.memory */
     struct slice subject;
     uint8_t text[];
 };
 
 struct nats_replies {
-    struct map subjects; /* of struct reply */
-    uint64_t pruned_ns;
+    struct map subjects;           /* of struct reply */
+    struct list by_age;            /* the oldest first */
+    struct budget_overhead memory; /* of the subjects beyond the assured number */
 };
 
 static void reply_remove(struct nats_replies *replies, struct reply *reply)
 {
     (void)map_remove(&replies->subjects, reply->subject);
+    list_remove(&reply->node);
+    budget_overhead_set(&replies->memory, replies->memory.size - reply->counted_size);
     free(reply);
 }
 
@@ -32,15 +38,17 @@ static bool is_over(const struct nats_conn *conn, const struct reply *reply)
     return is_old || (permissions->responses_max > 0 && reply->count >= permissions->responses_max);
 }
 
+/* Requests that are never answered must not keep a service from answering new ones. */
 static void prune(struct nats_conn *conn)
 {
     struct nats_replies *replies = conn->replies;
-    size_t position = 0;
-    struct reply *reply;
-    while ((reply = map_next(&replies->subjects, &position)) != NULL)
-        if (is_over(conn, reply))
-            reply_remove(replies, reply);
-    replies->pruned_ns = core_now_ns(conn->home->core);
+    for (unsigned i = 0; i < NATS_PENDING_DROPS_MAX && !list_empty(&replies->by_age); i++) {
+        struct reply *oldest = LIST_ENTRY(list_first(&replies->by_age), struct reply, node);
+        if (!is_over(conn, oldest) &&
+            nats_pending_has_room(replies->memory.budget, replies->subjects.count))
+            return;
+        reply_remove(replies, oldest);
+    }
 }
 
 void nats_replies_start(struct nats_conn *conn)
@@ -52,11 +60,14 @@ void nats_replies_start(struct nats_conn *conn)
     if (!is_wanted || conn->replies)
         return;
     conn->replies = calloc(1, sizeof(*conn->replies));
-    if (conn->replies)
-        map_init(&conn->replies->subjects, core_random(conn->home->core));
+    if (!conn->replies)
+        return;
+    map_init(&conn->replies->subjects, core_random(conn->home->core));
+    list_init(&conn->replies->by_age);
+    conn->replies->memory.budget = reactor_budget(core_reactor(conn->home->core));
 }
 
-/* Without memory, or with too many of them, the answer will be refused. */
+/* Without memory, the answer will be refused. */
 void nats_replies_track(struct nats_conn *conn, struct slice subject)
 {
     struct nats_replies *replies = conn->replies;
@@ -64,15 +75,9 @@ void nats_replies_track(struct nats_conn *conn, struct slice subject)
     if (security_permissions_publish(conn->principal->permissions, subject))
         return;
     struct reply *reply = map_get(&replies->subjects, subject);
-    if (reply) {
-        reply->at_ns = now_ns;
-        reply->count = 0;
-        return;
-    }
-    if (now_ns - replies->pruned_ns > NATS_REPLIES_PRUNE_MS * NS_PER_MS)
-        prune(conn);
-    if (replies->subjects.count >= NATS_REPLIES_MAX)
-        return;
+    if (reply)
+        reply_remove(replies, reply);
+    prune(conn);
     reply = malloc(sizeof(*reply) + subject.size);
     if (!reply)
         return;
@@ -80,8 +85,14 @@ void nats_replies_track(struct nats_conn *conn, struct slice subject)
     reply->at_ns = now_ns;
     reply->count = 0;
     reply->subject = slice_make(reply->text, subject.size);
-    if (!map_put(&replies->subjects, reply->subject, reply, NULL))
+    if (!map_put(&replies->subjects, reply->subject, reply, NULL)) {
         free(reply);
+        return;
+    }
+    list_push_back(&replies->by_age, &reply->node);
+    size_t size = sizeof(*reply) + subject.size + (size_t)6 * BUDGET_MALLOC_SIZE; /* with the map */
+    reply->counted_size = replies->subjects.count > NATS_PENDING_ASSURED ? size : 0;
+    budget_overhead_set(&replies->memory, replies->memory.size + reply->counted_size);
 }
 
 bool nats_replies_allow(struct nats_conn *conn, struct slice subject)
@@ -97,15 +108,24 @@ bool nats_replies_allow(struct nats_conn *conn, struct slice subject)
     return is_allowed;
 }
 
+void nats_replies_expire(struct nats_conn *conn)
+{
+    const struct nats_replies *replies = conn->replies;
+    if (!replies || list_empty(&replies->by_age) ||
+        !is_over(conn, LIST_ENTRY(replies->by_age.prev, struct reply, node)))
+        return;
+    nats_replies_free(conn);
+    nats_replies_start(conn);
+}
+
 void nats_replies_free(struct nats_conn *conn)
 {
     struct nats_replies *replies = conn->replies;
-    size_t position = 0;
-    struct reply *reply;
     if (!replies)
         return;
-    while ((reply = map_next(&replies->subjects, &position)) != NULL)
-        reply_remove(replies, reply);
+    list_for_each_safe (node, following, &replies->by_age)
+        free(LIST_ENTRY(node, struct reply, node));
+    budget_overhead_set(&replies->memory, 0);
     map_deinit(&replies->subjects);
     free(replies);
     conn->replies = NULL;
