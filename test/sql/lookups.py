@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
+import pathlib
 import random
 import struct
 import time
@@ -202,17 +203,39 @@ class LookupTest(postgres.PostgresCase, continuous.ContinuousCase):
 
 class FullTest(continuous.ContinuousCase):
     memory = "32mib"
+    count = 120000
 
-    def test_an_index_that_does_not_fit_leaves_a_scan(self):
-        self.make_topic(name="many")
+    def fill(self, name):
+        self.make_topic(name=name)
         producer = confluent_kafka.Producer({**self.client_settings(),
                                              "queue.buffering.max.messages": 0})
-        for n in range(120000):  # such a key needs two entries
-            producer.produce("many", b"1", f"0{n}")
+        for n in (*range(self.count), *range(1000)):  # such a key needs two entries
+            producer.produce(name, b"1", f"0{n}")
         self.assertEqual(producer.flush(TIMEOUT_S), 0)
-        answer = self.sql("SELECT _offset FROM LATEST(many) WHERE _key = '07'", stats=True)
-        self.assertEqual(answer.rows, [{"_offset": 7}])
-        self.assertGreater(answer.end["records"], 2 * 120000)
+
+    def look_up(self, name, n):
+        """Returns the number of records that were read."""
+        answer = self.sql(f"SELECT _offset FROM LATEST({name}) WHERE _key = '0{n}'", stats=True)
+        self.assertEqual(answer.rows, [{"_offset": n + self.count * (n < 1000)}] * (n < self.count))
+        return answer.end["records"]
+
+    def test_an_index_that_does_not_fit_continues_in_a_file(self):
+        self.fill("many")
+        self.assertLess(self.look_up("many", 7), 2 * self.count)
+        for n in 0, 999, self.count, *random.Random(SEED).sample(range(self.count), 50):
+            self.assertLessEqual(self.look_up("many", n), 1)
+
+    def test_a_damaged_file_leaves_a_scan(self):
+        def files():
+            return {path for path in pathlib.Path(f"/proc/{self.server.process.pid}/fd").iterdir()
+                    if path.is_file() and "/queries/" in os.path.realpath(path)}
+        self.fill("damaged")
+        before = files()
+        self.look_up("damaged", 7)
+        (path,) = files() - before
+        path.write_bytes(bytes(path.stat().st_size))
+        self.assertTrue(any(self.look_up("damaged", n) > self.count for n in range(100, 110)))
+        case.eventually_equal(files, before, TIMEOUT_S)
 
 
 if __name__ == "__main__":

@@ -5,12 +5,15 @@
 #include <stdlib.h>
 
 #include "broker/mask.h"
+#include "lib/base/shrinkable.h"
 
 #define SECOND_NS    UINT64_C(1000000000)
 #define IDLE_NS      (10 * SECOND_NS) /* an index may be evicted after this idle time */
 #define KEEP_NS      (3600 * SECOND_NS)
 #define RETRY_NS     (60 * SECOND_NS)
 #define CAPACITY_MIN 16
+#define HEADS_SHARE  16 /* the tables leave 1/n of the memory to the other parts of the indexes */
+#define FILE_GROWTH  4  /* of a file since its index was built, after which it is built again */
 
 /* --- memory ----------------------------------------------------------------------------------- */
 
@@ -20,9 +23,14 @@ static void release(struct query_key_cache *cache, size_t size)
     budget_release(cache->budget, size);
 }
 
+static size_t share_of(const struct query_key_cache *cache)
+{
+    return cache->budget->size_max / QUERY_KEY_INDEX_SHARE;
+}
+
 static bool charge(struct query_key_cache *cache, size_t size)
 {
-    size_t size_max = cache->budget->size_max / QUERY_KEY_INDEX_SHARE;
+    size_t size_max = share_of(cache);
     if (atomic_fetch_add(&cache->size, size) + size <= size_max && !budget_is_full(cache->budget) &&
         budget_try(cache->budget, size, BUDGET_STAYS))
         return true;
@@ -40,28 +48,66 @@ static void *allocate(struct query_key_cache *cache, size_t count, size_t size)
     return memory;
 }
 
+/* --- the file --------------------------------------------------------------------------------- */
+
+static bool file_open(struct query_key_index *index)
+{
+    struct query_key_cache *cache = index->cache;
+    if (atomic_fetch_add(&cache->file_count, 1) < QUERY_KEY_INDEX_FILES)
+        index->file = query_key_file_open(cache->sort);
+    if (!index->file)
+        atomic_fetch_sub(&cache->file_count, 1);
+    return index->file != NULL;
+}
+
+static bool has_failed(const struct query_key_index *index)
+{
+    return index->file && query_key_file_has_failed(index->file);
+}
+
+static uint64_t file_size(const struct query_key_index *index)
+{
+    return index->file ? query_key_file_size(index->file) : 0;
+}
+
+bool query_key_index_confirm(struct query_key_index *index)
+{
+    if (!index->file_size_max)
+        index->file_size_max = FILE_GROWTH * MAX(file_size(index), share_of(index->cache));
+    return !has_failed(index);
+}
+
 /* --- tables ----------------------------------------------------------------------------------- */
 
 static void table_clear(struct query_key_cache *cache, struct query_key_table *table)
 {
-    release(cache, table->capacity * sizeof(*table->slots));
+    if (table->slots)
+        release(cache, table->capacity * sizeof(*table->slots));
     free(table->slots);
     *table = (struct query_key_table){0};
 }
 
+static struct query_key_entry *slot_at(const struct query_key_table *table, size_t position,
+                                       bool is_changed)
+{
+    return table->slots ? &table->slots[position]
+                        : query_key_file_slot(table->file, table->first + position, is_changed);
+}
+
+/* The slots have about the order of their hashes, so that a table grows with sequential writes. */
 static size_t slot_after(const struct query_key_table *table, uint64_t hash, size_t position)
 {
     if (position == SIZE_MAX)
-        return hash % table->capacity;
+        return (size_t)((unsigned __int128)hash * table->capacity >> 64);
     return position + 1 == table->capacity ? 0 : position + 1;
 }
 
-struct query_key_entry *query_key_index_next(const struct query_key_table *table, uint64_t hash,
-                                             size_t *position)
+const struct query_key_entry *query_key_index_next(const struct query_key_table *table,
+                                                   uint64_t hash, size_t *position)
 {
     while (table->count > 0) {
         *position = slot_after(table, hash, *position);
-        struct query_key_entry *entry = &table->slots[*position];
+        const struct query_key_entry *entry = slot_at(table, *position, false);
         if (entry->hash == hash || entry->hash == 0)
             return entry->hash ? entry : NULL;
     }
@@ -74,24 +120,44 @@ static void table_place(struct query_key_table *table, struct query_key_entry en
     CHECK(entry.hash != 0 && table->count + 1 < table->capacity);
     do
         position = slot_after(table, entry.hash, position);
-    while (table->slots[position].hash);
-    table->slots[position] = entry;
+    while (slot_at(table, position, false)->hash);
+    *slot_at(table, position, true) = entry;
     table->count++;
+}
+
+/* Creates a larger, empty table. In the file it doubles, because the earlier slots stay unused. */
+static bool table_init_after(struct query_key_index *index, const struct query_key_table *table,
+                             struct query_key_table *out)
+{
+    struct query_key_cache *cache = index->cache;
+    size_t size_max = SHRINKABLE("query: key tables in memory",
+                                 share_of(cache) - share_of(cache) / HEADS_SHARE, 1);
+    size_t capacity = MAX(table->capacity + table->capacity / 2, (size_t)CAPACITY_MIN);
+    *out = (struct query_key_table){.capacity = capacity};
+    if (atomic_load(&cache->size) + capacity * sizeof(*out->slots) <= size_max)
+        out->slots = allocate(cache, capacity, sizeof(*out->slots));
+    if (out->slots)
+        return true;
+    if (!index->file && !file_open(index))
+        return false;
+    out->file = index->file;
+    out->capacity = MAX(2 * table->capacity, capacity);
+    return query_key_file_extend(out->file, out->capacity, &out->first);
 }
 
 static bool table_add(struct query_key_index *index, struct query_key_table *table,
                       struct query_key_entry entry)
 {
     if (table->count >= table->capacity / 8 * 7) {
-        struct query_key_table grown = {
-            .capacity = MAX(table->capacity + table->capacity / 2, (size_t)CAPACITY_MIN)};
-        grown.slots = allocate(index->cache, grown.capacity, sizeof(*grown.slots));
-        index->is_full = !grown.slots;
-        if (!grown.slots)
+        struct query_key_table grown;
+        index->is_full = !table_init_after(index, table, &grown);
+        if (index->is_full)
             return false;
-        for (size_t i = 0; i < table->capacity; i++)
-            if (table->slots[i].hash)
-                table_place(&grown, table->slots[i]);
+        for (size_t i = 0; i < table->capacity; i++) {
+            struct query_key_entry moved = *slot_at(table, i, false);
+            if (moved.hash)
+                table_place(&grown, moved);
+        }
         table_clear(index->cache, table);
         *table = grown;
     }
@@ -103,7 +169,7 @@ bool query_key_index_put(struct query_key_index *index, uint32_t partition,
                          struct query_key_entry row, uint64_t columns_hash)
 {
     struct query_key_partition *part = &index->partitions[partition];
-    struct query_key_entry *entry = NULL;
+    const struct query_key_entry *entry = NULL;
     size_t position = SIZE_MAX, count = 0;
     if (columns_hash && columns_hash != row.hash) {
         while ((entry = query_key_index_next(&part->aliases, columns_hash, &position)) &&
@@ -116,8 +182,8 @@ bool query_key_index_put(struct query_key_index *index, uint32_t partition,
     position = SIZE_MAX;
     entry = query_key_index_next(&part->offsets, row.hash, &position);
     if (entry)
-        entry->value = row.value;
-    return entry || table_add(index, &part->offsets, row);
+        *slot_at(&part->offsets, position, true) = row;
+    return (entry || table_add(index, &part->offsets, row)) && !has_failed(index);
 }
 
 void query_key_index_clear(struct query_key_index *index, uint32_t partition)
@@ -129,11 +195,23 @@ void query_key_index_clear(struct query_key_index *index, uint32_t partition)
 
 /* --- the cache -------------------------------------------------------------------------------- */
 
-static void index_free(struct query_key_index *index)
+/* The core is NULL when its worker threads may have ended. */
+static void index_empty(struct query_key_index *index, struct core *core)
 {
-    struct query_key_cache *cache = index->cache;
     for (uint32_t i = 0; i < index->partition_count; i++)
         query_key_index_clear(index, i);
+    if (index->file) {
+        query_key_file_close(index->file, core);
+        atomic_fetch_sub(&index->cache->file_count, 1);
+    }
+    index->file = NULL;
+    index->file_size_max = 0;
+}
+
+static void index_free(struct query_key_index *index, struct core *core)
+{
+    struct query_key_cache *cache = index->cache;
+    index_empty(index, core);
     release(cache, index->partition_count * sizeof(*index->partitions) + index->name.capacity +
                        sizeof(*index));
     list_remove(&index->node);
@@ -151,7 +229,7 @@ static bool evict(struct query_key_cache *cache, uint64_t idle_ns)
         struct query_key_index *index = LIST_ENTRY(node, struct query_key_index, node);
         if (index->is_lent || core_now_ns(cache->core) - index->used_ns < idle_ns)
             continue;
-        index_free(index);
+        index_free(index, cache->core);
         has_freed = true;
     }
     return has_freed;
@@ -165,9 +243,10 @@ static void sweep(struct core *core, struct core_timer *timer)
         core_timer_set(core, timer, core_now_ns(core) + SECOND_NS);
 }
 
-void query_key_index_open(struct query_key_cache *cache, struct core *core, struct budget *budget)
+void query_key_index_open(struct query_key_cache *cache, struct core *core, struct budget *budget,
+                          struct query_sort *sort)
 {
-    *cache = (struct query_key_cache){.core = core, .budget = budget};
+    *cache = (struct query_key_cache){.core = core, .budget = budget, .sort = sort};
     list_init(&cache->indexes);
     core_timer_init(&cache->timer, sweep);
 }
@@ -177,7 +256,7 @@ void query_key_index_close(struct query_key_cache *cache)
     if (core_timer_is_set(&cache->timer))
         core_timer_cancel(cache->core, &cache->timer);
     list_for_each_safe (node, following, &cache->indexes)
-        index_free(LIST_ENTRY(node, struct query_key_index, node));
+        index_free(LIST_ENTRY(node, struct query_key_index, node), NULL);
 }
 
 /* --- lending ---------------------------------------------------------------------------------- */
@@ -279,12 +358,13 @@ static void take_back(struct core *core, struct core_message *message)
     struct query_key_index *index = CONTAINER_OF(message, struct query_key_index, return_message);
     struct list waiters;
     CHECK(index->is_lent);
-    /* Starting again also drops the keys that the topic no longer has. */
-    if (index->is_full && !evict(index->cache, IDLE_NS)) {
-        for (uint32_t i = 0; i < index->partition_count; i++)
-            query_key_index_clear(index, i);
+    bool is_unusable = has_failed(index) || (index->is_full && !evict(index->cache, IDLE_NS));
+    /* Only starting again drops cleared tables, and the keys that the topic no longer has. */
+    bool is_bloated = index->file_size_max && file_size(index) > index->file_size_max;
+    if (is_unusable || is_bloated)
+        index_empty(index, core);
+    if (is_unusable)
         index->retry_ns = core_now_ns(core) + RETRY_NS;
-    }
     index->is_full = index->is_lent = false;
     index->used_ns = core_now_ns(core);
     list_init(&waiters);

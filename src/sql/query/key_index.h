@@ -1,22 +1,23 @@
-// Indexes from keys to offsets, which are cached in memory for the lookups of all queries.
+// Indexes from keys to offsets, which are cached for the lookups of all queries.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "lib/base/list.h"
 #include "lib/base/text.h"
+#include "sql/query/key_file.h"
 #include "sql/query/source.h"
 
 enum query_key_index_limit {
     QUERY_KEY_INDEX_SHARE = 8,    /* all indexes together may use 1/n of the memory budget */
+    QUERY_KEY_INDEX_FILES = 16,   /* indexes that may have a file, and thus a descriptor */
     QUERY_KEY_INDEX_ALIASES = 64, /* of one hash in a partition; further ones are not stored */
 };
 
-/* Pairs of numbers with linear probing. The hash 0 marks a free slot. */
+/* Pairs of numbers with linear probing. The slots are in memory, or else in the index's file. */
 struct query_key_table {
-    struct query_key_entry {
-        uint64_t hash;
-        uint64_t value;
-    } * slots;
+    struct query_key_entry *slots;
+    struct query_key_file *file;
+    uint64_t first; /* the number of its first slot there */
     size_t capacity;
     size_t count;
 };
@@ -34,9 +35,11 @@ struct query_key_partition {
 struct query_key_index {
     struct query_key_partition *partitions;
     uint32_t partition_count;
-    struct text schemas; /* see query_decode_agree() */
-    uint64_t mask;       /* its records are read through this mask */
-    bool is_full;        /* an entry did not fit */
+    struct text schemas;         /* see query_decode_agree() */
+    uint64_t mask;               /* its records are read through this mask */
+    bool is_full;                /* an entry did not fit */
+    struct query_key_file *file; /* NULL while all tables fit in memory */
+    uint64_t file_size_max;      /* above which the index is built again; 0 during a build */
     /* private */
     struct query_key_cache *cache;
     struct list node;
@@ -53,12 +56,15 @@ struct query_key_cache {
     /* private */
     struct core *core;
     struct budget *budget;
+    struct query_sort *sort;
     _Atomic size_t size;
+    _Atomic unsigned file_count;
     struct list indexes;
     struct core_timer timer;
 };
 
-void query_key_index_open(struct query_key_cache *cache, struct core *core, struct budget *budget);
+void query_key_index_open(struct query_key_cache *cache, struct core *core, struct budget *budget,
+                          struct query_sort *sort);
 /* Call this after the query threads have exited. */
 void query_key_index_close(struct query_key_cache *cache);
 
@@ -71,9 +77,13 @@ struct query_key_index *query_key_index_borrow(struct query_key_cache *cache,
                                                struct slice description);
 void query_key_index_return(struct query_key_index *take_index, const struct query_source *source);
 void query_key_index_clear(struct query_key_index *index, uint32_t partition);
-/* Records the newest record of a row. Sets is_full and returns false if there is no room. */
+/* Records the newest record of a row. Returns false if there is no room, or the file has failed. */
 NODISCARD bool query_key_index_put(struct query_key_index *index, uint32_t partition,
                                    struct query_key_entry row, uint64_t columns_hash);
-/* Returns the next entry with the hash, or NULL. Start with a *position of SIZE_MAX. */
-struct query_key_entry *query_key_index_next(const struct query_key_table *table, uint64_t hash,
-                                             size_t *position);
+/* Returns the next entry with the hash, or NULL. Start with a *position of SIZE_MAX. The entry is
+ * valid until the next call for this index. */
+const struct query_key_entry *query_key_index_next(const struct query_key_table *table,
+                                                   uint64_t hash, size_t *position);
+/* Call after searching an index that is up to date. Returns false if its file has failed, so that
+ * the search may have missed entries. */
+NODISCARD bool query_key_index_confirm(struct query_key_index *index);

@@ -307,7 +307,7 @@ static void events_take(struct query_topic *topic, const struct query_key_index 
     topic->history = history;
 }
 
-static enum err index_search(struct query_key_lookup *lookup, const struct query_key_index *index)
+static enum err index_search(struct query_key_lookup *lookup, struct query_key_index *index)
 {
     struct text hits = {0};
     bool is_complete = true;
@@ -325,7 +325,7 @@ static enum err index_search(struct query_key_lookup *lookup, const struct query
             is_complete = count < QUERY_KEY_INDEX_ALIASES;
         }
     }
-    if (hits.failed || !is_complete) {
+    if (!query_key_index_confirm(index) || hits.failed || !is_complete) {
         text_deinit(&hits);
         return ERR_LIMIT;
     }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/query/sort.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -171,6 +172,33 @@ static int sort_file_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *oute
     else
         outer->pMethods = &file_methods;
     return result;
+}
+
+int query_sort_create(struct query_sort *sort)
+{
+    const unsigned mode = OS_OPEN_READ | OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_EXCLUSIVE;
+    if (!sort->directory)
+        return -ENOENT;
+    char *path = path_new(sort);
+    int fd = path ? sort->os->ops->open(sort->os, path, mode) : -ENOMEM;
+    if (fd >= 0) /* after a failure, the next start removes it */
+        (void)sort->os->ops->unlink(sort->os, path);
+    free(path);
+    return fd;
+}
+
+bool query_sort_reserve(struct query_sort *sort, uint64_t size)
+{
+    uint64_t limit = size_max(sort) / 2;
+    if (atomic_fetch_add(&sort->size, size) + size <= limit)
+        return true;
+    query_sort_release(sort, size);
+    return false;
+}
+
+void query_sort_release(struct query_sort *sort, uint64_t size)
+{
+    atomic_fetch_sub(&sort->size, size);
 }
 
 static void remove_left(void *arg, const char *name, bool is_directory)

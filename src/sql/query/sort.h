@@ -25,3 +25,10 @@ struct query_sort {
  * Errors: ERR_NO_MEMORY. */
 NODISCARD enum err query_sort_open(struct query_sort *sort, struct os *os, const char *data_dir);
 void query_sort_close(struct query_sort *sort);
+
+/* For the files of caches, which outlive a query. They leave half of the limit to the sorts. */
+
+/* Returns the descriptor of a new file without a name, or a negative errno. */
+int query_sort_create(struct query_sort *sort);
+NODISCARD bool query_sort_reserve(struct query_sort *sort, uint64_t size);
+void query_sort_release(struct query_sort *sort, uint64_t size);
