@@ -284,6 +284,8 @@ bool jetstream_admit_topic(const struct jetstream_account *account, struct slice
     if (jetstream_account_topic(account, name, out))
         return true;
     jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                               "stream name is too long for this account");
+                               "stream name is too long for this account: the name of its topic "
+                               "would have %zu bytes, and the limit is %d",
+                               out->size, BROKER_TOPIC_NAME_SIZE_MAX);
     return false;
 }
