@@ -9,6 +9,7 @@
 #include "lib/wire/kafka_produce.h"
 #include "sim/server/cleanup.h"
 #include "sim/server/kafka_batches.h"
+#include "sim/server/quorum.h"
 
 #define PRODUCER_ID    3000000
 #define TRANSACTION_MS 900000 /* longer than a history, so only the client ends a transaction */
@@ -149,6 +150,7 @@ static int16_t produced(struct caller *caller, const void *message)
     CLEANUP_REQUIRE(partition, result->base_offset >= partition->end,
                     "uses the offset %" PRId64 " again", result->base_offset);
     batch_place(client, result->base_offset);
+    quorum_note(caller->sim, partition->topic->name, partition->index, partition->end - 1);
     client->sender->sequence += (int32_t)client->pending_count;
     partition->is_writing = false;
     partition->is_sealed = client->pending->key == CLEANUP_KEYS_MAX;

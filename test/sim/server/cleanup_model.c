@@ -3,13 +3,11 @@
 #include <inttypes.h>
 
 #include "sim/server/cleanup.h"
+#include "sim/server/quorum.h"
 
 #define VALUE_SIZE_MAX 6000
 #define PADDING_BYTES  8192                    /* of the active segment */
 #define RECORD_BYTES   (3 * BATCH_HEADER_SIZE) /* its batch, its framing and an empty batch */
-/* After these faults, a replica may copy its log again from any offset. */
-#define REPAIRS                                                                                    \
-    (1u << FAULT_FLIP | 1u << FAULT_WIPE | 1u << FAULT_READ_ERROR | 1u << FAULT_DISK_ERROR)
 
 const struct model_partition *cleanup_replicas(const struct cleanup_partition *partition)
 {
@@ -54,7 +52,7 @@ static void absence_note(struct cleanup_partition *partition)
         partition->replicated = partition->end;
     for (int32_t id = 1; id <= sim->hub_count; id++)
         if ((absent & 1u << id) &&
-            (replicas->adding || (sim->site.members[id].faults_had & REPAIRS)))
+            (replicas->adding || (sim->site.members[id].faults_had & QUORUM_REPAIRS)))
             partition->replicated = 0;
     for (int64_t offset = partition->replicated; offset < partition->end; offset++) {
         struct cleanup_key *key = &partition->keys[partition->records[offset].key];

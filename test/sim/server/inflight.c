@@ -83,6 +83,9 @@ static bool act(struct peer *peer)
     bool rests = sim->is_ending || sim_writer_rests(sim, writer.served_at) || sim_dice(sim, 2);
     for (uint64_t left = rests ? 0 : 1 + sim_dice(sim, WINDOW); left > 0 && built < limit; left--)
         flight_build(sim, &flights[built++ % WINDOW]);
+    /* If a batch is missing, as after a refusal, the broker must refuse the later ones. */
+    if (answered == sent && sent == acked && built > sent + 1 && sim_dice(sim, 8) == 0)
+        answered = ++sent;
     while (sent < built)
         flight_send(sent++);
     return answered < sent;
@@ -123,7 +126,7 @@ static void response_take(struct sim *sim, const struct kafka_produce_response_p
     if (answered < sent || acked == sent)
         return;
     peer_leave(&producer, true);
-    producer.next = leader > 0 ? &sim->site.members[leader] : NULL;
+    producer.next = leader > 0 ? &sim->site.members[leader] : follows_gap ? producer.member : NULL;
 }
 
 static struct conn_taken take(struct peer *peer, struct slice input)

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "sim/server/sim.h"
+#include "sim/server/quorum.h"
 
 static char lack_text[512];
 
@@ -142,6 +142,7 @@ static void place(struct ledger *ledger, struct log *log, int64_t offset, uint32
     SOMETIMES("ledger: a repeated message is stored twice", entry->copy_count > 1);
     log->ids[offset] = id;
     log->end = MAX(log->end, offset + 1);
+    quorum_note(CONTAINER_OF(ledger, struct sim, ledger), log->name, 0, offset);
 }
 
 void ledger_acked(struct ledger *ledger, uint32_t id, int64_t offset)

@@ -143,6 +143,14 @@ static void auditor_act(struct caller *caller)
         sim_pause(caller->sim, &caller->timer);
 }
 
+static bool is_overcounted(const struct shared_topic *topic, const struct shared_offset *state)
+{
+    int unseen_count = state->count_max - (int)state->delivery_count;
+    for (size_t i = 0; i < topic->lost_count && unseen_count > 0; i++)
+        unseen_count -= topic->lost_ats[i] <= state->delivered_at;
+    return unseen_count > 0;
+}
+
 /* Returns NULL if the group had a reason to move past the offset. */
 static const char *offset_lack(const struct shared_topic *topic, int64_t offset)
 {
@@ -157,7 +165,7 @@ static const char *offset_lack(const struct shared_topic *topic, int64_t offset)
         return NULL;
     if (reads_committed && (entry->is_aborted || entry->is_undecided))
         return entry->is_aborted && state->delivery_count > 0 ? "is delivered, but aborted" : NULL;
-    if ((unsigned)state->count_max > state->delivery_count + state->lost_count)
+    if (is_overcounted(topic, state))
         return "has had fewer deliveries than its count";
     if (!may_be_accepted && !may_be_dead)
         return "is dropped before its last delivery";

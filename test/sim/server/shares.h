@@ -20,7 +20,7 @@ enum verdict {
 struct shared_offset {
     unsigned delivery_count;                /* that members have seen */
     int16_t count_max;                      /* that the server has reported */
-    unsigned lost_count;                    /* of its topic, at the last delivery */
+    uint64_t delivered_at;                  /* for the last time */
     unsigned verdict_counts[VERDICT_COUNT]; /* sent, and not refused */
     uint64_t fetched_at;                    /* when the latest fetch that got it was sent */
     uint64_t finished_at;                   /* by a confirmed verdict */
@@ -37,7 +37,9 @@ struct shared_topic {
     struct reader reader; /* is not in the ledger, because lost responses use deliveries up */
     unsigned route;
     int16_t count_limit;
-    unsigned lost_count;  /* fetches that may have acquired records that no member has seen */
+    /* When each fetch without a response was sent. It may have acquired any record. */
+    uint64_t lost_ats[ENTRIES_MAX];
+    size_t lost_count;
     unsigned reset_count; /* failed writes of the state, which end all locks */
     uint64_t served_at;
     int64_t start; /* of the group, as last described */

@@ -179,7 +179,7 @@ static void delivery_check(struct sharer *sharer, const struct lock *lock)
                    "gets offset %" PRId64 " with the delivery count %d", lock->offset, lock->count);
     state->delivery_count++;
     state->count_max = MAX(state->count_max, lock->count);
-    state->lost_count = topic->lost_count;
+    state->delivered_at = topic->sim->ledger.clock;
     state->fetched_at = MAX(state->fetched_at, sharer->sent_at);
 }
 
@@ -248,7 +248,6 @@ static int16_t fetched(struct caller *caller, const void *message)
         locks_take(sharer, response->responses->partitions);
         code = response->responses->partitions->error_code;
     }
-    sharer->topic->lost_count--;
     caller->rests = sharer->lock_count == 0 || sim_dice(caller->sim, 4) == 0;
     return session_continue(sharer, code);
 }
@@ -276,7 +275,6 @@ static void fetch(struct sharer *sharer)
     request->max_bytes = 1 << (11 + sim_dice(sim, 10));
     request->max_records = request->batch_size = 2 << sim_dice(sim, 8);
     request->share_acquire_mode = (int8_t)sim_dice(sim, 2);
-    sharer->topic->lost_count++;
     caller_call(caller, (struct call){route, API(share_fetch), 2, request, .take = fetched});
 }
 
@@ -319,6 +317,10 @@ static void act(struct caller *caller)
 {
     struct sharer *sharer = sharer_of(caller);
     struct sim *sim = caller->sim;
+    if (sharer->is_pending && sharer->is_fetching) {
+        CHECK(sharer->topic->lost_count < COUNT_OF(sharer->topic->lost_ats));
+        sharer->topic->lost_ats[sharer->topic->lost_count++] = sharer->sent_at;
+    }
     if (sharer->is_pending)
         (void)session_continue(sharer, KAFKA_REQUEST_TIMED_OUT);
     if (is_stopped || caller_looks_up(caller, sharer->topic->route))
