@@ -15,14 +15,19 @@
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 
-#define MESSAGES_MIN 10000 /* smaller streams get no checkpoint; their logs load as fast */
-#define MESSAGES_DUE 50000 /* new messages that make a checkpoint due */
-#define DELTAS_FEW   ((size_t)3 << 20) /* bytes of deltas that startup replays quickly */
-#define DELTAS_MANY  ((size_t)8 << 20) /* above this, writing new pieces pays off */
+/* smaller streams get no checkpoint; their logs load as fast */
+#define MESSAGES_MIN SHRINKABLE("jetstream/checkpoint: smallest stream", 10000U, 2)
+/* new messages that make a checkpoint due */
+#define MESSAGES_DUE SHRINKABLE("jetstream/checkpoint: new messages", 50000U, 4)
+/* bytes of deltas that startup replays quickly */
+#define DELTAS_FEW SHRINKABLE("jetstream/checkpoint: few deltas", (size_t)3 << 20, 64)
+/* above this, writing new pieces pays off */
+#define DELTAS_MANY SHRINKABLE("jetstream/checkpoint: many deltas", (size_t)8 << 20, 64)
 /* A checkpoint is due when new message ids and deltas exceed this fraction of the memory budget. */
 #define CHANGES_SHARE 32
-#define RUNS_MAX      512
+#define RUNS_MAX      SHRINKABLE("jetstream/checkpoint: runs", 512U, 2)
 #define PAUSE_NS      UINT64_C(250000000) /* between two checkpoints */
 /* a stream idle for this long gets a checkpoint even after few changes */
 #define IDLE_NS  UINT64_C(5000000000)
@@ -35,15 +40,9 @@ static void free_checkpoint(struct jetstream_checkpoint *checkpoint)
     if (checkpoint->index)
         jetstream_index_release(checkpoint->index);
     jetstream_checkpoint_file_free(&checkpoint->file);
-    text_deinit(&checkpoint->ttls);
+    jetstream_ttl_clear(&checkpoint->ttl);
     budget_overhead_set(&checkpoint->overhead, 0);
     free(checkpoint);
-}
-
-static void set_checkpoint(struct jetstream_stream *stream, struct jetstream_checkpoint *checkpoint)
-{
-    stream->checkpoint = checkpoint;
-    stream->limits->ttl_notes = checkpoint ? &checkpoint->ttls : NULL;
 }
 
 static void remove_run(struct core_work *work)
@@ -118,8 +117,9 @@ static bool release(struct jetstream_checkpoint *checkpoint)
     struct jetstream_stream *stream = checkpoint->stream;
     bool is_closed = stream->stage == JETSTREAM_STAGE_CLOSED;
     checkpoint->is_busy = false;
+    jetstream_ttl_image_deinit(&checkpoint->file.ttls);
     if (is_closed) {
-        set_checkpoint(stream, NULL);
+        stream->checkpoint = NULL;
         end(checkpoint, stream->is_deleted);
     }
     jetstream_stream_unref(stream);
@@ -165,6 +165,7 @@ static void published(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream_stream *stream = checkpoint->stream;
     checkpoint->file.is_published = false;
+    jetstream_ttl_image_deinit(&checkpoint->file.ttls);
     checkpoint->seq = checkpoint->cut_seq;
     if (stream->stage != JETSTREAM_STAGE_CLOSED)
         jetstream_removals_erase_before(stream, checkpoint->cut_removals);
@@ -287,7 +288,7 @@ static void write_done(struct core *core, struct core_work *work)
         published(checkpoint);
     count_overhead(checkpoint);
     /* The holes in flight are no longer queued, so the checkpoint would not have them. */
-    bool is_due = file->is_chained && jetstream_stream_is_running(stream) &&
+    bool is_due = file->is_chained && !file->has_fresh && jetstream_stream_is_running(stream) &&
                   (stream->store->records_holes || stream->limits->deletes.flushes == 0) &&
                   !jetstream_prune_is_busy(stream) && !checkpoint->js->is_draining &&
                   has_many_changes(checkpoint);
@@ -303,12 +304,21 @@ static void write_done(struct core *core, struct core_work *work)
         resubmit(checkpoint);
 }
 
+/* New pieces do not reduce the runs of TTLs, so those do not count. */
+static bool has_many_runs(const struct jetstream_checkpoint_file *file)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < file->run_count; i++)
+        count += file->runs[i].kind != JETSTREAM_NOTES_TTLS;
+    return count > RUNS_MAX;
+}
+
 /* Whether to write new pieces as well, so that startup replays fewer deltas. */
 static bool wants_pieces(const struct jetstream_checkpoint *checkpoint, bool is_idle)
 {
     const struct jetstream_checkpoint_file *file = &checkpoint->file;
     size_t size = file->deltas_size + file->fresh[JETSTREAM_NOTES_DELTAS].size;
-    if (!file->is_chained || size > DELTAS_MANY || file->run_count > RUNS_MAX)
+    if (!file->is_chained || size > DELTAS_MANY || has_many_runs(file))
         return true;
     return (is_idle || size > DELTAS_FEW) &&
            jetstream_index_image_is_cheap(checkpoint->stream->index);
@@ -327,6 +337,7 @@ static bool checkpoint_start(struct jetstream_checkpoint *checkpoint, bool is_id
             jetstream_index_delta_start(index);
     }
     if (!is_good) {
+        jetstream_ttl_image_deinit(&checkpoint->file.ttls);
         checkpoint->must_write_all_ttls = true;
         checkpoint->next_ns = core_now_ns(checkpoint->js->core) + RETRY_NS;
         return false;
@@ -449,7 +460,7 @@ static struct jetstream_checkpoint *checkpoint_new(struct jetstream_stream *stre
     core_timer_init(&checkpoint->timer, idle_check);
     core_timer_init(&checkpoint->pause, pause_over);
     core_timer_init(&checkpoint->check, check_some);
-    text_init(&checkpoint->ttls);
+    jetstream_ttl_init(&checkpoint->ttl, js->budget);
     /* Removal records start at a random number, so that they do not collide with those of an
      * earlier checkpoint. */
     checkpoint->removals_first = checkpoint->removals_next = (uint32_t)core_random(js->core);
@@ -473,7 +484,7 @@ void jetstream_checkpoint_start_if_due(struct jetstream_stream *stream)
 {
     struct core *core = stream->js->core;
     if (!stream->checkpoint && can_have_one(stream))
-        set_checkpoint(stream, checkpoint_new(stream));
+        stream->checkpoint = checkpoint_new(stream);
     struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     if (!checkpoint) {
         stream->checkpoint_at = stream->next_seq + MESSAGES_DUE;
@@ -485,7 +496,6 @@ void jetstream_checkpoint_start_if_due(struct jetstream_stream *stream)
         return;
     if (!is_large(checkpoint)) {
         stream->checkpoint_at = stream->next_seq + JETSTREAM_CHECKPOINT_FIRST;
-        text_clear(&checkpoint->ttls);
         checkpoint->must_write_all_ttls = true;
         return;
     }
@@ -527,7 +537,7 @@ bool jetstream_checkpoint_load(struct jetstream_stream *stream, bool is_ignored,
         free_checkpoint(checkpoint);
         return false;
     }
-    set_checkpoint(stream, checkpoint);
+    stream->checkpoint = checkpoint;
     checkpoint->is_ignored = is_ignored;
     checkpoint->loaded = done;
     hold(checkpoint);
@@ -581,7 +591,7 @@ void jetstream_checkpoint_save(struct jetstream *js, void (*done)(struct jetstre
                 !can_have_one(stream))
                 continue;
             if (!stream->checkpoint)
-                set_checkpoint(stream, checkpoint_new(stream));
+                stream->checkpoint = checkpoint_new(stream);
             struct jetstream_checkpoint *checkpoint = stream->checkpoint;
             if (!checkpoint || !is_large(checkpoint))
                 continue;
@@ -634,7 +644,7 @@ void jetstream_checkpoint_close(struct jetstream_stream *stream)
         core_timer_cancel(stream->js->core, &checkpoint->pause);
         cancel(checkpoint);
     } else if (!checkpoint->is_busy) {
-        set_checkpoint(stream, NULL);
+        stream->checkpoint = NULL;
         end(checkpoint, stream->is_deleted);
     }
 }

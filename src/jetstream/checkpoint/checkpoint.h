@@ -11,11 +11,12 @@
 #include "jetstream/stream/record_iter.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 
 struct jetstream_checkpoint;
 
 /* a checkpoint needs this many new messages; fewer are read as fast from the log */
-#define JETSTREAM_CHECKPOINT_FIRST 5000
+#define JETSTREAM_CHECKPOINT_FIRST SHRINKABLE("jetstream/checkpoint: fewest messages", 5000U, 2)
 
 /* An earlier release writes this topic at shutdown. If it exists, the checkpoints are out of
  * date. */

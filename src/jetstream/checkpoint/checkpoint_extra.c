@@ -7,15 +7,15 @@
 // (source_position.c) as text.
 #include "jetstream/checkpoint/checkpoint_state.h"
 
-#include "jetstream/retention/expiry.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/source/source_position.h"
 #include "jetstream/stream/schedules.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 
 #define ID_SIZE_MAX UINT16_MAX /* a header block cannot be larger */
 /* obsolete TTL notes of this size do not justify a rewrite */
-#define TTLS_FEW ((size_t)1 << 20)
+#define TTLS_FEW SHRINKABLE("jetstream/checkpoint: obsolete TTLs", (size_t)1 << 20, 1)
 /* while ids are copied, mapped memory is released in steps of this many bytes */
 #define RESIDENT_SIZE_MAX ((size_t)1 << 20)
 
@@ -59,39 +59,18 @@ static void write_ids(struct jetstream_checkpoint *checkpoint, struct text *out)
     }
 }
 
-static void write_all_ttls(const struct jetstream_stream *stream, struct text *out)
+/* Takes an image of the new timers, or of all if most notes in the file are obsolete. Returns false
+ * if out of memory. */
+static bool collect_ttls(struct jetstream_checkpoint *checkpoint)
 {
-    for (size_t i = 0; i < stream->limits->ttl.count; i++) {
-        const struct jetstream_ttl_entry *entry = &stream->limits->ttl.entries[i];
-        struct jetstream_ttl_note note = {entry->seq, entry->until_ms, 0};
-        text_add(out, slice_make(&note, sizeof(note)));
-    }
-    size_t position = 0;
-    void *special;
-    while ((special = map_next(&stream->limits->special, &position)) != NULL) {
-        uint64_t value = (uintptr_t)special;
-        struct jetstream_ttl_note note = {value >> 2, 0, value & 3};
-        text_add(out, slice_make(&note, sizeof(note)));
-    }
-}
-
-static void write_ttls(struct jetstream_checkpoint *checkpoint, struct text *out)
-{
-    const struct jetstream_stream *stream = checkpoint->stream;
+    struct jetstream_ttl *ttl = &checkpoint->stream->limits->ttl;
     struct jetstream_checkpoint_file *file = &checkpoint->file;
-    size_t size = checkpoint->ttls.size;
-    size_t live = (stream->limits->ttl.count + stream->limits->special.count) *
-                  sizeof(struct jetstream_ttl_note);
-    for (size_t i = 0; i < file->run_count; i++)
-        size += file->runs[i].kind == JETSTREAM_NOTES_TTLS ? file->runs[i].extent.size : 0;
-    file->is_whole =
-        checkpoint->must_write_all_ttls || checkpoint->ttls.failed || size > live * 2 + TTLS_FEW;
-    if (file->is_whole)
-        write_all_ttls(stream, out);
-    else
-        text_add(out, slice_make(checkpoint->ttls.data, checkpoint->ttls.size));
-    text_deinit(&checkpoint->ttls);
+    size_t live = (ttl->count + ttl->special_count) * sizeof(struct jetstream_ttl_note);
+    CHECK(file->ttls.count == 0); /* the last image has been written or given up */
+    file->is_whole = checkpoint->must_write_all_ttls ||
+                     jetstream_checkpoint_file_ttls_size(file) > live * 2 + TTLS_FEW;
     checkpoint->must_write_all_ttls = false;
+    return jetstream_ttl_image_init(&file->ttls, ttl, file->is_whole ? 0 : ttl->unsaved_seq);
 }
 
 bool jetstream_checkpoint_write_extra(struct jetstream_checkpoint *checkpoint)
@@ -103,12 +82,10 @@ bool jetstream_checkpoint_write_extra(struct jetstream_checkpoint *checkpoint)
     struct text positions;
     /* Only ids and TTLs are collected again; deltas that are not written yet are kept. */
     text_deinit(&file->fresh[JETSTREAM_NOTES_IDS]);
-    text_deinit(&file->fresh[JETSTREAM_NOTES_TTLS]);
     file->ids_from_ms =
         core_wall_ms(checkpoint->js->core) - stream->config->duplicate_window_ns / NS_PER_MS_SIGNED;
     if (!stream->store->has_ids)
         write_ids(checkpoint, &file->fresh[JETSTREAM_NOTES_IDS]);
-    write_ttls(checkpoint, &file->fresh[JETSTREAM_NOTES_TTLS]);
     text_init(&positions);
     if (!stream->store->has_ids && stream->config->source_count > 0)
         jetstream_source_position_write(stream, &positions);
@@ -134,7 +111,7 @@ bool jetstream_checkpoint_write_extra(struct jetstream_checkpoint *checkpoint)
     text_add(out, last);
     text_add(out, slice_make(positions.data, positions.size));
     bool is_good = !out->failed && !positions.failed && !file->fresh[JETSTREAM_NOTES_IDS].failed &&
-                   !file->fresh[JETSTREAM_NOTES_TTLS].failed;
+                   collect_ttls(checkpoint);
     text_deinit(&positions);
     return is_good;
 }
@@ -180,24 +157,6 @@ static bool read_ids(struct jetstream_stream *stream, struct slice run)
     return true;
 }
 
-static bool read_ttls(struct jetstream_stream *stream, struct slice run)
-{
-    struct jetstream_ttl_note note;
-    struct jetstream_message message;
-    while (run.size > 0) {
-        if (!take(&run, &note, sizeof(note)))
-            return false;
-        if (!jetstream_index_get(stream->index, note.seq, &message))
-            continue;
-        enum err err = note.special ? jetstream_expiry_set_special(
-                                          stream, note.seq, (enum jetstream_special)note.special)
-                                    : jetstream_expiry_add_ttl(stream, note.seq, note.until_ms);
-        if (err)
-            return false;
-    }
-    return true;
-}
-
 static bool read_runs(struct jetstream_checkpoint *checkpoint, const uint8_t *mapped)
 {
     const struct jetstream_checkpoint_file *file = &checkpoint->file;
@@ -210,11 +169,8 @@ static bool read_runs(struct jetstream_checkpoint *checkpoint, const uint8_t *ma
         struct slice bytes = slice_make(mapped + start, run->extent.size);
         if (run->kind == JETSTREAM_NOTES_IDS)
             is_good = read_ids(checkpoint->stream, bytes);
-        else if (run->kind == JETSTREAM_NOTES_TTLS)
-            is_good = read_ttls(checkpoint->stream, bytes);
         os_map_forget(bytes.data, bytes.size);
     }
-    text_deinit(&checkpoint->ttls); /* these TTL notes are already in the file */
     return is_good;
 }
 
@@ -251,5 +207,6 @@ bool jetstream_checkpoint_read_extra(struct jetstream_checkpoint *checkpoint, co
         jetstream_source_position_read(stream, from);
     checkpoint->removals_first = rest.removals_first;
     stream->limits->applied = rest.applied;
+    jetstream_limits_count_overhead(stream);
     return true;
 }

@@ -23,6 +23,9 @@ int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint)
         file->mapped = NULL; /* now owned by the index */
     stream->index = checkpoint->index;
     checkpoint->index = NULL;
+    jetstream_expiry_forget(stream);
+    stream->limits->ttl = checkpoint->ttl;
+    jetstream_ttl_init(&checkpoint->ttl, checkpoint->js->budget);
     jetstream_index_state(stream->index, &state);
     uint64_t seq = state.last_seq + 1;
     if (seq > (uint64_t)stream->hook_set.next + 1)
@@ -82,7 +85,8 @@ static void unmap_index(struct jetstream_checkpoint *checkpoint)
     size_t limit = budget->size_max - budget->size_max / 4, used = budget_used(budget);
     file->is_unmapped = jetstream_index_unmap(checkpoint->index, limit - MIN(limit, used));
     if (!file->is_unmapped)
-        budget_overhead_set(&file->copy, file->mapped_size);
+        budget_overhead_set(&file->copy,
+                            file->mapped_size - jetstream_checkpoint_file_ttls_size(file));
 }
 
 /* Restores the index from the pieces, then replays the later deltas. */
@@ -104,6 +108,8 @@ static enum err build_index(struct jetstream_checkpoint *checkpoint)
         if (!err)
             os_map_forget(mapped + start, run->extent.size);
     }
+    if (!err)
+        err = jetstream_checkpoint_file_read_ttls(file, index, &checkpoint->ttl);
     if (err && index)
         jetstream_index_release(index);
     else

@@ -31,7 +31,7 @@ struct jetstream_checkpoint {
     uint64_t began_ns; /* start of the current worker job */
     /* while loading: the last message, which must be found in the log; 0 once found */
     uint64_t verify_seq;
-    struct text ttls; /* struct jetstream_ttl_note entries since the last checkpoint */
+    struct jetstream_ttl ttl; /* while loading: the timers of that index */
     bool must_write_all_ttls;
     struct budget_overhead overhead; /* accounts for the file's buffers */
     uint32_t removals_first;         /* first removal record in effect (removals.h) */

@@ -20,10 +20,16 @@
 #include <stdlib.h>
 
 #include "lib/base/hex.h"
+#include "lib/base/shrinkable.h"
 
-#define STEP_SIZE   ((size_t)8 << 20) /* bytes written or verified per step */
+/* bytes written or verified per step */
+#define STEP_SIZE   SHRINKABLE("jetstream/index: bytes of a file step", (size_t)8 << 20, 1)
 #define STEP_PIECES 4096
-#define MAP_SIZE    ((size_t)1 << 20) /* bytes of new pieces that justify a new mapping */
+/* bytes of new pieces that justify a new mapping */
+#define MAP_SIZE SHRINKABLE("jetstream/index: unmapped pieces", (size_t)1 << 20, 1)
+/* A run of TTL notes ends after this size, because it is built in memory. */
+#define TTLS_RUN_SIZE   SHRINKABLE("jetstream/index: run of TTLs", (size_t)480 << 10, 1)
+#define TTLS_READ_COUNT SHRINKABLE("jetstream/index: TTLs of a read", (size_t)4096, 1)
 
 struct top {
     uint32_t run_count;
@@ -124,12 +130,22 @@ static bool parse(struct jetstream_checkpoint_file *file)
     return list_pieces(file);
 }
 
-/* Marks all pieces that are in use in the shadow file. */
-static enum err mark_all(struct jetstream_checkpoint_file *file)
+/* Marks the pieces in the shadow file that are used through its mapping. */
+static enum err mark_mapped(struct jetstream_checkpoint_file *file)
 {
     enum err err = jetstream_shadow_file_mark(&file->shadow, &file->image_dir);
     for (size_t i = 0; i < file->capture.count && !err; i++)
         err = jetstream_shadow_file_mark(&file->shadow, &file->capture.pieces[i].extent);
+    for (size_t i = 0; i < file->run_count && !err; i++)
+        if (file->runs[i].kind != JETSTREAM_NOTES_TTLS)
+            err = jetstream_shadow_file_mark(&file->shadow, &file->runs[i].extent);
+    return err;
+}
+
+/* Marks all pieces that are in use in the shadow file. */
+static enum err mark_all(struct jetstream_checkpoint_file *file)
+{
+    enum err err = mark_mapped(file);
     for (size_t i = 0; i < file->run_count && !err; i++)
         err = jetstream_shadow_file_mark(&file->shadow, &file->runs[i].extent);
     return err;
@@ -187,16 +203,72 @@ void jetstream_checkpoint_file_read(struct jetstream_checkpoint_file *file)
                                               &file->directory);
     if (!err && (!file->directory.data || !parse(file) || !notes_are_good(file)))
         err = ERR_CORRUPT;
+    /* The mapping of an encrypted file is a copy, and the TTL notes may exceed the memory. */
     if (!err)
-        err = mark_all(file);
+        err = mark_mapped(file);
     if (!err)
         file->mapped = jetstream_shadow_file_map(&file->shadow, &file->mapped_size);
-    if (!file->mapped)
-        give_up(file, err ? err : ERR_IO);
+    if (!err)
+        err = file->mapped ? mark_all(file) : ERR_IO;
+    if (err)
+        give_up(file, err);
     if (file->is_encrypted) {
         file->must_verify = true;
         file->shadow.kept_size = 0; /* a copy needs no space in the file */
     }
+}
+
+static enum err add_ttls(const struct jetstream_ttl_note *notes, size_t count,
+                         const struct jetstream_index *index, struct jetstream_ttl *ttl)
+{
+    enum err err = ERR_OK;
+    for (size_t i = 0; i < count && !err; i++) {
+        struct jetstream_ttl_entry entry = {.seq = notes[i].seq, .until_ms = JETSTREAM_TTL_NO_END};
+        struct jetstream_message message;
+        /* The two notes of a delete marker are added at once, which is cheaper. */
+        if (notes[i].special) {
+            entry.special = (enum jetstream_special)notes[i].special;
+            i += i + 1 < count && notes[i + 1].seq == entry.seq && !notes[i + 1].special;
+        }
+        if (!notes[i].special)
+            entry.until_ms = notes[i].until_ms;
+        if (jetstream_index_get(index, entry.seq, &message))
+            err = jetstream_ttl_add(ttl, entry);
+    }
+    return err;
+}
+
+enum err jetstream_checkpoint_file_read_ttls(const struct jetstream_checkpoint_file *file,
+                                             const struct jetstream_index *index,
+                                             struct jetstream_ttl *ttl)
+{
+    const size_t size_max = TTLS_READ_COUNT * sizeof(struct jetstream_ttl_note);
+    struct jetstream_ttl_note *notes = malloc(size_max);
+    enum err err = notes ? ERR_OK : ERR_NO_MEMORY;
+    for (size_t i = 0; i < file->run_count; i++) {
+        const struct jetstream_extent *extent = &file->runs[i].extent;
+        if (file->runs[i].kind != JETSTREAM_NOTES_TTLS)
+            continue;
+        for (size_t at = 0; at < extent->size && !err; at += size_max) {
+            size_t size = MIN(extent->size - at, size_max);
+            bool is_read = size % sizeof(*notes) == 0 &&
+                           jetstream_shadow_file_read_part(&file->shadow, extent, at, notes, size);
+            err = is_read ? add_ttls(notes, size / sizeof(*notes), index, ttl) : ERR_CORRUPT;
+        }
+    }
+    free(notes);
+    if (err)
+        jetstream_ttl_clear(ttl);
+    ttl->unsaved_seq = UINT64_MAX;
+    return err;
+}
+
+size_t jetstream_checkpoint_file_ttls_size(const struct jetstream_checkpoint_file *file)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < file->run_count; i++)
+        size += file->runs[i].kind == JETSTREAM_NOTES_TTLS ? file->runs[i].extent.size : 0;
+    return size;
 }
 
 enum err jetstream_checkpoint_file_check(struct jetstream_checkpoint_file *file)
@@ -242,11 +314,9 @@ static bool is_old(const struct jetstream_checkpoint_file *file, const struct je
     return true; /* the previous directory's image reference */
 }
 
-/* Writes the pending runs and drops obsolete ones. */
-static enum err write_runs(struct jetstream_checkpoint_file *file, bool has_pieces)
+static void drop_old_runs(struct jetstream_checkpoint_file *file, bool has_pieces)
 {
     size_t kept = 0;
-    enum err err = ERR_OK;
     file->deltas_size = 0;
     for (size_t i = 0; i < file->run_count; i++) {
         const struct jetstream_notes *run = &file->runs[i];
@@ -257,22 +327,71 @@ static enum err write_runs(struct jetstream_checkpoint_file *file, bool has_piec
     }
     file->run_count = kept;
     file->is_whole = false;
-    for (uint32_t kind = 1; kind < JETSTREAM_NOTES_KINDS && !err; kind++) {
-        struct jetstream_notes run = {.extent.size = (uint32_t)file->fresh[kind].size,
-                                      .kind = kind,
-                                      .newest = file->newest_ms};
-        struct jetstream_shadow_file_part part = {file->fresh[kind].data, &run.extent};
-        if (run.extent.size == 0)
-            continue;
-        if (kind == JETSTREAM_NOTES_DELTAS) {
-            run.newest = file->deltas_next - 1;
-            file->deltas_size += run.extent.size;
-        }
-        err = jetstream_shadow_file_write(&file->shadow, &part, 1);
-        if (!err && !add_run(file, &run))
-            err = ERR_NO_MEMORY;
-        text_deinit(&file->fresh[kind]);
+}
+
+/* Writes the pending run of one kind, if there is one. */
+static enum err write_run(struct jetstream_checkpoint_file *file, uint32_t kind)
+{
+    struct jetstream_notes run = {
+        .extent.size = (uint32_t)file->fresh[kind].size, .kind = kind, .newest = file->newest_ms};
+    struct jetstream_shadow_file_part part = {file->fresh[kind].data, &run.extent};
+    if (run.extent.size == 0)
+        return ERR_OK;
+    if (kind == JETSTREAM_NOTES_DELTAS) {
+        run.newest = file->deltas_next - 1;
+        file->deltas_size += run.extent.size;
     }
+    enum err err = jetstream_shadow_file_write(&file->shadow, &part, 1);
+    if (!err && !add_run(file, &run))
+        err = ERR_NO_MEMORY;
+    text_deinit(&file->fresh[kind]);
+    return err;
+}
+
+/* Writes the pending runs and drops obsolete ones. */
+static enum err write_runs(struct jetstream_checkpoint_file *file, bool has_pieces)
+{
+    enum err err = ERR_OK;
+    drop_old_runs(file, has_pieces);
+    for (uint32_t kind = 1; kind < JETSTREAM_NOTES_KINDS && !err; kind++)
+        err = write_run(file, kind);
+    return err;
+}
+
+static bool has_pending_ttls(const struct jetstream_checkpoint_file *file)
+{
+    return jetstream_ttl_image_blocks_left(&file->ttls) > 0;
+}
+
+/* Appends the notes of the image's next block. */
+static void encode_ttls(struct jetstream_ttl_image *image, struct text *out)
+{
+    struct jetstream_ttl_entry entries[JETSTREAM_TTL_BLOCK_ROWS];
+    size_t count = jetstream_ttl_image_read(image, entries);
+    for (size_t i = 0; i < count; i++) {
+        const struct jetstream_ttl_note special = {entries[i].seq, 0, entries[i].special};
+        const struct jetstream_ttl_note timer = {entries[i].seq, entries[i].until_ms, 0};
+        if (special.special)
+            text_add(out, slice_make(&special, sizeof(special)));
+        if (timer.until_ms != JETSTREAM_TTL_NO_END)
+            text_add(out, slice_make(&timer, sizeof(timer)));
+    }
+}
+
+/* Writes some of the pending TTL notes. They take effect with the next directory. */
+static enum err write_ttls(struct jetstream_checkpoint_file *file)
+{
+    struct text *notes = &file->fresh[JETSTREAM_NOTES_TTLS];
+    enum err err = ERR_OK;
+    if (file->is_whole)
+        drop_old_runs(file, false);
+    for (size_t size = 0; !err && size < STEP_SIZE && has_pending_ttls(file);) {
+        while (notes->size < TTLS_RUN_SIZE && has_pending_ttls(file))
+            encode_ttls(&file->ttls, notes);
+        size += notes->size;
+        err = notes->failed ? ERR_NO_MEMORY : write_run(file, JETSTREAM_NOTES_TTLS);
+    }
+    text_deinit(notes);
     return err;
 }
 
@@ -354,7 +473,8 @@ static enum err create_file(struct jetstream_checkpoint_file *file)
 static bool has_room(const struct jetstream_checkpoint_file *file)
 {
     struct os_space space;
-    uint64_t size = 0;
+    uint64_t size = jetstream_ttl_image_blocks_left(&file->ttls) * JETSTREAM_TTL_BLOCK_ROWS *
+                    sizeof(struct jetstream_ttl_note);
     for (size_t i = 0; i < file->capture.dirty_count; i++)
         size += file->capture.pieces[file->capture.dirty[i].piece].extent.size;
     char *end = strrchr(file->names[0].data, '/'); /* the directory may not exist yet */
@@ -383,6 +503,12 @@ static enum err write_next(struct jetstream_checkpoint_file *file)
 {
     bool has_pieces = !file->has_fresh;
     enum err err = file->shadow.fd < 0 ? create_file(file) : ERR_OK;
+    if (!err)
+        err = write_ttls(file);
+    if (!err && has_pending_ttls(file)) {
+        file->is_over = false;
+        return jetstream_shadow_file_sync(&file->shadow);
+    }
     if (!err && has_pieces)
         err = write_step(file);
     file->is_over = err || file->done == file->capture.dirty_count;

@@ -4,6 +4,7 @@
 
 #include "jetstream/index/index_image.h"
 #include "jetstream/index/shadow_file.h"
+#include "jetstream/index/ttl.h"
 #include "lib/base/text.h"
 #include "lib/base/uuid.h"
 
@@ -53,6 +54,7 @@ struct jetstream_checkpoint_file {
     bool is_chained;                          /* new deltas continue those in the file */
     bool has_fresh;                           /* write the pending runs and `rest` next */
     bool is_published;                        /* the pending runs and `rest` have been written */
+    struct jetstream_ttl_image ttls;          /* the pending TTL notes; the core frees it */
     bool is_whole;                            /* the pending TTL notes replace all earlier ones */
     int64_t ids_from_ms;                      /* older ids have expired */
     struct text rest;
@@ -81,6 +83,13 @@ struct jetstream_checkpoint_file {
 /* Opens the file, reads its directory and maps it. `mapped` stays NULL if there is no
  * checkpoint. */
 void jetstream_checkpoint_file_read(struct jetstream_checkpoint_file *file);
+/* Fills the empty `ttl` with the stored timers of the index's messages. It is empty again after an
+ * error. */
+NODISCARD enum err jetstream_checkpoint_file_read_ttls(const struct jetstream_checkpoint_file *file,
+                                                       const struct jetstream_index *index,
+                                                       struct jetstream_ttl *ttl);
+/* Returns the bytes of the stored TTL notes. The core may call it between jobs. */
+size_t jetstream_checkpoint_file_ttls_size(const struct jetstream_checkpoint_file *file);
 /* Writes the pending runs if has_fresh, otherwise a batch of pieces. Sets is_over when the
  * checkpoint is complete and durable, or has failed with `err`. If `mapped` is then set, the index
  * must take it before the next call. */

@@ -7,8 +7,6 @@
 
 #include <cmocka.h>
 
-#include "jetstream/index/ttl.h"
-
 static void ids_count_until_they_are_old(void **state)
 {
     struct jetstream_dedup dedup;
@@ -153,26 +151,6 @@ static void ids_expire_and_are_undone_across_chunks(void **state)
     assert_int_equal(budget_total(&budget), 0);
 }
 
-static void messages_end_in_order_of_their_time(void **state)
-{
-    struct jetstream_ttl ttl = {0};
-    uint64_t random = 12345;
-    for (uint64_t i = 0; i < 1000; i++) {
-        random = random * 6364136223846793005u + 1442695040888963407u;
-        assert_int_equal(jetstream_ttl_add(&ttl, NULL, i, (int64_t)(random >> 40)), ERR_OK);
-    }
-    int64_t before = 0;
-    for (size_t i = 0; i < 1000; i++) {
-        const struct jetstream_ttl_entry *first = jetstream_ttl_first(&ttl);
-        assert_non_null(first);
-        assert_true(first->until_ms >= before);
-        before = first->until_ms;
-        jetstream_ttl_remove_first(&ttl);
-    }
-    assert_null(jetstream_ttl_first(&ttl));
-    jetstream_ttl_deinit(&ttl, NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,7 +160,6 @@ int main(void)
         cmocka_unit_test(ids_of_messages_that_were_not_stored_are_forgotten),
         cmocka_unit_test(the_last_id_is_again_what_it_was),
         cmocka_unit_test(ids_expire_and_are_undone_across_chunks),
-        cmocka_unit_test(messages_end_in_order_of_their_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

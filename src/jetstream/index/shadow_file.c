@@ -22,6 +22,7 @@
 #define BATCH     256   /* maximum pieces per write */
 #define SPARE     16384 /* truncate only when this many units at the end are free */
 #define UNITS_MAX ((size_t)UINT32_MAX / 2)
+#define READ_SIZE ((size_t)256 << 10) /* of a verification; a piece may exceed the memory */
 
 static const uint8_t zeros[JETSTREAM_SHADOW_FILE_UNIT];
 
@@ -133,6 +134,15 @@ enum err jetstream_shadow_file_sync(const struct jetstream_shadow_file *shadow)
     return error < 0 ? err_from_errno(-error) : ERR_OK;
 }
 
+bool jetstream_shadow_file_read_part(const struct jetstream_shadow_file *shadow,
+                                     const struct jetstream_extent *extent, size_t position,
+                                     void *out, size_t size)
+{
+    CHECK(position + size <= extent->size);
+    return read_all(shadow, out, size,
+                    (uint64_t)extent->unit * JETSTREAM_SHADOW_FILE_UNIT + position);
+}
+
 struct slice jetstream_shadow_file_read(const struct jetstream_shadow_file *shadow,
                                         const struct jetstream_extent *extent)
 {
@@ -149,9 +159,18 @@ struct slice jetstream_shadow_file_read(const struct jetstream_shadow_file *shad
 bool jetstream_shadow_file_check(const struct jetstream_shadow_file *shadow,
                                  const struct jetstream_extent *extent)
 {
-    struct slice piece = jetstream_shadow_file_read(shadow, extent);
-    free((void *)(uintptr_t)piece.data);
-    return piece.data != NULL;
+    size_t size_max = MIN((size_t)extent->size, READ_SIZE);
+    uint8_t *bytes = extent->unit >= HEADS && size_max > 0 ? malloc(size_max) : NULL;
+    bool is_read = bytes != NULL;
+    uint32_t crc = 0;
+    for (size_t at = 0; at < extent->size && is_read; at += size_max) {
+        size_t size = MIN(extent->size - at, size_max);
+        is_read = jetstream_shadow_file_read_part(shadow, extent, at, bytes, size);
+        if (is_read)
+            crc = crc32c(crc, bytes, size);
+    }
+    free(bytes);
+    return is_read && crc == extent->crc;
 }
 
 void *jetstream_shadow_file_map(struct jetstream_shadow_file *shadow, size_t *out_size)
@@ -161,7 +180,9 @@ void *jetstream_shadow_file_map(struct jetstream_shadow_file *shadow, size_t *ou
     if (shadow->os->ops->fstat(shadow->os, shadow->fd, &stat) < 0 || stat.size_bytes == 0)
         return NULL;
     uint8_t *kept = malloc(size);
-    void *mapped = kept ? os_map(shadow->os, shadow->fd, (size_t)stat.size_bytes) : NULL;
+    const struct os_map_units needed = {shadow->used, shadow->unit_count,
+                                        JETSTREAM_SHADOW_FILE_UNIT};
+    void *mapped = kept ? os_map(shadow->os, shadow->fd, (size_t)stat.size_bytes, &needed) : NULL;
     if (!mapped) {
         free(kept);
         return NULL;

@@ -29,7 +29,7 @@ void jetstream_shadow_file_close(struct jetstream_shadow_file *shadow);
 /* Marks a piece as in use. Call it for every piece in the directory before the first write. */
 NODISCARD enum err jetstream_shadow_file_mark(struct jetstream_shadow_file *shadow,
                                               const struct jetstream_extent *extent);
-/* Maps the file. The marked pieces are not overwritten until the file is closed or mapped again.
+/* Maps the marked pieces. They are not overwritten until the file is closed or mapped again.
  * Returns NULL on failure, in which case the previous mapping stays protected. */
 void *jetstream_shadow_file_map(struct jetstream_shadow_file *shadow, size_t *out_size);
 /* Returns true if the piece, written by this or an earlier process, matches its checksum. */
@@ -58,3 +58,7 @@ NODISCARD enum err jetstream_shadow_file_add(struct jetstream_shadow_file *shado
 /* Returns a malloc'ed copy of the piece, or a null slice if it is corrupt. */
 struct slice jetstream_shadow_file_read(const struct jetstream_shadow_file *shadow,
                                         const struct jetstream_extent *extent);
+/* Reads size bytes from `position` within the piece, without verifying them. */
+NODISCARD bool jetstream_shadow_file_read_part(const struct jetstream_shadow_file *shadow,
+                                               const struct jetstream_extent *extent,
+                                               size_t position, void *out, size_t size);

@@ -8,8 +8,9 @@
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/stream/record_iter.h"
 #include "jetstream/stream/stream.h"
+#include "lib/base/shrinkable.h"
 
-#define LOAD_READ_SIZE ((size_t)1 << 20)
+#define LOAD_READ_SIZE SHRINKABLE("jetstream/lifecycle: read of a load", (size_t)1 << 20, 256)
 #define LOAD_READ_MIN  ((size_t)64 << 10)
 #define LOAD_SHARES    1024 /* a replica's read takes one such part of the free memory */
 #define LOAD_RETRY_NS  UINT64_C(100000000)

@@ -10,10 +10,11 @@
 #include "jetstream/publish/publish.h"
 #include "jetstream/publish/state.h"
 #include "jetstream/stream/read.h"
+#include "lib/base/shrinkable.h"
 #include "lib/json/json.h"
 #include "lib/wire/nats_headers.h"
 
-#define SIZE_MAX_KEPT ((size_t)1 << 20) /* cache bytes per stream */
+#define SIZE_MAX_KEPT SHRINKABLE("jetstream/publish: counter cache of a stream", (size_t)1 << 20, 1)
 #define SIZE_STEP     16
 #define SOURCES       "Nats-Counter-Sources"
 

@@ -23,19 +23,9 @@ static void roll_up(struct jetstream_stream *stream, const struct jetstream_stor
 static enum err add_special(struct jetstream_stream *stream,
                             const struct jetstream_stored_message *msg)
 {
-    const struct jetstream_publish_headers *headers = msg->headers;
-    if (!stream->config->allow_ttl || msg->seq <= stream->config->ttl_after_seq ||
-        headers->is_ttl_invalid)
+    if (!stream->config->allow_ttl || msg->seq <= stream->config->ttl_after_seq)
         return ERR_OK;
-    if (headers->ttl_s == JETSTREAM_TTL_NEVER)
-        return jetstream_expiry_set_special(stream, msg->seq, JETSTREAM_SPECIAL_NO_EXPIRY);
-    enum err err = ERR_OK;
-    if (headers->is_marker)
-        err = jetstream_expiry_set_special(stream, msg->seq, JETSTREAM_SPECIAL_MARKER);
-    if (!err && headers->ttl_s > 0)
-        err = jetstream_expiry_add_ttl(stream, msg->seq,
-                                       jetstream_expiry_ttl_end(msg->time_ms, headers->ttl_s));
-    return err;
+    return jetstream_expiry_add(stream, msg->seq, msg->time_ms, msg->headers);
 }
 
 /* A message in the log must be indexed, even over budget. An open stream admits no new messages
@@ -69,6 +59,7 @@ static INLINE enum err index_message(struct jetstream_stream *stream,
     if (err == ERR_NO_MEMORY && may_overdraw(stream))
         err = jetstream_index_add_always(stream->index, &message);
     if (err) {
+        jetstream_ttl_remove(&stream->limits->ttl, msg->seq);
         jetstream_schedules_forget(stream, msg->seq);
         if (stream->stage == JETSTREAM_STAGE_OPEN) /* a failed load logs its own error */
             log_error(core_logger(stream->js->core), "jetstream",

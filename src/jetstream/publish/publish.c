@@ -287,6 +287,7 @@ static void publish_run(struct core *core, struct core_task *task)
     jetstream_publish_settle(stream);
     stream->publishing->inbox_count -= at;
     if (stream->publishing->inbox_count == 0) {
+        jetstream_publish_inbox_trim(stream);
         jetstream_counters_trim(stream);
         jetstream_batch_rewrites_clear(&stream->publishing->rewrites);
         return;

@@ -179,6 +179,17 @@ static bool check_size(const struct jetstream_stream_config *config,
     return true;
 }
 
+/* Whether the server made the message to replace another: it is a delete marker, or the last
+ * message of a schedule. A full server must store these, or its memory would never become free. */
+static bool is_replacement(const struct jetstream_batch_item *item)
+{
+    struct jetstream_schedule schedule;
+    if (!item->is_internal || !item->headers.has_schedule)
+        return item->is_internal;
+    jetstream_schedule_read(slice_make(item->content, item->header_size), &schedule);
+    return slice_equal_text(schedule.next, "purge");
+}
+
 static bool check_room(struct jetstream_stream *stream, const struct jetstream_batch_item *item,
                        const struct jetstream_preceding *preceding,
                        struct jetstream_api_error *api_error)
@@ -187,7 +198,7 @@ static bool check_room(struct jetstream_stream *stream, const struct jetstream_b
     uint32_t stored_size =
         jetstream_stream_size(stream, item->subject.size, item->header_size, item->payload_size);
     uint64_t before = preceding->size > 0 ? preceding->size : preceding->staged.bytes;
-    if (!budget_admits_write(stream->js->budget)) {
+    if (!budget_admits_write(stream->js->budget) && !is_replacement(item)) {
         jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return false;
     }

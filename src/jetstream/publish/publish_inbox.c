@@ -10,15 +10,18 @@
 #include "jetstream/publish/batch.h"
 #include "jetstream/publish/publish.h"
 #include "jetstream/publish/state.h"
+#include "jetstream/retention/expiry.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/digits.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "lib/bus/receipt.h"
 #include "lib/wire/nats_headers.h"
 
-#define INBOX_MIN 64
+#define INBOX_MIN   SHRINKABLE("jetstream/publish: first inbox", 64, 1)
+#define INBOX_LARGE SHRINKABLE("jetstream/publish: large inbox", 2048U, 1)
 
 static bool inbox_reserve(struct jetstream_stream *stream)
 {
@@ -34,6 +37,26 @@ static bool inbox_reserve(struct jetstream_stream *stream)
     stream->publishing->inbox = inbox;
     stream->publishing->inbox_capacity = capacity;
     return true;
+}
+
+bool jetstream_publish_inbox_is_busy(struct jetstream_stream *stream)
+{
+    size_t count = stream->publishing->inbox_count;
+    if (count >= INBOX_LARGE)
+        return count == stream->publishing->inbox_capacity;
+    return count > 0 && !inbox_reserve(stream);
+}
+
+void jetstream_publish_inbox_trim(struct jetstream_stream *stream)
+{
+    struct jetstream_publishing *publishing = stream->publishing;
+    CHECK(publishing->inbox_count == 0);
+    if (publishing->inbox_capacity <= INBOX_LARGE || !budget_is_full(stream->js->budget))
+        return;
+    publishing->inbox =
+        jetstream_memory_resize(stream->js->budget, publishing->inbox,
+                                publishing->inbox_capacity * sizeof(*publishing->inbox), 0);
+    publishing->inbox_capacity = 0;
 }
 
 /* Appends the message to the inbox, in which the caller has reserved room. Consecutive messages in
@@ -175,6 +198,10 @@ bool jetstream_publish_internal(struct jetstream_stream *stream, const struct te
 void jetstream_publish_marker(struct jetstream_stream *stream, struct slice subject)
 {
     struct text text;
+    if (jetstream_publish_inbox_is_busy(stream)) {
+        jetstream_expiry_postpone(stream);
+        return;
+    }
     text_init(&text);
     text_add(&text, subject);
     text_add_text(&text, "NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nNats-TTL: ");

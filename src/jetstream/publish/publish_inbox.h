@@ -32,3 +32,7 @@ static inline void jetstream_publish_inbox_report(const struct jetstream_stream 
 
 /* Reports what the stream would now do with a traced message, which it does not store. */
 void jetstream_publish_rehearse(struct jetstream_stream *stream, struct jetstream_publish *publish);
+/* Whether a message of the server should wait until the log has taken those in the inbox. */
+bool jetstream_publish_inbox_is_busy(struct jetstream_stream *stream);
+/* Frees the empty inbox if a burst has enlarged it and the memory is full. */
+void jetstream_publish_inbox_trim(struct jetstream_stream *stream);

@@ -4,6 +4,7 @@
 
 #include "jetstream/gocompat/time.h"
 #include "jetstream/publish/publish.h"
+#include "jetstream/publish/publish_inbox.h"
 #include "jetstream/publish/schedule.h"
 #include "jetstream/publish/state.h"
 #include "jetstream/retention/limits.h"
@@ -11,6 +12,7 @@
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/schedules.h"
 #include "lib/base/date.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 #include "lib/base/units.h"
 
@@ -18,6 +20,7 @@
 #define RESEND_NS    (30 * NS_PER_S_SIGNED)  /* retry if the message was not stored */
 #define TIMER_NS_MAX (600 * NS_PER_S_SIGNED) /* longest timer: the wall clock may change */
 #define RETRY_NS     NS_PER_S_SIGNED         /* recheck of a denied creator */
+#define RUN_ROUND    SHRINKABLE("jetstream/publish: schedules in a turn", 1024U, 1)
 
 /* --- updates from stored messages ------------------------------------------------------------- */
 
@@ -67,6 +70,7 @@ static NOINLINE enum err take(struct jetstream_stream *stream,
         jetstream_schedules_remove(stream, old);
     if (parsed.next.size > 0)
         update(stream, &parsed, msg->seq);
+    jetstream_limits_count_overhead(stream);
     if (stream->stage == JETSTREAM_STAGE_OPEN && msg->headers->has_schedule)
         jetstream_scheduler_watch(stream);
     return err;
@@ -221,9 +225,12 @@ static void run(struct jetstream_stream *stream)
         !list_empty(&stream->publishing->schedule_wait.node))
         return;
     int64_t now_ns = jetstream_state_now_ns(stream->js);
-    while ((first = jetstream_schedules_first(stream)) && first->due_ns <= now_ns) {
-        if (first->sent_ns && stream->publishing->inbox_count > 0) {
-            set_timer(stream, SOON_NS); /* its message may still be in the inbox */
+    unsigned count = 0;
+    while ((first = jetstream_schedules_first(stream)) && first->due_ns <= now_ns &&
+           count++ < RUN_ROUND) {
+        bool may_be_in_inbox = first->sent_ns && stream->publishing->inbox_count > 0;
+        if (may_be_in_inbox || jetstream_publish_inbox_is_busy(stream)) {
+            set_timer(stream, SOON_NS);
             return;
         }
         if (!run_one(stream, first))

@@ -7,12 +7,12 @@
 #include "jetstream/lifecycle/load.h"
 #include "jetstream/publish/ingest.h"
 #include "jetstream/publish/publish.h"
-#include "jetstream/retention/expiry.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/retention/prune.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/record_iter.h"
+#include "jetstream/stream/schedules.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/units.h"
@@ -64,12 +64,21 @@ static enum err apply_config(struct jetstream_stream *stream,
     return ERR_OK;
 }
 
+/* Whether a timer or a schedule is due. Only a later cut can free its memory. */
+static bool awaits_removals(const struct jetstream_stream *stream)
+{
+    const struct jetstream_scheduled *schedule = jetstream_schedules_first(stream);
+    return jetstream_ttl_first_ms(&stream->limits->ttl) <= core_wall_ms(stream->js->core) ||
+           (schedule && schedule->due_ns <= jetstream_state_now_ns(stream->js));
+}
+
 /* A follower leaves the spare memory to the node's routes, metadata and replication. */
 static enum err add_message(struct jetstream_stream *stream,
                             const struct jetstream_record_iter *iter, const struct record *record)
 {
     const struct broker_stream *term = stream->replica->term;
-    if (!(term && term->is_leader) && !budget_admits(stream->js->budget))
+    if (!(term && term->is_leader) && !budget_admits(stream->js->budget) &&
+        !awaits_removals(stream))
         return ERR_NO_MEMORY;
     return jetstream_ingest_without_rules(stream, iter, record);
 }
@@ -217,7 +226,6 @@ static void applied(struct jetstream_stream *stream)
     jetstream_replica_count_cut(replica, number, head, follow->parts.body.size);
     jetstream_replica_allow_deletes(stream, stream->limits->deletes.count,
                                     MIN(head->first_seq, stream->next_seq));
-    jetstream_expiry_drop_ttls(stream);
     jetstream_account_count(stream);
     jetstream_checkpoint_poll(stream);
     if (follow->parts.body.capacity > BODY_SIZE_KEPT)

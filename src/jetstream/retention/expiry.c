@@ -2,16 +2,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/retention/expiry.h"
 
-#include "jetstream/config/publish_headers.h"
-#include "jetstream/index/checkpoint_file.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/retention/prune.h"
 #include "jetstream/stream/stream.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 
-#define EXPIRE_ROUND 1024 /* messages expired before yielding to other tasks */
+#define EXPIRE_ROUND SHRINKABLE("jetstream/retention: expiries in a turn", 1024U, 1)
+#define POSTPONED_NS UINT64_C(2000000)
 #define WAIT_MS_MAX  INT64_C(86400000)
-#define NEVER_MS     INT64_MAX
+#define NEVER_MS     JETSTREAM_TTL_NO_END
 #define HELD_NS      UINT64_C(250000000) /* between checks while nothing can be appended */
 
 static int64_t max_age_ms(const struct jetstream_stream *stream)
@@ -21,41 +21,28 @@ static int64_t max_age_ms(const struct jetstream_stream *stream)
 
 static enum jetstream_special special_of(const struct jetstream_stream *stream, uint64_t seq)
 {
-    void *value =
-        stream->limits->special.count > 0 ? map_get_u64(&stream->limits->special, seq) : NULL;
-    return (enum jetstream_special)((uintptr_t)value & 3);
+    return jetstream_ttl_special(&stream->limits->ttl, seq);
 }
 
-static void note_ttl(struct jetstream_stream *stream, uint64_t seq, int64_t until_ms,
-                     enum jetstream_special special)
+void jetstream_expiry_postpone(struct jetstream_stream *stream)
 {
-    const struct jetstream_ttl_note note = {seq, until_ms, special};
-    if (stream->limits->ttl_notes)
-        text_add(stream->limits->ttl_notes, slice_make(&note, sizeof(note)));
-}
-
-enum err jetstream_expiry_set_special(struct jetstream_stream *stream, uint64_t seq,
-                                      enum jetstream_special special)
-{
-    void *value = (void *)(uintptr_t)(seq << 2 | special);
-    note_ttl(stream, seq, 0, special);
-    return map_put_u64(&stream->limits->special, seq, value, NULL) ? ERR_OK : ERR_NO_MEMORY;
+    stream->limits->is_expiry_postponed = true;
 }
 
 /* Expires a message. If it is its subject's last one, a delete marker replaces it if so
- * configured. */
-static void expire_one(struct jetstream_stream *stream, uint64_t seq)
+ * configured. Returns false if the expiry is postponed. */
+static bool expire_one(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_message message;
     struct jetstream_subject subject;
-    if (!jetstream_index_get(stream->index, seq, &message))
-        return;
+    bool is_stored = jetstream_index_get(stream->index, seq, &message);
+    CHECK(is_stored); /* a timer ends with its message */
     bool is_last = stream->config->marker_ttl_ns > 0 &&
                    jetstream_index_subject(stream->index, message.subject, &subject) &&
                    subject.last_seq == seq && special_of(stream, seq) != JETSTREAM_SPECIAL_MARKER;
     if (is_last)
         stream->events->last_expired(stream, message.subject);
-    (void)jetstream_limits_remove(stream, seq);
+    return !stream->limits->is_expiry_postponed && jetstream_limits_remove(stream, seq) > 0;
 }
 
 /* Finds the first message that is not exempt from max_age. Returns false if there is none. */
@@ -95,26 +82,22 @@ static bool expire_all(struct jetstream_stream *stream, int64_t before_ms)
 /* Returns false if more messages remain to be expired. */
 static bool expire(struct jetstream_stream *stream, int64_t now_ms)
 {
-    const struct jetstream_ttl_entry *entry;
+    const struct jetstream_ttl *ttl = &stream->limits->ttl;
     unsigned count = 0;
-    while ((entry = jetstream_ttl_first(&stream->limits->ttl)) && entry->until_ms <= now_ms) {
-        uint64_t seq = entry->seq;
-        jetstream_ttl_remove_first(&stream->limits->ttl);
-        expire_one(stream, seq);
-        if (++count == EXPIRE_ROUND)
+    stream->limits->is_expiry_postponed = false;
+    while (jetstream_ttl_first_ms(ttl) <= now_ms)
+        if (!expire_one(stream, jetstream_ttl_first_seq(ttl)) || ++count == EXPIRE_ROUND)
             return false;
-    }
     if (stream->config->max_age_ns == 0)
         return true;
     int64_t before_ms = now_ms - max_age_ms(stream);
-    if (stream->config->marker_ttl_ns == 0 && stream->limits->special.count == 0 &&
+    if (stream->config->marker_ttl_ns == 0 && ttl->special_count == 0 &&
         !expire_all(stream, before_ms))
         return false;
     struct jetstream_message message;
     while (next_to_age(stream, &message) &&
            stored_ms(stream, message.seq, message.time_ms) <= before_ms) {
-        expire_one(stream, message.seq);
-        if (++count == EXPIRE_ROUND)
+        if (!expire_one(stream, message.seq) || ++count == EXPIRE_ROUND)
             return false;
     }
     return true;
@@ -145,9 +128,8 @@ void jetstream_expiry_watch_new(struct jetstream_stream *stream, int64_t time_ms
 void jetstream_expiry_watch(struct jetstream_stream *stream)
 {
     struct core *core = stream->js->core;
-    const struct jetstream_ttl_entry *entry = jetstream_ttl_first(&stream->limits->ttl);
     struct jetstream_message message;
-    int64_t until_ms = entry ? entry->until_ms : NEVER_MS;
+    int64_t until_ms = jetstream_ttl_first_ms(&stream->limits->ttl);
     if (stream->config->max_age_ns > 0 && next_to_age(stream, &message))
         until_ms =
             MIN(until_ms, stored_ms(stream, message.seq, message.time_ms) + max_age_ms(stream));
@@ -167,6 +149,8 @@ void jetstream_expiry_apply(struct jetstream_stream *stream)
         core_timer_set(core, &stream->limits->expiry, core_now_ns(core) + HELD_NS);
     else if (expire(stream, core_wall_ms(core)))
         jetstream_expiry_watch(stream);
+    else if (stream->limits->is_expiry_postponed)
+        core_timer_set(core, &stream->limits->expiry, core_now_ns(core) + POSTPONED_NS);
     else
         core_timer_set(core, &stream->limits->expiry, core_now_ns(core));
 }
@@ -176,38 +160,35 @@ static void expiry_run(struct core *core, struct core_timer *timer)
     jetstream_expiry_apply(CONTAINER_OF(timer, struct jetstream_limits, expiry)->stream);
 }
 
-void jetstream_expiry_drop_ttls(struct jetstream_stream *stream)
+enum err jetstream_expiry_add(struct jetstream_stream *stream, uint64_t seq, int64_t time_ms,
+                              const struct jetstream_publish_headers *headers)
 {
-    const struct jetstream_ttl_entry *entry;
-    struct jetstream_message message;
-    while ((entry = jetstream_ttl_first(&stream->limits->ttl)) &&
-           !jetstream_index_get(stream->index, entry->seq, &message))
-        jetstream_ttl_remove_first(&stream->limits->ttl);
-}
-
-enum err jetstream_expiry_add_ttl(struct jetstream_stream *stream, uint64_t seq, int64_t until_ms)
-{
-    note_ttl(stream, seq, until_ms, JETSTREAM_SPECIAL_NONE);
-    return jetstream_ttl_add(&stream->limits->ttl, stream->js->budget, seq, until_ms);
+    struct jetstream_ttl_entry entry = {.seq = seq, .until_ms = NEVER_MS};
+    if (headers->is_ttl_invalid || (headers->ttl_s == 0 && !headers->is_marker))
+        return ERR_OK;
+    if (headers->ttl_s == JETSTREAM_TTL_NEVER)
+        entry.special = JETSTREAM_SPECIAL_NO_EXPIRY;
+    else if (headers->is_marker)
+        entry.special = JETSTREAM_SPECIAL_MARKER;
+    if (headers->ttl_s > 0)
+        entry.until_ms = jetstream_expiry_ttl_end(time_ms, headers->ttl_s);
+    return jetstream_ttl_add(&stream->limits->ttl, entry);
 }
 
 void jetstream_expiry_forget(struct jetstream_stream *stream)
 {
     stream->limits->aging_seq = 0;
-    jetstream_ttl_deinit(&stream->limits->ttl, stream->js->budget);
-    map_deinit(&stream->limits->special);
-    map_init(&stream->limits->special, core_random(stream->js->core));
+    jetstream_ttl_clear(&stream->limits->ttl);
 }
 
 void jetstream_expiry_init(struct jetstream_stream *stream)
 {
     core_timer_init(&stream->limits->expiry, expiry_run);
-    map_init(&stream->limits->special, core_random(stream->js->core));
+    jetstream_ttl_init(&stream->limits->ttl, stream->js->budget);
 }
 
 void jetstream_expiry_deinit(struct jetstream_stream *stream)
 {
     core_timer_cancel(stream->js->core, &stream->limits->expiry);
-    jetstream_ttl_deinit(&stream->limits->ttl, stream->js->budget);
-    map_deinit(&stream->limits->special);
+    jetstream_ttl_clear(&stream->limits->ttl);
 }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "jetstream/config/publish_headers.h"
 #include "jetstream/retention/limits.h"
 
 /* Removes the messages that have expired, or a first part of them, and sets the expiry timer. */
@@ -18,22 +19,15 @@ static inline int64_t jetstream_expiry_ttl_end(int64_t time_ms, int64_t ttl_s)
     return time_ms + MIN(ttl_s, INT64_MAX / 2000) * 1000;
 }
 
-/* Registers a message's TTL. May fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_expiry_add_ttl(struct jetstream_stream *stream, uint64_t seq,
-                                            int64_t until_ms);
-/* Discards the earliest TTLs of a follower as far as their messages are removed. */
-void jetstream_expiry_drop_ttls(struct jetstream_stream *stream);
-
-/* Messages that expire differently from others. */
-enum jetstream_special {
-    JETSTREAM_SPECIAL_NONE,
-    JETSTREAM_SPECIAL_NO_EXPIRY, /* Nats-TTL: never */
-    JETSTREAM_SPECIAL_MARKER,    /* a delete marker, which leaves no marker itself */
-};
-
-NODISCARD enum err jetstream_expiry_set_special(struct jetstream_stream *stream, uint64_t seq,
-                                                enum jetstream_special special);
-/* Discards all TTLs and special messages. */
+/* Gives a stored message the timer that its headers request, if any. The timer ends when the
+ * message is removed. May fail with ERR_NO_MEMORY. */
+NODISCARD enum err jetstream_expiry_add(struct jetstream_stream *stream, uint64_t seq,
+                                        int64_t time_ms,
+                                        const struct jetstream_publish_headers *headers);
+/* Called during the event last_expired if the delete marker has to wait. The message then expires
+ * a little later. */
+void jetstream_expiry_postpone(struct jetstream_stream *stream);
+/* Discards all timers. */
 void jetstream_expiry_forget(struct jetstream_stream *stream);
 void jetstream_expiry_init(struct jetstream_stream *stream);
 void jetstream_expiry_deinit(struct jetstream_stream *stream);

@@ -4,14 +4,15 @@
 
 #include <stdlib.h>
 
-#include "jetstream/index/memory.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 
 #define FLUSH_DELAY_NS UINT64_C(250000000)
-#define HOLES_KEPT     65536 /* the largest capacity that stays allocated after a flush */
+/* the largest capacity that stays allocated after a flush */
+#define HOLES_KEPT SHRINKABLE("jetstream/retention: kept queue of holes", 65536U, 1)
 
 void jetstream_flush_schedule(struct jetstream_stream *stream)
 {
@@ -90,9 +91,10 @@ static size_t take_holes(struct jetstream_stream *stream, size_t end, int64_t fi
     }
     deletes->count = kept;
     if (kept == 0 && deletes->capacity > HOLES_KEPT) {
-        deletes->holes = jetstream_memory_resize(stream->js->budget, deletes->holes,
-                                                 deletes->capacity * sizeof(*deletes->holes), 0);
+        free(deletes->holes);
+        deletes->holes = NULL;
         deletes->capacity = 0;
+        jetstream_limits_count_overhead(stream);
     }
     return taken;
 }
@@ -181,14 +183,15 @@ static void deletes_run(struct core *core, struct core_timer *timer)
 void jetstream_flush_init(struct jetstream_stream *stream)
 {
     core_timer_init(&stream->limits->deletes.timer, deletes_run);
+    stream->limits->overhead.budget = stream->js->budget;
 }
 
 void jetstream_flush_deinit(struct jetstream_stream *stream)
 {
     struct jetstream_pending_deletes *deletes = &stream->limits->deletes;
     core_timer_cancel(stream->js->core, &deletes->timer);
-    (void)jetstream_memory_resize(stream->js->budget, deletes->holes,
-                                  deletes->capacity * sizeof(*deletes->holes), 0);
+    free(deletes->holes);
+    budget_overhead_set(&stream->limits->overhead, 0);
     /* Flushes may still be in flight, and a replica's next stream waits for them. */
     *deletes = (struct jetstream_pending_deletes){.flushes = deletes->flushes};
 }

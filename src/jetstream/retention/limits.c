@@ -2,15 +2,39 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/retention/limits.h"
 
+#include <stdlib.h>
+
 #include "jetstream/delivery/consumer_match.h"
 #include "jetstream/delivery/dispatcher.h"
-#include "jetstream/index/memory.h"
 #include "jetstream/retention/prune.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream.h"
+#include "lib/base/shrinkable.h"
 
-#define HOLES_MIN 256
+#define HOLES_MIN SHRINKABLE("jetstream/retention: first queue of holes", 256, 1)
+/* A checkpoint copies each schedule twice. This suffices for a subject of 40 bytes. */
+#define SCHEDULE_COPIES_SIZE 128
+#define SLOTS_PER_LOOKUP     16 /* of a table, which a walk passes in the time of one lookup */
+
+/* These arrays double. As charges, they could take the memory for connections in one step. */
+void jetstream_limits_count_overhead(struct jetstream_stream *stream)
+{
+    const struct jetstream_schedules *schedules = &stream->schedules;
+    const struct jetstream_pending_deletes *deletes = &stream->limits->deletes;
+    size_t size = deletes->capacity * sizeof(*deletes->holes) + map_size(&schedules->by_seq) +
+                  map_size(&schedules->by_subject) +
+                  schedules->by_seq.count * (SCHEDULE_COPIES_SIZE + BUDGET_MALLOC_SIZE);
+    budget_overhead_round(&stream->limits->overhead,
+                          stream->stage == JETSTREAM_STAGE_CLOSED ? 0 : size);
+}
+
+static void shrink_schedules(struct jetstream_stream *stream)
+{
+    map_shrink(&stream->schedules.by_seq);
+    map_shrink(&stream->schedules.by_subject);
+    jetstream_limits_count_overhead(stream);
+}
 
 /* --- removal ---------------------------------------------------------------------------------- */
 
@@ -21,13 +45,12 @@ static bool add_hole(struct jetstream_stream *stream, uint64_t seq)
     struct jetstream_pending_deletes *deletes = &stream->limits->deletes;
     if (deletes->count == deletes->capacity) {
         size_t capacity = MAX(deletes->capacity * 2, (size_t)HOLES_MIN);
-        int64_t *holes = jetstream_memory_grow_always(stream->js->budget, deletes->holes,
-                                                      deletes->capacity * sizeof(*holes),
-                                                      capacity * sizeof(*holes));
+        int64_t *holes = realloc(deletes->holes, capacity * sizeof(*holes));
         if (!holes)
             return false;
         deletes->holes = holes;
         deletes->capacity = capacity;
+        jetstream_limits_count_overhead(stream);
     }
     deletes->holes[deletes->count++] = (int64_t)seq - 1;
     return true;
@@ -42,9 +65,12 @@ void jetstream_limits_queue_delete(struct jetstream_stream *stream, uint64_t seq
 static void forget_one(struct jetstream_stream *stream, uint64_t seq,
                        const struct interest_match *match)
 {
-    if (stream->limits->special.count > 0)
-        (void)map_remove_u64(&stream->limits->special, seq);
-    jetstream_schedules_forget(stream, seq);
+    if (stream->limits->ttl.count > 0)
+        jetstream_ttl_remove(&stream->limits->ttl, seq);
+    if (stream->schedules.by_seq.capacity > 0) {
+        jetstream_schedules_forget(stream, seq);
+        shrink_schedules(stream);
+    }
     jetstream_dispatcher_removed(stream, seq, match);
     jetstream_source_resume(stream);
 }
@@ -68,21 +94,31 @@ uint64_t jetstream_limits_remove(struct jetstream_stream *stream, uint64_t seq)
     return 1;
 }
 
-static void forget_special(struct jetstream_stream *stream, uint64_t before)
+/* Expiry trims a few messages at a time, which must not cost a walk of all schedules. */
+static void trim_schedules(struct jetstream_stream *stream, uint64_t before)
 {
-    jetstream_schedules_forget_before(stream, before);
-    void *value;
-    size_t position = 0;
-    while (stream->limits->special.count > 0 &&
-           (value = map_next(&stream->limits->special, &position)) != NULL)
-        if ((uintptr_t)value >> 2 < before)
-            (void)map_remove_u64(&stream->limits->special, (uintptr_t)value >> 2);
+    size_t lookups = stream->schedules.by_seq.capacity / SLOTS_PER_LOOKUP;
+    uint64_t seq = jetstream_index_next(stream->index, 1);
+    for (; seq > 0 && seq < before && lookups > 0; lookups--) {
+        jetstream_schedules_forget(stream, seq);
+        seq = jetstream_index_next(stream->index, seq + 1);
+    }
+    if (lookups == 0)
+        jetstream_schedules_forget_before(stream, before);
+    shrink_schedules(stream);
+}
+
+static uint64_t trim_index(struct jetstream_stream *stream, uint64_t before)
+{
+    if (stream->schedules.by_seq.capacity > 0)
+        trim_schedules(stream, before);
+    jetstream_ttl_trim(&stream->limits->ttl, before);
+    return jetstream_index_trim(stream->index, before);
 }
 
 uint64_t jetstream_limits_trim(struct jetstream_stream *stream, uint64_t seq)
 {
-    uint64_t count = jetstream_index_trim(stream->index, seq);
-    forget_special(stream, seq);
+    uint64_t count = trim_index(stream, seq);
     stream->store->removed(stream, true);
     jetstream_dispatcher_trimmed(stream, seq);
     jetstream_source_resume(stream);
@@ -91,8 +127,7 @@ uint64_t jetstream_limits_trim(struct jetstream_stream *stream, uint64_t seq)
 
 uint64_t jetstream_limits_purge(struct jetstream_stream *stream, uint64_t seq)
 {
-    uint64_t count = jetstream_index_trim(stream->index, seq);
-    forget_special(stream, seq);
+    uint64_t count = trim_index(stream, seq);
     stream->store->removed(stream, true);
     jetstream_dispatcher_purged(stream, seq);
     jetstream_source_resume(stream);

@@ -35,14 +35,14 @@ struct jetstream_ttl_scan {
 struct jetstream_limits {
     struct jetstream_stream *stream;
     struct jetstream_pending_deletes deletes;
-    int64_t applied; /* max_msgs_per_subject already enforced */
+    int64_t applied;                 /* max_msgs_per_subject already enforced */
+    struct budget_overhead overhead; /* jetstream_limits_count_overhead() */
     struct jetstream_retention_scan scan;
     struct list prunes; /* pending removal jobs: prune.h */
     struct core_task prune_task;
     struct jetstream_ttl ttl;
     struct jetstream_ttl_scan ttl_scan;
-    struct map special;       /* sequence << 2 | enum jetstream_special, by sequence */
-    struct text *ttl_notes;   /* of the checkpoint, which stores the changes of ttl and special */
+    bool is_expiry_postponed; /* jetstream_expiry_postpone() */
     struct core_timer expiry; /* for the next message to expire by max_age or TTL */
     uint64_t aging_seq;       /* all messages below it are exempt from max_age */
     int64_t expiry_ms;        /* wall-clock deadline of that timer, while it is set */
@@ -59,6 +59,8 @@ static inline bool jetstream_limits_keeps(const struct jetstream_stream *stream,
            jetstream_dispatcher_any_matches(stream, subject);
 }
 
+/* Counts the memory of the queued holes, and that of the schedules beyond their entries. */
+void jetstream_limits_count_overhead(struct jetstream_stream *stream);
 /* Schedules the deletion from the log of a message that is no longer in the index. */
 void jetstream_limits_queue_delete(struct jetstream_stream *stream, uint64_t seq);
 /* Remove one message, or all messages below seq, and notify the consumers. Both return the number

@@ -7,10 +7,11 @@
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/retention/expiry.h"
 #include "jetstream/retention/limits.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 
-#define CLOCK_CHECK_EVERY 64 /* messages between clock checks */
-#define BLOCKS_AT_ONCE    16
+#define CLOCK_CHECK_EVERY SHRINKABLE("jetstream/retention: removals between clock checks", 64U, 1)
+#define BLOCKS_AT_ONCE    SHRINKABLE("jetstream/retention: blocks of a trim", 16U, 1)
 
 enum job_kind {
     SUBJECTS,
@@ -70,14 +71,11 @@ bool jetstream_prune_some(struct jetstream_stream *stream, struct slice filter,
  * caller. Returns false if the turn's time ran out first. */
 static bool trim_parts(struct jetstream_stream *stream, uint64_t seq, uint64_t *count)
 {
-    /* Removing a part scans all of stream->limits->special, so the parts grow with the size of that
-     * map. */
-    size_t blocks = BLOCKS_AT_ONCE + stream->limits->special.count / 1024;
-    uint64_t part = jetstream_index_part(stream->index, blocks);
+    uint64_t part = jetstream_index_part(stream->index, BLOCKS_AT_ONCE);
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
     for (; part < seq && seq <= state.last_seq;
-         part = jetstream_index_part(stream->index, blocks)) {
+         part = jetstream_index_part(stream->index, BLOCKS_AT_ONCE)) {
         *count += jetstream_limits_trim(stream, part);
         if (core_time_is_up(stream->js->core))
             return false;

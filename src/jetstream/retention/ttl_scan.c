@@ -27,17 +27,9 @@ static enum err apply(struct jetstream_stream *stream, uint64_t seq,
     struct jetstream_publish_headers headers;
     jetstream_publish_headers_read(found->parts.header, &headers);
     /* The header of a Kafka producer's record was never accepted by a stream. */
-    if (headers.is_ttl_invalid || (stream->config->mirror_count == 0 && !headers.has_source))
+    if (stream->config->mirror_count == 0 && !headers.has_source)
         return ERR_OK;
-    if (headers.ttl_s == JETSTREAM_TTL_NEVER)
-        return jetstream_expiry_set_special(stream, seq, JETSTREAM_SPECIAL_NO_EXPIRY);
-    enum err err = headers.is_marker
-                       ? jetstream_expiry_set_special(stream, seq, JETSTREAM_SPECIAL_MARKER)
-                       : ERR_OK;
-    if (err || headers.ttl_s <= 0)
-        return err;
-    return jetstream_ttl_add(&stream->limits->ttl, stream->js->budget, seq,
-                             jetstream_expiry_ttl_end(found->time_ms, headers.ttl_s));
+    return jetstream_expiry_add(stream, seq, found->time_ms, &headers);
 }
 
 static void run(struct core *core, struct core_task *task)

@@ -5,9 +5,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-static bool read_all(struct os *os, int fd, uint8_t *out, size_t size)
+static bool read_all(struct os *os, int fd, uint8_t *out, size_t from, size_t size)
 {
-    for (size_t done = 0; done < size;) {
+    for (size_t done = from; done < size;) {
         ssize_t got = os->ops->pread(os, fd, out + done, size - done, done);
         if (got <= 0)
             return false;
@@ -16,14 +16,26 @@ static bool read_all(struct os *os, int fd, uint8_t *out, size_t size)
     return true;
 }
 
-void *os_map(struct os *os, int fd, size_t size)
+static bool read_units(struct os *os, int fd, uint8_t *out, size_t size,
+                       const struct os_map_units *units)
+{
+    for (size_t first = 0, end = 0; first < units->count; first = ++end) {
+        while (end < units->count && units->bits[end / 8] >> end % 8 & 1)
+            end++;
+        if (!read_all(os, fd, out, first * units->size, MIN(end * units->size, size)))
+            return false;
+    }
+    return true;
+}
+
+void *os_map(struct os *os, int fd, size_t size, const struct os_map_units *needed)
 {
     bool is_file = os == os_posix();
     int flags = MAP_PRIVATE | MAP_NORESERVE | (is_file ? 0 : MAP_ANONYMOUS);
     void *memory = mmap(NULL, size, PROT_READ | PROT_WRITE, flags, is_file ? fd : -1, 0);
     if (memory == MAP_FAILED)
         return NULL;
-    if (is_file || read_all(os, fd, memory, size))
+    if (is_file || read_units(os, fd, memory, size, needed))
         return memory;
     (void)munmap(memory, size);
     return NULL;
