@@ -12,6 +12,8 @@
 //   5 state   size, name; the rest is the value (jetstream/stream/state_store.h)
 #include "jetstream/cut/cut.h"
 
+#include <stdlib.h>
+
 #include "lib/base/endian.h"
 #include "lib/base/varint.h"
 
@@ -38,11 +40,16 @@ static size_t record_begin(struct text *out, enum type type)
     return out->size;
 }
 
+static void record_set_size(struct text *out, size_t start, size_t size)
+{
+    out->failed |= size > UINT32_MAX;
+    if (!out->failed)
+        be32_put((uint8_t *)out->data + start - sizeof(uint32_t), (uint32_t)size);
+}
+
 static void record_end(struct text *out, size_t start)
 {
-    out->failed |= out->size - start > UINT32_MAX;
-    if (!out->failed)
-        be32_put((uint8_t *)out->data + start - sizeof(uint32_t), (uint32_t)(out->size - start));
+    record_set_size(out, start, out->size - start);
 }
 
 void jetstream_cut_write_head(struct text *out, const struct jetstream_cut_head *head)
@@ -86,19 +93,37 @@ void jetstream_cut_list_add_range(struct jetstream_cut_list *list, struct jetstr
     list->seq = range.next;
 }
 
-void jetstream_cut_list_add_id(struct jetstream_cut_list *list, const struct jetstream_cut_id *id)
+size_t jetstream_cut_id_size(const struct jetstream_cut_id *previous,
+                             const struct jetstream_cut_id *id)
+{
+    int64_t distance_ms = (int64_t)((uint64_t)id->time_ms - (uint64_t)previous->time_ms);
+    return varint_u64_size(id->seq - previous->seq) + varint_i64_size(distance_ms) +
+           varint_u64_size(id->id.size) + id->id.size;
+}
+
+void jetstream_cut_write_ids_start(struct text *out, size_t payload_size)
+{
+    record_set_size(out, record_begin(out, TYPE_IDS), payload_size);
+}
+
+void jetstream_cut_list_put_id(struct jetstream_cut_list *list, const struct jetstream_cut_id *id)
 {
     uint8_t bytes[VARINT_U64_SIZE_MAX];
     int64_t distance_ms = (int64_t)((uint64_t)id->time_ms - (uint64_t)list->time_ms);
     CHECK(id->seq >= list->seq);
-    if (list->start == 0)
-        list->start = record_begin(list->out, TYPE_IDS);
     put(list->out, id->seq - list->seq);
     text_add(list->out, slice_make(bytes, varint_i64_put(bytes, distance_ms)));
     put(list->out, id->id.size);
     text_add(list->out, id->id);
     list->seq = id->seq;
     list->time_ms = id->time_ms;
+}
+
+void jetstream_cut_list_add_id(struct jetstream_cut_list *list, const struct jetstream_cut_id *id)
+{
+    if (list->start == 0)
+        list->start = record_begin(list->out, TYPE_IDS);
+    jetstream_cut_list_put_id(list, id);
 }
 
 void jetstream_cut_list_end(struct jetstream_cut_list *list)
@@ -118,6 +143,85 @@ void jetstream_cut_write_key(const struct jetstream_cut_part *part,
     be32_put(out + 13, part->count);
 }
 
+void jetstream_cut_parts_pop(struct jetstream_cut_parts *parts)
+{
+    struct jetstream_cut_chunk *chunk = parts->first;
+    parts->first = chunk->next;
+    parts->chunks_size -= chunk->size;
+    free(chunk);
+}
+
+static void parts_clear(struct jetstream_cut_parts *parts)
+{
+    while (parts->first)
+        jetstream_cut_parts_pop(parts);
+    text_clear(&parts->body);
+    parts->size = parts->ids_start = 0;
+    parts->moved = (struct jetstream_cut_iter){.seq = 0};
+}
+
+void jetstream_cut_parts_deinit(struct jetstream_cut_parts *parts)
+{
+    parts_clear(parts);
+    text_deinit(&parts->body);
+}
+
+/* Copies the ids that follow parts->moved. Returns false if out of memory. */
+static bool chunk_add(struct jetstream_cut_parts *parts, struct slice ids)
+{
+    struct jetstream_cut_chunk *chunk = malloc(sizeof(*chunk) + ids.size);
+    if (!chunk)
+        return false;
+    *chunk = (struct jetstream_cut_chunk){.ids = parts->moved, .size = ids.size};
+    memcpy(chunk->bytes, ids.data, ids.size);
+    chunk->ids.rest = slice_make(chunk->bytes, ids.size);
+    if (parts->first)
+        parts->last->next = chunk;
+    else
+        parts->first = chunk;
+    parts->last = chunk;
+    parts->chunks_size += ids.size;
+    return true;
+}
+
+/* Returns the record of ids, or NULL if the body does not have its start. */
+static uint8_t *find_ids(struct jetstream_cut_parts *parts)
+{
+    while (parts->ids_start + HEAD_SIZE <= parts->body.size) {
+        uint8_t *head = (uint8_t *)parts->body.data + parts->ids_start;
+        if (head[0] == TYPE_IDS && head[1] == VERSION)
+            return head;
+        parts->ids_start += HEAD_SIZE + (size_t)be32_get(head + 2);
+    }
+    return NULL;
+}
+
+/* Takes the complete ids out of their record in the body. Returns false if out of memory. */
+static bool move_ids(struct jetstream_cut_parts *parts)
+{
+    uint8_t *head = find_ids(parts);
+    if (!head)
+        return true;
+    uint8_t *payload = head + HEAD_SIZE;
+    size_t payload_size = be32_get(head + 2);
+    size_t rest_size = parts->body.size - parts->ids_start - HEAD_SIZE;
+    struct jetstream_cut_iter iter = parts->moved;
+    struct jetstream_cut_id id;
+    iter.rest = slice_make(payload, MIN(payload_size, rest_size));
+    while (jetstream_cut_next_id(&iter, &id))
+        continue;
+    size_t size = (size_t)(iter.rest.data - payload);
+    if (size == 0)
+        return true;
+    if (iter.seq > parts->known_seq && !chunk_add(parts, slice_make(payload, size)))
+        return false;
+    parts->moved = iter;
+    be32_put(head + 2, (uint32_t)(payload_size - size));
+    memmove(payload, payload + size, rest_size - size);
+    parts->body.size -= size;
+    return true;
+}
+
 enum err jetstream_cut_parts_add(struct jetstream_cut_parts *parts, struct slice key,
                                  struct slice value)
 {
@@ -131,7 +235,7 @@ enum err jetstream_cut_parts_add(struct jetstream_cut_parts *parts, struct slice
     if (part.index >= part.count)
         return ERR_CORRUPT;
     if (part.index == 0) {
-        text_clear(&parts->body);
+        parts_clear(parts);
         *next = part;
     }
     if (part.number != next->number || part.index != next->index || part.count != next->count) {
@@ -139,7 +243,8 @@ enum err jetstream_cut_parts_add(struct jetstream_cut_parts *parts, struct slice
         return ERR_AGAIN;
     }
     text_add(&parts->body, value);
-    if (parts->body.failed)
+    parts->size += value.size;
+    if (parts->body.failed || (part.count > 1 && !move_ids(parts)))
         return ERR_NO_MEMORY;
     return ++next->index == next->count ? ERR_OK : ERR_AGAIN;
 }
@@ -291,4 +396,17 @@ enum err jetstream_cut_parse(struct slice body, struct jetstream_cut *out)
     if (!err)
         *out = cut;
     return err;
+}
+
+enum err jetstream_cut_parts_parse(const struct jetstream_cut_parts *parts,
+                                   struct jetstream_cut *out)
+{
+    struct jetstream_cut cut;
+    enum err err = jetstream_cut_parse(text_slice(&parts->body), &cut);
+    if (err)
+        return err;
+    if (parts->moved.seq > cut.head.last_seq || (parts->next.count > 1 && cut.ids.rest.size > 0))
+        return ERR_CORRUPT;
+    *out = cut;
+    return ERR_OK;
 }

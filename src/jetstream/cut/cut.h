@@ -61,6 +61,14 @@ void jetstream_cut_list_add_range(struct jetstream_cut_list *list,
 void jetstream_cut_list_add_id(struct jetstream_cut_list *list, const struct jetstream_cut_id *id);
 void jetstream_cut_list_end(struct jetstream_cut_list *list);
 
+/* These three write a record of ids whose payload is not in memory as a whole. The first returns
+ * the bytes of an id in that payload; a zeroed id precedes the first one. */
+size_t jetstream_cut_id_size(const struct jetstream_cut_id *previous,
+                             const struct jetstream_cut_id *id);
+void jetstream_cut_write_ids_start(struct text *out, size_t payload_size);
+/* Appends only to the payload. The list needs no end. */
+void jetstream_cut_list_put_id(struct jetstream_cut_list *list, const struct jetstream_cut_id *id);
+
 /* --- Parts. A cut is stored as the values of one or more consecutive records of the log. --- */
 
 struct jetstream_cut_part {
@@ -71,11 +79,35 @@ struct jetstream_cut_part {
 void jetstream_cut_write_key(const struct jetstream_cut_part *part,
                              uint8_t out[JETSTREAM_CUT_KEY_SIZE]);
 
-/* Initialize it with zeros, and free `body` with text_deinit(). */
+struct jetstream_cut_iter {
+    struct slice rest;
+    uint64_t seq;
+    int64_t time_ms;
+};
+
+/* The message ids of one part. */
+struct jetstream_cut_chunk {
+    struct jetstream_cut_chunk *next;
+    struct jetstream_cut_iter ids;
+    size_t size;
+    uint8_t bytes[];
+};
+
+/* Initialize it with zeros. The ids of a cut with several parts move from body to chunks, which the
+ * reader frees as it stores them, so that it never holds all of them twice. */
 struct jetstream_cut_parts {
     struct jetstream_cut_part next; /* the part that continues body */
     struct text body;
+    size_t size;        /* of the parts so far */
+    uint64_t known_seq; /* the reader sets it; the ids up to here may be dropped */
+    struct jetstream_cut_chunk *first, *last;
+    size_t chunks_size;
+    size_t ids_start;                /* the records before this position in body have no ids */
+    struct jetstream_cut_iter moved; /* the sequence and time of the last id that has left body */
 };
+void jetstream_cut_parts_deinit(struct jetstream_cut_parts *parts);
+/* Frees the first chunk. */
+void jetstream_cut_parts_pop(struct jetstream_cut_parts *parts);
 /* Adds the next record of the log. Returns ERR_OK if body is now the whole cut with the number
  * next.number, and ERR_AGAIN if more parts are needed. A part that does not continue the cut is
  * dropped. Errors: ERR_CORRUPT, ERR_UNSUPPORTED, ERR_NO_MEMORY. */
@@ -83,12 +115,6 @@ NODISCARD enum err jetstream_cut_parts_add(struct jetstream_cut_parts *parts, st
                                            struct slice value);
 
 /* --- Reading --- */
-
-struct jetstream_cut_iter {
-    struct slice rest;
-    uint64_t seq;
-    int64_t time_ms;
-};
 
 /* Its slices point into the parsed bytes. */
 struct jetstream_cut {
@@ -100,6 +126,9 @@ struct jetstream_cut {
 };
 /* Errors: ERR_CORRUPT, ERR_UNSUPPORTED (a newer release has written the cut). */
 NODISCARD enum err jetstream_cut_parse(struct slice body, struct jetstream_cut *out);
+/* The same for a cut whose parts are complete. Its ids begin with those of the chunks. */
+NODISCARD enum err jetstream_cut_parts_parse(const struct jetstream_cut_parts *parts,
+                                             struct jetstream_cut *out);
 /* Each returns false at the end. */
 bool jetstream_cut_next_range(struct jetstream_cut_iter *iter, struct jetstream_cut_range *out);
 bool jetstream_cut_next_id(struct jetstream_cut_iter *iter, struct jetstream_cut_id *out);

@@ -20,6 +20,24 @@ static void rewrite(struct jetstream_cut cut, struct text *out)
         jetstream_cut_write_state(out, &state);
 }
 
+/* A cut is valid in two parts exactly if it is valid in one. */
+static void check_halves(const uint8_t *data, size_t size)
+{
+    const struct slice halves[] = {slice_make(data, size / 2),
+                                   slice_make(data + size / 2, size - size / 2)};
+    struct jetstream_cut_parts parts = {.next.number = 0};
+    struct jetstream_cut cut;
+    uint8_t key[JETSTREAM_CUT_KEY_SIZE];
+    for (uint32_t i = 0; i < 2; i++) {
+        jetstream_cut_write_key(&(struct jetstream_cut_part){1, i, 2}, key);
+        CHECK(jetstream_cut_parts_add(&parts, slice_make(key, sizeof(key)), halves[i]) ==
+              (i ? ERR_OK : ERR_AGAIN));
+    }
+    bool is_valid = jetstream_cut_parse(slice_make(data, size), &cut) == ERR_OK;
+    CHECK(is_valid == (jetstream_cut_parts_parse(&parts, &cut) == ERR_OK));
+    jetstream_cut_parts_deinit(&parts);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct jetstream_cut_parts parts = {.next.number = 0};
@@ -31,6 +49,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             CHECK(parts.body.size == parts.next.count);
     }
     text_deinit(&parts.body);
+    if (size > 0)
+        check_halves(data, size);
     if (jetstream_cut_parse(slice_make(data, size), &cut) != ERR_OK)
         return 0;
     text_init(&first);

@@ -106,11 +106,41 @@ static void a_cut_without_all_its_parts_is_ignored(void **state)
     text_deinit(&parts.body);
 }
 
+static void ids_leave_the_body_wherever_the_parts_end(void **state)
+{
+    const size_t size = sizeof(sample) - 1;
+    struct jetstream_cut_parts parts = {.next.number = 0};
+    for (size_t i = 0; i < size * size; i++) {
+        const size_t ends[] = {0, MIN(i / size, i % size), MAX(i / size, i % size), size};
+        uint8_t key[JETSTREAM_CUT_KEY_SIZE];
+        struct jetstream_cut cut;
+        struct jetstream_cut_state record;
+        struct jetstream_cut_id id;
+        size_t count = 0;
+        parts.known_seq = i / size < i % size ? 20 : 3;
+        for (uint32_t at = 0; at < 3; at++) {
+            struct slice value = slice_make(sample + ends[at], ends[at + 1] - ends[at]);
+            jetstream_cut_write_key(&(struct jetstream_cut_part){i, at, 3}, key);
+            assert_int_equal(jetstream_cut_parts_add(&parts, slice_make(key, sizeof(key)), value),
+                             at < 2 ? ERR_AGAIN : ERR_OK);
+        }
+        assert_int_equal(jetstream_cut_parts_parse(&parts, &cut), ERR_OK);
+        for (; parts.first; jetstream_cut_parts_pop(&parts))
+            while (jetstream_cut_next_id(&parts.first->ids, &id))
+                assert_true(count++ == 0 ? id.seq == 4 : id.seq == 20 && id.time_ms == 999);
+        assert_int_equal(count, parts.known_seq == 20 ? 0 : 2);
+        assert_true(jetstream_cut_next_state(&cut.states, &record));
+        assert_true(slice_equal_text(record.value, "abc"));
+    }
+    jetstream_cut_parts_deinit(&parts);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_cut_has_the_documented_bytes),
         cmocka_unit_test(a_cut_is_parsed),
+        cmocka_unit_test(ids_leave_the_body_wherever_the_parts_end),
         cmocka_unit_test(a_record_of_a_newer_release_is_never_skipped),
         cmocka_unit_test(a_cut_without_all_its_parts_is_ignored),
     };

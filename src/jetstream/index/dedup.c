@@ -6,9 +6,12 @@
 
 #include "jetstream/index/memory.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 
 #define CHUNK_SIZE_MIN ((size_t)256)
-#define CHUNK_SIZE_MAX ((size_t)16 << 10) /* unless one id needs more */
+/* unless one id needs more */
+#define CHUNK_SIZE_MAX SHRINKABLE("jetstream/index: chunk of ids", (size_t)16 << 10, 64)
+#define EXPIRE_SIZE    SHRINKABLE("jetstream/index: ids that expire at once", (size_t)256 << 10, 1)
 
 struct entry {
     uint64_t seq;
@@ -51,6 +54,7 @@ void jetstream_dedup_init(struct jetstream_dedup *dedup, uint64_t seed, struct b
 {
     *dedup = (struct jetstream_dedup){.budget = budget,
                                       .overhead.budget = budget,
+                                      .hidden_ms = INT64_MIN,
                                       .last = SLICE_LITERAL(""),
                                       .copy = SLICE_LITERAL("")};
     map_init(&dedup->by_id, seed);
@@ -131,7 +135,7 @@ void jetstream_dedup_deinit(struct jetstream_dedup *dedup)
 uint64_t jetstream_dedup_find(const struct jetstream_dedup *dedup, struct slice id)
 {
     const struct entry *entry = map_get(&dedup->by_id, id);
-    return entry ? entry->seq : 0;
+    return entry && entry->time_ms >= dedup->hidden_ms ? entry->seq : 0;
 }
 
 enum err jetstream_dedup_set_last(struct jetstream_dedup *dedup, struct slice id)
@@ -252,6 +256,8 @@ static void keep_expired(struct jetstream_dedup *dedup, const struct entry *entr
 
 void jetstream_dedup_limit_time(struct jetstream_dedup *dedup, int64_t time_ms)
 {
+    if (dedup->is_pinned)
+        return;
     list_for_each (node, &dedup->chunks) {
         struct chunk *chunk = chunk_of(node);
         for (size_t at = chunk->start; at < chunk->end;) {
@@ -264,10 +270,15 @@ void jetstream_dedup_limit_time(struct jetstream_dedup *dedup, int64_t time_ms)
     }
 }
 
-void jetstream_dedup_expire(struct jetstream_dedup *dedup, int64_t time_ms)
+bool jetstream_dedup_expire_some(struct jetstream_dedup *dedup, int64_t time_ms)
 {
     size_t size = dedup->size;
+    dedup->hidden_ms = time_ms;
+    if (dedup->is_pinned)
+        return true;
     list_for_each_safe (node, following, &dedup->chunks) {
+        if (size - dedup->size >= EXPIRE_SIZE)
+            return false;
         struct chunk *chunk = chunk_of(node);
         const struct entry *expired = NULL;
         while (chunk->start < chunk->end && entry_at(chunk, chunk->start)->time_ms < time_ms) {
@@ -280,10 +291,16 @@ void jetstream_dedup_expire(struct jetstream_dedup *dedup, int64_t time_ms)
             break;
         chunk_free(dedup, chunk);
     }
-    if (dedup->size == size)
-        return;
+    dedup->hidden_ms = INT64_MIN;
     map_shrink(&dedup->by_id);
     count_overhead(dedup);
+    return true;
+}
+
+void jetstream_dedup_expire(struct jetstream_dedup *dedup, int64_t time_ms)
+{
+    while (!jetstream_dedup_expire_some(dedup, time_ms))
+        continue;
 }
 
 void jetstream_dedup_undo(struct jetstream_dedup *dedup, uint64_t seq)

@@ -15,6 +15,8 @@ struct jetstream_dedup {
     size_t size;         /* bytes of the entries */
     size_t unsaved_size; /* the part of `size` that the next checkpoint will copy */
     bool has_checkpoints;
+    bool is_pinned;    /* a reader needs the entries unchanged, so expired ones are only hidden */
+    int64_t hidden_ms; /* entries before this time have expired, but are not yet freed */
     struct slice last; /* the last message's id, in an entry or in `copy`; empty if it had none */
     uint64_t last_seq; /* sequence of the message that set `last`; 0: nothing to undo */
     /* The id of message copy_seq, which has no entry any more but is `last`, or is again after an
@@ -38,7 +40,7 @@ struct jetstream_dedup_entry {
     uint64_t seq;
     int64_t time_ms;
 };
-/* A position in the ids, valid until they change. */
+/* A position in the ids, valid until the id before it expires or is undone. */
 struct jetstream_dedup_iter {
     const struct list *chunk;
     size_t offset;
@@ -58,3 +60,6 @@ void jetstream_dedup_undo(struct jetstream_dedup *dedup, uint64_t seq);
 void jetstream_dedup_limit_time(struct jetstream_dedup *dedup, int64_t time_ms);
 /* Drops the ids of messages older than time_ms. */
 void jetstream_dedup_expire(struct jetstream_dedup *dedup, int64_t time_ms);
+/* The same with a bounded amount of work. The remaining old ids are no longer found, and the result
+ * is false if another call would free more of them. */
+bool jetstream_dedup_expire_some(struct jetstream_dedup *dedup, int64_t time_ms);

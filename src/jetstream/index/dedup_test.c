@@ -151,6 +151,29 @@ static void ids_expire_and_are_undone_across_chunks(void **state)
     assert_int_equal(budget_total(&budget), 0);
 }
 
+static void expired_ids_are_hidden_until_they_are_freed(void **state)
+{
+    const uint64_t count = 50000, old = count - 1;
+    struct jetstream_dedup dedup;
+    jetstream_dedup_init(&dedup, 1, NULL);
+    for (uint64_t seq = 1; seq <= count; seq++)
+        assert_int_equal(
+            jetstream_dedup_add(&dedup, slice_make(&seq, sizeof(seq)), seq, (int64_t)seq), ERR_OK);
+    size_t size = dedup.size;
+    dedup.is_pinned = true;
+    assert_true(jetstream_dedup_expire_some(&dedup, (int64_t)count));
+    assert_int_equal(dedup.size, size);
+    assert_int_equal(jetstream_dedup_find(&dedup, slice_make(&old, sizeof(old))), 0);
+    dedup.is_pinned = false;
+    assert_false(jetstream_dedup_expire_some(&dedup, (int64_t)count));
+    assert_in_range(dedup.size, size / 2, size - 1);
+    assert_int_equal(jetstream_dedup_find(&dedup, slice_make(&old, sizeof(old))), 0);
+    assert_int_equal(jetstream_dedup_find(&dedup, slice_make(&count, sizeof(count))), count);
+    jetstream_dedup_expire(&dedup, (int64_t)count);
+    assert_int_equal(dedup.size, size / count);
+    jetstream_dedup_deinit(&dedup);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -160,6 +183,7 @@ int main(void)
         cmocka_unit_test(ids_of_messages_that_were_not_stored_are_forgotten),
         cmocka_unit_test(the_last_id_is_again_what_it_was),
         cmocka_unit_test(ids_expire_and_are_undone_across_chunks),
+        cmocka_unit_test(expired_ids_are_hidden_until_they_are_freed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

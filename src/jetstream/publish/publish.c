@@ -235,12 +235,14 @@ void jetstream_publish_expire(struct jetstream_stream *stream)
     int64_t window_ms = stream->config->duplicate_window_ns / NS_PER_MS_SIGNED;
     jetstream_dedup_limit_time(&stream->dedup,
                                core_wall_ms(stream->js->core) + BROKER_HOOK_SKEW_MS);
-    jetstream_dedup_expire(&stream->dedup,
-                           window_ms > 0 ? core_wall_ms(stream->js->core) - window_ms : INT64_MAX);
+    bool is_done = jetstream_dedup_expire_some(
+        &stream->dedup, window_ms > 0 ? core_wall_ms(stream->js->core) - window_ms : INT64_MAX);
     /* The ids of an idle stream must not hold memory that other streams need. */
     struct core *core = stream->js->core;
     uint64_t wait_ns = MAX((uint64_t)stream->config->duplicate_window_ns / 4, IDS_WAIT_NS_MIN);
-    if (stream->dedup.size > 0 && !core_timer_is_set(&stream->publishing->ids_timer))
+    if (!is_done)
+        core_timer_set(core, &stream->publishing->ids_timer, core_now_ns(core));
+    else if (stream->dedup.size > 0 && !core_timer_is_set(&stream->publishing->ids_timer))
         core_timer_set(core, &stream->publishing->ids_timer, core_now_ns(core) + wait_ns);
 }
 

@@ -46,6 +46,7 @@
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 
 #define CHANGE_NS    UINT64_C(100000000)  /* from a change to its cut */
 #define APPEND_NS    UINT64_C(1000000000) /* the same if there are only new messages */
@@ -54,11 +55,12 @@
 #define RETRY_NS     UINT64_C(250000000)
 #define HAND_OVER_NS UINT64_C(2000000000)
 /* These two bound what a new leader has to index before it serves. */
-#define MESSAGES_MAX 10000
-#define BYTES_MAX    ((size_t)8 << 20)
-#define PART_SIZE    ((size_t)512 << 10)
+#define MESSAGES_MAX  SHRINKABLE("jetstream/replica: messages of a cut", 10000U, 2)
+#define BYTES_MAX     ((size_t)8 << 20)
+#define PART_SIZE_MAX ((size_t)512 << 10)
+#define PART_SIZE     SHRINKABLE("jetstream/replica: part of a cut", PART_SIZE_MAX, 512)
 /* A full cut is due when the later cuts exceed the last full one by this many bytes. */
-#define SLACK_SIZE ((size_t)1 << 20)
+#define SLACK_SIZE SHRINKABLE("jetstream/replica: slack of a side log", (size_t)1 << 20, 1)
 
 /* --- scheduling ------------------------------------------------------------------------------- */
 
@@ -253,9 +255,15 @@ static void side_trim(struct jetstream_stream *stream, int64_t offset)
     broker_trim(stream->js->core, stream->replica->term->logs[BROKER_STREAM_SIDE], &self->trim);
 }
 
+static size_t cut_size(const struct jetstream_cut_writer *writer)
+{
+    return writer->body.size + writer->ids.size;
+}
+
 static void body_free(struct jetstream_cut_writer *writer)
 {
     text_deinit(&writer->body);
+    jetstream_cut_ids_deinit(&writer->ids);
     budget_overhead_set(&writer->overhead, 0);
 }
 
@@ -266,7 +274,7 @@ static void committed(struct jetstream_stream *stream)
     bool was_blocked = writer->is_publish_blocked && writer->request_cut <= writer->captured;
     if (writer->head.is_full && writer->offset > 0)
         side_trim(stream, writer->offset);
-    jetstream_replica_count_cut(replica, writer->captured, &writer->head, writer->body.size);
+    jetstream_replica_count_cut(replica, writer->captured, &writer->head, cut_size(writer));
     replica->committed_version = writer->version;
     body_free(writer);
     jetstream_replica_allow_deletes(stream, replica->holes_captured, writer->head.first_seq);
@@ -276,6 +284,8 @@ static void committed(struct jetstream_stream *stream)
         jetstream_replica_restart(stream); /* its successor applies the imported cut */
     if (stream->stage != JETSTREAM_STAGE_OPEN)
         return;
+    if (writer->head.is_full)
+        jetstream_publish_expire(stream); /* the ids were pinned */
     if (was_blocked || writer->config_cut == replica->number)
         resume_publishes(stream);
     if (was_blocked) {
@@ -310,7 +320,7 @@ static void failed(struct jetstream_stream *stream, enum err err)
 
 static uint32_t part_count(const struct jetstream_cut_writer *writer)
 {
-    return (uint32_t)((writer->body.size + PART_SIZE - 1) / PART_SIZE);
+    return (uint32_t)((cut_size(writer) + PART_SIZE - 1) / PART_SIZE);
 }
 
 static void part_appended(struct broker_call *call)
@@ -337,26 +347,41 @@ static void part_appended(struct broker_call *call)
     jetstream_drain_release(js);
 }
 
+/* Returns the bytes of the next part. They are in scratch if they reach beyond the body. */
+static struct slice part_read(struct jetstream_cut_writer *writer, struct text *scratch)
+{
+    size_t start = writer->part * PART_SIZE, end = MIN(start + PART_SIZE, cut_size(writer));
+    size_t body_size = writer->body.size, ids_start = MAX(start, body_size);
+    if (end <= body_size)
+        return slice_make(writer->body.data + start, end - start);
+    if (start < body_size)
+        text_add(scratch, slice_make(writer->body.data + start, body_size - start));
+    jetstream_cut_ids_read(&writer->ids, ids_start - body_size, end - ids_start, scratch);
+    return text_slice(scratch);
+}
+
 /* Returns the record batch of the next part, or NULL if out of memory. */
 static struct buf *part_build(const struct jetstream_stream *stream, size_t *out_size)
 {
-    const struct jetstream_cut_writer *writer = &stream->replica->writer;
-    size_t start = writer->part * PART_SIZE;
+    struct jetstream_cut_writer *writer = &stream->replica->writer;
+    struct text scratch = {0};
     uint8_t key[JETSTREAM_CUT_KEY_SIZE];
     struct build build;
     struct build_record record = {
         .timestamp_ms = core_wall_ms(stream->js->core),
         .key = slice_make(key, sizeof(key)),
-        .value = slice_make(writer->body.data + start, MIN(writer->body.size - start, PART_SIZE)),
+        .value = part_read(writer, &scratch),
     };
     jetstream_cut_write_key(
         &(struct jetstream_cut_part){writer->captured, writer->part, part_count(writer)}, key);
-    build_init(&build, 2 * PART_SIZE);
-    struct buf *buf = build_add(&build, &record) ? NULL : buf_new(build_size(&build));
+    build_init(&build, 2 * PART_SIZE_MAX);
+    struct buf *buf =
+        scratch.failed || build_add(&build, &record) ? NULL : buf_new(build_size(&build));
     if (buf)
         build_write(&build, buf->data);
     *out_size = build_size(&build);
     build_deinit(&build);
+    text_deinit(&scratch);
     return buf;
 }
 

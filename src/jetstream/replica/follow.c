@@ -72,13 +72,21 @@ static bool awaits_removals(const struct jetstream_stream *stream)
            (schedule && schedule->due_ns <= jetstream_state_now_ns(stream->js));
 }
 
+/* The memory of the current cut must not keep that cut from being applied. */
+static bool has_room(const struct jetstream_stream *stream)
+{
+    const struct budget *budget = stream->js->budget;
+    return budget_admits(budget) ||
+           (budget_is_full(budget) && budget_total(budget) - stream->replica->follow.overhead.size <
+                                          budget->size_max - budget->spare_size);
+}
+
 /* A follower leaves the spare memory to the node's routes, metadata and replication. */
 static enum err add_message(struct jetstream_stream *stream,
                             const struct jetstream_record_iter *iter, const struct record *record)
 {
     const struct broker_stream *term = stream->replica->term;
-    if (!(term && term->is_leader) && !budget_admits(stream->js->budget) &&
-        !awaits_removals(stream))
+    if (!(term && term->is_leader) && !has_room(stream) && !awaits_removals(stream))
         return ERR_NO_MEMORY;
     return jetstream_ingest_without_rules(stream, iter, record);
 }
@@ -159,11 +167,14 @@ static bool apply_removals(struct jetstream_stream *stream)
     return true;
 }
 
-/* Returns ERR_AGAIN if the turn's time ran out first. */
-static enum err apply_ids(struct jetstream_stream *stream)
+static void count_overhead(struct jetstream_follow *follow)
 {
-    struct jetstream_replica *replica = stream->replica;
-    struct jetstream_cut_iter *ids = &replica->follow.cut.ids;
+    budget_overhead_set(&follow->overhead, follow->parts.body.capacity + follow->parts.chunks_size);
+}
+
+/* Returns ERR_AGAIN if the turn's time ran out first. */
+static enum err add_ids(struct jetstream_stream *stream, struct jetstream_cut_iter *ids)
+{
     struct jetstream_cut_iter next = *ids;
     struct jetstream_cut_id id;
     int64_t from_ms =
@@ -177,8 +188,22 @@ static enum err apply_ids(struct jetstream_stream *stream)
             return ERR_AGAIN;
     }
     CHECK(ids->rest.size == 0); /* invariants 1 and 2 of jetstream/cut */
+    return ERR_OK;
+}
+
+static enum err apply_ids(struct jetstream_stream *stream)
+{
+    struct jetstream_follow *follow = &stream->replica->follow;
+    enum err err = ERR_OK;
+    while (follow->parts.first && !(err = add_ids(stream, &follow->parts.first->ids)))
+        jetstream_cut_parts_pop(&follow->parts);
+    count_overhead(follow);
+    if (!err)
+        err = add_ids(stream, &follow->cut.ids);
+    if (err)
+        return err;
     jetstream_publish_expire(stream);
-    return jetstream_dedup_set_last(&stream->dedup, replica->follow.cut.head.last_id);
+    return jetstream_dedup_set_last(&stream->dedup, follow->cut.head.last_id);
 }
 
 static enum err apply_states(struct jetstream_stream *stream, const struct jetstream_cut *cut)
@@ -223,13 +248,14 @@ static void applied(struct jetstream_stream *stream)
     follow->err = ERR_OK;
     /* The leader makes no cut while it enforces a new limit. */
     stream->limits->applied = stream->config->max_msgs_per_subject;
-    jetstream_replica_count_cut(replica, number, head, follow->parts.body.size);
+    jetstream_replica_count_cut(replica, number, head, follow->parts.size);
     jetstream_replica_allow_deletes(stream, stream->limits->deletes.count,
                                     MIN(head->first_seq, stream->next_seq));
     jetstream_account_count(stream);
     jetstream_checkpoint_poll(stream);
     if (follow->parts.body.capacity > BODY_SIZE_KEPT)
-        text_deinit(&follow->parts.body);
+        jetstream_cut_parts_deinit(&follow->parts);
+    count_overhead(follow);
 }
 
 /* Continues to apply the current cut. Returns ERR_AGAIN if the task will be posted again. */
@@ -286,10 +312,12 @@ static enum err take_record(struct jetstream_stream *stream)
         records_release(follow);
         return ERR_OK;
     }
+    follow->parts.known_seq = stream->dedup.last_seq;
     if (!err)
         err = jetstream_cut_parts_add(&follow->parts, record.key, record.value);
     if (!err)
-        err = jetstream_cut_parse(text_slice(&follow->parts.body), &follow->cut);
+        err = jetstream_cut_parts_parse(&follow->parts, &follow->cut);
+    count_overhead(follow);
     follow->has_cut = !err;
     follow->is_unsupported = err == ERR_UNSUPPORTED;
     if (err == ERR_CORRUPT)
@@ -412,6 +440,7 @@ void jetstream_follow_init(struct jetstream_stream *stream)
 {
     core_task_init(&stream->replica->follow.task, follow_run);
     core_timer_init(&stream->replica->follow.timer, timer_run);
+    stream->replica->follow.overhead.budget = stream->js->budget;
 }
 
 void jetstream_follow_start(struct jetstream_stream *stream)
@@ -428,5 +457,6 @@ void jetstream_follow_stop(struct jetstream_stream *stream)
     core_task_cancel(&follow->task);
     core_timer_cancel(stream->js->core, &follow->timer);
     records_release(follow);
-    text_deinit(&follow->parts.body);
+    jetstream_cut_parts_deinit(&follow->parts);
+    count_overhead(follow);
 }

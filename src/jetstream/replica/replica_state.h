@@ -7,6 +7,7 @@
 
 #include "broker/stream.h"
 #include "jetstream/cut/cut.h"
+#include "jetstream/replica/cut_ids.h"
 #include "jetstream/stream/record_iter.h"
 #include "jetstream/stream/state.h"
 
@@ -25,6 +26,7 @@ struct jetstream_follow {
     struct broker_read read;
     struct jetstream_record_iter iter;
     struct jetstream_cut_parts parts;
+    struct budget_overhead overhead;  /* of parts */
     struct jetstream_cut cut;         /* points into parts */
     struct jetstream_cut_range range; /* the rest of the range that is being removed */
     int64_t offset;                   /* of the next read */
@@ -73,6 +75,7 @@ struct jetstream_cut_writer {
     struct jetstream_cut_head head;
     uint64_t version;
     struct text body;
+    struct jetstream_cut_ids ids; /* continues the body of a full cut */
     struct budget_overhead overhead;
     uint32_t part; /* the next one to append */
     bool is_appending;
