@@ -9,13 +9,21 @@
 //
 // A filter with wildcards is narrow if it matches few subjects, with few messages, in a long
 // stream. It then follows the chains of these subjects too, and scans no blocks.
+//
+// Any other filter begins to scan, because the next match is often near. As its scans grow, it
+// tries to list its matches through the subjects, with an effort in proportion to that of the
+// scans. If it has too many, the count, which is made in steps, notes the long ranges that searches
+// can skip.
 #include "jetstream/index/filter.h"
 
 #include <stdlib.h>
 
 #include "jetstream/index/index_state.h"
 #include "jetstream/index/memory.h"
+#include "jetstream/index/narrow.h"
 #include "jetstream/index/patterns.h"
+#include "jetstream/index/skips.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 
 enum {
@@ -26,24 +34,26 @@ enum {
     VERDICT_WORDS = JETSTREAM_SLAB_PAGE_SIZE / 4 / 32,
     /* Rows tested individually before a mask is built for their block. */
     ROWS_WITHOUT_MASK = 32,
-    /* Blocks counted per call. */
-    BLOCKS_AT_ONCE = 16,
     /* With up to this many subjects, a count sums the subjects' counts instead of scanning
      * blocks. */
     SUBJECTS_FEW = 32768,
     /* Maximum look-ahead of a run, in messages. */
     RUN_MAX = 64,
-    /* Subjects that a narrow filter examines at most. */
-    NARROW_SUBJECTS_MAX = 128,
     /* Messages of a narrow filter that are counted in one call at most. */
     NARROW_MESSAGES_AT_ONCE = 16384,
-    /* Rows that a scan tests in the time that one subject lookup takes. */
-    ROWS_PER_LOOKUP = 32,
     /* Rows tested for the next match before subjects are looked up. */
     ROWS_BEFORE_LOOKUP = 8,
     /* New messages, at least, before a filter that was not narrow is examined again. */
     WIDE_MESSAGES_MIN = 4096,
 };
+
+/* Rows that a scan tests in the time that one subject lookup takes. */
+#define ROWS_PER_LOOKUP SHRINKABLE("jetstream/index: rows for a lookup", 32U, 1)
+#define BLOCKS_AT_ONCE  SHRINKABLE("jetstream/index: blocks counted in a call", 16U, 1)
+/* Entries that are scanned before the first attempt to list the matches. */
+#define LIST_AFTER_ENTRIES SHRINKABLE("jetstream/index: scan before a list", 1024U, 1)
+/* A list is made in one call, so this bounds the time for which it holds the core. */
+#define LIST_LOOKUPS_MAX SHRINKABLE("jetstream/index: lookups of a list", 32768U, 4)
 
 struct verdicts {
     uint64_t *words;
@@ -70,14 +80,12 @@ struct jetstream_filter {
     uint64_t log_seen;
     uint64_t wide_until; /* not narrow while the index's next sequence is below this */
     size_t lookups;      /* subject lookups when it was last found to be narrow */
+    struct jetstream_narrow_list list;
+    struct jetstream_skips skips;
+    uint64_t scanned;        /* entries of blocks, in total */
+    uint64_t scanned_listed; /* that number when the last list was made */
+    uint64_t list_effort;    /* the entries since then at the last failed attempt */
     struct slice patterns[];
-};
-
-/* The subjects of a narrow filter that have messages. */
-struct narrow {
-    size_t count;
-    uint64_t messages;
-    uint32_t subjects[NARROW_SUBJECTS_MAX];
 };
 
 static int compare_patterns(const void *a, const void *b)
@@ -128,6 +136,8 @@ void jetstream_filter_free(struct jetstream_filter *filter)
             jetstream_memory_resize(budget, filter->pages[i].words,
                                     VERDICT_WORDS * sizeof(uint64_t), 0);
     jetstream_memory_resize(budget, filter->pages, filter->page_count * sizeof(*filter->pages), 0);
+    jetstream_narrow_list_clear(filter->index, &filter->list);
+    jetstream_skips_deinit(&filter->skips, budget);
     jetstream_index_detach(filter->index);
     jetstream_memory_resize(budget, filter, filter->size, 0);
 }
@@ -224,6 +234,7 @@ static void make_mask(struct jetstream_filter *filter, const struct jetstream_bl
     }
     for (; filter->mask_entries < block->entries; filter->mask_entries++) {
         size_t entry = filter->mask_entries;
+        filter->scanned++;
         if (jetstream_block_get(block, JETSTREAM_BLOCK_COUNT, entry) &&
             matches(filter, subject_of(block, entry)))
             filter->mask[entry / 64] |= UINT64_C(1) << entry % 64;
@@ -279,78 +290,6 @@ static uint64_t count_rows(struct jetstream_filter *filter, const struct jetstre
 
 /* --- Chains --- */
 
-/* Returns the subject's first message at or after `seq`, which must exist. */
-static uint64_t follow(const struct jetstream_index *index, uint32_t subject, uint64_t seq)
-{
-    uint64_t first = jetstream_index_first(index, subject);
-    if (seq <= first)
-        return first;
-    /* The reader has usually just read seq - 1, so that block is likely to have the subject. */
-    size_t place = jetstream_index_locate(index, seq - 1);
-    for (;;) {
-        const struct jetstream_block *block = index->blocks[place].block;
-        size_t entry = jetstream_index_entry(index, block, subject);
-        if (entry == block->entries || !jetstream_block_get(block, JETSTREAM_BLOCK_COUNT, entry)) {
-            place++;
-            continue;
-        }
-        size_t row = MAX(jetstream_block_row(block, seq),
-                         (size_t)jetstream_block_get(block, JETSTREAM_BLOCK_FIRST, entry));
-        row = jetstream_block_next(block, entry, row);
-        if (row < block->rows)
-            return jetstream_block_seq(block, row);
-        place = jetstream_index_numbered(
-            index, (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_NEXT, entry));
-    }
-}
-
-/* Returns the bytes with which every match of a pattern with wildcards begins. */
-static struct slice start_of(struct slice pattern)
-{
-    size_t size = 0;
-    while (size < pattern.size && pattern.data[size] != '*' && pattern.data[size] != '>')
-        size++;
-    return slice_make(pattern.data, size);
-}
-
-static void narrow_add(const struct jetstream_filter *filter, uint32_t subject, struct narrow *out)
-{
-    uint32_t count = subject ? jetstream_subjects_at(&filter->index->subjects, subject)->count : 0;
-    if (count == 0 || !test_match(filter, subject))
-        return;
-    for (size_t i = 0; i < out->count; i++)
-        if (out->subjects[i] == subject)
-            return;
-    out->subjects[out->count++] = subject;
-    out->messages += count;
-}
-
-/* Collects the filter's subjects. Returns the number of lookups, or SIZE_MAX if it needs too many.
- */
-static size_t narrow_collect(const struct jetstream_filter *filter, struct narrow *out)
-{
-    const struct jetstream_subjects *subjects = &filter->index->subjects;
-    size_t lookups = filter->count;
-    out->count = 0;
-    out->messages = 0;
-    if (lookups > NARROW_SUBJECTS_MAX)
-        return SIZE_MAX;
-    for (size_t i = 0; i < filter->literal_count; i++)
-        narrow_add(filter, jetstream_subjects_find(subjects, filter->patterns[i]), out);
-    for (size_t i = filter->literal_count; i < filter->count; i++) {
-        struct slice start = start_of(filter->patterns[i]), name = start;
-        for (uint32_t at; (at = jetstream_subjects_after(subjects, SLICE_NULL, name));) {
-            name = jetstream_subjects_name(subjects, jetstream_subjects_at(subjects, at));
-            if (name.size < start.size || memcmp(name.data, start.data, start.size) != 0)
-                break;
-            if (++lookups > NARROW_SUBJECTS_MAX)
-                return SIZE_MAX;
-            narrow_add(filter, at, out);
-        }
-    }
-    return lookups;
-}
-
 /* Returns true if looking up the filter's subjects may be faster than a scan of that many rows. */
 static bool may_be_narrow(const struct jetstream_filter *filter, uint64_t rows)
 {
@@ -361,12 +300,12 @@ static bool may_be_narrow(const struct jetstream_filter *filter, uint64_t rows)
 /* Returns true, with the filter's subjects, if they are to replace a scan of that many rows. A
  * reader looks them up for each of its messages, which must take less time than one scan of the
  * stream. */
-static bool is_narrow(struct jetstream_filter *filter, uint64_t rows, struct narrow *out)
+static bool is_narrow(struct jetstream_filter *filter, uint64_t rows, struct jetstream_narrow *out)
 {
     const struct jetstream_index *index = filter->index;
     if (!may_be_narrow(filter, rows))
         return false;
-    size_t lookups = narrow_collect(filter, out);
+    size_t lookups = jetstream_narrow_collect(index, filter->patterns, filter->count, out);
     if (lookups != SIZE_MAX && lookups * out->messages * ROWS_PER_LOOKUP <= index->messages) {
         filter->lookups = lookups;
         return true;
@@ -375,39 +314,38 @@ static bool is_narrow(struct jetstream_filter *filter, uint64_t rows, struct nar
     return false;
 }
 
-static uint64_t last_of(const struct jetstream_index *index, uint32_t subject)
+/* Returns true if the list covers `seq`. It may be made now, to replace a scan of that many rows.
+ */
+static bool is_listed(struct jetstream_filter *filter, uint64_t seq, uint64_t rows)
 {
-    return jetstream_subjects_at(&index->subjects, subject)->last_seq;
+    uint64_t effort = filter->scanned - filter->scanned_listed;
+    if (seq < filter->list.end)
+        return true;
+    if (effort < LIST_AFTER_ENTRIES || effort < 2 * filter->list_effort ||
+        rows < LIST_AFTER_ENTRIES)
+        return false;
+    size_t lookups = MIN(MIN(effort / 2, rows / ROWS_PER_LOOKUP), (uint64_t)LIST_LOOKUPS_MAX);
+    filter->list_effort = effort;
+    if (!jetstream_narrow_list_fill(filter->index, &filter->list, filter->patterns, filter->count,
+                                    lookups))
+        return false;
+    filter->scanned_listed = filter->scanned;
+    filter->list_effort = 0;
+    return true;
 }
 
-/* Returns the first message of the subjects at or after `seq`, or 0 if there is none. */
-static uint64_t narrow_next(const struct jetstream_index *index, const struct narrow *narrow,
-                            uint64_t seq)
+/* Returns the sequence after those that the block at `place` can have. */
+static uint64_t block_end(const struct jetstream_index *index, size_t place)
 {
-    uint64_t next = UINT64_MAX;
-    for (size_t i = 0; i < narrow->count; i++) {
-        uint32_t subject = narrow->subjects[i];
-        uint64_t own = seq <= last_of(index, subject) ? follow(index, subject, seq) : UINT64_MAX;
-        next = MIN(next, own);
-    }
-    return next == UINT64_MAX ? 0 : next;
-}
-
-/* Counts the messages of the subjects in [from, to). */
-static uint64_t narrow_count(const struct jetstream_index *index, const struct narrow *narrow,
-                             uint64_t from, uint64_t to)
-{
-    uint64_t count = 0;
-    for (size_t i = 0; i < narrow->count; i++) {
-        uint32_t subject = narrow->subjects[i];
-        uint64_t last = last_of(index, subject);
-        for (uint64_t seq = from; seq <= last && (seq = follow(index, subject, seq)) < to; seq++)
-            count++;
-    }
-    return count;
+    return place + 1 < index->block_end ? index->blocks[place + 1].first_seq : index->next_seq;
 }
 
 /* --- Queries --- */
+
+uint64_t jetstream_filter_scanned(const struct jetstream_filter *filter)
+{
+    return filter->scanned;
+}
 
 bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq)
 {
@@ -433,31 +371,45 @@ static uint64_t search_nearby(const struct jetstream_filter *filter, uint64_t se
     return 0;
 }
 
+static uint64_t search_block(struct jetstream_filter *filter, const struct jetstream_block *block,
+                             uint64_t seq)
+{
+    size_t from = jetstream_block_row(block, seq);
+    for (size_t row = from; row < block->rows; row++) {
+        if (row - from == ROWS_WITHOUT_MASK && count_block(filter, block) == 0)
+            break;
+        if (row_matches(filter, block, row))
+            return jetstream_block_seq(block, row);
+    }
+    return 0;
+}
+
 /* Returns the first matching message at or after `seq`, or 0 if there is none. */
 static uint64_t search(struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;
     uint64_t rows = seq < index->next_seq ? index->next_seq - seq : 0;
     uint64_t nearby = may_be_narrow(filter, rows) ? search_nearby(filter, seq) : 0;
-    struct narrow narrow;
+    struct jetstream_narrow narrow;
+    if (filter->list.end > 0 && seq >= filter->list.end) /* the reader has passed it */
+        jetstream_narrow_list_clear(index, &filter->list);
     if (nearby > 0)
         return nearby;
     if (is_narrow(filter, rows, &narrow))
-        return narrow_next(index, &narrow, seq);
-    size_t start = jetstream_index_locate(index, seq);
-    for (size_t i = start; i < index->block_end; i++) {
-        const struct jetstream_block *block = index->blocks[i].block;
-        size_t from = i == start ? jetstream_block_row(block, seq) : 0;
-        if (i > start && count_block(filter, block) == 0)
+        return jetstream_narrow_next(index, &narrow, seq);
+    uint64_t found = 0, start = seq;
+    while (!found && (seq = jetstream_skips_pass(&filter->skips, seq)) < index->next_seq) {
+        if (is_listed(filter, seq, index->next_seq - seq)) {
+            found = jetstream_narrow_list_next(index, &filter->list, seq);
+            seq = filter->list.end;
             continue;
-        for (size_t row = from; row < block->rows; row++) {
-            if (row - from == ROWS_WITHOUT_MASK && count_block(filter, block) == 0)
-                break;
-            if (row_matches(filter, block, row))
-                return jetstream_block_seq(block, row);
         }
+        size_t place = jetstream_index_locate(index, seq);
+        if (seq == start || count_block(filter, index->blocks[place].block) > 0)
+            found = search_block(filter, index->blocks[place].block, seq);
+        seq = block_end(index, place);
     }
-    return 0;
+    return found;
 }
 
 /* Returns the chain of a literal filter's subject, or NULL if the subject has no messages. */
@@ -475,7 +427,9 @@ uint64_t jetstream_filter_next(struct jetstream_filter *filter, uint64_t seq)
         return jetstream_index_next(filter->index, seq);
     if (filter->is_literal) {
         const struct jetstream_chain *chain = chain_of(filter);
-        return chain && seq <= chain->last_seq ? follow(filter->index, filter->subject, seq) : 0;
+        return chain && seq <= chain->last_seq
+                   ? jetstream_narrow_follow(filter->index, filter->subject, seq)
+                   : 0;
     }
     bool is_known = seq >= filter->empty_from && seq < filter->empty_to;
     uint64_t found = search(filter, is_known ? filter->empty_to : seq);
@@ -497,17 +451,16 @@ uint64_t jetstream_filter_last(struct jetstream_filter *filter, uint64_t seq)
         if (seq < jetstream_index_first(index, filter->subject))
             return 0;
     }
-    struct narrow narrow;
-    if (seq >= index->next_seq - 1 && is_narrow(filter, index->messages, &narrow)) {
-        uint64_t last = 0;
-        for (size_t i = 0; i < narrow.count; i++)
-            last = MAX(last, last_of(index, narrow.subjects[i]));
-        return last;
-    }
+    struct jetstream_narrow narrow;
+    if (seq >= index->next_seq - 1 && is_narrow(filter, index->messages, &narrow))
+        return jetstream_narrow_last(index, &narrow);
     size_t start = jetstream_index_locate(index, seq);
     for (size_t i = start + 1; i-- > index->block_start;) {
         const struct jetstream_block *block = index->blocks[i].block;
         size_t row = block->rows;
+        uint64_t last = MIN(seq, block_end(index, i) - 1);
+        if (is_listed(filter, last, (i - index->block_start) * index->block_messages))
+            return jetstream_narrow_list_before(index, &filter->list, last + 1);
         if (i == start && seq < UINT64_MAX)
             row = jetstream_block_row(block, seq + 1);
         if (count_block(filter, block) == 0)
@@ -524,18 +477,27 @@ static uint64_t count_range(struct jetstream_filter *filter, uint64_t from, uint
 {
     const struct jetstream_index *index = filter->index;
     uint64_t count = 0;
-    struct narrow narrow;
+    struct jetstream_narrow narrow;
+    CHECK(to <= index->next_seq);
     if (from >= to)
         return 0;
     if (is_narrow(filter, to - from, &narrow))
-        return narrow_count(index, &narrow, from, to);
-    for (size_t i = jetstream_index_locate(index, from);
-         i < index->block_end && index->blocks[i].first_seq < to; i++) {
-        const struct jetstream_block *block = index->blocks[i].block;
+        return jetstream_narrow_count(index, &narrow, from, to);
+    if (from >= filter->empty_from)
+        from = MAX(from, filter->empty_to);
+    while (from < to && (from = jetstream_skips_pass(&filter->skips, from)) < to) {
+        if (is_listed(filter, from, index->next_seq - from)) {
+            count += jetstream_narrow_list_count(index, &filter->list, from, to);
+            from = filter->list.end;
+            continue;
+        }
+        size_t place = jetstream_index_locate(index, from);
+        const struct jetstream_block *block = index->blocks[place].block;
         size_t first = jetstream_block_row(block, from);
         size_t end = jetstream_block_row(block, to);
         bool is_whole = first <= block->low && end == block->rows;
         count += is_whole ? count_block(filter, block) : count_rows(filter, block, first, end);
+        from = block_end(index, place);
     }
     return count;
 }
@@ -590,7 +552,11 @@ static void refresh(struct jetstream_filter *filter, uint64_t to)
         if (removal->seq >= filter->count_from && removal->seq < filter->count_to)
             filter->counted -= matches(filter, removal->subject);
     }
-    filter->counted += count_range(filter, filter->count_to, to);
+    struct jetstream_skip range = {filter->count_to, to};
+    uint64_t count = count_range(filter, range.from, range.to);
+    if (count == 0 && range.from < range.to)
+        jetstream_skips_add(&filter->skips, index->budget, range, filter->count_from);
+    filter->counted += count;
     filter->count_to = to;
 }
 
@@ -610,7 +576,7 @@ uint64_t jetstream_filter_count(struct jetstream_filter *filter, uint64_t seq)
     /* Update the cached count only if that is cheaper than recounting. */
     uint64_t ahead = index->next_seq - seq;
     uint64_t removals = index->log_end - filter->log_seen;
-    struct narrow narrow;
+    struct jetstream_narrow narrow;
     if (is_known(filter, seq) && seq - filter->count_from <= ahead && removals <= ahead &&
         !(is_narrow(filter, removals, &narrow) && narrow.messages * ROWS_PER_LOOKUP < removals)) {
         refresh(filter, index->next_seq);
@@ -643,17 +609,19 @@ bool jetstream_filter_count_some(struct jetstream_filter *filter, uint64_t seq)
     if (filter->count == 0 || (filter->is_literal && !chain_of(filter)) ||
         is_in_subjects(filter, seq))
         return true;
-    struct narrow narrow;
+    struct jetstream_narrow narrow;
     uint64_t rows = index->next_seq - (is_known(filter, seq) ? filter->count_to : seq);
     if (is_narrow(filter, rows, &narrow) && narrow.messages <= NARROW_MESSAGES_AT_ONCE)
         return true;
     if (!is_known(filter, seq)) {
+        if (seq < filter->count_from) /* the reader has gone back, and ranges are noted in order */
+            jetstream_skips_deinit(&filter->skips, index->budget);
         filter->counted = 0;
         filter->count_from = seq;
         filter->count_to = seq;
         filter->log_seen = index->log_end;
     }
-    uint64_t to = batch_end(filter, filter->count_to);
+    uint64_t to = batch_end(filter, MAX(filter->count_to, filter->list.end));
     refresh(filter, to);
     return to == index->next_seq;
 }

@@ -30,6 +30,8 @@ uint64_t jetstream_filter_count(struct jetstream_filter *filter, uint64_t seq);
 /* Counts part of a long stream from `seq` on, resuming at the next call. Returns true once
  * jetstream_filter_count() is cheap. */
 bool jetstream_filter_count_some(struct jetstream_filter *filter, uint64_t seq);
+/* Returns the number of entries that scans of whole blocks have examined so far. */
+uint64_t jetstream_filter_scanned(const struct jetstream_filter *filter);
 /* Returns true if the reader has no filters and message `seq` exists; *run, which the caller keeps,
  * then starts at it. Almost free while a reader advances one message at a time. */
 bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq,

@@ -234,6 +234,86 @@ static void narrow_filters_do_not_scan(void **state)
     jetstream_index_free(index);
 }
 
+enum { EVENTS = 100000 };
+
+/* Entities are scattered over the stream. Each has two events, and a few events are rare. */
+static struct slice event_name(uint64_t seq, char out[32])
+{
+    int id = (int)(seq * 7919 % (EVENTS / 2));
+    (void)snprintf(out, 32, "e.t%d.g%d.%d.%s", id % 10, id / 300, id,
+                   seq % 45000 ? "usual" : "rare");
+    return slice_text(out);
+}
+
+static struct jetstream_index *make_events(void)
+{
+    struct jetstream_index *index =
+        jetstream_index_new(&(struct jetstream_index_options){.first_seq = 1});
+    char name[32];
+    for (uint64_t seq = 1; seq <= EVENTS; seq++) {
+        struct jetstream_message message = {.seq = seq, .subject = event_name(seq, name)};
+        assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
+    }
+    return index;
+}
+
+/* Reads as a consumer does, while matches are replaced. Returns the entries that the count has
+ * scanned, and those of the longest search in *out_longest. */
+static uint64_t replay(const char *text, uint64_t *out_longest)
+{
+    const struct slice patterns[] = {slice_text(text), slice_text(text)};
+    struct jetstream_index *index = make_events();
+    struct jetstream_filter *filter = jetstream_filter_new(index, patterns, COUNT_OF(patterns));
+    char name[32];
+    while (!jetstream_filter_count_some(filter, 1))
+        continue;
+    uint64_t counting = jetstream_filter_scanned(filter), left = jetstream_filter_count(filter, 1);
+    *out_longest = 0;
+    for (uint64_t seq = 1, from = 1, last = EVENTS; seq <= last; seq++) {
+        struct jetstream_message message;
+        assert_true(jetstream_index_get(index, seq, &message));
+        if (!subject_matches(message.subject, patterns[0]))
+            continue;
+        if (seq % 7 == 0 && seq <= EVENTS) {
+            message = (struct jetstream_message){.seq = ++last, .subject = event_name(seq, name)};
+            assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
+            assert_true(jetstream_index_remove(index, seq));
+            continue;
+        }
+        uint64_t before = jetstream_filter_scanned(filter);
+        assert_int_equal(jetstream_filter_next(filter, from), seq);
+        assert_int_equal(jetstream_filter_count(filter, seq + 1), --left);
+        *out_longest = MAX(*out_longest, jetstream_filter_scanned(filter) - before);
+        assert_int_equal(jetstream_filter_last(filter, seq - 1), from - 1);
+        from = seq + 1;
+    }
+    assert_int_equal(left, 0);
+    jetstream_filter_free(filter);
+    jetstream_index_free(index);
+    return counting;
+}
+
+static void a_wildcard_before_the_id_does_not_scan(void **state)
+{
+    uint64_t longest;
+    assert_int_equal(replay("e.*.g4.1234.>", &longest), 0);
+    assert_int_equal(longest, 0);
+}
+
+static void hundreds_of_subjects_are_listed(void **state)
+{
+    uint64_t longest;
+    assert_in_range(replay("e.*.g166.>", &longest), 0, EVENTS / 10);
+    assert_in_range(longest, 0, EVENTS / 50);
+}
+
+static void a_search_skips_what_the_count_has_scanned(void **state)
+{
+    uint64_t longest;
+    (void)replay("e.*.*.*.rare", &longest);
+    assert_in_range(longest, 0, EVENTS / 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -244,6 +324,9 @@ int main(void)
         cmocka_unit_test(many_texts_match_as_each_alone),
         cmocka_unit_test(narrow_filters_do_not_scan),
         cmocka_unit_test(runs_know_what_changed),
+        cmocka_unit_test(a_wildcard_before_the_id_does_not_scan),
+        cmocka_unit_test(hundreds_of_subjects_are_listed),
+        cmocka_unit_test(a_search_skips_what_the_count_has_scanned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,10 +5,12 @@
 #include "jetstream/index/index_delta.h"
 #include "jetstream/index/index_state.h"
 #include "jetstream/index/memory.h"
+#include "lib/base/shrinkable.h"
 #include "lib/os/map.h"
 
 /* Blocks with fewer rows are not worth repacking. */
 #define ROWS_WORTH_PACKING 4
+#define BLOCK_MESSAGES     SHRINKABLE("jetstream/index: block", (uint32_t)JETSTREAM_BLOCK_MESSAGES, 4)
 
 static const struct jetstream_block *open_block(const struct jetstream_index *index)
 {
@@ -69,7 +71,7 @@ struct jetstream_index *jetstream_index_new(const struct jetstream_index_options
     *index = (struct jetstream_index){
         .budget = options->budget,
         .next_seq = MAX(options->first_seq, 1),
-        .block_messages = MIN(options->block_messages ? options->block_messages : UINT32_MAX,
+        .block_messages = MIN(options->block_messages ? options->block_messages : BLOCK_MESSAGES,
                               JETSTREAM_BLOCK_MESSAGES),
         .is_time_ordered = true,
     };

@@ -3,8 +3,9 @@
 #include "jetstream/index/index_state.h"
 
 #include "jetstream/index/memory.h"
+#include "lib/base/shrinkable.h"
 
-#define LOG_AT_FIRST 32
+#define LOG_AT_FIRST SHRINKABLE("jetstream/index: log of removals", 32U, 2)
 #define LOG_MAX      65536
 /* A filter that falls behind the log must recount; the log is sized to make that rare. */
 #define MESSAGES_PER_REMOVAL 64

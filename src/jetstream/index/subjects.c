@@ -437,16 +437,25 @@ static bool test_match(struct slice name, struct slice filter, struct key *out_n
     return subject_matches(name, filter);
 }
 
-uint32_t jetstream_subjects_after(const struct jetstream_subjects *subjects, struct slice filter,
-                                  struct slice after)
+uint32_t jetstream_subjects_search(const struct jetstream_subjects *subjects, struct slice filter,
+                                   struct slice after, size_t *lookups)
 {
+    CHECK(*lookups > 0);
     struct key key = {.head = slice_or_empty(after)};
     if (after.data)
         key.tail = SLICE_LITERAL("\0");
     else if (filter.data)
         key.tail = literal_part(filter, 0);
     uint32_t address = seek(subjects, &key);
-    while (address && filter.data && !test_match(name_of(subjects, address), filter, &key))
+    while (--*lookups > 0 && address && filter.data &&
+           !test_match(name_of(subjects, address), filter, &key))
         address = key.head.data ? seek(subjects, &key) : 0;
     return address;
+}
+
+uint32_t jetstream_subjects_after(const struct jetstream_subjects *subjects, struct slice filter,
+                                  struct slice after)
+{
+    size_t lookups = SIZE_MAX;
+    return jetstream_subjects_search(subjects, filter, after, &lookups);
 }

@@ -42,6 +42,10 @@ void jetstream_subjects_remove(struct jetstream_subjects *subjects, uint32_t add
  * or 0 if there is none. */
 uint32_t jetstream_subjects_after(const struct jetstream_subjects *subjects, struct slice filter,
                                   struct slice after);
+/* The same with at most *lookups lookups, which it subtracts. If none are left afterwards, the
+ * result may be a subject that does not match, after which the search can continue. */
+uint32_t jetstream_subjects_search(const struct jetstream_subjects *subjects, struct slice filter,
+                                   struct slice after, size_t *lookups);
 
 static inline const struct jetstream_chain *
 jetstream_subjects_at(const struct jetstream_subjects *subjects, uint32_t address)
