@@ -139,6 +139,23 @@ static void count_overhead(struct jetstream_checkpoint *checkpoint)
     budget_overhead_set(&checkpoint->overhead, size);
 }
 
+/* Whether the server needs the memory of the mapping's modified pages. */
+static bool needs_new_mapping(const struct jetstream_stream *stream)
+{
+    const struct budget *budget = stream->js->budget;
+    return stream->index->subjects.slab.epoch.written.size > budget->size_max / CHANGES_SHARE &&
+           budget_is_full(budget) && !stream->js->options.is_encrypted;
+}
+
+bool jetstream_checkpoint_frees_memory(const struct jetstream_stream *stream)
+{
+    if (!stream->checkpoint || stream->checkpoint->is_busy || !jetstream_stream_is_running(stream))
+        return false;
+    size_t size = stream->index->deltas.size;
+    return size > stream->js->budget->size_max / CHANGES_SHARE ||
+           (size > 0 && needs_new_mapping(stream));
+}
+
 static bool has_many_changes(const struct jetstream_checkpoint *checkpoint)
 {
     const struct jetstream_stream *stream = checkpoint->stream;
@@ -191,6 +208,10 @@ static void written(struct jetstream_checkpoint *checkpoint, enum err err)
     checkpoint->must_write_all_ttls |= err != ERR_OK;
     checkpoint->next_ns = core_now_ns(js->core) + (err ? RETRY_NS : PAUSE_NS);
     stream->checkpoint_at = checkpoint->seq + JETSTREAM_CHECKPOINT_FIRST;
+    /* The changes that were made meanwhile may be the last ones. */
+    if (jetstream_stream_is_running(stream) && !js->is_draining &&
+        !core_timer_is_set(&checkpoint->timer))
+        core_timer_set(js->core, &checkpoint->timer, core_now_ns(js->core) + IDLE_NS);
     bool is_there = release(checkpoint);
     if (is_last)
         saved_one(js);
@@ -318,7 +339,7 @@ static bool wants_pieces(const struct jetstream_checkpoint *checkpoint, bool is_
 {
     const struct jetstream_checkpoint_file *file = &checkpoint->file;
     size_t size = file->deltas_size + file->fresh[JETSTREAM_NOTES_DELTAS].size;
-    if (!file->is_chained || size > DELTAS_MANY || has_many_runs(file))
+    if (!file->is_chained || file->wants_map || size > DELTAS_MANY || has_many_runs(file))
         return true;
     return (is_idle || size > DELTAS_FEW) &&
            jetstream_index_image_is_cheap(checkpoint->stream->index);
@@ -330,6 +351,7 @@ static bool checkpoint_start(struct jetstream_checkpoint *checkpoint, bool is_id
     struct jetstream_index *index = checkpoint->stream->index;
     struct jetstream_checkpoint_file *file = &checkpoint->file;
     bool is_good = collect_changes(checkpoint);
+    file->wants_map = needs_new_mapping(checkpoint->stream);
     if (is_good && wants_pieces(checkpoint, is_idle)) {
         is_good = jetstream_index_image(index, &file->capture) || file->is_chained;
         file->deltas_from = file->deltas_next;
@@ -438,7 +460,8 @@ static void idle_check(struct core *core, struct core_timer *timer)
     bool is_idle = stream->next_seq == checkpoint->seen_seq;
     checkpoint->seen_seq = stream->next_seq;
     if (!jetstream_stream_is_running(stream) || checkpoint->js->is_draining ||
-        stream->next_seq < stream->checkpoint_at || !is_large(checkpoint))
+        (stream->next_seq < stream->checkpoint_at && !jetstream_checkpoint_frees_memory(stream)) ||
+        !is_large(checkpoint))
         return;
     bool is_free = !checkpoint->is_busy && jetstream_limits_are_settled(stream) &&
                    core_now_ns(core) >= checkpoint->next_ns;

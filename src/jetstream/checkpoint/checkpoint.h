@@ -39,11 +39,14 @@ NODISCARD enum err jetstream_checkpoint_verify_record(struct jetstream_stream *s
 /* Call after the log is read. Returns false if the log does not match the checkpoint; the stream
  * then has no index. */
 bool jetstream_checkpoint_matches_log(struct jetstream_stream *stream);
+/* Whether the changes of the index hold so much memory that a checkpoint is due even without new
+ * messages, which a full server refuses. */
+bool jetstream_checkpoint_frees_memory(const struct jetstream_stream *stream);
 /* Starts a checkpoint if one is due. Called when the stream's durable sequence advances. */
 void jetstream_checkpoint_start_if_due(struct jetstream_stream *stream);
 static inline void jetstream_checkpoint_poll(struct jetstream_stream *stream)
 {
-    if (stream->next_seq >= stream->checkpoint_at ||
+    if (stream->next_seq >= stream->checkpoint_at || jetstream_checkpoint_frees_memory(stream) ||
         FAULT_POINT("jetstream: a checkpoint is written early"))
         jetstream_checkpoint_start_if_due(stream);
 }

@@ -13,12 +13,14 @@
 #include "jetstream/retention/limits.h"
 #include "jetstream/stream/state_store.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/varint.h"
 
-#define NAME        "*removed "
-#define AT_ONCE     ((size_t)500000) /* offsets per record */
-#define RECORDS_DUE 1024             /* records that make a checkpoint due */
-#define SPAN_MAX    (1u << 20)       /* after a gap, a later number belongs to another checkpoint */
+#define NAME    "*removed "
+#define AT_ONCE SHRINKABLE("jetstream/checkpoint: removals in a record", (size_t)500000, 2)
+/* records that make a checkpoint due */
+#define RECORDS_DUE SHRINKABLE("jetstream/checkpoint: records of removals", 1024U, 2)
+#define SPAN_MAX    (1u << 20) /* after a gap, a later number belongs to another checkpoint */
 
 struct recording {
     struct jetstream_stream *stream; /* the caller keeps it alive */
@@ -128,7 +130,8 @@ bool jetstream_removals_are_many(const struct jetstream_stream *stream)
 {
     const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     return checkpoint && !checkpoint->is_busy &&
-           checkpoint->removals_next - checkpoint->removals_first >= RECORDS_DUE;
+           (checkpoint->removals_next - checkpoint->removals_first >= RECORDS_DUE ||
+            jetstream_checkpoint_frees_memory(stream));
 }
 
 /* Returns how many numbers the checkpoint's records take, including the gaps between them. */

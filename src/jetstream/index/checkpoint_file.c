@@ -489,8 +489,8 @@ static bool has_room(const struct jetstream_checkpoint_file *file)
 /* Remapping must wait for the startup verification, because it frees the old pieces' space. */
 static void map_again(struct jetstream_checkpoint_file *file)
 {
-    if (file->unmapped_size < MAP_SIZE || file->unchecked_count > 0 || file->is_last ||
-        file->is_encrypted)
+    if ((file->unmapped_size < MAP_SIZE && !file->wants_map) || file->unchecked_count > 0 ||
+        file->is_last || file->is_encrypted)
         return;
     file->mapped = jetstream_shadow_file_map(&file->shadow, &file->mapped_size);
     file->is_map_refused = !file->mapped;

@@ -66,6 +66,7 @@ struct jetstream_checkpoint_file {
     const void *mapped; /* the file mapping until the index takes it, or NULL */
     size_t mapped_size;
     size_t unmapped_size; /* bytes of pieces written since the last mapping */
+    bool wants_map;       /* map the file again even after few new pieces */
     bool is_map_refused;  /* the last mapping failed; not yet reported */
     /* An encrypted file is read into memory once, at startup, and is never mapped again. */
     bool is_encrypted;
