@@ -7,7 +7,7 @@
 /* All zeros means that every message counts as changed, which costs nothing to keep up. */
 struct jetstream_changes {
     uint64_t from_seq; /* the messages from here on count as changed */
-    uint64_t *seqs;    /* the earlier ones that have changed */
+    uint64_t *seqs;    /* the earlier messages that have changed */
     size_t count;
     size_t sorted_count; /* of the first entries, which are ascending */
     size_t capacity;

@@ -351,7 +351,7 @@ static enum err restore_unacked(struct jetstream_consumer *consumer,
 struct changed {
     struct input input;
     uint64_t left;
-    uint64_t seq; /* the one that was read last */
+    uint64_t seq; /* the sequence that was read last */
 };
 
 /* The sequences of successive calls must ascend. */
@@ -405,7 +405,7 @@ static uint64_t cursor_begin(struct cursor *at, bool is_unacked)
     return at->left;
 }
 
-/* Counts the remaining messages of the list, without those that are skipped. */
+/* Counts the messages that the cursor has yet to return. */
 static uint64_t cursor_count(struct cursor at, uint64_t count_max)
 {
     uint64_t count = 0;

@@ -69,7 +69,7 @@ struct jetstream_dispatchers {
     struct subject_set filters; /* the filters in matches */
     struct list unmatched;      /* dispatchers that hold messages outside their filters */
     struct jetstream_holders holders;
-    /* The one that was last found to need a message, or NULL. It probably needs the next too. */
+    /* The last dispatcher found to need a message, or NULL. It probably needs the next too. */
     struct jetstream_dispatcher *slowest;
 };
 

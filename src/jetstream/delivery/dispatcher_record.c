@@ -11,8 +11,7 @@
 #include "lib/base/shrinkable.h"
 
 /* A state with fewer messages is always stored whole. The default max_ack_pending is below it. */
-#define LARGE_COUNT   SHRINKABLE("jetstream/delivery: messages of a small record", (size_t)1024, 1)
-#define CHANGES_LEVEL 4 /* of the nodes that read a record of changes */
+#define LARGE_COUNT SHRINKABLE("jetstream/delivery: messages of a small record", (size_t)1024, 1)
 /* Release 0.5 reads only the whole record, which therefore lags no longer than this. */
 #define WHOLE_LAG_NS (10 * NS_PER_S)
 
@@ -34,8 +33,9 @@ bool jetstream_dispatcher_record_persists(const struct jetstream_dispatcher *dis
 static bool allows_changes(const struct jetstream_dispatcher *dispatcher)
 {
     const struct jetstream *js = dispatcher->stream->js;
+    const struct jetstream_store_ops *store = dispatcher->stream->store;
     return !js->is_draining &&
-           (js->role != JETSTREAM_ROLE_HOME || js->home.nodes_level >= CHANGES_LEVEL) &&
+           !(store->needs_whole_records && store->needs_whole_records(dispatcher->stream)) &&
            (!dispatcher->has_changes || core_now_ns(js->core) < dispatcher->whole_due_ns);
 }
 

@@ -20,7 +20,7 @@ struct jetstream_holder {
 struct jetstream_holders {
     struct tree by_seq;
     struct list changed;
-    struct jetstream_dispatcher *running; /* the last one that began a run; it counts as changed */
+    struct jetstream_dispatcher *running; /* began the latest run, and counts as changed */
 };
 
 void jetstream_holders_init(struct jetstream_holders *holders);

@@ -44,7 +44,7 @@ struct jetstream_windows {
     struct list queued;            /* oldest first */
     struct list busy;              /* reading or pinned */
     struct list cached;            /* most recently used first */
-    struct jetstream_window *last; /* the one that was used last, or NULL */
+    struct jetstream_window *last; /* the window that was used last, or NULL */
     size_t file_count;             /* busy windows that read a file */
     size_t cached_count;
     size_t cached_size;
