@@ -208,6 +208,10 @@ static void work_truncate(struct crash *c, unsigned log)
     store_log_truncate(self, offset, truncated, model);
 }
 
+static void sealed(void *arg, enum err err)
+{
+}
+
 static void punch_done(void *arg, enum err err)
 {
     if (err == ERR_OK)
@@ -363,8 +367,10 @@ static void work(struct crash *c, unsigned steps)
             backup_begin(c);
         unsigned log = (unsigned)dice(c, FIXTURE_LOG_COUNT);
         uint64_t what = dice(c, 100);
-        if (what < 70)
+        if (what < 68)
             work_append(c, log);
+        else if (what < 70)
+            log_retain_seal(c->f->logs[log], sealed, NULL);
         else if (what < 74)
             work_start(c, log);
         else if (what < 80)

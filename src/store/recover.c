@@ -151,6 +151,21 @@ static enum err take_extent(struct store_log *log, const struct journal_found *f
     return err == ERR_OK ? restore_add(log, &restore) : err;
 }
 
+static enum err take_start(struct store_log *log, const struct journal_found *found,
+                           const struct log_head *head)
+{
+    size_t before = LOG_HEAD_SIZE + sizeof(int64_t);
+    if (head->start < 0 || head->start > head->next_offset)
+        return ERR_CORRUPT;
+    if (head->carry_size == 0)
+        return ERR_OK;
+    if (head->position > 0 || found->body.size != before + head->carry_size)
+        return ERR_CORRUPT;
+    struct log_restore restore = {.piece = found->piece,
+                                  .piece_offset = found->body_offset + before};
+    return take_carry(log, head, restore);
+}
+
 enum err recover_holes(struct store_log *log, struct slice body)
 {
     if ((body.size - LOG_HEAD_SIZE) % sizeof(int64_t) != 0)
@@ -176,7 +191,7 @@ static enum err take(struct store_log *log, const struct journal_found *found,
     else if (found->type == JOURNAL_HOLES)
         err = recover_holes(log, found->body);
     else if (found->type == JOURNAL_LOG_START)
-        err = head->start >= 0 && head->start <= head->next_offset ? ERR_OK : ERR_CORRUPT;
+        err = take_start(log, found, head);
     if (err == ERR_OK)
         err = place_set(log, head, is_data ? size + head->size : size);
     if (err != ERR_OK)

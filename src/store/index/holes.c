@@ -107,11 +107,23 @@ uint64_t holes_count(const struct holes *holes, int64_t first, int64_t next)
         int64_t base = holes->ranges[at].number << HOLES_RANGE_BITS;
         uint64_t from = (uint64_t)(MAX(first, base) - base);
         uint64_t to = (uint64_t)(MIN(next - base, INT64_C(1) << HOLES_RANGE_BITS));
-        uint64_t below =
-            from ? roaring_bitmap_rank(holes->ranges[at].bits, (uint32_t)(from - 1)) : 0;
-        count += roaring_bitmap_rank(holes->ranges[at].bits, (uint32_t)(to - 1)) - below;
+        count += roaring_bitmap_range_cardinality(holes->ranges[at].bits, from, to);
     }
     return count;
+}
+
+void holes_list(const struct holes *holes, int64_t first, int64_t *out, uint64_t count)
+{
+    for (uint32_t at = holes_lower(holes, holes_range_of(first)); count > 0; at++) {
+        CHECK(at < holes->count);
+        int64_t base = holes->ranges[at].number << HOLES_RANGE_BITS;
+        roaring_uint32_iterator_t each;
+        roaring_init_iterator(holes->ranges[at].bits, &each);
+        bool has =
+            roaring_move_uint32_iterator_equalorlarger(&each, holes_bit_of(MAX(first, base)));
+        for (; has && count > 0; has = roaring_advance_uint32_iterator(&each), count--)
+            *out++ = base + each.current_value;
+    }
 }
 
 bool holes_any(const struct holes *holes, int64_t first, int64_t next)

@@ -19,6 +19,8 @@ bool holes_has(const struct holes *holes, int64_t offset);
 /* Any hole in [first, next)? */
 bool holes_any(const struct holes *holes, int64_t first, int64_t next);
 uint64_t holes_count(const struct holes *holes, int64_t first, int64_t next);
+/* Writes the first count holes from offset first on, in ascending order. They must exist. */
+void holes_list(const struct holes *holes, int64_t first, int64_t *out, uint64_t count);
 void holes_truncate_start(struct holes *holes, int64_t offset);
 void holes_truncate_end(struct holes *holes, int64_t offset);
 /* Adds all of from. */

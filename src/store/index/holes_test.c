@@ -86,9 +86,34 @@ static void test_removing(void **state)
     holes_deinit(&holes);
 }
 
+/* The offsets cover a sparse, an empty, a full and a dense container of the bitmaps. */
+static void test_listing(void **state)
+{
+    enum { SPAN = 1 << 16, WINDOW = 3000 };
+    static const int64_t steps[] = {1700, SPAN, 1, 3};
+    struct holes holes;
+    int64_t begin = BORDER - 3 * SPAN, listed[WINDOW];
+    holes_init(&holes);
+    for (int64_t i = 0; i < 4 * SPAN; i++) {
+        if (i % steps[i / SPAN] == 0 && i != SPAN)
+            assert_int_equal(holes_add(&holes, begin + i), ERR_OK);
+    }
+    for (int64_t first = begin - WINDOW; first < BORDER + SPAN; first += 499) {
+        uint64_t count = holes_count(&holes, first, first + WINDOW), at = 0;
+        holes_list(&holes, first, listed, count);
+        for (int64_t offset = first; offset < first + WINDOW; offset++) {
+            if (holes_has(&holes, offset))
+                assert_int_equal(listed[at++], offset);
+        }
+        assert_int_equal(at, count);
+    }
+    holes_deinit(&holes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_against_model),
-                                       cmocka_unit_test(test_removing)};
+                                       cmocka_unit_test(test_removing),
+                                       cmocka_unit_test(test_listing)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -73,6 +73,19 @@ uint32_t index_position(const struct index *index, int64_t segment_base, int64_t
     return low ? index->entries[low - 1].position : 0;
 }
 
+uint32_t index_position_before(const struct index *index, uint32_t position)
+{
+    uint32_t low = 0, high = index->count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (index->entries[middle].position <= position)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low ? index->entries[low - 1].position : 0;
+}
+
 uint32_t index_time_position(const struct index *index, int64_t timestamp_ms)
 {
     uint32_t low = 0, high = index->count;

@@ -29,6 +29,8 @@ NODISCARD enum err index_add(struct index *index, int64_t segment_base, uint32_t
 /* Position from which a walk over the batches meets the one that holds offset (0 when not known).
  */
 uint32_t index_position(const struct index *index, int64_t segment_base, int64_t offset);
+/* Returns the last position at or before this one where a batch is known to start. */
+uint32_t index_position_before(const struct index *index, uint32_t position);
 /* Position from which to search for the first record with timestamp >= timestamp_ms. */
 uint32_t index_time_position(const struct index *index, int64_t timestamp_ms);
 #define INDEX_OFFSET_ENTRY_SIZE 8u

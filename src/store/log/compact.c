@@ -6,7 +6,8 @@
 // read again from the beginning, and what stays of them (compact_judge.c) is written into new ones
 // (compact_output.c), several into one where they have become small. Each new segment takes the
 // place of its inputs when it is whole and durable (compact_swap.c). Nothing else depends on it: a
-// cleaning may be called off or killed anywhere, and the next one begins again.
+// cleaning may be called off or killed anywhere, and the next one begins again. A log that is not
+// compacted by key has only the segments with many deleted bytes rewritten (compact_waste.c).
 //
 // Work is done by a helper, about a mebibyte at a time. Between two slices the run rests as long as
 // it has worked, and longer where log.cleaner.io.max.bytes.per.second says so. Memory is charged to
@@ -33,7 +34,14 @@ static void run_end(struct compact_run *run);
 
 static void timer_set(struct log_core *home, uint64_t delay_ns)
 {
-    core_timer_set(home->core, &home->compact_timer, core_now_ns(home->core) + delay_ns);
+    home->compact_due_ns = core_now_ns(home->core) + delay_ns;
+    core_timer_set(home->core, &home->compact_timer, home->compact_due_ns);
+}
+
+void compact_hurry(struct log_core *home)
+{
+    if (home->compact_due_ns > core_now_ns(home->core) + NS_PER_S)
+        timer_set(home, NS_PER_S);
 }
 
 static uint64_t backoff_ns(const struct log_core *home)
@@ -57,6 +65,9 @@ static void run_free(struct compact_run *run)
     epochs_deinit(&run->scope.epochs);
     segment_file_unref(run->file);
     free(run->window.data);
+    index_deinit(&run->index);
+    for (uint32_t i = 0; i < run->input_count; i++)
+        free(run->inputs[i].sample);
     free(run->inputs);
     free(run->dir);
     free(run);
@@ -88,6 +99,7 @@ static struct compact_run *run_new(struct store_log *log)
     compact_judge_init(&run->judge);
     compact_output_init(&run->output, home->store->os, run->dir);
     epochs_init(&run->scope.epochs);
+    index_init(&run->index);
     run->window.capacity = COMPACT_WINDOW_SIZE;
     run->window.data = malloc(run->window.capacity);
     log->compaction.run = home->compact = run;
@@ -104,11 +116,12 @@ static void tick(struct core *core, struct core_timer *timer)
     struct store_log *best = NULL, *stuck = NULL;
     uint64_t urgency = 0, stuck_count = 0;
     timer_set(home, backoff_ns(home));
-    if (home->compact || home->store->is_draining || home->store->is_closing || home->is_kept ||
-        log_disk_is_full(home->store))
+    if (home->compact || home->store->is_draining || home->store->is_closing || home->is_kept)
         return;
     list_for_each (node, &home->all) {
         struct store_log *log = LIST_ENTRY(node, struct store_log, all_node);
+        if (log_disk_is_full(home->store) && log->config->compact)
+            continue; /* the size of its output is unknown */
         uint64_t its = compact_plan_urgency(log);
         if (its > 0 && log->compaction.is_stuck) {
             if (core_random(core) % ++stuck_count == 0)
@@ -123,7 +136,7 @@ static void tick(struct core *core, struct core_timer *timer)
     /* A log on which runs make no progress stays urgent, so such logs are drawn at random. */
     if (stuck && (!best || core_random(core) % COMPACT_STUCK_SHARE == 0)) {
         if (best)
-            timer_set(home, MIN(backoff_ns(home), NS_PER_S));
+            compact_hurry(home);
         best = stuck;
     }
     struct compact_run *run = best ? run_new(best) : NULL;
@@ -166,7 +179,9 @@ void compact_log_opened(struct store_log *log)
         next_slice(run);
         return;
     }
-    run->cause = err == ERR_NOT_FOUND ? ERR_CANCELLED : err;
+    if (err == ERR_NOT_FOUND) /* Without keys, the log was opened to look at its segments. */
+        err = log->config->compact ? ERR_CANCELLED : ERR_OK;
+    run->cause = err;
     run_end(run);
 }
 
@@ -179,7 +194,7 @@ static void run_log(const struct compact_run *run)
     if (has_failed && log_failure_is_news(run->home, run->cause))
         log_warn(log->store->logger, "store", "compaction failed log=%s error=%s",
                  log_name(&log->key).text, err_name(run->cause));
-    else if (run->cause == ERR_OK)
+    else if (run->cause == ERR_OK && (run->judge.is_compact || run->bytes_before > 0))
         log_info(
             log->store->logger, "store",
             "compacted log=%s end=%lld before_bytes=%llu bytes=%llu keys=%llu ms=%llu",
@@ -205,7 +220,9 @@ static void run_end(struct compact_run *run)
         log->compaction.clean_end = MAX(log->compaction.clean_end, run->end);
         log->compaction.horizon_ms = run->judge.horizon_min_ms;
     }
-    log->compaction.is_stuck = !is_changed && run->cause != ERR_CANCELLED;
+    bool has_advanced = is_changed || (is_done && !run->judge.is_compact);
+    log->compaction.is_stuck = !has_advanced;
+    compact_waste_end(run);
     compact_plan_note(log);
     run_log(run);
     run_free(run);
@@ -213,9 +230,13 @@ static void run_end(struct compact_run *run)
         log->checkpoint.is_forced = true;
         checkpoint_queue(log);
     }
-    if (is_done && is_changed && !log->store->is_draining) /* more may wait */
+    if (is_done && has_advanced && !log->store->is_draining) /* more may wait */
         timer_set(home, MIN(backoff_ns(home), NS_PER_S / 10));
     log_retain_unlink(log);
+    /* A log that closed before it is lean would be opened and sampled again. */
+    if (is_done && !log->config->compact &&
+        (compact_plan_urgency(log) > 0 || !log->compaction.is_lean))
+        log->waking.is_visit = false;
     log_wake_undo(log);
     log_settle_check(log);
 }
@@ -232,6 +253,13 @@ void compact_cancel(struct store_log *log)
     core_timer_cancel(run->home->core, &run->timer);
     next_slice(run);
     read_wake(log);
+}
+
+void compact_config_check(struct store_log *log)
+{
+    const struct compact_run *run = log->compaction.run;
+    if (run && !log->config->compact && (run->judge.is_compact || log->config->remote))
+        compact_cancel(log);
 }
 
 void compact_drop(struct store_log *log)
@@ -288,6 +316,13 @@ static void submit(struct compact_run *run)
     core_work_submit(run->home->core, CORE_LANE_BULK, &run->work);
 }
 
+static bool lacks_room(const struct compact_run *run)
+{
+    const struct store *store = run->log->store;
+    return run->judge.is_compact ? log_disk_is_full(store)
+                                 : compact_output_size(&run->output) > compact_waste_room(store);
+}
+
 static void next_slice(struct compact_run *run)
 {
     struct store_log *log = run->log;
@@ -295,7 +330,11 @@ static void next_slice(struct compact_run *run)
         return; /* goes with the log */
     if (run->cause == ERR_OK)
         run->cause = run->is_cancelled || log_is_offline(log) ? ERR_CANCELLED : run->err;
-    if (run->cause == ERR_OK && log_disk_is_full(log->store) && run->output.file)
+    if (run->cause == ERR_OK && run->phase == COMPACT_CHOOSE) {
+        read_file_widen(&run->window, COMPACT_WINDOW_SIZE);
+        run->cause = compact_waste_choose(run);
+    }
+    if (run->cause == ERR_OK && run->output.file && lacks_room(run))
         run->cause = ERR_DISK_FULL; /* what it would free is less urgent than what it takes */
     bool is_over = run->phase == COMPACT_END || (run->cause != ERR_OK && !run->output.file);
     if (is_over) {
@@ -352,6 +391,7 @@ static void swap_install(struct compact_run *run)
         segment_remove(log, other);
     }
     segment->size = (uint32_t)run->output.written;
+    compact_sample_free(log, segment);
     index_deinit(&segment->index);
     segment->index = run->output.index;
     segment->index_from = 0;

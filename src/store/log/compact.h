@@ -12,6 +12,7 @@ struct log_compaction {
     bool is_swap_wanted; /* segments are about to take each other's place: no write-behind begins */
     bool is_swapping;    /* reads of segments wait as well */
     bool is_stuck;       /* the last run made no progress */
+    bool is_lean;        /* it had no waste to remove, and has deleted nothing since */
     uint32_t layout;     /* grows when segments take each other's place */
     int64_t clean_end;   /* all below has been compacted once */
     uint64_t clean_bytes; /* in segments wholly below it */
@@ -22,6 +23,10 @@ struct log_compaction {
 /* --- compact.c --- */
 /* Looks for work from now on. */
 void compact_start(struct log_core *home);
+/* Makes the next search within a second. */
+void compact_hurry(struct log_core *home);
+/* Cancels a run that the log's new configuration does not allow. */
+void compact_config_check(struct store_log *log);
 /* The log has woken: resumes the cleaning that woke it. */
 void compact_log_opened(struct store_log *log);
 /* Ends the log's cleaning as soon as possible; the log is not idle before. */
@@ -36,6 +41,12 @@ void compact_swap_check(struct store_log *log);
 void compact_plan_note(struct store_log *log);
 /* Greater is more urgent; 0: nothing to do. */
 uint64_t compact_plan_urgency(struct store_log *log);
+
+/* --- compact_waste.c --- */
+/* Records that [first, next) was deleted durably. */
+void compact_waste_note(struct store_log *log, int64_t first, int64_t next);
+/* Called after a segment was sealed. */
+void compact_waste_sealed(struct store_log *log);
 
 /* --- compact_swap.c --- */
 /* Is this name one that a swap, or a cleaning that was broken off, left behind? */

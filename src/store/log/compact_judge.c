@@ -185,7 +185,7 @@ static enum err judge_batch(struct compact_judge *judge, const struct batch_head
                             struct slice batch, enum compact_verdict *out)
 {
     *out = COMPACT_AS_IS;
-    if (header->record_count == 0) {
+    if (header->record_count == 0 || batch_last_offset(header) < judge->start) {
         *out = COMPACT_GONE;
         return ERR_OK;
     }

@@ -9,10 +9,6 @@
 #include "lib/base/shrinkable.h"
 #include "store/log/compact_run.h"
 
-/* A log whose segments have lost so much to single deletions that they are rewritten for it: this
- * part of a segment's offsets. */
-#define PLAN_HOLES_PART 2
-
 #define URGENCY_FORCED ((uint64_t)1 << 40)
 
 static int64_t segment_end(const struct store_log *log, uint32_t at)
@@ -20,7 +16,7 @@ static int64_t segment_end(const struct store_log *log, uint32_t at)
     return log->segments.items[at + 1]->base;
 }
 
-static bool may_rewrite(const struct store_log *log, uint32_t at)
+bool compact_plan_may_rewrite(const struct store_log *log, uint32_t at)
 {
     const struct segment *segment = log->segments.items[at];
     return at + 1 < log->segments.count && segment->is_sealed && segment->is_cut &&
@@ -49,7 +45,7 @@ static void sums_make(const struct store_log *log, struct sums *sums)
         }
         if (sums->dirty_bytes + sums->later_bytes == 0)
             sums->dirty_ms = segment->first_ms >= 0 ? segment->first_ms : segment->modified_ms;
-        if (may_rewrite(log, i))
+        if (compact_plan_may_rewrite(log, i))
             sums->dirty_bytes += segment->size;
         else if (segment->is_sealed)
             sums->later_bytes += segment->size;
@@ -64,24 +60,6 @@ void compact_plan_note(struct store_log *log)
     sums_make(log, &sums);
     log->compaction.clean_bytes = sums.clean_bytes;
     log->compaction.dirty_ms = sums.dirty_bytes + sums.later_bytes > 0 ? sums.dirty_ms : -1;
-}
-
-static bool is_holed(const struct store_log *log, uint32_t at)
-{
-    int64_t first = log->segments.items[at]->base, next = segment_end(log, at);
-    return next > log->start &&
-           holes_count(&log->holes, first, next) * PLAN_HOLES_PART >= (uint64_t)(next - first);
-}
-
-static uint64_t holes_urgency(const struct store_log *log)
-{
-    if (log->state != LOG_OPEN || log->holes.count == 0)
-        return 0;
-    for (uint32_t i = 0; i + 1 < log->segments.count; i++) {
-        if (may_rewrite(log, i) && is_holed(log, i))
-            return 1;
-    }
-    return 0;
 }
 
 static bool is_past(const struct store_log *log, int64_t since_ms, int64_t lag_ms)
@@ -120,7 +98,8 @@ static uint64_t keys_urgency(struct store_log *log)
     }
     if (!is_dirty && !has_expired(log))
         return 0;
-    return 1 + (is_forced ? URGENCY_FORCED : 0) + (all > 0 ? sums.dirty_bytes * 1000 / all : 0);
+    return 1 + (is_forced ? URGENCY_FORCED : 0) +
+           (all > 0 ? sums.dirty_bytes * COMPACT_URGENCY_WHOLE / all : 0);
 }
 
 uint64_t compact_plan_urgency(struct store_log *log)
@@ -133,7 +112,7 @@ uint64_t compact_plan_urgency(struct store_log *log)
         checkpoint_queue(log);
         return 0;
     }
-    return log->config->compact ? keys_urgency(log) : holes_urgency(log);
+    return log->config->compact ? keys_urgency(log) : compact_waste_urgency(log);
 }
 
 /* --- the plan --- */
@@ -145,14 +124,14 @@ static enum err inputs_make(struct compact_run *run)
     run->inputs = calloc(log->segments.count + 1, sizeof(*run->inputs));
     if (!run->inputs)
         return ERR_NO_MEMORY;
-    for (uint32_t i = 0; i + 1 < log->segments.count && may_rewrite(log, i); i++) {
+    for (uint32_t i = 0; i + 1 < log->segments.count && compact_plan_may_rewrite(log, i); i++) {
         if (segment_end(log, i) <= log->start)
             continue;
         run->inputs[run->input_count++] =
             (struct compact_input){.base = log->segments.items[i]->base,
                                    .offset_end = segment_end(log, i),
                                    .size = log->segments.items[i]->size,
-                                   .is_wanted = is_compact || is_holed(log, i)};
+                                   .is_wanted = is_compact};
     }
     return run->input_count > 0 ? ERR_OK : ERR_NOT_FOUND;
 }
@@ -179,7 +158,7 @@ static enum err scope_make(struct compact_run *run)
     for (uint32_t i = 0; i < log->epochs.count && err == ERR_OK; i++)
         err = epochs_add(&run->scope.epochs, log->epochs.entries[i].epoch,
                          log->epochs.entries[i].start_offset);
-    if (err == ERR_OK)
+    if (err == ERR_OK && log->config->compact)
         err = holes_copy(&log->holes, &run->judge.holes);
     if (err == ERR_OK)
         err = latest_take(&run->judge, log);
@@ -227,5 +206,5 @@ enum err compact_plan_make(struct compact_run *run)
     run->segment_size_bytes = log->config->segment_size_bytes;
     run->lag_min_ms = log->config->compact_lag_min_ms;
     run->phase = COMPACT_REWRITE;
-    return log->config->compact ? keys_make(run) : ERR_OK;
+    return log->config->compact ? keys_make(run) : compact_waste_plan(run);
 }

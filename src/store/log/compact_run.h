@@ -4,16 +4,22 @@
 
 #include "lib/record/codec.h"
 #include "store/log/compact_keys.h"
+#include "store/log/compact_sample.h"
 #include "store/log/log.h"
 #include "store/log/read_file.h"
+
+#define COMPACT_URGENCY_WHOLE 1000u /* of a log that is dirty as a whole */
 
 /* A sealed segment that is an input of the run. */
 struct compact_input {
     int64_t base;
     int64_t offset_end; /* base of the next segment */
     uint32_t size;
-    bool is_wanted; /* to be rewritten */
-    bool is_left;   /* skipped: damaged, or its output would be too large */
+    uint32_t waste_bytes;          /* an estimate; 0 unless is_due */
+    struct compact_sample *sample; /* owned; NULL unless one is being drawn */
+    bool is_due;                   /* wanted for its own deletions */
+    bool is_wanted;                /* to be rewritten */
+    bool is_left;                  /* skipped: damaged, or its output would be too large */
 };
 
 struct compact_transactions {
@@ -46,6 +52,7 @@ struct compact_judge {
     bool is_compact;
     /* Some data was skipped and may hold older values of a key, so no tombstone may be removed. */
     bool is_left;
+    int64_t start; /* batches that end below this offset are dropped */
     int64_t dirty; /* first offset whose key is collected */
     int64_t end;   /* records at and after this offset are kept */
     int64_t now_ms;
@@ -120,6 +127,8 @@ NODISCARD enum err compact_swap_run(struct compact_output *output, const int64_t
 
 enum compact_phase {
     COMPACT_OPEN,    /* the log is being opened */
+    COMPACT_SAMPLE,  /* without keys: the waste of the inputs is estimated */
+    COMPACT_CHOOSE,  /* the samples are complete */
     COMPACT_MAP,     /* the keys of the dirty part are collected */
     COMPACT_REWRITE, /* inputs are rewritten into outputs */
     COMPACT_SWAP,    /* an output is ready */
@@ -157,6 +166,7 @@ struct compact_run {
     struct read_window window;
     struct read_step step;
     struct segment_file *file; /* of the input being read */
+    struct index index;        /* of the input being sampled */
     int64_t damage_first;      /* -1 if this slice found no damage */
     int64_t damage_next;
     uint64_t slice_bytes; /* read and written by this slice */
@@ -168,9 +178,22 @@ struct compact_run {
     char *dir;
 };
 
-/* Runs about 1 MiB of MAP or REWRITE on a worker thread (compact_slice.c). */
+/* Runs about 1 MiB of SAMPLE, MAP or REWRITE on a worker thread (compact_slice.c). */
 void compact_slice_run(struct compact_run *run);
 
 /* compact_plan.c selects the log and the segments to compact. */
 /* Fills in the run's inputs from an open log. Returns ERR_NOT_FOUND if there is nothing to do. */
 NODISCARD enum err compact_plan_make(struct compact_run *run);
+/* Whether the segment with this index may be an input now. */
+bool compact_plan_may_rewrite(const struct store_log *log, uint32_t at);
+
+/* compact_waste.c does the same for a log that is not compacted by key. */
+/* As compact_plan_urgency(). It starts the seal or checkpoint that a later run needs. */
+uint64_t compact_waste_urgency(struct store_log *log);
+/* Choose the inputs to sample, and then those to rewrite. They may fail with ERR_NO_MEMORY. */
+NODISCARD enum err compact_waste_plan(struct compact_run *run);
+NODISCARD enum err compact_waste_choose(struct compact_run *run);
+/* Keeps the run's samples, and notes the segments that it could not shrink. */
+void compact_waste_end(struct compact_run *run);
+/* Returns the greatest size of an output. On a full disk, all cores share half of the reserve. */
+uint64_t compact_waste_room(const struct store *store);

@@ -73,19 +73,45 @@ static enum err batch_next(struct compact_run *run, struct batch_header *header,
     return ERR_OK;
 }
 
+/* --- samples --- */
+
+static enum err input_index_read(struct compact_run *run, struct index *out)
+{
+    char path[LOG_PATH_SIZE];
+    (void)snprintf(path, sizeof(path), "%s/%020lld.log", run->dir, (long long)input_of(run)->base);
+    return read_file_index(&run->window, &run->scope, path, input_of(run)->size, out);
+}
+
+static enum err sample_step(struct compact_run *run)
+{
+    if (run->at == run->input_count) {
+        run->phase = COMPACT_CHOOSE;
+        return ERR_OK;
+    }
+    struct compact_sample *sample = input_of(run)->sample;
+    if (!sample || sample->count == COMPACT_SAMPLE_COUNT) {
+        input_close(run);
+        index_deinit(&run->index);
+        run->at++;
+        return ERR_OK;
+    }
+    if (run->file)
+        return compact_sample_draw(run, sample);
+    enum err err = input_open(run);
+    return err == ERR_OK ? input_index_read(run, &run->index) : err;
+}
+
 /* --- keys --- */
 
 /* Too new to be compacted? Its index knows the greatest timestamp. */
 static enum err input_is_young(struct compact_run *run, bool *out)
 {
     struct index index;
-    char path[LOG_PATH_SIZE];
     *out = false;
     if (run->lag_min_ms <= 0)
         return ERR_OK;
-    (void)snprintf(path, sizeof(path), "%s/%020lld.log", run->dir, (long long)input_of(run)->base);
     index_init(&index);
-    enum err err = read_file_index(&run->window, &run->scope, path, input_of(run)->size, &index);
+    enum err err = input_index_read(run, &index);
     *out = err == ERR_OK && index.timestamp_max_ms > run->judge.now_ms - run->lag_min_ms;
     index_deinit(&index);
     return err;
@@ -180,7 +206,8 @@ static bool joins(const struct compact_run *run)
 {
     const struct compact_input *input = &run->inputs[run->at];
     return run->at < run->input_count && is_rewritten(run, input) &&
-           compact_output_size(&run->output) + input->size <= run->segment_size_bytes &&
+           compact_output_size(&run->output) + input->size - input->waste_bytes <=
+               run->segment_size_bytes &&
            input->offset_end - 1 - run->output.base <= INT32_MAX;
 }
 
@@ -210,7 +237,10 @@ static enum err rewrite_too_large(struct compact_run *run, uint32_t input)
 static enum err output_end(struct compact_run *run)
 {
     run->output.offset_end = run->inputs[run->at - 1].offset_end;
-    if (run->at - run->group == 1 && !run->output.is_changed) {
+    /* A hole outlives its record after a crash or a repeated deletion. Only a swap removes it. */
+    bool frees_holes = !run->judge.is_hole_left &&
+                       holes_any(&run->judge.holes, run->output.base, run->output.offset_end);
+    if (run->at - run->group == 1 && !run->output.is_changed && !frees_holes) {
         compact_output_discard(&run->output);
         run->group = run->at;
         return ERR_OK;
@@ -315,6 +345,8 @@ void compact_slice_run(struct compact_run *run)
     }
     while (run->err == ERR_OK && run->phase == phase && phase != COMPACT_DISCARD &&
            run->slice_bytes < SLICE_BYTES)
-        run->err = phase == COMPACT_MAP ? map_step(run) : rewrite_step(run);
+        run->err = phase == COMPACT_SAMPLE ? sample_step(run)
+                   : phase == COMPACT_MAP  ? map_step(run)
+                                           : rewrite_step(run);
     run->slice_ns = os->ops->mono_ns(os) - start_ns;
 }

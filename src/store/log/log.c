@@ -326,8 +326,7 @@ void store_log_config_set(struct store_log *log, const struct store_log_config *
     log_tier_notice(log);
     if (log->home)
         log_retain_check(log);
-    if (!config->compact)
-        compact_cancel(log);
+    compact_config_check(log);
     if (was_async == config->async)
         return;
     log_mark_finished(log);

@@ -169,6 +169,7 @@ struct log_core {
     _Atomic uint64_t unwritten_bytes; /* in the journal, to be in segments: core 0 looks too */
     uint64_t unwritten_bytes_max;     /* from here on logs are written sooner */
     struct core_timer compact_timer;  /* looks for a log to compact */
+    uint64_t compact_due_ns;
     struct store_compaction compaction;
     struct compact_run *compact; /* one at a time */
     unsigned job_count;

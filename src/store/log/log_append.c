@@ -9,6 +9,10 @@
 #include "store/log/log.h"
 #include "store/log/log_prefetch.h"
 
+/* A log whose start is in its active segment rolls at this size. The segments of a small stream or
+ * queue thus stay small, and are removed without a rewrite. */
+#define TRIMMED_SEGMENT_SIZE SHRINKABLE("store: trimmed segment", 4u << 20, 1024)
+
 static enum err admit(const struct store_log *log, const struct store_append *append)
 {
     if (log->refuses != ERR_OK)
@@ -108,6 +112,9 @@ static bool must_roll(const struct store_log *log, const struct batch_header *he
     if (log->is_cut_back || FAULT_POINT("log: a segment is rolled early"))
         return true;
     if ((uint64_t)place->size + header->size > log->config->segment_size_bytes)
+        return true;
+    if (log->start > place->segment_base &&
+        (uint64_t)place->size + header->size > TRIMMED_SEGMENT_SIZE)
         return true;
     if (log->end + header->last_offset_delta - place->segment_base > INT32_MAX)
         return true;

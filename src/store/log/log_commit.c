@@ -41,19 +41,24 @@ static void head_fill(const struct log_entry *entry, struct log_head *head)
     };
 }
 
+/* Returns how much of log->tail.block the next entry must hold. Nothing came since the cut, so that
+ * is the last block of the log: of the previous segment if the entry begins one. */
+static uint32_t carry_take(struct store_log *log)
+{
+    if (!log->commit.must_carry)
+        return 0;
+    log->commit.carry_lsn = log->commit.lsn_next;
+    log->commit.must_carry = false;
+    return log->place.size & (LOG_BLOCK_SIZE - 1);
+}
+
 static void make_append(struct log_entry *entry)
 {
     struct store_log *log = entry->log;
     struct journal_entry *journal = &entry->journal;
     struct log_head head;
     head_fill(entry, &head);
-    /* nothing came since the cut, so its block is the last one of where the log is: of the segment
-     * before when the batch begins one */
-    if (log->commit.must_carry)
-        head.carry_size = log->place.size & (LOG_BLOCK_SIZE - 1);
-    if (log->commit.must_carry)
-        log->commit.carry_lsn = log->commit.lsn_next;
-    log->commit.must_carry = false;
+    head.carry_size = carry_take(log);
     log_head_put(entry->head, &head);
     journal->type = JOURNAL_APPEND;
     journal->parts[0] = slice_make(entry->head, LOG_HEAD_SIZE);
@@ -76,11 +81,13 @@ static void make_control(struct log_entry *entry)
                             .segment_base = entry->place.segment_base,
                             .first_ms = entry->place.first_ms,
                             .position = entry->place.size,
+                            .carry_size = entry->is_seal ? carry_take(entry->log) : 0,
                             .start = entry->kind == LOG_ENTRY_START ? entry->start : 0};
     log_head_put(entry->head, &head);
     journal->type = entry->kind == LOG_ENTRY_START ? JOURNAL_LOG_START : JOURNAL_HOLES;
     journal->parts[0] = slice_make(entry->head, LOG_HEAD_SIZE);
     journal->parts[1] = extra_of(entry);
+    journal->parts[2] = slice_make(entry->log->tail.block, head.carry_size);
 }
 
 /* The last size bytes of the extent's batches. */
@@ -487,21 +494,6 @@ static void data_committed(struct store_log *log, struct log_entry *entry)
         segment->modified_ms = now_ms;
 }
 
-static void control_committed(struct store_log *log, struct log_entry *entry)
-{
-    if (entry->kind == LOG_ENTRY_START) {
-        CHECK(entry->start <= log->committed); /* invariant 9: the start passes only durable data */
-        log_tier_start_apply(log, entry->start, extra_of(entry));
-        if (!entry->extra && log->events && log->events->on_start)
-            log->events->on_start(log->events_arg, log);
-        return;
-    }
-    for (size_t i = 0; i < entry->offset_count; i++) {
-        if (holes_add(&log->holes, entry->offsets[i]) != ERR_OK)
-            entry->err = ERR_NO_MEMORY;
-    }
-}
-
 /* The log goes on in another segment. */
 static void segment_seal(struct store_log *log)
 {
@@ -532,7 +524,7 @@ static void entry_committed(struct store_log *log, struct log_entry *entry)
     if (entry->kind == LOG_ENTRY_DATA)
         data_committed(log, entry);
     else
-        control_committed(log, entry);
+        log_retain_committed(entry, extra_of(entry));
     log->committed = entry->next_offset;
     if (log->transactions)
         transactions_commit(log->transactions, log->committed);
@@ -682,6 +674,7 @@ static void finish_log(struct store_log *log)
     if (log->commit.has_sealed) {
         log_tier_notice(log);
         log_retain_check(log);
+        compact_waste_sealed(log);
     }
     log->commit.has_sealed = false;
     log_retain_unlink(log);

@@ -43,6 +43,7 @@ struct log_entry {
     uint8_t head[LOG_HEAD_SIZE];
     struct log_extent *extent; /* owned; NULL if the batch goes into the journal */
     int64_t start;             /* START */
+    bool is_seal;              /* START: see log_retain_seal() */
     int64_t *offsets;          /* HOLES; owned */
     size_t offset_count;
     uint8_t *extra; /* HOLES, and a START that is only local; owned */

@@ -21,6 +21,10 @@
 // (log_tier.h). A position of 0 tells that a segment begins, so SEGMENT_ADD and SEGMENT_DROP are
 // not written: what lies wholly below the log's start is dropped.
 //
+// A LOG_START whose start and claim are 0 may seal the active segment. As in an APPEND, carry_size
+// bytes of that segment then follow the claim. Release 0.5 applies the seal, and ignores these
+// bytes.
+//
 // A checkpoint is the value of the key 'c', topic (16 bytes), partition u32 in the catalogue:
 //    0 version u32 = 1     24 end i64              48 oldest_ms i64      68 epochs_size u32
 //    4 place size u32      32 segment_base i64     56 sealed_bytes u64   72 producers_size u32
@@ -223,6 +227,11 @@ bool log_checkpoint_span(struct slice value, int64_t *out_start, int64_t *out_en
 int32_t log_checkpoint_epoch_last(struct slice tail)
 {
     return epochs_encoded_last(slice_make(tail.data + 16, le32_get(tail.data + 4)));
+}
+
+bool log_checkpoint_has_holes(struct slice tail)
+{
+    return le32_get(tail.data + 12) > 0;
 }
 
 enum err log_checkpoint_decode_tail(struct store_log *log, struct slice tail, int64_t now_ms)

@@ -34,5 +34,6 @@ NODISCARD enum err log_checkpoint_read(struct store_log *log, struct slice value
 bool log_checkpoint_span(struct slice value, int64_t *out_start, int64_t *out_end);
 /* Returns the last leader epoch, or -1, without decoding the whole tail. */
 int32_t log_checkpoint_epoch_last(struct slice tail);
+bool log_checkpoint_has_holes(struct slice tail);
 NODISCARD enum err log_checkpoint_decode_tail(struct store_log *log, struct slice tail,
                                               int64_t now_ms);

@@ -88,6 +88,7 @@ void log_retain_unlink(struct store_log *log)
            tail_at(&log->tail, log->tail.first)->last_offset < log->start && tail_drop_front(log))
         ;
     tail_cache_account(log, before);
+    log->compaction.is_lean = false; /* the rest may have a greater share of waste */
     job->log = log;
     log->retention.unlink_count++;
     log->home->job_count++;
@@ -175,6 +176,45 @@ void log_retain_local_set(struct store_log *log, int64_t start, int64_t claimed,
     entry->extra = extra;
     entry->start = start;
     control_queue(log, entry);
+}
+
+void log_retain_seal(struct store_log *log, store_done_fn done, void *arg)
+{
+    enum err err = control_admit(log);
+    if (!err && (log->next.size == 0 || log->next.segment_base != log->place.segment_base))
+        err = ERR_BUSY;
+    uint8_t *claim = err ? NULL : calloc(1, sizeof(int64_t));
+    struct log_entry *entry = claim ? control_new(log, LOG_ENTRY_START, done, arg) : NULL;
+    if (!entry) {
+        free(claim);
+        done(arg, err ? err : ERR_NO_MEMORY);
+        return;
+    }
+    roll(log);
+    entry->is_seal = log->next.size == 0; /* unless memory was short */
+    entry->extra = claim;
+    entry->start = 0;
+    control_queue(log, entry);
+}
+
+void log_retain_committed(struct log_entry *entry, struct slice extra)
+{
+    struct store_log *log = entry->log;
+    if (entry->kind == LOG_ENTRY_START) {
+        CHECK(entry->start <= log->committed); /* invariant 9: the start passes only durable data */
+        int64_t before = log->start;
+        log_tier_start_apply(log, entry->start, extra);
+        compact_waste_note(log, before, log->start);
+        if (!entry->extra && log->events && log->events->on_start)
+            log->events->on_start(log->events_arg, log);
+        return;
+    }
+    for (size_t i = 0; i < entry->offset_count; i++) {
+        if (holes_add(&log->holes, entry->offsets[i]) == ERR_OK)
+            compact_waste_note(log, entry->offsets[i], entry->offsets[i] + 1);
+        else
+            entry->err = ERR_NO_MEMORY;
+    }
 }
 
 /* --- retention --- */

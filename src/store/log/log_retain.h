@@ -5,6 +5,7 @@
 #include "store/log/store_log.h"
 
 struct log_core;
+struct log_entry;
 
 struct log_retention {
     bool is_running;
@@ -22,6 +23,11 @@ void log_retain_check(struct store_log *log);
 int64_t log_retain_oldest_ms(const struct store_log *log);
 /* Removes the files of segments below the log's start. */
 void log_retain_unlink(struct store_log *log);
+/* Begins an empty segment, so that the active one can be rewritten. done is called when that is
+ * durable, possibly synchronously. ERR_BUSY: the active segment is empty, or is being sealed. */
+void log_retain_seal(struct store_log *log, store_done_fn done, void *arg);
+/* Applies a durable entry of the kind START or HOLES. extra is its body after the head. */
+void log_retain_committed(struct log_entry *entry, struct slice extra);
 
 /* --- log_turn.c --- */
 void log_turn_init(struct log_core *home);

@@ -81,9 +81,9 @@ static void finish(struct store_log *log, struct store_read *read, enum err err)
 
 /* --- without what was deleted --- */
 
-static bool hole_at(void *arg, int64_t offset)
+/* Returns the index of the first hole at or after the offset. */
+static size_t hole_find(const struct read_job *job, int64_t offset)
 {
-    const struct read_job *job = arg;
     size_t low = 0, high = job->hole_count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -92,7 +92,14 @@ static bool hole_at(void *arg, int64_t offset)
         else
             high = middle;
     }
-    return low < job->hole_count && job->holes[low] == offset;
+    return low;
+}
+
+static bool hole_at(void *arg, int64_t offset)
+{
+    const struct read_job *job = arg;
+    size_t at = hole_find(job, offset);
+    return at < job->hole_count && job->holes[at] == offset;
 }
 
 static enum err rebuild_bytes(struct read_job *job, struct slice bytes)
@@ -103,10 +110,8 @@ static enum err rebuild_bytes(struct read_job *job, struct slice bytes)
         if (err != ERR_OK || header.size > bytes.size)
             return ERR_CORRUPT;
         struct slice batch = slice_make(bytes.data, header.size);
-        bool is_holed = false;
-        for (size_t i = 0; i < job->hole_count && !is_holed; i++)
-            is_holed =
-                job->holes[i] >= header.base_offset && job->holes[i] <= batch_last_offset(&header);
+        size_t at = hole_find(job, header.base_offset);
+        bool is_holed = at < job->hole_count && job->holes[at] <= batch_last_offset(&header);
         err = is_holed ? build_without(batch, hole_at, job, &job->rebuilt)
                        : codec_output_add(&job->rebuilt, batch);
         if (err != ERR_OK)
@@ -192,15 +197,13 @@ static enum err rebuild_start(struct store_log *log, struct store_read *read)
     int64_t from = (int64_t)be64_get(first->bytes.buf->data + first->bytes.offset);
     uint64_t count = holes_count(&log->holes, from, read->offset_next);
     job->holes = malloc((size_t)count * sizeof(int64_t));
-    for (int64_t i = from; job->holes && i < read->offset_next; i++) {
-        if (holes_has(&log->holes, i))
-            job->holes[job->hole_count++] = i;
-    }
     if (!job->holes) {
         store_read_release(read);
         job_free(job);
         return ERR_BUSY;
     }
+    holes_list(&log->holes, from, job->holes, count);
+    job->hole_count = count;
     job->work.run = rebuild_run;
     job->work.done = rebuild_done;
     core_work_submit(log->home->core, CORE_LANE_BULK, &job->work);
@@ -540,12 +543,9 @@ bool read_scope_fill(struct store_log *log, const struct segment *segment, struc
     scope->limit = segment->size;
     scope->offset_end = log->committed;
     scope->index_interval = log_index_interval(log);
-    for (uint32_t i = 0; i < log->segments.count; i++) {
-        if (log->segments.items[i]->base > segment->base) {
-            scope->offset_end = MIN(scope->offset_end, log->segments.items[i]->base);
-            break;
-        }
-    }
+    const struct segment *next = segment_after(log, segment->base);
+    if (next)
+        scope->offset_end = MIN(scope->offset_end, next->base);
     if (log->tail.next > log->tail.first) {
         const struct tail_batch *first = tail_at(&log->tail, log->tail.first);
         if (first->segment_base == segment->base) {

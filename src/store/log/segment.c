@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "lib/base/shrinkable.h"
-#include "store/log/log.h"
+#include "store/log/compact_sample.h"
 
 /* Index of the first segment whose base is > base. */
 static uint32_t upper(const struct store_log *log, int64_t base)
@@ -33,6 +33,12 @@ struct segment *segment_find(const struct store_log *log, int64_t base)
 {
     struct segment *segment = segment_at(log, base);
     return segment && segment->base == base ? segment : NULL;
+}
+
+struct segment *segment_after(const struct store_log *log, int64_t base)
+{
+    uint32_t at = upper(log, base);
+    return at < log->segments.count ? log->segments.items[at] : NULL;
 }
 
 struct segment *segment_add(struct store_log *log, int64_t base)
@@ -94,6 +100,7 @@ void segment_remove(struct store_log *log, struct segment *segment)
     CHECK(log->segments.items[at] == segment);
     segment_close(log, segment);
     index_deinit(&segment->index);
+    compact_sample_free(log, segment);
     budget_release(log_budget(log), sizeof(*segment));
     free(segment);
     log->segments.count--;

@@ -8,6 +8,7 @@
 
 struct store_log;
 struct log_core;
+struct compact_sample;
 
 /* A position in the log's files. */
 struct log_place {
@@ -30,13 +31,14 @@ struct segment {
     uint32_t size;     /* committed bytes */
     uint32_t reserved; /* disk space is reserved up to here */
     int64_t first_ms;
-    int64_t modified_ms;       /* used if the batches have no timestamps */
-    struct index index;        /* complete from index_from on */
-    uint32_t index_from;       /* 0 if the index is complete */
-    struct segment_file *file; /* NULL if not open */
-    struct list open_node;     /* in the core's LRU while open */
-    bool is_named;             /* its directory entry is durable */
-    bool is_dirty;             /* written since the last sync */
+    int64_t modified_ms;           /* used if the batches have no timestamps */
+    struct index index;            /* complete from index_from on */
+    struct compact_sample *sample; /* NULL until the log may be wasteful */
+    struct segment_file *file;     /* NULL if not open */
+    struct list open_node;         /* in the core's LRU while open */
+    uint32_t index_from;           /* 0 if the index is complete */
+    bool is_named;                 /* its directory entry is durable */
+    bool is_dirty;                 /* written since the last sync */
     bool is_sealed;
     bool is_cut; /* sealed, truncated to size, and its index files are written */
 };
@@ -52,6 +54,8 @@ struct log_segments {
 struct segment *segment_find(const struct store_log *log, int64_t base);
 /* Returns the segment that may hold offset: the greatest base <= offset, or the first segment. */
 struct segment *segment_at(const struct store_log *log, int64_t offset);
+/* Returns the first segment with a greater base, or NULL. */
+struct segment *segment_after(const struct store_log *log, int64_t base);
 /* Returns NULL if out of memory. */
 struct segment *segment_add(struct store_log *log, int64_t base);
 /* Adds the segment of log->place if it is missing, as in a closed log. May fail with
