@@ -363,7 +363,7 @@ static void work(struct crash *c, unsigned steps)
     for (unsigned i = 0; i < steps && !os_fake_power_is_off(c->f->fake); i++) {
         if (c->backup)
             backup_go_on(c);
-        else if (!c->is_tight && dice(c, 40) == 0)
+        else if (!c->is_tight && dice(c, 25) == 0)
             backup_begin(c);
         unsigned log = (unsigned)dice(c, FIXTURE_LOG_COUNT);
         uint64_t what = dice(c, 100);

@@ -60,6 +60,26 @@ enum err index_add(struct index *index, int64_t segment_base, uint32_t position,
     return ERR_OK;
 }
 
+void index_thin(struct index *index, uint32_t count, uint32_t distance_bytes)
+{
+    uint32_t kept = 0, position = 0, saved = index->saved;
+    for (uint32_t i = 0; i < index->count; i++) {
+        if (i + 1 < count && index->entries[i].position - position < distance_bytes) {
+            index->saved -= i < saved;
+            continue;
+        }
+        position = index->entries[i].position;
+        index->entries[kept++] = index->entries[i];
+    }
+    index->thinned += index->count - kept;
+    index->count = kept;
+    struct index_entry *shrunk = kept ? realloc(index->entries, kept * sizeof(*shrunk)) : NULL;
+    if (shrunk) {
+        index->entries = shrunk;
+        index->capacity = kept;
+    }
+}
+
 uint32_t index_position(const struct index *index, int64_t segment_base, int64_t offset)
 {
     uint32_t low = 0, high = index->count;

@@ -17,6 +17,8 @@ struct index {
     uint32_t capacity;
     uint32_t bytes_since; /* since the last entry */
     uint32_t saved;       /* entries that are in the files, index_file.h */
+    uint32_t thinned;     /* entries that index_thin() has removed; saved omits them */
+    uint32_t counted;     /* the capacity that is included in the store's total */
     int64_t timestamp_max_ms;
     int64_t timestamp_max_offset;
 };
@@ -26,6 +28,8 @@ void index_deinit(struct index *index);
 /* A batch of size bytes was added at position. Adds an entry when interval_bytes have passed. */
 NODISCARD enum err index_add(struct index *index, int64_t segment_base, uint32_t position,
                              const struct batch_header *header, uint32_t interval_bytes);
+/* Of the first count entries, keeps the last and those that are distance_bytes apart. */
+void index_thin(struct index *index, uint32_t count, uint32_t distance_bytes);
 /* Position from which a walk over the batches meets the one that holds offset (0 when not known).
  */
 uint32_t index_position(const struct index *index, int64_t segment_base, int64_t offset);

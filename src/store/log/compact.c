@@ -392,9 +392,10 @@ static void swap_install(struct compact_run *run)
     }
     segment->size = (uint32_t)run->output.written;
     compact_sample_free(log, segment);
-    index_deinit(&segment->index);
+    segment_index_clear(log, segment);
     segment->index = run->output.index;
     segment->index_from = 0;
+    segment_index_limit(log, segment);
     index_init(&run->output.index);
     segment_file_replace(log, segment, run->output.file);
     run->output.file = NULL;

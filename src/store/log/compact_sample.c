@@ -7,8 +7,6 @@
 #include "lib/base/hash.h"
 #include "store/log/compact_run.h"
 
-#define SAMPLE_READ_SIZE (8u << 10) /* holds all headers between two default index entries */
-
 /* --- on a worker thread ----------------------------------------------------------------------- */
 
 /* Returns the position of the next point, or the segment's size after the last one. */
@@ -83,7 +81,7 @@ enum err compact_sample_draw(struct compact_run *run, struct compact_sample *sam
 {
     struct batch_header header;
     CHECK(sample->count < COMPACT_SAMPLE_COUNT && run->scope.limit > 0);
-    run->window.capacity = MIN(run->window.capacity, SAMPLE_READ_SIZE);
+    run->window.capacity = MIN(run->window.capacity, READ_SEEK_SIZE);
     run->slice_bytes += MIN(run->window.capacity, run->scope.limit / COMPACT_SAMPLE_COUNT);
     enum err err = batch_seek(run, point_position(run, sample), &header);
     if (err == ERR_OK)

@@ -7,6 +7,8 @@
 #include "lib/base/endian.h"
 #include "store/disk/write_all.h"
 
+#define FIND_ENTRY_COUNT 256u /* in one read */
+
 static const char OFFSETS[] = ".index";
 static const char TIMES[] = ".timeindex";
 
@@ -173,6 +175,35 @@ static bool file_read(struct os *os, const char *path, const char *suffix, struc
     }
     os->ops->close(os, fd);
     return ok && !out->failed;
+}
+
+struct index_entry index_file_find(struct os *os, const char *path, int64_t delta)
+{
+    struct index_entry found = {0};
+    struct os_stat stat;
+    int fd = file_open(os, path, OFFSETS, OS_OPEN_READ);
+    if (fd < 0)
+        return found;
+    uint8_t entries[FIND_ENTRY_COUNT][INDEX_OFFSET_ENTRY_SIZE];
+    uint64_t low = 0;
+    uint64_t high = os->ops->fstat(os, fd, &stat) == 0 ? stat.size_bytes / sizeof(*entries) : 0;
+    while (low < high) {
+        bool is_last = high - low <= FIND_ENTRY_COUNT;
+        uint64_t first = is_last ? low : low + (high - low) / 2, count = is_last ? high - low : 1;
+        size_t size = count * sizeof(*entries);
+        if (os->ops->pread(os, fd, entries, size, first * sizeof(*entries)) != (ssize_t)size)
+            break;
+        uint64_t at = 0;
+        for (; at < count && be32_get(entries[at]) <= delta; at++) {
+            found.offset_delta = (int32_t)be32_get(entries[at]);
+            found.position = be32_get(entries[at] + 4);
+            low = first + at + 1;
+        }
+        if (at < count)
+            high = first + at;
+    }
+    os->ops->close(os, fd);
+    return found;
 }
 
 enum err index_file_load(struct os *os, const char *path, uint32_t size, struct index *out)

@@ -23,6 +23,9 @@ bool index_file_replace(struct os *os, const char *path, const struct index_file
 bool index_file_append(struct os *os, const char *path, const struct index_file_entries *entries,
                        uint32_t below);
 void index_file_remove(struct os *os, const char *path);
+/* Returns the last entry whose offset_delta is at most delta, unverified and without its timestamp.
+ * Its position is 0 if none is found. */
+struct index_entry index_file_find(struct os *os, const char *path, int64_t delta);
 /* What is there of the segment's first size bytes; out is empty before. ERR_CORRUPT: nothing that
  * could be believed. */
 NODISCARD enum err index_file_load(struct os *os, const char *path, uint32_t size,

@@ -158,6 +158,7 @@ static void segment_run(struct core_work *work)
         if (err == ERR_OK && !job->has_index)
             job->step = step_loaded(job);
     }
+    read_file_widen(&job->window, READ_SEEK_SIZE);
     if (err == ERR_OK && !job->is_loading)
         err = find_in_segment(job);
     job->err = err;
@@ -201,7 +202,7 @@ static void segment_done(struct core *core, struct core_work *work)
         job->file = NULL;
     }
     if (segment && !job->has_index && (job->err == ERR_OK || job->err == ERR_NOT_FOUND))
-        read_index_install(segment, &job->index, job->index_to);
+        read_index_install(job->log, segment, &job->index, job->index_to);
     index_deinit(&job->index);
     segment_file_unref(job->file);
     job->file = NULL;

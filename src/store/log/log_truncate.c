@@ -205,8 +205,7 @@ static void segments_forget(struct store_log *log)
             log->segments.sealed_bytes += segment->size;
             continue;
         }
-        index_deinit(&segment->index);
-        index_init(&segment->index);
+        segment_index_clear(log, segment);
         segment->size = segment->index_from = log->place.size;
     }
 }

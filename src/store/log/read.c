@@ -11,7 +11,6 @@
 
 #define READ_BUFFER_MIN SHRINKABLE("store: least read buffer", 64u << 10, 4096)
 #define READ_BUFFER_MAX SHRINKABLE("store: read buffer", 8u << 20, 4096)
-#define READ_SEEK_SIZE  (8u << 10) /* holds all headers between two default index entries */
 
 struct read_job {
     struct core_work work;
@@ -22,6 +21,7 @@ struct read_job {
     struct read_window window;
     struct segment_file *file; /* one reference; NULL: open it */
     bool has_index;            /* the segment's index is complete */
+    bool is_thinned;           /* its file has more entries */
     bool is_indexed;           /* index is set */
     uint32_t index_to;
     struct index index; /* out, when !has_index */
@@ -385,6 +385,8 @@ static void segment_run(struct core_work *work)
         job->step.expected = job->step.position == 0 ? job->scope.base : -1;
     }
     read_file_widen(&job->window, SHRINKABLE("store: seek window", READ_SEEK_SIZE, 64));
+    if (err == ERR_OK && job->is_thinned)
+        read_file_approach(&job->window, &job->scope, job->path, job->offset, &job->step);
     while (err == ERR_OK || err == ERR_AGAIN) {
         err = seek(job, &header);
         if (err == ERR_OK)
@@ -403,7 +405,8 @@ static void segment_run(struct core_work *work)
 
 /* --- back on the core --- */
 
-void read_index_install(struct segment *segment, struct index *older, uint32_t to)
+void read_index_install(struct store_log *log, struct segment *segment, struct index *older,
+                        uint32_t to)
 {
     if (segment->index_from != to)
         return;
@@ -412,7 +415,9 @@ void read_index_install(struct segment *segment, struct index *older, uint32_t t
         older->timestamp_max_ms = newer->timestamp_max_ms;
         older->timestamp_max_offset = newer->timestamp_max_offset;
     }
-    if (older->saved != older->count + newer->saved)
+    if (newer->thinned > 0 && older->saved > 0) /* new files would have fewer entries */
+        older->saved = older->count + newer->saved;
+    else if (older->saved != older->count + newer->saved)
         older->saved = 0; /* the files are to be made anew */
     size_t count = (size_t)older->count + newer->count;
     struct index_entry *all = realloc(older->entries, (count + 1) * sizeof(*all));
@@ -427,10 +432,12 @@ void read_index_install(struct segment *segment, struct index *older, uint32_t t
     older->entries = all;
     older->count = older->capacity = (uint32_t)count;
     older->bytes_since = newer->bytes_since;
-    index_deinit(newer);
+    older->thinned = newer->thinned;
+    segment_index_clear(log, segment);
     *newer = *older;
     index_init(older);
     segment->index_from = 0;
+    segment_index_limit(log, segment);
 }
 
 static void job_results(struct read_job *job)
@@ -447,7 +454,7 @@ static void job_results(struct read_job *job)
     atomic_fetch_add(&job->file->file.refs, 1);
     segment_file_set(log, segment, job->file);
     if (job->is_indexed)
-        read_index_install(segment, &job->index, job->index_to);
+        read_index_install(log, segment, &job->index, job->index_to);
 }
 
 static void span_keep(const struct read_job *job)
@@ -596,6 +603,7 @@ static enum err from_segment(struct store_log *log, struct store_read *read, int
     job->window.os = log->store->os;
     job->window.capacity = 0;
     job->has_index = segment->index_from == 0;
+    job->is_thinned = job->has_index && segment->index.thinned > 0;
     job->index_to = segment->index_from;
     if (job->has_index && read->offset > base)
         job->step.position = index_position(&segment->index, base, read->offset);

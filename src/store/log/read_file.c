@@ -222,6 +222,18 @@ static bool is_indexed_right(struct read_window *window, const struct read_scope
            header.max_timestamp_ms <= last->timestamp_ms;
 }
 
+void read_file_approach(struct read_window *window, const struct read_scope *scope,
+                        const char *path, int64_t offset, struct read_step *step)
+{
+    struct index_entry entry = index_file_find(window->os, path, offset - scope->base);
+    struct read_step closer = {entry.position, -1};
+    struct batch_header header = {0};
+    if (closer.position > step->position &&
+        read_file_header(window, scope, &closer, &header) == ERR_OK &&
+        batch_last_offset(&header) == scope->base + entry.offset_delta)
+        *step = closer;
+}
+
 enum err read_file_index(struct read_window *window, const struct read_scope *scope,
                          const char *path, uint32_t to, struct index *out)
 {

@@ -4,6 +4,8 @@
 
 #include "store/log/log.h"
 
+#define READ_SEEK_SIZE (8u << 10) /* holds all headers between two default index entries */
+
 /* A view of a segment file that moves. */
 struct read_window {
     struct os *os;
@@ -48,6 +50,9 @@ void read_file_blame(struct read_window *window, const struct read_scope *scope,
  * is none below the limit; step is at the limit then. Others: the file cannot be read. */
 NODISCARD enum err read_file_resync(struct read_window *window, const struct read_scope *scope,
                                     struct read_step *step);
+/* Moves step closer to the offset, if the index file has an entry that the segment confirms. */
+void read_file_approach(struct read_window *window, const struct read_scope *scope,
+                        const char *path, int64_t offset, struct read_step *step);
 /* The index of [0, to): from its files when they fit, else by a walk. */
 NODISCARD enum err read_file_index(struct read_window *window, const struct read_scope *scope,
                                    const char *path, uint32_t to, struct index *out);

@@ -7,6 +7,9 @@
 #include "lib/base/shrinkable.h"
 #include "store/log/compact_sample.h"
 
+#define INDEX_MEMORY_SHARE  32
+#define INDEX_THIN_DISTANCE SHRINKABLE("store: thinned index interval", 1u << 20, 512)
+
 /* Index of the first segment whose base is > base. */
 static uint32_t upper(const struct store_log *log, int64_t base)
 {
@@ -94,12 +97,39 @@ static void segment_close(struct store_log *log, struct segment *segment)
         file_drop(log->home, segment);
 }
 
+/* Returns the new total. */
+static size_t index_recount(struct store *store, struct index *index, uint32_t count)
+{
+    size_t change = (size_t)count - index->counted;
+    index->counted = count;
+    return atomic_fetch_add_explicit(&store->index_count, change, memory_order_relaxed) + change;
+}
+
+void segment_index_limit(struct store_log *log, struct segment *segment)
+{
+    struct index *index = &segment->index;
+    size_t size_max =
+        SHRINKABLE("store: indexes", log_budget(log)->size_max / INDEX_MEMORY_SHARE, 64);
+    if (index_recount(log->store, index, index->capacity) * sizeof(*index->entries) <= size_max)
+        return;
+    /* Entries stay while a write may still save them. */
+    bool is_final = segment->is_cut && !segment->is_dirty;
+    index_thin(index, is_final ? index->count : index->saved, INDEX_THIN_DISTANCE);
+    (void)index_recount(log->store, index, index->capacity);
+}
+
+void segment_index_clear(struct store_log *log, struct segment *segment)
+{
+    (void)index_recount(log->store, &segment->index, 0);
+    index_deinit(&segment->index);
+}
+
 void segment_remove(struct store_log *log, struct segment *segment)
 {
     uint32_t at = upper(log, segment->base) - 1;
     CHECK(log->segments.items[at] == segment);
     segment_close(log, segment);
-    index_deinit(&segment->index);
+    segment_index_clear(log, segment);
     compact_sample_free(log, segment);
     budget_release(log_budget(log), sizeof(*segment));
     free(segment);

@@ -62,6 +62,10 @@ struct segment *segment_add(struct store_log *log, int64_t base);
  * ERR_NO_MEMORY. */
 NODISCARD enum err segment_place(struct store_log *log);
 void segment_remove(struct store_log *log, struct segment *segment);
+/* Counts the memory of an index that has grown or was replaced. If all indexes together exceed
+ * their share of the memory, this one is thinned, and reads then consult its file. */
+void segment_index_limit(struct store_log *log, struct segment *segment);
+void segment_index_clear(struct store_log *log, struct segment *segment);
 /* out must hold LOG_PATH_SIZE bytes. */
 void segment_path(const struct store_log *log, int64_t base, const char *suffix, char *out);
 struct segment_file *segment_file_new(struct os *os, int fd);

@@ -17,14 +17,29 @@ static bool is_in_batch(const struct store_part *part, int64_t base_offset, uint
     return base_offset <= part->offset && part->distance <= size;
 }
 
-static bool from_file(struct read_window *window, const struct store_part *part)
+static uint32_t position_find(const struct store_log *log, struct read_window *window,
+                              const struct store_part *part)
+{
+    struct read_step step = {part->position, -1};
+    if (part->thinned_base >= 0) {
+        char path[LOG_PATH_SIZE];
+        const struct read_scope scope = {
+            .base = part->thinned_base, .limit = LOG_SEGMENT_SIZE_MAX, .offset_end = INT64_MAX};
+        segment_path(log, scope.base, ".log", path);
+        read_file_approach(window, &scope, path, part->offset, &step);
+    }
+    return step.position;
+}
+
+static bool from_file(const struct store_log *log, struct read_window *window,
+                      const struct store_part *part)
 {
     struct batch_header header;
     const uint8_t *bytes;
-    uint64_t end = part->position;
     window->fd = part->file->file.fd;
     window->size = 0;
     window->error = 0;
+    uint64_t end = position_find(log, window, part);
     do {
         if (read_file_get(window, end, BATCH_HEADER_SIZE, &bytes) != BATCH_HEADER_SIZE ||
             batch_header_read(slice_make(bytes, BATCH_HEADER_SIZE), &header) != ERR_OK)
@@ -43,7 +58,7 @@ static void parts_run(struct core_work *work)
     read_file_widen(&window, SEEK_SIZE);
     for (size_t i = 0; i < parts->count; i++) {
         const struct store_part *part = &parts->items[i];
-        if (part->file && !from_file(&window, part))
+        if (part->file && !from_file(parts->log, &window, part))
             memset(part->data, 0, part->size);
     }
     free(window.data);
@@ -82,6 +97,7 @@ static bool locate(struct store_log *log, struct store_part *part)
     atomic_fetch_add(&segment->file->file.refs, 1);
     part->file = segment->file;
     part->position = index_position(&segment->index, segment->base, part->offset);
+    part->thinned_base = segment->index.thinned > 0 ? segment->base : -1;
     log->behind_until_s = log_now_s(log) + LOG_BEHIND_S;
     return true;
 }

@@ -12,6 +12,7 @@ struct store_part {
     /* the store's */
     struct segment_file *file;
     uint32_t position;
+    int64_t thinned_base; /* of the segment, if its index is thinned; otherwise -1 */
 };
 
 struct store_parts {

@@ -214,8 +214,10 @@ static void marks_set(struct tail_write *write)
             segment->is_cut = true;
         if (write->want_name && write->job.err == ERR_OK)
             segment->is_named = true;
-        if (write->job.segments[i].entry_count > 0)
-            index_saved(&write->job.segments[i], segment);
+        if (write->job.segments[i].entry_count == 0)
+            continue;
+        index_saved(&write->job.segments[i], segment);
+        segment_index_limit(write->job.log, segment);
     }
 }
 
