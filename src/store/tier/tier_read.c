@@ -213,20 +213,25 @@ static struct entry *entry_find(struct tier_log *state, enum kind kind, int64_t 
     return NULL;
 }
 
-/* One block is always admitted, whatever its size. */
+/* One block is always admitted, whatever its size. A core cannot evict the blocks of other cores,
+ * so a core without a block may exceed the limit. Its readers could otherwise starve. */
 static bool room_make(struct tier_core *home, size_t size, bool is_ahead)
 {
     struct tier *tier = home->tier;
     size_t size_max = is_ahead ? tier->cache_size_max / 4 * 3 : tier->cache_size_max;
+    bool has_block = false;
     list_for_each_safe (node, following, &home->entries) {
         struct entry *entry = LIST_ENTRY(node, struct entry, use_node);
         if (atomic_load(&tier->cache_size) + size <= size_max)
             return true;
         if (entry->kind == KIND_BLOCK && is_unused(entry, core_now_ns(home->core)))
             entry_drop(entry);
+        else if (entry->kind == KIND_BLOCK)
+            has_block = true;
     }
     size_t used = atomic_load(&tier->cache_size);
-    return used + size <= size_max || (used == 0 && !is_ahead);
+    return used + size <= size_max ||
+           (!is_ahead && (used == 0 || (!has_block && used < 2 * size_max)));
 }
 
 static enum err block_load(struct entry *index, int64_t offset, bool is_ahead, int64_t *out_next)

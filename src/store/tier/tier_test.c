@@ -10,6 +10,7 @@
 #include "store/log/log.h"
 #include "store/log_fixture.h"
 #include "store/replica.h"
+#include "store/tier/state.h"
 
 #define OBJECT_COUNT_MAX 256
 #define BATCH_COUNT      36 /* of two records each */
@@ -370,6 +371,22 @@ static void a_failure_of_each_request_loses_nothing(void **state)
     assert_true(run > 60);
 }
 
+static void the_blocks_of_other_cores_do_not_stop_a_reader(void **state)
+{
+    struct node node = node_new(1, false);
+    struct text got = {0};
+    while (store_log_end(node.log) < 40)
+        assert_true(append(&node, 0));
+    pass(&node, 3);
+    assert_true(node.log->start > 12);
+    node.tier->cache_size += node.tier->cache_size_max;
+    assert_int_equal(read_one(&node, 12, &got), ERR_OK);
+    node.tier->cache_size -= node.tier->cache_size_max;
+    text_deinit(&got);
+    node_free(&node);
+    bucket_reset();
+}
+
 static void a_missing_object_moves_no_start(void **state)
 {
     struct node node = node_new(1, false);
@@ -634,6 +651,7 @@ static void a_leader_reports_a_damaged_batch_that_is_still_in_memory(void **stat
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_blocks_of_other_cores_do_not_stop_a_reader),
         cmocka_unit_test(a_missing_object_moves_no_start),
         cmocka_unit_test(a_restored_backup_keeps_an_epoch_of_its_own),
         cmocka_unit_test(a_segment_stays_if_its_copy_is_gone),
