@@ -26,7 +26,7 @@
 #define COMPACT_BUFFERS_SIZE ((size_t)4 << 20) /* of a run, besides the keys */
 /* grows for a larger batch */
 #define COMPACT_WINDOW_SIZE SHRINKABLE("store: compaction window", 256u << 10, 64)
-#define COMPACT_STUCK_SHARE 16 /* one run in so many retries a stuck log while others wait */
+#define COMPACT_STUCK_SHARE 16 /* stuck logs get this part of the runs while others wait */
 #define COMPACT_REST_MIN_NS NS_PER_MS
 
 static void next_slice(struct compact_run *run);

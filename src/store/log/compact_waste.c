@@ -14,7 +14,7 @@
 #define ACTIVE_SHARE  8
 /* Less waste is not worth the syncs of a rewrite. */
 #define WASTE_SIZE_MIN SHRINKABLE("store: tolerated waste", 1u << 20, 256)
-/* So much waste does not wait for the next regular search. */
+/* This amount of waste does not wait for the next regular search. */
 #define WASTE_SIZE_URGENT (16 * WASTE_SIZE_MIN)
 /* Preceding segments are merged into a rewritten one up to this part of the freed bytes. */
 #define MERGE_SHARE 2
@@ -215,7 +215,7 @@ enum err compact_waste_choose(struct compact_run *run)
     run->judge.start = is_tiered(log) ? 0 : log->start;
     run->at = 0;
     run->phase = COMPACT_REWRITE;
-    /* The copy is made only now, so that it has every deletion that the samples count. */
+    /* The holes are copied last, so that they include every deletion that the samples count. */
     return holes_copy(&log->holes, &run->judge.holes);
 }
 

@@ -7,7 +7,7 @@
 #include "store/log/log.h"
 
 /* a log not used in one such span closes */
-#define TURN_UNUSED_NS       SHRINKABLE("store: time until a log closes", 300000000000ull, NS_PER_S / 2)
+#define TURN_UNUSED_NS       SHRINKABLE("store: unused log", 300000000000ull, NS_PER_S / 2)
 #define TURN_INTERVAL_MS_MAX (INT64_MAX / NS_PER_MS_SIGNED)
 #define TURN_STEP_NS         100000000ull /* several logs at a time rather than more often */
 #define TURN_COUNT_MAX       256u         /* at a time */
