@@ -153,7 +153,7 @@ static void message_check(struct subscriber *subscriber, const struct wire_mqtt_
             "%s gets #%u twice with QoS 2", subscriber->name, id);
     SOMETIMES("mqtt: a subscriber gets a message again", reader->counts[id] > 1);
     /* A repeated message with QoS 1 may have been refused at first, and then follows later ones. */
-    bool is_single = ledger->entries[id].copies_max == 1;
+    bool is_single = writer->qos > 0 && ledger->entries[id].copies_max == 1;
     bool is_ordered = !subscriber->is_shared && is_single && reader->counts[id] == 1 && !may_be_new;
     for (uint32_t later = id + 1; is_ordered && later <= ledger->count; later++)
         REQUIRE(ledger->world, !reader->counts[later] || ledger->entries[later].writer != writer,
