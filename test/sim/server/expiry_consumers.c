@@ -118,7 +118,8 @@ static void delivery_take(struct consumer *consumer, const struct nats_received 
 static void floor_take(const struct consumer *consumer, uint64_t floor)
 {
     for (uint64_t seq = 1; !consumer->deliver_max && seq <= MIN(floor, model->last_seq); seq++) {
-        if (!expiry_has_key(model, seq, consumer->keys) || consumer->progress[seq].is_acked)
+        if (!expiry_has_key(model, seq, consumer->keys) || consumer->progress[seq].is_acked ||
+            expiry_may_return(model, seq))
             continue;
         REQUIRE(&sim->site.world, !final_tally || model->slots[seq].absent_ns,
                 "message %u of " EXPIRY_STREAM " is skipped by %s", (unsigned)seq, consumer->name);

@@ -98,6 +98,14 @@ static bool is_doomed(const struct expiry_slot *slot)
     return slot->doomed_keys & 1u << slot->message->key;
 }
 
+bool expiry_may_return(const struct expiry_model *model, uint64_t seq)
+{
+    struct expiry_slot slot = model->slots[seq];
+    slot.absent_ns = MIN(model->sim->site.members[1].loss_ns, sim_now_ns(model->sim));
+    return model->sim->hub_count == 1 && slot.message->sent_ns < slot.absent_ns &&
+           (is_doomed(&slot) || may_have_expired(model, &slot));
+}
+
 /* A single server shows a removal before it is durable. After a crash, it repeats the removals
  * that durable messages have caused, and those that its clock demands. */
 static void losses_allow(struct expiry_model *model)
