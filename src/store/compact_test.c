@@ -626,6 +626,32 @@ static void a_swap_that_fails_is_ended_by_the_next_start(void **state)
     }
 }
 
+/* In the second round, the run is cancelled while it waits for the log. */
+static void a_log_that_cannot_be_opened_skips_no_record(void **state)
+{
+    for (unsigned round = 0; round < 2; round++) {
+        struct log_fixture *f = compact_fixture();
+        struct log_fixture_read read;
+        for (int j = 0; j < 60; j++)
+            put(f, (unsigned)j % 3, j);
+        checkpoint(f);
+        log_fixture_close(f);
+        assert_int_equal(log_fixture_open(f), ERR_OK);
+        os_fake_fault_add(f->fake, &(struct os_fake_fault){.kind = OS_FAKE_READ, .error = EIO});
+        for (unsigned i = 0; i < 100 && !f->logs[0]->compaction.run; i++) {
+            os_fake_advance(f->fake, SECOND_NS);
+            log_fixture_turns(f, 1);
+        }
+        assert_int_equal(f->logs[0]->state, LOG_WAKING);
+        if (round == 1)
+            compact_cancel(f->logs[0]);
+        assert_int_equal(log_fixture_read(f, 0, 0, 10000, &read), ERR_IO);
+        assert_null(f->logs[0]->compaction.run);
+        free(read.bytes);
+        log_fixture_free(f);
+    }
+}
+
 static void a_move_or_a_drain_ends_it(void **state)
 {
     struct log_fixture *f = compact_fixture();
@@ -667,6 +693,7 @@ int main(void)
         cmocka_unit_test(the_disk_is_used_no_more_than_allowed),
         cmocka_unit_test(a_failure_leaves_what_was_there),
         cmocka_unit_test(a_swap_that_fails_is_ended_by_the_next_start),
+        cmocka_unit_test(a_log_that_cannot_be_opened_skips_no_record),
         cmocka_unit_test(a_move_or_a_drain_ends_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

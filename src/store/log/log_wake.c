@@ -350,11 +350,14 @@ static void wake_failed(struct store_log *log, enum err err, bool is_unreadable)
 {
     bool has_writes = !list_empty(&log->commit.queue) || log->checkpoint.state == LOG_CP_CUT;
     log->state = LOG_CLOSED;
-    compact_cancel(log);
     if (log_failure_is_news(log->home, err))
         log_error(log->store->logger, "store", "a log cannot be opened log=%s error=%s",
                   log_name(&log->key).text, err_name(err));
+    /* The end of a compaction resumes the waiting reads, which would take unlisted segments for
+     * lost ones. A run that was cancelled earlier waits for the opening, and ends here too. */
     read_fail_all(log, err);
+    compact_cancel(log);
+    compact_log_opened(log);
     if (is_unreadable && !has_writes) {
         char path[LOG_PATH_SIZE];
         segment_path(log, log->place.segment_base, ".log", path);
