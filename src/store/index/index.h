@@ -28,7 +28,7 @@ void index_deinit(struct index *index);
 /* A batch of size bytes was added at position. Adds an entry when interval_bytes have passed. */
 NODISCARD enum err index_add(struct index *index, int64_t segment_base, uint32_t position,
                              const struct batch_header *header, uint32_t interval_bytes);
-/* Of the first count entries, keeps the last and those that are distance_bytes apart. */
+/* Of the first count entries, keeps one for each distance_bytes, and the last one. */
 void index_thin(struct index *index, uint32_t count, uint32_t distance_bytes);
 /* Position from which a walk over the batches meets the one that holds offset (0 when not known).
  */
