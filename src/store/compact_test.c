@@ -616,6 +616,10 @@ static void a_swap_that_fails_is_ended_by_the_next_start(void **state)
         os_fake_fault_add(f->fake, &faults[i]);
         clean(f);
         assert_int_equal(store_log_state(f->logs[0]), ERR_OFFLINE);
+        struct log_fixture_read read;
+        tail_forget(f->logs[0], INT64_MAX);
+        assert_int_equal(log_fixture_read(f, 0, 0, 10000, &read), ERR_OFFLINE);
+        free(read.bytes);
         os_fake_fault_clear(f->fake);
         log_fixture_close(f);
         os_fake_crash(f->fake, i, OS_FAKE_CRASH_LOSE_ALL);

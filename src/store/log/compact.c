@@ -427,6 +427,9 @@ static void swap_done(struct core *core, struct core_work *work)
         segment_file_unref(run->output.file);
         run->output.file = NULL;
         log_offline(log, "a compacted segment could not be swapped in");
+        /* The files no longer match the segments, and a reader would skip records as damaged. */
+        log->state = LOG_CLOSED;
+        read_fail_all(log, ERR_OFFLINE);
     }
     segment_job_free(job);
     log_mark_dirty(log);
