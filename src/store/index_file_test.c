@@ -246,6 +246,41 @@ static void times_are_found_after_a_restart_without_a_walk(void **state)
     log_fixture_free(f);
 }
 
+static void times_are_found_in_batches_that_leave_the_memory(void **state)
+{
+    struct log_fixture *f = log_open();
+    bool is_done = false;
+    struct store_lookup lookup = {.timestamp_ms = 1003, .done = looked_up, .private = &is_done};
+    log_fixture_close(f);
+    f->options.cache_size_max_bytes = 1 << 20;
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    put(f, 5, BATCH_SIZE);
+    tail_forget(f->logs[0], 2);
+    store_log_find_time(f->logs[0], &lookup);
+    tail_forget(f->logs[0], 4);
+    log_fixture_turns(f, 20);
+    assert_true(is_done);
+    assert_int_equal(lookup.offset, 3);
+    log_fixture_free(f);
+}
+
+static void the_greatest_time_is_found_while_the_log_grows(void **state)
+{
+    struct log_fixture *f = log_open();
+    bool is_done = false;
+    struct store_lookup lookup = {.done = looked_up, .private = &is_done};
+    f->config.segment_size_bytes = BATCH_SIZE; /* each index takes a turn to load */
+    put(f, 15, BATCH_SIZE / 2);
+    log_fixture_close(f);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    store_log_find_max_time(f->logs[0], &lookup);
+    put(f, 1, BATCH_SIZE / 2);
+    log_fixture_turns(f, 100);
+    assert_true(is_done);
+    assert_in_range(lookup.offset, 14, 15);
+    log_fixture_free(f);
+}
+
 static void readers_after_a_restart_need_not_walk(void **state)
 {
     struct log_fixture *f = log_open();
@@ -331,6 +366,8 @@ int main(void)
         cmocka_unit_test(a_full_disk_leaves_no_half_files),
         cmocka_unit_test(readers_after_a_restart_need_not_walk),
         cmocka_unit_test(times_are_found_after_a_restart_without_a_walk),
+        cmocka_unit_test(times_are_found_in_batches_that_leave_the_memory),
+        cmocka_unit_test(the_greatest_time_is_found_while_the_log_grows),
         cmocka_unit_test(lost_files_are_made_anew),
         cmocka_unit_test(files_without_a_segment_are_removed),
         cmocka_unit_test(the_disk_reads_while_a_reader_sends),

@@ -29,6 +29,7 @@ struct find_job {
     int64_t start;
     int64_t end;
     int64_t base; /* of the segment asked last */
+    int64_t next; /* earlier offsets have been searched */
     enum err err; /* NOT_FOUND: not in this segment */
     int64_t offset;
     int64_t found_ms;
@@ -230,6 +231,7 @@ static bool ask_segment(struct find_job *job, struct segment *segment)
     epochs_deinit(&job->scope.epochs);
     if (!read_scope_fill(log, segment, &job->scope))
         return false;
+    job->next = job->scope.offset_end;
     job->has_index = segment->index_from == 0;
     job->index_to = segment->index_from;
     job->window.at = job->window.size = 0;
@@ -245,19 +247,22 @@ static bool ask_segment(struct find_job *job, struct segment *segment)
     return true;
 }
 
-/* The first segment behind base that may hold what is wanted, outside memory. */
+/* The first segment that may hold what is wanted, outside memory. Batches may leave the memory
+ * during a job, so this may be the same segment again. */
 static struct segment *segment_next(const struct find_job *job)
 {
     const struct store_log *log = job->log;
     const struct tail *tail = &log->tail;
+    int64_t files_end = MIN(job->end, log->committed);
+    if (tail->next > tail->first)
+        files_end = MIN(files_end, tail_at(tail, tail->first)->base_offset);
     for (uint32_t i = 0; i < log->segments.count; i++) {
         struct segment *segment = log->segments.items[i];
-        bool is_below =
-            i + 1 < log->segments.count && log->segments.items[i + 1]->base <= job->start;
-        if (segment->base <= job->base || segment->size == 0 || is_below)
+        int64_t end = files_end;
+        if (i + 1 < log->segments.count)
+            end = MIN(end, log->segments.items[i + 1]->base);
+        if (end <= MAX(MAX(job->start, job->next), segment->base) || segment->size == 0)
             continue;
-        if (tail->next > tail->first && tail_at(tail, tail->first)->base_offset <= segment->base)
-            return NULL;
         if (segment->index_from == 0 &&
             (job->is_loading || segment->index.timestamp_max_ms < job->timestamp_ms))
             continue;
@@ -269,7 +274,7 @@ static struct segment *segment_next(const struct find_job *job)
 static bool ask_tail(struct find_job *job)
 {
     const struct tail *tail = &job->log->tail;
-    uint64_t number = tail_find(tail, MAX(job->start, job->offset));
+    uint64_t number = tail_find(tail, MAX(job->start, job->next));
     for (; number < tail->next; number++) {
         const struct tail_batch *batch = tail_at(tail, number);
         if (batch->base_offset >= job->end)
@@ -284,7 +289,7 @@ static bool ask_tail(struct find_job *job)
         }
         job->batch = batch->bytes;
         buf_ref(job->batch.buf);
-        job->offset = batch->last_offset + 1; /* where to go on */
+        job->next = batch->last_offset + 1;
         job->work.run = batch_run;
         job->work.done = batch_done;
         core_work_submit(job->log->home->core, CORE_LANE_BULK, &job->work);
@@ -314,7 +319,8 @@ static void go_on(struct find_job *job)
     }
     if (job->is_loading) {
         job->is_loading = false;
-        job->base = -1;
+        job->next = 0;
+        job->end = log_durable(job->log); /* the indexes cover the batches that came meanwhile */
         job->timestamp_ms = max_time(job->log, 0);
         if (job->timestamp_ms < 0)
             finish(job, ERR_NOT_FOUND);
@@ -327,7 +333,8 @@ static void go_on(struct find_job *job)
     if (job->want_max && !job->is_sweeping) {
         job->is_sweeping = true;
         job->is_rough = false;
-        job->base = job->offset = -1;
+        job->next = 0;
+        job->end = log_durable(job->log);
         job->timestamp_ms = MAX(max_time(job->log, job->start), 0);
         go_on(job);
         return;
