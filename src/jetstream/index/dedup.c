@@ -254,15 +254,18 @@ static void keep_expired(struct jetstream_dedup *dedup, const struct entry *entr
         dedup->last = dedup->copy;
 }
 
+static bool is_pinned(const struct jetstream_dedup *dedup, const struct entry *entry)
+{
+    return dedup->pinned_seq > 0 && entry->seq >= dedup->pinned_seq;
+}
+
 void jetstream_dedup_limit_time(struct jetstream_dedup *dedup, int64_t time_ms)
 {
-    if (dedup->is_pinned)
-        return;
     list_for_each (node, &dedup->chunks) {
         struct chunk *chunk = chunk_of(node);
         for (size_t at = chunk->start; at < chunk->end;) {
             struct entry *entry = entry_at(chunk, at);
-            if (entry->time_ms <= time_ms)
+            if (entry->time_ms <= time_ms || is_pinned(dedup, entry))
                 return;
             entry->time_ms = time_ms;
             at += entry_size(entry->size);
@@ -274,14 +277,13 @@ bool jetstream_dedup_expire_some(struct jetstream_dedup *dedup, int64_t time_ms)
 {
     size_t size = dedup->size;
     dedup->hidden_ms = time_ms;
-    if (dedup->is_pinned)
-        return true;
     list_for_each_safe (node, following, &dedup->chunks) {
         if (size - dedup->size >= EXPIRE_SIZE)
             return false;
         struct chunk *chunk = chunk_of(node);
         const struct entry *expired = NULL;
-        while (chunk->start < chunk->end && entry_at(chunk, chunk->start)->time_ms < time_ms) {
+        while (chunk->start < chunk->end && entry_at(chunk, chunk->start)->time_ms < time_ms &&
+               !is_pinned(dedup, entry_at(chunk, chunk->start))) {
             expired = entry_at(chunk, chunk->start);
             chunk->start += entry_forget(dedup, expired);
         }
@@ -291,7 +293,8 @@ bool jetstream_dedup_expire_some(struct jetstream_dedup *dedup, int64_t time_ms)
             break;
         chunk_free(dedup, chunk);
     }
-    dedup->hidden_ms = INT64_MIN;
+    if (dedup->pinned_seq == 0)
+        dedup->hidden_ms = INT64_MIN;
     map_shrink(&dedup->by_id);
     count_overhead(dedup);
     return true;

@@ -15,10 +15,10 @@ struct jetstream_dedup {
     size_t size;         /* bytes of the entries */
     size_t unsaved_size; /* the part of `size` that the next checkpoint will copy */
     bool has_checkpoints;
-    bool is_pinned;    /* a reader needs the entries unchanged, so expired ones are only hidden */
-    int64_t hidden_ms; /* entries before this time have expired, but are not yet freed */
-    struct slice last; /* the last message's id, in an entry or in `copy`; empty if it had none */
-    uint64_t last_seq; /* sequence of the message that set `last`; 0: nothing to undo */
+    uint64_t pinned_seq; /* unless 0, a reader needs the entries from here on unchanged */
+    int64_t hidden_ms;   /* entries before this time have expired, but are not yet freed */
+    struct slice last;   /* the last message's id, in an entry or in `copy`; empty if it had none */
+    uint64_t last_seq;   /* sequence of the message that set `last`; 0: nothing to undo */
     /* The id of message copy_seq, which has no entry any more but is `last`, or is again after an
      * undo. It is owned. */
     struct slice copy;

@@ -160,11 +160,11 @@ static void expired_ids_are_hidden_until_they_are_freed(void **state)
         assert_int_equal(
             jetstream_dedup_add(&dedup, slice_make(&seq, sizeof(seq)), seq, (int64_t)seq), ERR_OK);
     size_t size = dedup.size;
-    dedup.is_pinned = true;
+    dedup.pinned_seq = 2;
     assert_true(jetstream_dedup_expire_some(&dedup, (int64_t)count));
-    assert_int_equal(dedup.size, size);
+    assert_int_equal(dedup.size, size - size / count);
     assert_int_equal(jetstream_dedup_find(&dedup, slice_make(&old, sizeof(old))), 0);
-    dedup.is_pinned = false;
+    dedup.pinned_seq = 0;
     assert_false(jetstream_dedup_expire_some(&dedup, (int64_t)count));
     assert_in_range(dedup.size, size / 2, size - 1);
     assert_int_equal(jetstream_dedup_find(&dedup, slice_make(&old, sizeof(old))), 0);

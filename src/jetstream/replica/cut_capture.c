@@ -71,10 +71,10 @@ static void add_gap(void *arg, uint64_t first, uint64_t next)
 }
 
 /* A follower takes its ids from the cuts, because it may never see a message that is removed. */
-static void add_ids(const struct jetstream_stream *stream, uint64_t from, struct text *out)
+static void add_ids(const struct jetstream_stream *stream, struct text *out)
 {
     struct jetstream_cut_list list = {.out = out};
-    struct jetstream_dedup_iter at = jetstream_dedup_from(&stream->dedup, from);
+    struct jetstream_dedup_iter at = jetstream_dedup_from(&stream->dedup, 0);
     struct jetstream_dedup_entry entry;
     while (jetstream_dedup_next(&stream->dedup, &at, &entry) && entry.seq < stream->next_seq)
         jetstream_cut_list_add_id(&list,
@@ -187,9 +187,10 @@ bool jetstream_cut_capture(struct jetstream_stream *stream, bool is_full)
         add_new_holes(stream, writer->head.first_seq, &removed);
     jetstream_cut_list_end(&removed);
     replica->holes_captured = stream->limits->deletes.count;
-    add_ids(stream, is_full ? 0 : replica->last_seq + 1, out);
     out->failed |= !jetstream_source_position_cut(stream);
     add_states(stream, is_full, out);
+    struct jetstream_cut_range seqs = {is_full ? 1 : replica->last_seq + 1, stream->next_seq};
+    jetstream_cut_ids_init(&writer->ids, &stream->dedup, seqs, out);
     return !out->failed;
 }
 
@@ -215,7 +216,7 @@ void jetstream_cut_capture_local(struct jetstream_stream *stream, struct slice c
     jetstream_cut_write_config(out, &(struct jetstream_cut_config){1, stream->created_ns, config});
     jetstream_index_each_gap(stream->index, add_gap, &removed);
     jetstream_cut_list_end(&removed);
-    add_ids(stream, 0, out);
+    add_ids(stream, out);
     if (!list_empty(&stream->sources->positions))
         jetstream_source_position_write(stream, &value);
     add_plain(JETSTREAM_SOURCE_POSITION_RECORD, text_slice(&value), out);

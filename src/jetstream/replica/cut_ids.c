@@ -1,4 +1,4 @@
-// Measures a stream's message ids when a full cut is captured, and encodes them when it is written.
+// Measures a stream's message ids when a cut is captured, and encodes them when it is written.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/replica/cut_ids.h"
 
@@ -13,15 +13,15 @@ static bool next_id(const struct jetstream_dedup *dedup, struct jetstream_dedup_
 }
 
 void jetstream_cut_ids_init(struct jetstream_cut_ids *ids, struct jetstream_dedup *dedup,
-                            uint64_t last_seq, struct text *body)
+                            struct jetstream_cut_range seqs, struct text *body)
 {
-    struct jetstream_dedup_iter at = jetstream_dedup_from(dedup, 0);
+    struct jetstream_dedup_iter at = jetstream_dedup_from(dedup, seqs.first);
     struct jetstream_cut_id id, previous = {.seq = 0};
-    CHECK(!dedup->is_pinned);
+    CHECK(dedup->pinned_seq == 0 && seqs.first > 0);
     *ids = (struct jetstream_cut_ids){.dedup = dedup};
-    for (; next_id(dedup, &at, &id) && id.seq <= last_seq; previous = id)
+    for (; next_id(dedup, &at, &id) && id.seq < seqs.next; previous = id)
         ids->size += jetstream_cut_id_size(&previous, &id);
-    dedup->is_pinned = ids->size > 0;
+    dedup->pinned_seq = ids->size > 0 ? seqs.first : 0;
     if (ids->size > 0)
         jetstream_cut_write_ids_start(body, ids->size);
 }
@@ -29,7 +29,7 @@ void jetstream_cut_ids_init(struct jetstream_cut_ids *ids, struct jetstream_dedu
 void jetstream_cut_ids_deinit(struct jetstream_cut_ids *ids)
 {
     if (ids->dedup)
-        ids->dedup->is_pinned = false;
+        ids->dedup->pinned_seq = 0;
     text_deinit(&ids->unread);
     *ids = (struct jetstream_cut_ids){.size = 0};
 }
@@ -41,7 +41,7 @@ void jetstream_cut_ids_read(struct jetstream_cut_ids *ids, size_t position, size
     if (position == 0) {
         text_deinit(unread);
         ids->encoded_size = 0;
-        ids->next = jetstream_dedup_from(ids->dedup, 0);
+        ids->next = jetstream_dedup_from(ids->dedup, ids->dedup->pinned_seq);
         ids->list = (struct jetstream_cut_list){.out = unread};
     }
     CHECK(position + unread->size == ids->encoded_size);

@@ -1,4 +1,4 @@
-// Encodes the message ids of a full cut part by part, so that they are never copied as a whole.
+// Encodes the message ids of a cut part by part, so that they are never copied as a whole.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -15,9 +15,9 @@ struct jetstream_cut_ids {
     struct text unread; /* encoded, but beyond the last read */
 };
 
-/* Appends the start of a record with the ids up to last_seq to body, unless there are none. */
+/* Appends the start of a record with the ids of these sequences to body, unless there are none. */
 void jetstream_cut_ids_init(struct jetstream_cut_ids *ids, struct jetstream_dedup *dedup,
-                            uint64_t last_seq, struct text *body);
+                            struct jetstream_cut_range seqs, struct text *body);
 void jetstream_cut_ids_deinit(struct jetstream_cut_ids *ids);
 /* Appends size bytes of the payload to out, or sets its `failed`. position is 0, or the end of the
  * previous read if that has succeeded. */

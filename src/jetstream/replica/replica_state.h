@@ -75,7 +75,7 @@ struct jetstream_cut_writer {
     struct jetstream_cut_head head;
     uint64_t version;
     struct text body;
-    struct jetstream_cut_ids ids; /* continues the body of a full cut */
+    struct jetstream_cut_ids ids; /* continues the body */
     struct budget_overhead overhead;
     uint32_t part; /* the next one to append */
     bool is_appending;
