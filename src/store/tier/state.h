@@ -52,6 +52,14 @@ struct tier {
 
 enum tier_duty { TIER_DUTY_STEP, TIER_DUTY_READ, TIER_DUTY_COUNT };
 
+#define TIER_READER_COUNT 16
+
+/* The offsets that the last read of a reader has returned. */
+struct tier_reader {
+    int64_t first;
+    int64_t next;
+};
+
 /* The cached state of one log's objects. All of it can be rebuilt. */
 struct tier_log {
     struct store_log *log; /* NULL once the log has dropped this state */
@@ -95,6 +103,8 @@ struct tier_log {
         int64_t end;
         int64_t ms;
     } newest;
+
+    struct tier_reader readers[TIER_READER_COUNT]; /* tier_read.c; the most recent one first */
 
     struct list entries;          /* tier_read.c */
     struct tier_prepared *resume; /* tier_resume.c */

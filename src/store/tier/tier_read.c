@@ -3,8 +3,9 @@
 //
 // A read needs three entries: a window of the listing, the index of an object, and a block. It
 // starts a job for the first missing entry, and retries whenever a job of its core ends. A job
-// outlives the read that started it. A block that no reader has finished is not evicted while it is
-// in use, so that many partitions wait for space instead of evicting each other's blocks.
+// outlives the read that started it. A block that a sequential reader has not finished is not
+// evicted while it is in use, so that many partitions wait for space instead of evicting each
+// other's blocks. Any other read loads one block, which may be evicted as soon as it is read.
 #include <stdlib.h>
 
 #include "lib/base/shrinkable.h"
@@ -32,6 +33,8 @@ struct entry {
     enum kind kind;
     bool is_loading;
     bool is_consumed;
+    bool is_read;
+    bool is_sequential; /* a sequential reader has read it, or it was loaded ahead of one */
     uint64_t used_ns;
     int64_t first; /* the offsets that it serves; a window has one until it is loaded */
     int64_t next;
@@ -149,7 +152,8 @@ static void entry_end(struct tier_work *work)
 
 static bool is_unused(const struct entry *entry, uint64_t now_ns)
 {
-    return !entry->is_loading && (entry->is_consumed || now_ns - entry->used_ns > IN_USE_NS);
+    bool is_finished = entry->is_consumed || (entry->is_read && !entry->is_sequential);
+    return !entry->is_loading && (is_finished || now_ns - entry->used_ns > IN_USE_NS);
 }
 
 static struct entry *entry_new(struct tier_log *state, enum kind kind, int64_t first, int64_t next)
@@ -249,6 +253,7 @@ static enum err block_load(struct entry *index, int64_t offset, bool is_ahead, i
         return ERR_BUSY;
     entry->object = index->object;
     entry->block = block;
+    entry->is_sequential = is_ahead;
     entry->hint_offset = block.base;
     entry->scratch_size = block.size;
     for (uint32_t i = 0; i < index->index.aborted_count; i++) {
@@ -359,10 +364,38 @@ static enum err block_read(struct entry *entry, struct store_read *read)
         read->offset_next = read->offset;
         return ERR_BUSY;
     }
+    entry->is_read = true;
     entry->hint_position = to;
     entry->hint_offset = next;
     entry->is_consumed = next >= entry->next;
     return ERR_OK;
+}
+
+/* Returns the reader that continues at the offset, or NULL. It may have used only a part of its
+ * last read, or skip fewer offsets than that had. */
+static struct tier_reader *reader_find(struct tier_log *state, int64_t offset)
+{
+    for (unsigned i = 0; i < TIER_READER_COUNT; i++) {
+        struct tier_reader *reader = &state->readers[i];
+        if (offset > reader->first && offset - reader->next < reader->next - reader->first)
+            return reader;
+    }
+    return NULL;
+}
+
+/* A new reader, for which `reader` is NULL, replaces the least recent one. */
+static void reader_note(struct tier_log *state, const struct tier_reader *reader,
+                        const struct store_read *read)
+{
+    size_t index = reader ? (size_t)(reader - state->readers) : TIER_READER_COUNT - 1;
+    memmove(&state->readers[1], &state->readers[0], index * sizeof(state->readers[0]));
+    state->readers[0] = (struct tier_reader){.first = read->offset, .next = read->offset_next};
+}
+
+/* A block identifies its reader even after other reads have displaced that from `readers`. */
+static bool continues_in(const struct entry *block, int64_t offset)
+{
+    return block && (block->is_read || block->is_sequential) && offset == block->hint_offset;
 }
 
 static enum err read_try(struct tier_log *state, struct store_read *read)
@@ -374,10 +407,17 @@ static enum err read_try(struct tier_log *state, struct store_read *read)
     enum err err = resolve(state, read->offset, false, &block, &next);
     if (err == ERR_CORRUPT)
         read->offset_next = next;
-    if (!err)
+    const struct tier_reader *reader = reader_find(state, read->offset);
+    bool is_sequential = reader || continues_in(block, read->offset);
+    if (!err) {
+        block->is_sequential |= is_sequential;
         err = block_read(block, read);
+    }
+    if (!err && read->chunk_count > 0)
+        reader_note(state, reader, read);
     /* A read that is limited to a batch header triggers no read-ahead. */
-    bool goes_on = (!err || err == ERR_AGAIN) && read->size_max > BATCH_HEADER_SIZE;
+    bool goes_on =
+        is_sequential && (!err || err == ERR_AGAIN) && read->size_max > BATCH_HEADER_SIZE;
     for (unsigned i = 0; goes_on && i < AHEAD_COUNT && next >= 0 && next < state->log->start; i++) {
         int64_t offset = next;
         next = -1;

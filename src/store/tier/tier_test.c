@@ -163,6 +163,7 @@ struct node {
     struct tier *tier;
     struct store_log *log;
     bool has_key;
+    size_t read_size;
 };
 
 static void node_open(struct node *node)
@@ -195,7 +196,7 @@ static void node_close(struct node *node)
 
 static struct node node_new(uint64_t seed, bool has_key)
 {
-    struct node node = {.f = log_fixture_new(seed), .has_key = has_key};
+    struct node node = {.f = log_fixture_new(seed), .has_key = has_key, .read_size = 1};
     node.f->config.remote = true;
     node.f->config.local_retention_ms = -1;
     node.f->config.local_retention_bytes = 1;
@@ -260,11 +261,12 @@ static bool append(struct node *node, int32_t epoch)
     return is_acknowledged;
 }
 
+/* Reads one batch, with a limit that is too small for two. */
 static enum err read_one(struct node *node, int64_t offset, struct text *out)
 {
     struct log_fixture_read r = {.read = {.offset = offset,
                                           .offset_limit = INT64_MAX,
-                                          .size_max = 1,
+                                          .size_max = node->read_size,
                                           .want_one = true,
                                           .want_memory = true,
                                           .done = log_fixture_read_done}};
@@ -406,6 +408,42 @@ static void a_missing_object_moves_no_start(void **state)
     store_log_start_set(node.log, 20, succeeds, NULL);
     pass(&node, 40);
     assert_true(store_log_start(node.log) >= 30);
+    text_deinit(&got);
+    node_free(&node);
+    bucket_reset();
+}
+
+/* Reads a batch, and returns the size of the cache afterwards. */
+static size_t cached_after(struct node *node, int64_t offset)
+{
+    struct text got = {0};
+    assert_int_equal(read_one(node, offset, &got), ERR_OK);
+    text_deinit(&got);
+    log_fixture_turns(node->f, 20);
+    return node->tier->cache_size;
+}
+
+static void only_a_sequential_reader_keeps_its_block_and_reads_ahead(void **state)
+{
+    struct node node = node_new(1, false);
+    struct text got = {0};
+    node.read_size = 1000;
+    while (store_log_end(node.log) < 120) /* a block has 10 offsets */
+        assert_true(append(&node, 0));
+    pass(&node, 10);
+    size_t block_size = cached_after(&node, 12);
+    assert_in_range(block_size, 1, bucket.objects[1].bytes.size);
+
+    node.tier->cache_size_max = block_size;
+    for (int64_t offset = 102; offset > 60; offset -= 10)
+        assert_int_equal(cached_after(&node, offset), block_size);
+    /* The first reader is recognized although its block was evicted. */
+    assert_int_equal(cached_after(&node, 14), block_size);
+    assert_int_equal(read_one(&node, 92, &got), ERR_LOADING);
+
+    node.tier->cache_size_max = 16 * block_size;
+    (void)cached_after(&node, 16); /* loads the indexes */
+    assert_int_equal(cached_after(&node, 18), 5 * block_size);
     text_deinit(&got);
     node_free(&node);
     bucket_reset();
@@ -654,6 +692,7 @@ int main(void)
         cmocka_unit_test(the_blocks_of_other_cores_do_not_stop_a_reader),
         cmocka_unit_test(a_missing_object_moves_no_start),
         cmocka_unit_test(a_restored_backup_keeps_an_epoch_of_its_own),
+        cmocka_unit_test(only_a_sequential_reader_keeps_its_block_and_reads_ahead),
         cmocka_unit_test(a_segment_stays_if_its_copy_is_gone),
         cmocka_unit_test(local_damage_costs_only_its_batch),
         cmocka_unit_test(a_new_follower_knows_the_producers_in_the_bucket),
