@@ -32,6 +32,7 @@
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
+#include "jetstream/stream/window.h"
 #include "jetstream/survey.h"
 #include "jetstream/topic_limits.h"
 #include "lib/base/point.h"
@@ -281,8 +282,10 @@ static struct jetstream *home_new(struct jetstream *js, enum jetstream_role role
 {
     struct jetstream_options options = js->options;
     struct jetstream_instance *home = calloc(1, sizeof(*home));
-    if (!home)
+    if (!home || !jetstream_window_share(&home->js, js)) {
+        free(home);
         return NULL;
+    }
     options.bus = bus;
     instance_init(home, &options, reactor_core(options.reactor, jetstream_node_home_count(js)));
     home->js.role = role;

@@ -73,6 +73,9 @@ class MemoryBound(unittest.TestCase):
                                     timeout=TIMEOUT_S) as answer:
             return answer.read().decode()
 
+    def used(self):
+        return int(re.search(r"^leat_memory_bytes (\d+)", self.page("metrics"), re.M)[1])
+
     def health(self):
         return json.loads(self.page("healthz"))
 
@@ -104,9 +107,6 @@ class MemoryBound(unittest.TestCase):
         self.check(self.state("messages"), accepted)
 
     def test_ids_of_an_idle_stream_expire(self):
-        def used():
-            return int(re.search(r"^leat_memory_bytes (\d+)", self.page("metrics"), re.M)[1])
-
         config = {"name": "S", "subjects": ["s.>"], "max_consumers": 10**6, "max_msgs": 10}
         client = self.client()
         client.must("STREAM.UPDATE.S", {**config, "duplicate_window": HOUR_NS})
@@ -118,8 +118,36 @@ class MemoryBound(unittest.TestCase):
             client.request("s.a", b"x", [("Nats-Msg-Id", f"{i:0800}")])
         self.assertIn("memory limit", warning)
         client.must("STREAM.UPDATE.S", {**config, "duplicate_window": 2 * 10**9})
-        self.assertTrue(case.eventually(lambda: used() < MEMORY_BYTES / 3, TIMEOUT_S, 0.1))
+        self.assertTrue(case.eventually(lambda: self.used() < MEMORY_BYTES / 3, TIMEOUT_S, 0.1))
         self.assertEqual(self.health(), {"status": "ok"})
+
+    def test_the_read_caches_of_all_cores_share_a_limit(self):
+        self.server.cores, self.server.placement = 8, "spread"
+        self.server.restart()
+        client = self.client()
+        names, seqs, body = [f"R{i}" for i in range(7)], range(1, 25), bytes(250_000)
+        for name in names:
+            client.must(f"STREAM.CREATE.{name}", {"name": name, "allow_direct": True})
+            for seq in seqs:
+                self.assertEqual(client.request(name, body).json()["seq"], seq)
+
+        def read_size():
+            io = pathlib.Path(f"/proc/{self.server.process.pid}/io").read_text(encoding="ascii")
+            return int(re.search(r"rchar: (\d+)", io)[1])
+
+        def is_cached(name, wanted):
+            before = read_size()
+            for seq in wanted:
+                message = client.request(f"$JS.API.DIRECT.GET.{name}", json.dumps({"seq": seq}))
+                self.assertEqual(len(message.data), len(body))
+            return read_size() - before < len(body)
+
+        idle_size = self.used()
+        for name in names:
+            self.assertFalse(is_cached(name, seqs))
+            self.assertLess(self.used() - idle_size, MEMORY_BYTES / 3)
+        # The core that came last gets several times its part once the others are idle.
+        case.eventually(lambda: is_cached(names[-1], seqs[:10]), TIMEOUT_S, 0.1)
 
     def test_subjects(self):
         def publish(i, reply):

@@ -14,7 +14,8 @@
 /* Each read of a file holds a buffer, so thousands of readers take turns. */
 #define FILE_READS_MAX SHRINKABLE("jetstream/stream: reads of files", (size_t)32, 1)
 /* The caches of all cores have a share of the memory. A cache exceeds its part of that for a
- * minimum of bytes and of windows, but never exceeds the larger share. */
+ * minimum of bytes and of windows, but only while all caches together are within the larger share.
+ */
 #define CACHE_SHARE     16
 #define CACHE_SHARE_MAX 8
 #define CACHE_SIZE_MIN  ((size_t)16 << 20)
@@ -23,6 +24,7 @@
 /* A window counts at most this much of the buffers that it shares with the log's tail. */
 #define SHARED_SIZE_MAX ((size_t)256 << 10)
 #define PIN_NS_MAX      (100 * NS_PER_MS) /* the reader may have gone */
+#define SWEEP_NS        NS_PER_S
 
 static void read_start(struct jetstream_window *window);
 
@@ -97,6 +99,15 @@ static void detach(struct jetstream_window *window)
     window->key.stream = NULL;
 }
 
+static void size_set(struct jetstream_window *window, size_t size)
+{
+    struct jetstream_windows *windows = window->js->windows;
+    size_t growth = size - window->size; /* a decrease wraps around */
+    window->size = size;
+    windows->cached_size += growth;
+    atomic_fetch_add_explicit(&windows->counted->total_size, growth, memory_order_relaxed);
+}
+
 static void window_free(struct jetstream_window *window)
 {
     struct jetstream_windows *windows = window->js->windows;
@@ -104,7 +115,7 @@ static void window_free(struct jetstream_window *window)
     if (windows->last == window)
         windows->last = NULL;
     windows->cached_count -= window->stage == JETSTREAM_WINDOW_CACHED;
-    windows->cached_size -= window->size;
+    size_set(window, 0);
     jetstream_record_iter_end(&window->iter);
     broker_read_release(&window->read);
     core_task_cancel(&window->task);
@@ -131,25 +142,55 @@ static size_t size_of(const struct jetstream_window *window)
            window->iter.unpacked.capacity + (window->iter.row ? read->size : 0);
 }
 
+/* Each core may use this much, whatever the others hold. */
+static bool exceeds_part(const struct jetstream *js)
+{
+    return js->windows->cached_size >
+           js->budget->size_max / CACHE_SHARE / reactor_core_count(js->options.reactor);
+}
+
+static void sweep_schedule(struct jetstream *js)
+{
+    if (!core_timer_is_set(&js->windows->sweep_timer) && exceeds_part(js))
+        core_timer_set(js->core, &js->windows->sweep_timer, core_now_ns(js->core) + SWEEP_NS);
+}
+
+/* A core cannot evict the windows of another. Each therefore frees what it holds beyond its part
+ * and has not used since the last sweep. */
+static void sweep_run(struct core *core, struct core_timer *timer)
+{
+    struct jetstream_windows *windows = CONTAINER_OF(timer, struct jetstream_windows, sweep_timer);
+    for (struct list *node = windows->cached.prev, *before = node->prev; exceeds_part(windows->js);
+         node = before, before = node->prev) {
+        struct jetstream_window *window = LIST_ENTRY(node, struct jetstream_window, node);
+        if (window->sweep == windows->sweep_count)
+            break;
+        window_free(window);
+    }
+    windows->sweep_count++;
+    sweep_schedule(windows->js);
+}
+
 /* A window grows when a reader decompresses one of its batches. */
 static void recount(struct jetstream_window *window)
 {
     if (!window || window->stage != JETSTREAM_WINDOW_CACHED)
         return;
-    window->js->windows->cached_size -= window->size;
-    window->size = size_of(window);
-    window->js->windows->cached_size += window->size;
+    size_t size = size_of(window);
+    if (size == window->size)
+        return;
+    size_set(window, size);
+    sweep_schedule(window->js);
 }
 
 static bool is_overfull(const struct jetstream *js)
 {
     const struct jetstream_windows *windows = js->windows;
-    size_t memory_size = js->budget->size_max;
-    size_t part_size = memory_size / CACHE_SHARE / reactor_core_count(js->options.reactor);
-    return windows->cached_count > CACHE_COUNT_MAX ||
-           windows->cached_size > memory_size / CACHE_SHARE_MAX ||
-           (windows->cached_count > CACHE_COUNT_MIN &&
-            windows->cached_size > MAX(part_size, CACHE_SIZE_MIN));
+    size_t total_size = atomic_load_explicit(&windows->counted->total_size, memory_order_relaxed);
+    bool is_small =
+        windows->cached_count <= CACHE_COUNT_MIN || windows->cached_size <= CACHE_SIZE_MIN;
+    bool may_exceed_part = is_small && total_size <= js->budget->size_max / CACHE_SHARE_MAX;
+    return windows->cached_count > CACHE_COUNT_MAX || (!may_exceed_part && exceeds_part(js));
 }
 
 static void keep(struct jetstream_window *window)
@@ -157,6 +198,7 @@ static void keep(struct jetstream_window *window)
     const size_t count_min = 2; /* a sequential reader's window and the next, however large */
     struct jetstream *js = window->js;
     window->stage = JETSTREAM_WINDOW_CACHED;
+    window->sweep = js->windows->sweep_count;
     list_remove(&window->node);
     list_push_front(&js->windows->cached, &window->node);
     js->windows->cached_count++;
@@ -173,6 +215,7 @@ void jetstream_window_use(struct jetstream_window *window)
     if (windows->last != window)
         recount(windows->last);
     windows->last = window;
+    window->sweep = windows->sweep_count;
     window->is_awaited = false;
     if (window->stage == JETSTREAM_WINDOW_CACHED && windows->cached.next != &window->node) {
         list_remove(&window->node);
@@ -304,8 +347,11 @@ static void read_start(struct jetstream_window *window)
     broker_read_own(js->core, broker_partition_at(window->key.stream->topic, 0), &window->read);
 }
 
-static struct jetstream_windows *windows_new(void)
+/* Creates the cache if there is none. Returns NULL if out of memory. */
+static struct jetstream_windows *windows_of(struct jetstream *js)
 {
+    if (js->windows)
+        return js->windows;
     struct jetstream_windows *windows = calloc(1, sizeof(*windows));
     if (!windows)
         return NULL;
@@ -313,16 +359,28 @@ static struct jetstream_windows *windows_new(void)
     list_init(&windows->queued);
     list_init(&windows->busy);
     list_init(&windows->cached);
+    core_timer_init(&windows->sweep_timer, sweep_run);
+    windows->js = js;
+    windows->counted = windows;
+    js->windows = windows;
     return windows;
+}
+
+bool jetstream_window_share(struct jetstream *js, struct jetstream *owner)
+{
+    CHECK(!js->windows);
+    struct jetstream_windows *counted = windows_of(owner);
+    struct jetstream_windows *windows = counted ? windows_of(js) : NULL;
+    if (windows)
+        windows->counted = counted;
+    return windows != NULL;
 }
 
 struct jetstream_window *jetstream_window_open(const struct jetstream_window_key *key,
                                                size_t size_max)
 {
     struct jetstream *js = key->stream->js;
-    if (!js->windows)
-        js->windows = windows_new();
-    struct jetstream_window *window = js->windows ? calloc(1, sizeof(*window)) : NULL;
+    struct jetstream_window *window = windows_of(js) ? calloc(1, sizeof(*window)) : NULL;
     if (!window)
         return NULL;
     window->js = js;
@@ -359,6 +417,8 @@ void jetstream_window_close(struct jetstream *js)
     list_for_each_safe (node, following, &windows->cached)
         window_free(LIST_ENTRY(node, struct jetstream_window, node));
     CHECK(windows->cached_count == 0 && windows->cached_size == 0);
+    CHECK(atomic_load(&windows->total_size) == 0);
+    core_timer_cancel(js->core, &windows->sweep_timer);
     free(windows);
     js->windows = NULL;
 }

@@ -30,6 +30,7 @@ struct jetstream_window {
     int64_t at;       /* the iterator has passed all offsets below this one */
     size_t taken;     /* messages that readers have taken */
     size_t size;      /* its share of the cache's size */
+    uint64_t sweep;   /* the cache's sweep_count when it was last used */
     uint64_t pinned_ns;
     struct list node;  /* in one of the cache's lists */
     struct list waits; /* struct jetstream_wait */
@@ -48,8 +49,16 @@ struct jetstream_windows {
     size_t file_count;             /* busy windows that read a file */
     size_t cached_count;
     size_t cached_size;
+    struct jetstream *js;
+    struct jetstream_windows *counted; /* the cache that has total_size; it may be this one */
+    _Atomic size_t total_size;         /* the sum of cached_size over all cores */
+    struct core_timer sweep_timer;     /* set while the cache exceeds its part */
+    uint64_t sweep_count;
 };
 
+/* Puts the caches of both instances under one limit. Call before the first read of `js`, and close
+ * `owner` last. Returns false if out of memory. */
+NODISCARD bool jetstream_window_share(struct jetstream *js, struct jetstream *owner);
 /* Returns the window that covers the offset key->first, or NULL. */
 struct jetstream_window *jetstream_window_find(const struct jetstream_window_key *key);
 /* Returns the nearest window that begins before that offset, or NULL. */
