@@ -348,7 +348,8 @@ static void topics_forward(struct cluster_call *call)
     if (!request->refusal)
         request->refusal = kafka_routing_topics_refusal(request, route->asked);
     kafka_routing_streams_check(request, route->asked, NULL);
-    if (request->refusal || kafka_routing_topics_omit_tier(request, &route->call, &route->refused))
+    if (request->refusal ||
+        kafka_routing_topics_omit_refused(request, &route->call, &route->refused))
         forward_unless_refused(route);
 }
 

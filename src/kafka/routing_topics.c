@@ -248,8 +248,8 @@ static bool refused_add(struct kafka_request *request, struct kafka_create_topic
 }
 
 /* The audit log refers to the decoded request, so a copy is changed. */
-bool kafka_routing_topics_omit_tier(struct kafka_request *request, struct cluster_call *call,
-                                    struct kafka_create_topics_response *refused)
+bool kafka_routing_topics_omit_refused(struct kafka_request *request, struct cluster_call *call,
+                                       struct kafka_create_topics_response *refused)
 {
     const struct kafka_create_topics_request *create = call->asked;
     struct refusal why;

@@ -20,8 +20,8 @@ bool kafka_routing_topics_prepare(struct kafka_request *request, void *asked,
 /* Moves the tiered topics that the cluster cannot have, and those with denied subjects, from a call
  * with CreateTopics to `refused`, which the caller has zeroed. Returns false if it has answered or
  * rejected the request. */
-bool kafka_routing_topics_omit_tier(struct kafka_request *request, struct cluster_call *call,
-                                    struct kafka_create_topics_response *refused);
+bool kafka_routing_topics_omit_refused(struct kafka_request *request, struct cluster_call *call,
+                                       struct kafka_create_topics_response *refused);
 /* Adds those topics to the controller's response. Returns false if the request was rejected. */
 bool kafka_routing_topics_add_refused(struct kafka_request *request,
                                       const struct kafka_create_topics_response *refused,
