@@ -34,7 +34,8 @@ def rows(path):
 
 def constant(path, name):
     """Returns the value of a macro or an enumerator that is a product or a shift of numbers."""
-    match = re.search(rf"(?m)^(?:#define {name} |\s+{name} =)([^,/\n]+)", source(path))
+    usual_sizes = re.sub(r'(?:\\\n\s*)?SHRINKABLE\("[^"]*",', "", source(path))
+    match = re.search(rf"(?m)^(?:#define {name} |\s+{name} =)([^,/\n]+)", usual_sizes)
     if not match:
         raise AssertionError(f"src/{path} does not define {name}")
     text = re.sub(r"\(\w+_t\)|U?INT64_C|(?<=\d)(?i:ul*)\b|[() ]", "", match[1])

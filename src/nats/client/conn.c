@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 #include "lib/json/json.h"
 #include "nats/client/client.h"
@@ -18,7 +19,7 @@
 #include "nats/view/view.h"
 
 /* Operations and deliveries between two looks at the clock. */
-#define STEPS_MAX 64
+#define STEPS_MAX SHRINKABLE("nats: steps of a client", 64u, 1)
 
 /* --- closing ---------------------------------------------------------------------------------- */
 

@@ -6,6 +6,7 @@
 // others in between, and what is sent after them does not overtake them.
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/bus.h"
 #include "nats/delivery/leaves.h"
@@ -15,7 +16,8 @@
 #include "nats/delivery/view.h"
 
 #define ANNOUNCEMENT_SIZE_MIN 4096
-#define ANNOUNCEMENT_SIZE_MAX 32768 /* a piece; what belongs together may be larger */
+/* The size of a piece; what belongs together may be larger. */
+#define ANNOUNCEMENT_SIZE_MAX SHRINKABLE("nats: bytes of an announcement", 32768u, 1)
 
 struct entry {
     uint32_t account;

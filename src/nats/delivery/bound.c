@@ -6,6 +6,7 @@
 
 #include "broker/cluster.h"
 #include "broker/stream_config.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 #include "lib/bus/bus.h"
 #include "nats/delivery/leaves.h"
@@ -14,7 +15,7 @@
 
 /* What is published is matched against the filters once, then remembered with the match of its
  * subject: a small cache is enough. */
-#define CACHE_ENTRIES 64
+#define CACHE_ENTRIES SHRINKABLE("nats: cached bound subjects", 64, 1)
 
 static struct nats_bound *bound_of(struct nats_core *home, const struct broker_topic *topic)
 {

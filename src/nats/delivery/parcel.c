@@ -19,6 +19,9 @@
 
 #define GROUP_SEPARATOR '\n'
 
+/* The three parts of a frame must fit in one parcel. */
+#define ENTRIES_MAX SHRINKABLE("nats: messages in a parcel", (size_t)NATS_PARCEL_ENTRIES, 3)
+
 struct parcel_entry {
     enum { ENTRY_MESSAGE, ENTRY_FRAMES, ENTRY_ANSWER } kind;
     union {
@@ -309,7 +312,7 @@ static inline struct nats_parcel *parcel_open(struct nats_core *home, uint32_t t
         nats_announce_flush(home);
         parcel_send(home, to);
     }
-    if (home->parcels[to] && home->parcels[to]->count + count > NATS_PARCEL_ENTRIES)
+    if (home->parcels[to] && home->parcels[to]->count + count > ENTRIES_MAX)
         parcel_send(home, to);
     if (!home->parcels[to]) {
         home->parcels[to] = parcel_new(home, message);
@@ -383,7 +386,7 @@ static inline bool add_message(struct nats_core *home, uint32_t to,
     entry->is_plain = !addressee.group.data;
     parcel->spread_serial = home->is_spreading && addressee.pass_tag == 0 ? home->spread_serial : 0;
     buf_ref(message->payload.buf);
-    if (parcel->count == NATS_PARCEL_ENTRIES && !home->is_spreading) {
+    if (parcel->count == ENTRIES_MAX && !home->is_spreading) {
         nats_announce_flush(home);
         parcel_send(home, to);
     }

@@ -3,6 +3,7 @@
 //
 // Finished frames go to the core of their route in parcels, which carry back-pressure to the
 // publisher. That core only queues them (peers_output.c).
+#include "lib/base/shrinkable.h"
 #include "nats/delivery/account_copy.h"
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/answers.h"
@@ -13,7 +14,7 @@
 #include "nats/delivery/trace.h"
 #include "nats/delivery/view.h"
 
-#define OUT_SIZE 32768
+#define OUT_SIZE SHRINKABLE("nats: output buffer of a route", 32768, 1)
 
 /* --- frames ----------------------------------------------------------------------------------- */
 

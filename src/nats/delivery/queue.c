@@ -8,6 +8,7 @@
 #include "nats/delivery/queue.h"
 
 #include "lib/base/hash.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "nats/delivery/leaves.h"
 #include "nats/delivery/peers.h"
@@ -15,7 +16,8 @@
 #include "nats/delivery/share.h"
 #include "nats/delivery/trace.h"
 
-#define MEMBERS_MAX   32 /* of this core that are compared; a larger group is sampled */
+/* So many members on this core are compared; a larger group is sampled. */
+#define MEMBERS_MAX   SHRINKABLE("nats: compared members", 32, 1)
 #define BACKLOG_SHIFT 16 /* backlogs are compared in steps of 64 KiB */
 #define BACKLOG_MAX   UINT64_C(0xffffff)
 #define CONGESTED_MIN 4 /* steps of backlog from which a message is passed on */

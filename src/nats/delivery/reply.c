@@ -3,11 +3,12 @@
 #include "nats/delivery/reply.h"
 
 #include "lib/base/digits.h"
+#include "lib/base/shrinkable.h"
 #include "nats/delivery/account_import.h"
 #include "nats/delivery/publish.h"
 #include "nats/delivery/refusal.h"
 
-#define BUFFER_SIZE 16384
+#define BUFFER_SIZE SHRINKABLE("nats: buffer for replies", 16384, 1)
 
 /* Reserves size bytes. If out of memory, counts the message as dropped and returns NULL. */
 static uint8_t *reserve(struct nats_reply_sender *sender, size_t size)

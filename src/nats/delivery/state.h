@@ -8,6 +8,7 @@
 #include "broker/subject.h"
 #include "lib/base/map.h"
 #include "lib/base/metrics.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject_set.h"
 #include "lib/interest/interest.h"
 #include "lib/reactor/conn.h"
@@ -18,17 +19,18 @@
 
 enum nats_limit {
     NATS_ID_SIZE = 56,
-    NATS_COPY_MAX = 1024,      /* a payload up to this is copied, a larger one referenced */
-    NATS_FILL_SIZE = 65536,    /* of the buffers for what several connections get alike */
-    NATS_PARCEL_ENTRIES = 64,  /* messages in one parcel */
-    NATS_PARCELS_OUT_MAX = 32, /* of one connection: more of them make it wait */
-    NATS_PARCELS_FREE_MAX = 64,
+    NATS_COPY_MAX = 1024,     /* a payload up to this is copied, a larger one referenced */
+    NATS_PARCEL_ENTRIES = 64, /* messages in one parcel */
     NATS_HOPS_MAX = 3,  /* a message to a queue group looks for a member on so many more cores */
     NATS_STALL_MS = 10, /* a producer waits so long for a slow consumer */
-    NATS_FULL_PERCENT = 75,   /* of the pending bytes, from where producers wait */
-    NATS_REPLIES_MAX = 65536, /* reply subjects that one connection may publish to */
-    NATS_REPLIES_PRUNE_MS = 1000,
+    NATS_FULL_PERCENT = 75, /* of the pending bytes, from where producers wait */
 };
+
+/* The size of the buffers for what several connections get alike. */
+#define NATS_FILL_SIZE SHRINKABLE("nats: shared output buffer", (size_t)65536, 1)
+/* A connection with so many parcels in flight waits. */
+#define NATS_PARCELS_OUT_MAX  SHRINKABLE("nats: parcels in flight", (size_t)32, 1)
+#define NATS_PARCELS_FREE_MAX SHRINKABLE("nats: spare parcels", (size_t)64, 1)
 
 struct nats;
 struct nats_core;

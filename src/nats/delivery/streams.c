@@ -7,11 +7,12 @@
 #include "broker/binding.h"
 #include "broker/stream_config.h"
 #include "broker/topic_name.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "lib/json/json.h"
 #include "nats/delivery/state.h"
 
-#define CACHE_ENTRIES 64
+#define CACHE_ENTRIES SHRINKABLE("nats: cached subjects of streams", 64, 1)
 #define GLOBAL_KEY    "_24G." /* "$G", escaped as in the names of hidden topics */
 /* A topic that belongs to no account, so the authorizer denies it to every user. */
 #define UNKNOWN_TOPIC BROKER_TOPIC_NAME_HIDDEN "."

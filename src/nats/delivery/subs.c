@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "nats/delivery/bound.h"
 #include "nats/delivery/move.h"
 #include "nats/delivery/peers.h"
@@ -12,7 +13,7 @@ _Static_assert((unsigned)NATS_CONFIG_CONTROL_LINE_MAX <= INTEREST_QUEUE_SIZE_MAX
                "a SUB fits into a subscription");
 
 /* Subscriptions removed between two looks at the clock. */
-#define REMOVED_A_LOOK 256
+#define REMOVED_A_LOOK SHRINKABLE("nats: subscriptions removed in a step", 256u, 1)
 /* Subscriptions that a connection gets while the memory is full: requests need an inbox. */
 #define SUBS_AT_MEMORY_LIMIT 16
 /* Those with at most this much text succeed as long as connections do. Other connections, or

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
 #include "nats/delivery/account_interest.h"
@@ -16,8 +17,9 @@
 #include "nats/delivery/account_state.h"
 #include "nats/leaf/state.h"
 
-#define PAGE_SIZE_BYTES (256 << 10) /* of the first list, that are queued in one turn */
-#define PART_CHARGE     48          /* for a count in `parts` */
+/* So many bytes of the first list are queued in one turn. */
+#define PAGE_SIZE_BYTES SHRINKABLE("nats: page of interest for a leaf", 256u << 10, 1)
+#define PART_CHARGE     48 /* for a count in `parts` */
 #define MIX             UINT64_C(0x9e3779b97f4a7c15)
 
 enum audience { OPEN, ISOLATED, AUDIENCE_COUNT };

@@ -4,13 +4,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "lib/websocket/websocket.h"
 #include "nats/delivery/describe.h"
 #include "nats/leaf/state.h"
 #include "nats/view/view.h"
 
-#define STEPS_MAX     64 /* frames and deliveries between two looks at the clock */
+/* The frames and deliveries between two looks at the clock. */
+#define STEPS_MAX     SHRINKABLE("nats: steps of a leaf link", 64u, 1)
 #define FIRST_PING_MS 1000
 #define INFO_SIZE_MAX (1 << 20) /* a hub's INFO lists the user's permissions */
 

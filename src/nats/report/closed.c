@@ -5,7 +5,9 @@
 
 #include <stdlib.h>
 
-#define CLOSED_SIZE_MAX ((size_t)8 << 20)
+#include "lib/base/shrinkable.h"
+
+#define CLOSED_SIZE_MAX SHRINKABLE("nats: bytes of closed connections", (size_t)8 << 20, 4096)
 /* Longer lists would displace many other connections, and take long to copy. */
 #define CLOSED_SUBS_MAX     256
 #define CLOSED_BUDGET_SHARE 32 /* of the budget at most */

@@ -4,15 +4,17 @@
 
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "lib/reactor/conn_carry.h"
 #include "nats/delivery/describe.h"
 #include "nats/delivery/peers.h"
 #include "nats/view/view.h"
 
-#define FIRST_PING_MS    1000u
-#define PING_MS_MAX      30000u
-#define FRAMES_PER_CHECK 64 /* between two looks at the clock */
+#define FIRST_PING_MS 1000u
+#define PING_MS_MAX   30000u
+/* The frames between two looks at the clock. */
+#define FRAMES_PER_CHECK SHRINKABLE("nats: steps of a route", 64u, 1)
 /* A route serves many clients, so a slow one may stall it only once for this much input. */
 #define STALL_SIZE_MIN (128 << 10)
 

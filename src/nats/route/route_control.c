@@ -6,9 +6,10 @@
 // subscriptions further on in the input go along. A peer whose clients subscribe for each request
 // then costs one pause for each read, and a change that applies early is only one that is no longer
 // out of date.
+#include "lib/base/shrinkable.h"
 #include "nats/route/route.h"
 
-#define GATHERED_SIZE_MAX 32768
+#define GATHERED_SIZE_MAX SHRINKABLE("nats: gathered control frames", 32768, 1)
 
 static bool is_addressed(const struct wire_nats_route_frame *frame)
 {

@@ -7,6 +7,7 @@
 // summarized, so they get the last of the memory, and Leat peers stop accepting new ones.
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/bound.h"
@@ -17,7 +18,8 @@
 #include "nats/route/route.h"
 #include "nats/view/view_live.h"
 
-#define DROPPED_PER_CHECK 256   /* between two looks at the clock */
+/* The subscriptions that are dropped between two looks at the clock. */
+#define DROPPED_PER_CHECK SHRINKABLE("nats: interest dropped in a step", 256u, 1)
 #define SHARED_WEIGHT_MAX 65536 /* members of one group that are announced to leaf nodes */
 #define SHORT_CHECK_NS    UINT64_C(1000000000)
 /* Beyond a full budget, this fraction of the spare part is left for the inboxes of requests. */

@@ -6,13 +6,14 @@
 #include "broker/query_names.h"
 #include "broker/subject.h"
 #include "broker/topic_name.h"
+#include "lib/base/shrinkable.h"
 #include "nats/delivery/view.h"
 
-enum nats_view_limit {
-    NATS_VIEW_BATCH_SIZE = 128 << 10, /* limit on gathering the messages of one input */
-    NATS_VIEW_OUT_SIZE_MAX = 4 << 20, /* not yet durable, per connection: above it input waits */
-    NATS_VIEW_OUT_MAX = 256,          /* batches per connection, likewise */
-};
+/* The limit on gathering the messages of one input. */
+#define NATS_VIEW_BATCH_SIZE SHRINKABLE("nats: bytes of a gathered batch", (size_t)128 << 10, 1)
+/* The input of a connection waits while more bytes or batches than these are not durable. */
+#define NATS_VIEW_OUT_SIZE_MAX SHRINKABLE("nats: bytes being appended", (size_t)4 << 20, 1)
+#define NATS_VIEW_OUT_MAX      SHRINKABLE("nats: batches being appended", (size_t)256, 1)
 
 /* Whether clients of $G may see the topic as a subject. */
 static inline bool nats_view_shows(const struct broker_topic *topic)

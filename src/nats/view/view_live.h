@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/uuid.h"
 #include "lib/record/codec.h"
 #include "nats/view/view.h"
@@ -27,7 +28,7 @@ NODISCARD enum err nats_view_live_open(struct nats *nats);
 void nats_view_live_close(struct nats *nats);
 
 /* Limit on topics, partitions or readers visited in one turn. */
-#define NATS_LIVE_STEPS_MAX 1000
+#define NATS_LIVE_STEPS_MAX SHRINKABLE("nats: partitions visited in a step", 1000u, 1)
 
 /* conn has subscribed to a filter that may match records: pauses its input until all later appends
  * will reach it. */

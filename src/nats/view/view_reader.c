@@ -8,10 +8,11 @@
 // Of a partition of a cluster that another broker leads the records come from there: core 0 asks
 // for them as a consumer does. Leaders may change between any two reads; the offset says what
 // comes.
+#include "lib/base/shrinkable.h"
 #include "nats/delivery/bound.h"
 #include "nats/view/view_live.h"
 
-#define READ_SIZE     ((size_t)256 << 10)
+#define READ_SIZE     SHRINKABLE("nats: bytes of a read for the view", (size_t)256 << 10, 1)
 #define PAUSE_NS      (NATS_STALL_MS * UINT64_C(1000000))
 #define AGAIN_NS      UINT64_C(100000000)  /* until another leader may be known */
 #define LOCATE_NS_MAX UINT64_C(2000000000) /* so long a subscriber waits for a leader */

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdio.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/wire/nats_record.h"
 #include "nats/delivery/bound.h"
 #include "nats/delivery/publish.h"
@@ -9,9 +10,11 @@
 
 enum {
     SEND_DECODED_MAX = 64 << 20, /* a batch that gets larger than this is left out, and logged */
-    SEND_ROUND_SIZE = 1 << 20,   /* sent before others get their turn */
-    SEND_FULL_SIZE = 64 << 10,   /* the same when some taker is slow */
 };
+
+/* So many bytes are sent before others get their turn; the second size is for a slow subscriber. */
+#define SEND_ROUND_SIZE SHRINKABLE("nats: bytes of a round of the view", 1 << 20, 1)
+#define SEND_FULL_SIZE  SHRINKABLE("nats: bytes of a slow round of the view", 64 << 10, 1)
 
 /* One round of sending. */
 struct sending {
