@@ -208,7 +208,7 @@ static void written(struct jetstream_checkpoint *checkpoint, enum err err)
     checkpoint->must_write_all_ttls |= err != ERR_OK;
     checkpoint->next_ns = core_now_ns(js->core) + (err ? RETRY_NS : PAUSE_NS);
     stream->checkpoint_at = checkpoint->seq + JETSTREAM_CHECKPOINT_FIRST;
-    /* The changes that were made meanwhile may be the last ones. */
+    /* Removals during the write may need another checkpoint, and no event may follow. */
     if (jetstream_stream_is_running(stream) && !js->is_draining &&
         !core_timer_is_set(&checkpoint->timer))
         core_timer_set(js->core, &checkpoint->timer, core_now_ns(js->core) + IDLE_NS);

@@ -12,7 +12,7 @@
 //
 // Any other filter begins to scan, because the next match is often near. As its scans grow, it
 // tries to list its matches through the subjects, with an effort in proportion to that of the
-// scans. If it has too many, the count, which is made in steps, notes the long ranges that searches
+// scans. If it has too many, the count, which runs in steps, notes the long ranges that searches
 // can skip.
 #include "jetstream/index/filter.h"
 
@@ -52,7 +52,7 @@ enum {
 #define BLOCKS_AT_ONCE  SHRINKABLE("jetstream/index: blocks counted in a call", 16U, 1)
 /* Entries that are scanned before the first attempt to list the matches. */
 #define LIST_AFTER_ENTRIES SHRINKABLE("jetstream/index: scan before a list", 1024U, 1)
-/* A list is made in one call, so this bounds the time for which it holds the core. */
+/* A list is built in one call, so this bounds the time for which it holds the core. */
 #define LIST_LOOKUPS_MAX SHRINKABLE("jetstream/index: lookups of a list", 32768U, 4)
 
 struct verdicts {
@@ -83,7 +83,7 @@ struct jetstream_filter {
     struct jetstream_narrow_list list;
     struct jetstream_skips skips;
     uint64_t scanned;        /* entries of blocks, in total */
-    uint64_t scanned_listed; /* that number when the last list was made */
+    uint64_t scanned_listed; /* that number when the last list was built */
     uint64_t list_effort;    /* the entries since then at the last failed attempt */
     struct slice patterns[];
 };
@@ -314,7 +314,7 @@ static bool is_narrow(struct jetstream_filter *filter, uint64_t rows, struct jet
     return false;
 }
 
-/* Returns true if the list covers `seq`. It may be made now, to replace a scan of that many rows.
+/* Returns true if the list covers `seq`. It may be built now, to replace a scan of that many rows.
  */
 static bool is_listed(struct jetstream_filter *filter, uint64_t seq, uint64_t rows)
 {
@@ -334,7 +334,7 @@ static bool is_listed(struct jetstream_filter *filter, uint64_t seq, uint64_t ro
     return true;
 }
 
-/* Returns the sequence after those that the block at `place` can have. */
+/* Returns the end of the sequence range of the block at `place`. */
 static uint64_t block_end(const struct jetstream_index *index, size_t place)
 {
     return place + 1 < index->block_end ? index->blocks[place + 1].first_seq : index->next_seq;

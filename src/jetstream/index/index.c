@@ -10,7 +10,7 @@
 
 /* Blocks with fewer rows are not worth repacking. */
 #define ROWS_WORTH_PACKING 4
-#define BLOCK_MESSAGES     SHRINKABLE("jetstream/index: block", (uint32_t)JETSTREAM_BLOCK_MESSAGES, 4)
+#define BLOCK_MESSAGES     SHRINKABLE("jetstream/index: rows", 1024U, 4)
 
 static const struct jetstream_block *open_block(const struct jetstream_index *index)
 {

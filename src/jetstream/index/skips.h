@@ -16,7 +16,7 @@ struct jetstream_skips {
     struct jetstream_skip open; /* the newest range, which may still grow */
 };
 
-/* Notes a range, unless memory is short. Those that end before first_seq may be forgotten. */
+/* Notes a range, unless memory is short. Ranges that end before first_seq may be forgotten. */
 void jetstream_skips_add(struct jetstream_skips *skips, struct budget *budget,
                          struct jetstream_skip range, uint64_t first_seq);
 /* Returns the end of the range that contains seq, or seq if there is none. */

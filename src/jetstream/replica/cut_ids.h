@@ -3,7 +3,7 @@
 #pragma once
 
 #include "jetstream/cut/cut.h"
-#include "jetstream/index/dedup.h"
+#include "jetstream/stream/state.h"
 
 /* The payload of a cut's last record. A zeroed struct is an empty payload. */
 struct jetstream_cut_ids {
