@@ -394,7 +394,7 @@ enum err transactions_aborted(const struct transactions *transactions,
     struct store_aborted *entries = NULL;
     if (count > 0) {
         size_t size = count * sizeof(*entries);
-        if (transactions->budget && !budget_charge(transactions->budget, size))
+        if (transactions->budget && !budget_charge_passing(transactions->budget, size))
             return ERR_BUSY;
         entries = malloc(size);
         if (!entries) {

@@ -239,6 +239,21 @@ static void what_is_full_begins_nothing_and_ends_everything(void **state)
     transactions_free(t);
 }
 
+static void aborted_ones_are_listed_at_the_memory_limit(void **state)
+{
+    struct budget budget;
+    budget_init(&budget, 1 << 16);
+    budget.spare_size = budget.size_max / 8;
+    struct transactions *t = transactions_new(1, &budget);
+    begin(t, 1, 0);
+    end(t, 1, 1, false);
+    transactions_commit(t, 2);
+    while (budget_charge(&budget, 1)) {
+    }
+    aborted_are(t, 0, 2, "1@0-1 .");
+    transactions_free(t);
+}
+
 /* --- a naive model at random --- */
 
 enum what { DATA, COMMIT, ABORT };
@@ -439,6 +454,7 @@ int main(void)
         cmocka_unit_test(markers_are_read),
         cmocka_unit_test(a_snapshot_that_is_cut_is_corrupt),
         cmocka_unit_test(what_is_full_begins_nothing_and_ends_everything),
+        cmocka_unit_test(aborted_ones_are_listed_at_the_memory_limit),
         cmocka_unit_test(random_work_matches_a_naive_model),
         cmocka_unit_test(a_transaction_ends_after_a_failed_decode),
     };
