@@ -6,11 +6,9 @@
 #include <stdlib.h>
 
 #include "broker/leader.h"
+#include "broker/query_ids.h"
 #include "lib/base/point.h"
 #include "sql/continuous/task.h"
-
-/* In the stored name of an account, '_' is followed by two hexadecimal digits. */
-#define NO_ACCOUNT "_query."
 
 #define TASK_OF(pointer, member) CONTAINER_OF(pointer, struct continuous_task, port.member)
 
@@ -19,9 +17,10 @@ struct slice continuous_port_state_name(const struct continuous *continuous,
 {
     char id[UUID_TEXT_SIZE + 1];
     uuid_to_text(state_id, id);
-    (void)snprintf(
-        memory, CONTINUOUS_PORT_NAME_SIZE, "%s%s",
-        continuous->shared ? BROKER_QUERY_NAMES_STATE : BROKER_TOPIC_NAME_HIDDEN NO_ACCOUNT, id);
+    (void)snprintf(memory, CONTINUOUS_PORT_NAME_SIZE, "%s%s",
+                   continuous->shared ? BROKER_QUERY_NAMES_STATE
+                                      : BROKER_TOPIC_NAME_HIDDEN BROKER_QUERY_IDS_ACCOUNT,
+                   id);
     return slice_text(memory);
 }
 
@@ -34,7 +33,7 @@ struct slice continuous_port_transactional_id(const struct continuous_query *que
         (void)snprintf(memory, CONTINUOUS_PORT_NAME_SIZE, BROKER_QUERY_NAMES_STATE "%s.%u", id,
                        task_index);
     else
-        (void)snprintf(memory, CONTINUOUS_PORT_NAME_SIZE, "%c" NO_ACCOUNT "%s.%u",
+        (void)snprintf(memory, CONTINUOUS_PORT_NAME_SIZE, "%c" BROKER_QUERY_IDS_ACCOUNT "%s.%u",
                        BROKER_ACCOUNT_MARK, id, task_index);
     return slice_text(memory);
 }

@@ -85,6 +85,7 @@ static enum err part_open(struct core *core)
     transactions->limbo.transactions = transactions;
     list_init(&transactions->limbo.entries);
     list_init(&transactions->overdue);
+    transactions->overhead.budget = reactor_budget(core_reactor(core));
     map_init(&transactions->by_id, core_random(core));
     statelog_init(&transactions->log, &log_ops, core,
                   broker_settings_now(core)->transaction_state_log_num_partitions);
@@ -132,6 +133,7 @@ static void part_close(struct core *core)
         transaction_entry_free(LIST_ENTRY(node, struct transaction_entry, node));
     statelog_deinit(&transactions->log);
     map_deinit(&transactions->by_id);
+    budget_overhead_set(&transactions->overhead, 0);
     free(transactions);
     core_slot_set(core, CORE_SLOT_TRANSACTION, NULL);
 }

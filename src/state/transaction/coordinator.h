@@ -62,6 +62,7 @@ struct transaction_entry {
 struct transaction_ids {
     struct core *core;
     struct map by_id;
+    struct budget_overhead overhead; /* of by_id, and of the allocations of its entries */
     struct statelog log;
     int64_t opened_ms;   /* monotonic */
     struct list overdue; /* of transaction_entry.overdue_node: to be aborted or removed */
@@ -103,6 +104,8 @@ void transaction_load_lost(struct statelog_partition *log);
 /* --- entry.c --- */
 struct transaction_entry *transaction_entry_find(struct transaction_ids *transactions,
                                                  struct slice id);
+/* Whether there is memory for an id that is not stored yet. */
+bool transaction_entry_is_admitted(struct core *core, struct slice id);
 /* NULL: out of memory or budget. */
 struct transaction_entry *transaction_entry_new(struct transaction_partition *partition,
                                                 struct slice id);

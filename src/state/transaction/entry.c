@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/query_ids.h"
 #include "lib/base/backoff.h"
 #include "lib/base/units.h"
 #include "state/transaction/coordinator.h"
@@ -10,10 +11,32 @@
 
 static void entry_timer(struct core *core, struct core_timer *timer);
 
+/* An entry and its id are two allocations. */
+static void overhead_update(struct transaction_ids *transactions)
+{
+    const struct map *by_id = &transactions->by_id;
+    budget_overhead_set(&transactions->overhead,
+                        map_size(by_id) + by_id->count * 2 * BUDGET_MALLOC_SIZE);
+}
+
+static void id_remove(struct transaction_ids *transactions, struct slice id)
+{
+    map_remove(&transactions->by_id, id);
+    map_shrink(&transactions->by_id);
+    overhead_update(transactions);
+}
+
 struct transaction_entry *transaction_entry_find(struct transaction_ids *transactions,
                                                  struct slice id)
 {
     return map_get(&transactions->by_id, id);
+}
+
+/* Some jobs take a new id for each checkpoint, so an id counts as a write. A continuous query was
+ * admitted at its creation, and dropping it claims ids that may have expired. */
+bool transaction_entry_is_admitted(struct core *core, struct slice id)
+{
+    return broker_query_ids_has(id) || budget_admits_write(reactor_budget(core_reactor(core)));
 }
 
 struct transaction_entry *transaction_entry_new(struct transaction_partition *partition,
@@ -44,6 +67,7 @@ struct transaction_entry *transaction_entry_new(struct transaction_partition *pa
         budget_release(budget, sizeof(*entry));
         return NULL;
     }
+    overhead_update(transactions);
     list_push_back(&partition->entries, &entry->node);
     return entry;
 }
@@ -55,7 +79,7 @@ void transaction_entry_free(struct transaction_entry *entry)
     core_timer_cancel(transactions->core, &entry->timer);
     core_task_cancel(&entry->gathered);
     if (!entry->is_lost)
-        map_remove(&transactions->by_id, entry->transaction.id);
+        id_remove(transactions, entry->transaction.id);
     list_remove(&entry->node);
     list_remove(&entry->overdue_node);
     transaction_state_deinit(&entry->transaction);
@@ -300,7 +324,7 @@ void transaction_entry_lose(struct transaction_entry *entry)
 {
     struct transaction_ids *transactions = entry->partition->transactions;
     core_timer_cancel(transactions->core, &entry->timer);
-    map_remove(&transactions->by_id, entry->transaction.id);
+    id_remove(transactions, entry->transaction.id);
     list_remove(&entry->node);
     list_remove(&entry->overdue_node);
     entry->is_lost = true;

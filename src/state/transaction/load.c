@@ -66,6 +66,9 @@ void transaction_load_end(struct statelog_partition *log, enum err err)
         else
             entry_begin(entry);
     }
+    if (!log->topic &&
+        !list_empty(&partition->entries)) /* only a standalone server, at its start */
+        budget_excuse(reactor_budget(core_reactor(partition->transactions->core)));
 }
 
 void transaction_load_lost(struct statelog_partition *log)

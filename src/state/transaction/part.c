@@ -8,6 +8,13 @@
 
 #define KEY_PARTITION_SIZE 4
 
+/* The table counts as overhead, so that stored transactions always load. Take this before a change
+ * of the table, and set the new size after it. */
+static struct budget_overhead table_overhead(const struct transaction *transaction)
+{
+    return (struct budget_overhead){transaction->budget, map_size(&transaction->by_key)};
+}
+
 struct transaction_part *transaction_part_find(const struct transaction *transaction,
                                                struct slice topic, int32_t partition)
 {
@@ -41,11 +48,13 @@ struct transaction_part *transaction_part_get(struct transaction *transaction, s
     part->key = slice_make(key, KEY_PARTITION_SIZE + topic.size);
     part->size = size;
     part->is_new = true;
+    struct budget_overhead overhead = table_overhead(transaction);
     if (!map_put(&transaction->by_key, part->key, part, NULL)) {
         budget_release(transaction->budget, size);
         free(part);
         return NULL;
     }
+    budget_overhead_set(&overhead, map_size(&transaction->by_key));
     list_push_back(&transaction->parts, &part->node);
     return part;
 }
@@ -53,7 +62,11 @@ struct transaction_part *transaction_part_get(struct transaction *transaction, s
 void transaction_part_remove(struct transaction *transaction, struct transaction_part *part)
 {
     CHECK(!part->marker);
+    struct budget_overhead overhead = table_overhead(transaction);
     map_remove(&transaction->by_key, part->key);
+    if (transaction->by_key.count == 0) /* the id may now be idle for days */
+        map_deinit(&transaction->by_key);
+    budget_overhead_set(&overhead, map_size(&transaction->by_key));
     list_remove(&part->node);
     budget_release(transaction->budget, part->size);
     free(part);

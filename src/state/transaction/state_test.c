@@ -24,7 +24,7 @@ static void bench_init(struct bench *b)
 static void bench_deinit(struct bench *b)
 {
     transaction_state_deinit(&b->t);
-    assert_int_equal(budget_used(&b->budget), 0);
+    assert_int_equal(budget_total(&b->budget), 0);
 }
 
 /* Markers are written at once. */
@@ -267,6 +267,22 @@ static void what_was_not_written_did_not_happen(void **state)
     bench_deinit(&b);
 }
 
+static void the_table_of_partitions_is_counted_and_freed(void **state)
+{
+    struct bench b;
+    bench_init(&b);
+    size_t idle_size = budget_total(&b.budget);
+    for (unsigned round = 0; round < 2; round++) {
+        for (int32_t i = 0; i < 1000; i++)
+            assert_non_null(transaction_part_get(&b.t, SLICE_LITERAL("a"), i));
+        assert_int_equal(budget_total(&b.budget) - budget_used(&b.budget), map_size(&b.t.by_key));
+        transaction_part_remove_all(&b.t);
+        assert_int_equal(map_size(&b.t.by_key), 0);
+        assert_int_equal(budget_total(&b.budget), idle_size);
+    }
+    bench_deinit(&b);
+}
+
 static enum err part_add(void *arg, struct slice topic, int32_t partition)
 {
     return transaction_part_get(arg, topic, partition) ? ERR_OK : ERR_NO_MEMORY;
@@ -393,6 +409,7 @@ int main(void)
         cmocka_unit_test(records_of_kafka_are_read),
         cmocka_unit_test(only_allowed_moves),
         cmocka_unit_test(the_epoch_of_a_fence_cannot_be_used),
+        cmocka_unit_test(the_table_of_partitions_is_counted_and_freed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

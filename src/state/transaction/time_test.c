@@ -370,6 +370,37 @@ static void a_late_transaction_lives_until_the_next_check(void **state)
     fixture_free(f);
 }
 
+static void only_new_ids_are_refused_at_the_memory_limit(void **state)
+{
+    struct group_clock clock;
+    struct transaction_call producer;
+    struct transaction_init init = {
+        .of = {.id = SLICE_LITERAL("new"), .producer_id = -1, .epoch = -1}, .timeout_ms = 60000};
+    struct fixture *f = new_with(state, &clock);
+    assert_int_equal(claim(f, &producer), ERR_OK);
+    fixture_drain_stop(f);
+    f->budget.spare_size = f->budget.size_max / 8;
+    size_t full_size = f->budget.size_max - f->budget.spare_size;
+    budget_charge_always(&f->budget, full_size);
+    fixture_start(f);
+    assert_int_equal(count(f), 1);
+    assert_int_equal(fixture_call(f, 0, &init.of.call, init_fn, &init), ERR_NO_MEMORY);
+    static const char *const of_queries[] = {"__queries", "__queries.state.a.0", "\1_query.a.0"};
+    for (size_t i = 0; i < COUNT_OF(of_queries); i++) {
+        struct transaction_init own = {
+            .of = {.id = slice_text(of_queries[i]), .producer_id = -1, .epoch = -1},
+            .timeout_ms = 60000};
+        assert_int_equal(fixture_call(f, 0, &own.of.call, init_fn, &own), ERR_OK);
+    }
+    assert_int_equal(claim(f, &producer), ERR_OK);
+    assert_int_equal(add(f, &producer, 0, false), ERR_OK);
+    assert_int_equal(end(f, &producer, true), ERR_OK);
+    await_state(f, &clock, "CompleteCommit");
+    budget_release(&f->budget, full_size);
+    assert_int_equal(fixture_call(f, 0, &init.of.call, init_fn, &init), ERR_OK);
+    fixture_free(f);
+}
+
 int main(void)
 {
     static unsigned one = 1, three = 3;
@@ -386,6 +417,7 @@ int main(void)
         ON_CORES(what_cannot_be_written_waits),
         ON_CORES(an_end_is_answered_when_readers_see_it),
         ON_CORES(a_late_transaction_lives_until_the_next_check),
+        ON_CORES(only_new_ids_are_refused_at_the_memory_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -97,7 +97,7 @@ static void init_serve(struct core *core, struct broker_call *call)
     if (transaction_coordinator_enter(core, call, init->of.id, true, &partition) == STATELOG_WAIT)
         return;
     struct transaction_entry *entry = transaction_entry_find(partition->transactions, init->of.id);
-    if (!entry)
+    if (!entry && transaction_entry_is_admitted(core, init->of.id))
         entry = transaction_entry_new(partition, init->of.id);
     if (!entry) {
         broker_call_finish(core, call, ERR_NO_MEMORY);
