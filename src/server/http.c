@@ -6,6 +6,7 @@
 #include "kafka/internal.h"
 #include "nats/client/internal.h"
 #include "ops/bucket/bucket.h"
+#include "ops/monitor/tables_connections.h"
 #include "server/settings/address.h"
 #include "server/settings/sasl.h"
 #include "sql/query/tables.h"
@@ -251,12 +252,13 @@ static enum err add_sql(struct server_http *http, const struct monitor_pages_opt
                                            .recent = pages->recent,
                                            .authorizer = settings->authorizer};
     monitor_tables_init(&http->tables);
+    const struct query_table connections = monitor_tables_connections_total(&http->tables);
     const struct monitor_history_options history = {
         .reactor = pages->reactor,
         .store = pages->store,
         .topics = &query_tables[QUERY_TABLES_TOPICS],
         .lagging = &http->tables.lagging,
-        .connections = &http->tables.tables[MONITOR_TABLES_CONNECTIONS],
+        .connections = &connections,
     };
     enum err err = monitor_history_open(&history, &http->tables.history);
     admin_sql_init(&http->sql, http->query, http->continuous, settings->console_is_read_only);

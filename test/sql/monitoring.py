@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import json
+import socket
 import time
 import unittest
 import urllib.request
@@ -14,6 +15,7 @@ from lib import command
 from lib import exposition
 from lib import flex
 from lib import leatd
+from lib import postgres
 from lib import sql
 
 TIMEOUT_S = 60 * case.SLOWER
@@ -180,6 +182,16 @@ class RatesTest(MonitoringCase):
         self.write(new, 0, 500)
         self.assertTrue(case.eventually(lambda: new in self.written(), TIMEOUT_S, STEP_S))
         self.assertNotIn(old, self.written())
+
+
+class ConnectionsTest(postgres.PostgresCase):
+    def test_the_history_counts_the_connections_of_each_protocol(self):
+        self.client()
+        self.raw()
+        self.enterContext(socket.create_connection(("127.0.0.1", self.server.nats_port)))
+        query = ("SELECT numbers ->> '$[#-1]' - (SELECT count(*) FROM sys.connections) AS excess "
+                 "FROM sys.history WHERE measure = 'connections' ORDER BY seconds LIMIT 1")
+        expect(self, lambda: self.rows(query), [{"excess": 0}])
 
 
 if __name__ == "__main__":

@@ -53,6 +53,11 @@ static struct totals totals_of(const struct nats *nats)
     return totals;
 }
 
+uint64_t nats_report_client_count(const struct nats *nats)
+{
+    return totals_of(nats).connections;
+}
+
 void nats_report_duration(struct json_writer *w, const char *key, uint64_t seconds)
 {
     struct text *out = w->out;

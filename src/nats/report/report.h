@@ -65,6 +65,8 @@ void nats_report_connz(struct nats *nats, const struct nats_report_options *opti
                        nats_report_fn fn, void *arg);
 void nats_report_subsz(struct nats *nats, const struct nats_report_options *options,
                        nats_report_fn fn, void *arg);
+/* The value of "connections" in /varz. Core 0 only. */
+uint64_t nats_report_client_count(const struct nats *nats);
 /* How the server is called. */
 struct nats_report_identity {
     struct slice name;

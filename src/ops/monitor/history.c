@@ -54,6 +54,7 @@ struct total {
 
 struct monitor_history {
     struct monitor_history_options options;
+    struct query_table connections; /* a copy of that option; its only value is the count */
     struct core *core;
     struct core_timer timer;
     struct broker_caller caller;
@@ -210,7 +211,7 @@ static void on_connections(void *arg, const struct query_rows *rows)
 {
     struct monitor_history *history = arg;
     bool is_known = !query_snapshot_failed(rows);
-    history->own[CONNECTIONS].value = is_known ? (double)query_snapshot_count(rows) : NAN;
+    history->own[CONNECTIONS].value = is_known ? (double)query_snapshot_integer(rows, 0, 0) : NAN;
     history->has_gaps |= !is_known;
     broker_release(history->core);
     step_end(history);
@@ -563,6 +564,8 @@ enum err monitor_history_open(const struct monitor_history_options *options,
         return ERR_NO_MEMORY;
     struct core *core = reactor_core(options->reactor, 0);
     history->options = *options;
+    history->connections = *options->connections;
+    history->options.connections = &history->connections;
     history->core = core;
     history->caller.principal = &self;
     history->seed[0] = core_random(core);

@@ -79,6 +79,7 @@ static void behind_fill(void *arg, struct core *core, struct query_rows *rows)
 static void connections_fill(void *arg, struct core *core, struct query_rows *rows)
 {
     struct world *world = arg;
+    query_rows_add_integer(rows, 42);
     query_rows_end(rows);
     sem_post(&world->stepped);
 }
@@ -153,7 +154,7 @@ static void open_fn(struct core *core, void *arg)
         topics_fill, world};
     tables[1] = (struct query_table){"behind", "type, group_name, topic, partition, lag, places",
                                      behind_fill, world};
-    tables[2] = (struct query_table){"connections", "id", connections_fill, world};
+    tables[2] = (struct query_table){"connections", "count", connections_fill, world};
     const struct monitor_history_options options = {
         .reactor = world->f->reactor,
         .store = &world->f->store,
@@ -196,6 +197,7 @@ static void without_memory_there_is_a_gap(void **state)
     expect(&world, "partition a/b/orders/0 [5,5,5]");
     expect(&world, "partition a/b/orders/1 [7,7,7]");
     expect(&world, "consumer a/b [12,12,12]");
+    expect(&world, "server  [42,42,42]");
     expect(&world, "consumer single [9,9,9]");
     assert_null(strstr(world.text.data, "single/orders"));
     assert_null(strstr(world.text.data, "sales"));

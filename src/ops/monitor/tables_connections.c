@@ -1,13 +1,15 @@
 // Fills sys.connections from the connection reports of NATS, Kafka and PostgreSQL.
 // SPDX-License-Identifier: Apache-2.0
+#include "ops/monitor/tables_connections.h"
+
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/tenant.h"
+#include "kafka/report.h"
 #include "kafka/usage.h"
 #include "nats/report/report.h"
-#include "ops/monitor/tables.h"
 #include "sql/postgres/postgres.h"
 #include "sql/query/json.h"
 
@@ -190,4 +192,27 @@ void monitor_tables_connections(void *arg, struct core *core, struct query_rows 
         broker_authorizer_allows(core, query_rows_caller(rows), SECURITY_ACL_CLUSTER,
                                  SECURITY_ACL_DESCRIBE, SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
     nats_report_connz(tables->nats, &options, on_nats_report, walk);
+}
+
+/* --- counting --------------------------------------------------------------------------------- */
+
+static void count_postgres(void *arg, const struct postgres_connection *one)
+{
+    uint64_t *count = arg;
+    (*count)++;
+}
+
+static void total_fill(void *arg, struct core *core, struct query_rows *rows)
+{
+    const struct monitor_tables *tables = arg;
+    uint64_t count =
+        nats_report_client_count(tables->nats) + kafka_report_connections(tables->kafka);
+    postgres_each(tables->postgres, count_postgres, &count);
+    query_rows_add_integer(rows, (int64_t)count);
+    query_rows_end(rows);
+}
+
+struct query_table monitor_tables_connections_total(struct monitor_tables *tables)
+{
+    return (struct query_table){"connections_total", "count INTEGER", total_fill, tables};
 }
