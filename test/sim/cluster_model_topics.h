@@ -80,6 +80,9 @@ static inline void partitions_add(struct controller *c, const struct model_parti
         partition->topic_id = first->topic_id;
         partition->index = first->index + i;
         partition->in_sync_min = (int)in_sync_min;
+        /* Nothing is committed yet, so the replicas on fenced brokers lack nothing. */
+        if (__builtin_popcount(partition->in_sync) < in_sync_min)
+            partition->complete = partition->members;
         partition_add(c, c->partition_count++);
     }
 }

@@ -1,4 +1,4 @@
-// The model of a share group: what its members have got and said about each offset of a topic.
+// The model of a share group: the deliveries and the verdicts of each offset of a topic.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
