@@ -1,6 +1,6 @@
 # Builds leatd and its tests from the rooms that src/ROOMS lists.
 cmake_minimum_required(VERSION 3.25)
-project(leat VERSION 0.5.0 LANGUAGES C)
+project(leat VERSION 0.6.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON)
