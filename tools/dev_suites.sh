@@ -340,7 +340,7 @@ run_downgrade_test() {
     downgrade_to f0a057f6 upgrade/downgrade.py MqttTest QueriesTest TieringTest
     downgrade_to 1ba827e1 upgrade/reverted.py
     downgrade_to 1ba827e1 upgrade/survivor.py
-    downgrade_to 6c12011a upgrade/downgrade.py SameFormatTest
+    downgrade_to 6c12011a upgrade/downgrade.py SameFormatTest LargeConsumerTest
 }
 
 run_docs_test() {

@@ -13,6 +13,7 @@ from lib import leatd
 from lib import tiered
 from mqtt import contexts
 from mqtt import device
+from nats import jetstream_backlogs
 from seams import encrypted
 from upgrade import views
 
@@ -72,6 +73,18 @@ class SameFormatTest(encrypted.EncryptedCase):
                     self.each(server.start(), "check", "use")
                 end(server)
                 self.each(server.start(), "check")
+
+
+class LargeConsumerTest(jetstream_backlogs.Acknowledgements):
+    def test_the_release_has_every_acknowledgement_after_a_crash_and_a_stop(self):
+        self.acknowledge(20)
+        self.restart(kill=True)
+        with unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"]):
+            self.restart(kill=False)
+        self.assertEqual(self.pending_count(), len(self.pending))
+        self.acknowledge(20)
+        self.restart(kill=True)
+        self.assertEqual(self.pending_count(), len(self.pending))
 
 
 class TieringTest(RefusalCase):
