@@ -292,6 +292,16 @@ class Expiry(Case):
         for config in configs:
             self.wait_for_messages(client, config["name"], 2)
 
+    def test_a_key_with_an_older_message_gets_no_marker(self):
+        client = self.client()
+        make_stream(client, "K", allow_msg_ttl=True, allow_rollup_hdrs=True,
+                    subject_delete_marker_ttl=SECOND_NS)
+        client.request("K.a", "lasting", [("Nats-TTL", "never")])
+        client.request("K.a", "passing", [("Nats-TTL", "1s")])
+        case.eventually_equal(lambda: state(client, "K")["messages"] < 2, True, WAIT_S)
+        self.assertEqual(client.request("K.b").json()["seq"], 3)
+        self.assertEqual(state(client, "K")["first_seq"], 1)
+
     def test_purged_key_leaves_no_marker(self):
         client = self.client()
         make_stream(client, "K", allow_msg_ttl=True, allow_rollup_hdrs=True,

@@ -188,6 +188,20 @@ static bool may_follow(struct jetstream_pending *pending, const struct jetstream
            !(item->is_fast && out->is_decisive);
 }
 
+/* A delete marker waits behind the publishes that have arrived before the expiry. If one of them
+ * has given the subject a new message, the marker's rollup would remove that. */
+static bool is_stale_marker(const struct jetstream_stream *stream,
+                            const struct jetstream_batch_item *item,
+                            const struct jetstream_preceding *preceding)
+{
+    struct jetstream_subject subject;
+    if (!item->is_internal || !item->headers.is_marker || item->headers.has_schedule)
+        return false;
+    return preceding->has_subject_seq
+               ? preceding->subject_seq > 0
+               : jetstream_index_subject(stream->index, item->subject, &subject);
+}
+
 /* Adds the message to the pending batch, which it may send first. Returns false if the message has
  * to wait. The stream may capture its own replies and advisories, which can reallocate the inbox.
  */
@@ -206,6 +220,8 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_ba
         deny(stream, at, DENIED);
         return true;
     }
+    if (is_stale_marker(stream, item, &preceding))
+        return true;
     if (stream->store->admits_conditional && is_conditional(stream, item) &&
         !stream->store->admits_conditional(stream))
         return false;

@@ -29,7 +29,7 @@ void jetstream_expiry_postpone(struct jetstream_stream *stream)
     stream->limits->is_expiry_postponed = true;
 }
 
-/* Expires a message. If it is its subject's last one, a delete marker replaces it if so
+/* Expires a message. If its subject has no other one, a delete marker replaces it if so
  * configured. Returns false if the expiry is postponed. */
 static bool expire_one(struct jetstream_stream *stream, uint64_t seq)
 {
@@ -39,7 +39,7 @@ static bool expire_one(struct jetstream_stream *stream, uint64_t seq)
     CHECK(is_stored); /* a timer ends with its message */
     bool is_last = stream->config->marker_ttl_ns > 0 &&
                    jetstream_index_subject(stream->index, message.subject, &subject) &&
-                   subject.last_seq == seq && special_of(stream, seq) != JETSTREAM_SPECIAL_MARKER;
+                   subject.count == 1 && special_of(stream, seq) != JETSTREAM_SPECIAL_MARKER;
     if (is_last)
         stream->events->last_expired(stream, message.subject);
     return !stream->limits->is_expiry_postponed && jetstream_limits_remove(stream, seq) > 0;

@@ -314,6 +314,7 @@ static void start(struct sim *started)
     model.age_ms = limit_choose(500, 8000);
     has_rollups = sim_dice(sim, 3) == 0;
     has_ttls = sim_dice(sim, 3) > 0;
+    model.marker_ttl_s = has_ttls && sim_dice(sim, 2);
     stream_configure("CREATE");
     expiry_consumers_start(&model);
     for (size_t i = 0; i < COUNT_OF(writers); i++) {
