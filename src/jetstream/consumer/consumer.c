@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "jetstream/consumer/consumer_delay.h"
 #include "jetstream/consumer/consumer_state.h"
 #include "jetstream/gocompat/json.h"
 #include "jetstream/gocompat/time.h"
@@ -375,6 +376,11 @@ static bool is_replay_due(struct jetstream_consumer *consumer, const struct jets
     return false;
 }
 
+void jetstream_consumer_delay_set(struct jetstream_consumer *consumer, int64_t delay_ns)
+{
+    consumer->delay_ns = MAX(delay_ns, 0);
+}
+
 void jetstream_consumer_delivered(struct jetstream_consumer *consumer, uint64_t seq, int64_t now_ns)
 {
     struct jetstream_position *delivered = &consumer->delivered;
@@ -385,7 +391,8 @@ void jetstream_consumer_delivered(struct jetstream_consumer *consumer, uint64_t 
     consumer->delivered_before = delivered->stream_seq;
     delivered->stream_seq = seq;
     if (consumer->config->ack != JETSTREAM_ACK_NONE) {
-        jetstream_unacked_add(&consumer->unacked, seq, delivered->consumer_seq, now_ns);
+        jetstream_unacked_add(&consumer->unacked, seq, delivered->consumer_seq,
+                              now_ns + consumer->delay_ns);
         return;
     }
     consumer->ack_floor.consumer_seq = delivered->consumer_seq;
@@ -402,7 +409,7 @@ static void deliver(struct jetstream_consumer *consumer, const struct jetstream_
         consumer->version++;
         consumer->delivered.consumer_seq++;
         consumer->delivered.last_active_ns = now_ns;
-        jetstream_unacked_resend(&consumer->unacked, next->redelivery, now_ns);
+        jetstream_unacked_resend(&consumer->unacked, next->redelivery, now_ns + consumer->delay_ns);
     } else {
         jetstream_consumer_delivered(consumer, next->message.seq, now_ns);
     }

@@ -68,7 +68,7 @@ void jetstream_consumer_run_commit(struct jetstream_consumer *consumer,
     size_t others = count - 1;
     for (size_t i = 0; i < others && consumer->config->ack != JETSTREAM_ACK_NONE; i++)
         jetstream_unacked_add(&consumer->unacked, first->stream_seq + i, first->consumer_seq + i,
-                              now_ns);
+                              now_ns + consumer->delay_ns);
     consumer->run.next += others;
     consumer->run.pending -= others;
     consumer->delivered.consumer_seq += others;

@@ -1,5 +1,6 @@
 // Tests acknowledgements, redelivery and positions, mostly as observed on nats-server 2.15.
 // SPDX-License-Identifier: Apache-2.0
+#include "jetstream/consumer/consumer_delay.h"
 #include "jetstream/consumer/consumer_fixture.h"
 
 static void open_explicit(struct consumer_fixture *f, int messages, int64_t deliver_max)
@@ -41,6 +42,18 @@ static void a_clock_that_is_set_back_does_not_delay_redelivery(void **state)
     f.now_ns -= 500 * SECOND;
     jetstream_consumer_shift(f.consumer, -500 * SECOND);
     assert_string_equal(fixture_wait(&f, 30 * SECOND), "a 1*2\na 2*2");
+    fixture_close(&f);
+}
+
+static void a_slow_read_does_not_shorten_the_ack_wait(void **state)
+{
+    struct consumer_fixture f;
+    open_explicit(&f, 2, -1);
+    fixture_pull(&f, "a", "10");
+    jetstream_consumer_delay_set(f.consumer, 20 * SECOND);
+    assert_string_equal(fixture_run(&f), "a 1\na 2");
+    assert_string_equal(fixture_wait(&f, 50 * SECOND), "a 1*2\na 2*2");
+    assert_string_equal(fixture_wait(&f, 50 * SECOND), "a 1*3\na 2*3");
     fixture_close(&f);
 }
 
@@ -323,6 +336,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(unacknowledged_messages_come_again),
         cmocka_unit_test(a_clock_that_is_set_back_does_not_delay_redelivery),
+        cmocka_unit_test(a_slow_read_does_not_shorten_the_ack_wait),
         cmocka_unit_test(floor_follows_the_lowest_message),
         cmocka_unit_test(deliveries_are_limited),
         cmocka_unit_test(one_delivery_is_over_at_its_deadline),

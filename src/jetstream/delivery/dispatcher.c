@@ -6,6 +6,7 @@
 
 #include "broker/authorizer.h"
 #include "broker/run_as.h"
+#include "jetstream/consumer/consumer_delay.h"
 #include "jetstream/delivery/consumer_match.h"
 #include "jetstream/delivery/delivery_run.h"
 #include "jetstream/delivery/dispatcher_record.h"
@@ -356,6 +357,7 @@ static void dispatcher_run(struct core *core, struct core_task *task)
     int64_t now_ns = jetstream_dispatcher_now_ns(dispatcher);
     /* A pull request gets the message that was being read for it, even if it has since expired. */
     bool has_read = dispatcher->read_ns > 0;
+    jetstream_consumer_delay_set(dispatcher->consumer, has_read ? now_ns - dispatcher->read_ns : 0);
     now_ns = has_read ? dispatcher->read_ns : now_ns;
     dispatcher->read_ns = 0;
     if (!jetstream_stream_is_available(dispatcher->stream) || dispatcher->stream->is_leaving)
