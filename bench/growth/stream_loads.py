@@ -104,7 +104,7 @@ def interior_deletes(rig: Rig, size: int) -> None:
 
 
 def large_replaced_values(rig: Rig, size: int) -> None:
-    """Values of 500 KB that are replaced, between small ones that stay."""
+    """Replaced values of 500 KB, between small values that stay."""
     create(rig, max_msgs_per_subject=1)
     with rig.measure(size):
         for key in rig.shuffled(size):

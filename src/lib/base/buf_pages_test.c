@@ -21,10 +21,10 @@ static size_t space_used;
 static bool is_resident[SPACE_SIZE / (4 * KIB)];
 
 /* The linker sends the pool's calls here. */
-int kernel_page_size(void) __asm__("__wrap_getpagesize");
-void *kernel_map(void *address, size_t size) __asm__("__wrap_mmap");
-int kernel_unmap(void *address, size_t size) __asm__("__wrap_munmap");
-int kernel_advise(void *address, size_t size, int advice) __asm__("__wrap_madvise");
+int base_buf_pages_test_page_size(void) __asm__("__wrap_getpagesize");
+void *base_buf_pages_test_map(void *address, size_t size) __asm__("__wrap_mmap");
+int base_buf_pages_test_unmap(void *address, size_t size) __asm__("__wrap_munmap");
+int base_buf_pages_test_advise(void *address, size_t size, int advice) __asm__("__wrap_madvise");
 
 static size_t whole_pages(size_t size)
 {
@@ -46,12 +46,12 @@ static size_t resident_size(void)
     return size;
 }
 
-int kernel_page_size(void)
+int base_buf_pages_test_page_size(void)
 {
     return (int)page_size;
 }
 
-void *kernel_map(void *address, size_t size)
+void *base_buf_pages_test_map(void *address, size_t size)
 {
     uint8_t *data = space + space_used;
     space_used += whole_pages(size);
@@ -59,7 +59,7 @@ void *kernel_map(void *address, size_t size)
     return data;
 }
 
-int kernel_unmap(void *address, size_t size)
+int base_buf_pages_test_unmap(void *address, size_t size)
 {
     if ((uintptr_t)address % page_size != 0) {
         errno = EINVAL;
@@ -70,9 +70,9 @@ int kernel_unmap(void *address, size_t size)
     return 0;
 }
 
-int kernel_advise(void *address, size_t size, int advice)
+int base_buf_pages_test_advise(void *address, size_t size, int advice)
 {
-    return advice == MADV_DONTNEED ? kernel_unmap(address, size) : 0;
+    return advice == MADV_DONTNEED ? base_buf_pages_test_unmap(address, size) : 0;
 }
 
 static int setup(void **state)

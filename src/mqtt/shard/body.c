@@ -162,7 +162,7 @@ void mqtt_body_filled(struct mqtt_shard *shard, int64_t offset_next)
     mqtt_body_unref(shard, message);
 }
 
-/* Only a read of the whole record can tell damage from a passing failure (invariant 9). */
+/* Only a read of the whole record distinguishes damage from a temporary failure (invariant 9). */
 void mqtt_body_parts_filled(struct mqtt_shard *shard)
 {
     const struct mqtt_message *message = shard->reading;

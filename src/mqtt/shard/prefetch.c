@@ -44,8 +44,8 @@ static void message_add(struct plan *plan, const struct mqtt_message *message)
     part->size = size;
 }
 
-/* The cache could evict messages that are read too early, so a session gets its next one, those
- * that it can send now, and beyond these only its share. */
+/* The cache could evict messages that are read too early, so a session gets its next message and
+ * the others that it can send now. Beyond these, it gets only its share. */
 static void client_add(struct plan *plan, const struct mqtt_shard *shard,
                        const struct mqtt_client *client)
 {

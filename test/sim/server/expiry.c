@@ -23,7 +23,7 @@ struct asker {
     uint64_t seq;
     uint64_t seq_end;
     uint64_t previous_seq; /* of a scan */
-    struct expiry_tally tally;
+    struct expiry_statistics statistics;
     bool is_complete; /* the scan has reached the end of the stream */
 };
 
@@ -162,7 +162,7 @@ static bool scan_take(struct asker *asker, const struct nats_received *response)
     found_take(asker, seq, response);
     asker->previous_seq = seq;
     if (model.slots[seq].known_ns < asker->asked_ns)
-        expiry_tally_add(&model, &asker->tally, seq);
+        expiry_statistics_add(&model, &asker->statistics, seq);
     return false;
 }
 
@@ -173,7 +173,7 @@ static void scan_send(struct asker *asker, struct expiry_filter filter, uint64_t
     asker->keys = filter.keys;
     asker->seq = seq;
     asker->previous_seq = 0;
-    asker->tally = (struct expiry_tally){0};
+    asker->statistics = (struct expiry_statistics){0};
     asker->is_complete = false;
     request_send(asker, "DIRECT.GET",
                  FORMAT("{\"seq\":%u,\"batch\":%u,\"next_by_subj\":\"%s\"}", (unsigned)seq, count,
@@ -238,7 +238,7 @@ static bool awaits_expiry(void)
 static bool state_take(struct asker *asker, const struct nats_received *response)
 {
     struct slice state = json_member(response->data, "state");
-    const struct expiry_tally *tally = &asker->tally;
+    const struct expiry_statistics *statistics = &asker->statistics;
     unsigned key_count = 0;
     if (!nats_is_success(response))
         return true;
@@ -247,9 +247,9 @@ static bool state_take(struct asker *asker, const struct nats_received *response
             "the last sequence of " EXPIRY_STREAM " falls to %u", (unsigned)last_seq);
     model.last_seq = MAX(model.last_seq, last_seq);
     for (unsigned key = 0; key < EXPIRY_KEYS; key++)
-        key_count += tally->counts[key] > 0;
-    bool is_same = number_in(json_member(state, "messages")) == tally->count &&
-                   number_in(json_member(state, "bytes")) == tally->size &&
+        key_count += statistics->counts[key] > 0;
+    bool is_same = number_in(json_member(state, "messages")) == statistics->count &&
+                   number_in(json_member(state, "bytes")) == statistics->size &&
                    number_in(json_member(state, "num_subjects")) == key_count;
     audit_text = is_same ? NULL : "the state of " EXPIRY_STREAM " differs from its messages";
     return true;
@@ -368,7 +368,7 @@ static void check(struct sim *unused)
     reader.is_complete = false;
     sim_await(sim, audit_lack, NULL);
     peer_stop(&reader.client.peer);
-    expiry_consumers_check(&reader.tally);
+    expiry_consumers_check(&reader.statistics);
     expiry_absences_check(&model);
 }
 

@@ -1,4 +1,4 @@
-// What the clients of the workload "expiry" know about their stream. Times are the world's.
+// The clients' model of the stream of the workload "expiry". Times are the world's.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -56,7 +56,7 @@ struct expiry_model {
 };
 
 /* Messages that were in the stream at the same time. */
-struct expiry_tally {
+struct expiry_statistics {
     unsigned count;
     unsigned size;
     unsigned counts[EXPIRY_KEYS];
@@ -88,7 +88,8 @@ void expiry_acked(struct expiry_model *model, uint64_t seq, uint32_t id);
 void expiry_present(struct expiry_model *model, uint64_t seq, const struct nats_received *received,
                     uint64_t asked_ns);
 void expiry_absent(struct expiry_model *model, uint64_t seq, uint64_t asked_ns);
-void expiry_tally_add(const struct expiry_model *model, struct expiry_tally *tally, uint64_t seq);
+void expiry_statistics_add(const struct expiry_model *model, struct expiry_statistics *statistics,
+                           uint64_t seq);
 
 /* Requires a cause for each absence. Call it last, when most of the later messages are known. */
 void expiry_absences_check(struct expiry_model *model);
@@ -97,4 +98,4 @@ void expiry_absences_check(struct expiry_model *model);
 
 void expiry_consumers_start(struct expiry_model *model);
 /* Call when the stream no longer changes, and has these messages. Stops the consumers. */
-void expiry_consumers_check(const struct expiry_tally *stored);
+void expiry_consumers_check(const struct expiry_statistics *stored);

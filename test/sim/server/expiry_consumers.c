@@ -37,7 +37,7 @@ static struct expiry_model *model;
 static struct consumer consumers[CONSUMERS_MAX];
 static size_t consumer_count;
 static struct nats_peer observer;
-static const struct expiry_tally *final_tally; /* NULL while the stream changes */
+static const struct expiry_statistics *final_statistics; /* NULL while the stream changes */
 static uint64_t final_ns;
 
 #define DEMAND(consumer, seq, condition, text)                                                     \
@@ -50,8 +50,8 @@ static uint64_t final_ns;
 static void pull_send(struct consumer *consumer)
 {
     uint64_t now_ns = sim_now_ns(sim);
-    bool pauses = consumer->lags && !final_tally;
-    consumer->batch_left = final_tally ? 500 : 1 + sim_dice(sim, 40);
+    bool pauses = consumer->lags && !final_statistics;
+    consumer->batch_left = final_statistics ? 500 : 1 + sim_dice(sim, 40);
     const char *inbox = FORMAT("pulled.%s.%" PRIu64, consumer->name, now_ns);
     const char *body =
         FORMAT("{\"batch\":%" PRIu64 ",\"expires\":%d000000}", consumer->batch_left, PULL_MS);
@@ -71,8 +71,8 @@ static void delivery_answer(struct consumer *consumer, uint64_t seq, struct slic
     struct nats_outgoing answer = {.subject =
                                        FORMAT("%.*s", (int)reply.size, (const char *)reply.data)};
     bool is_poison = consumer->deliver_max && seq % POISON_RARITY == 0;
-    bool fails = is_poison || (!final_tally && sim_dice(sim, 12) == 0);
-    if (fails && !final_tally && sim_dice(sim, 2))
+    bool fails = is_poison || (!final_statistics && sim_dice(sim, 12) == 0);
+    if (fails && !final_statistics && sim_dice(sim, 2))
         return;
     if (fails) {
         answer.data = SLICE_LITERAL("-NAK");
@@ -121,7 +121,7 @@ static void floor_take(const struct consumer *consumer, uint64_t floor)
         if (!expiry_has_key(model, seq, consumer->keys) || consumer->progress[seq].is_acked ||
             expiry_may_return(model, seq))
             continue;
-        REQUIRE(&sim->site.world, !final_tally || model->slots[seq].absent_ns,
+        REQUIRE(&sim->site.world, !final_statistics || model->slots[seq].absent_ns,
                 "message %u of " EXPIRY_STREAM " is skipped by %s", (unsigned)seq, consumer->name);
         expiry_absent(model, seq, consumer->info_ns);
     }
@@ -131,7 +131,7 @@ static void sleeper_wake(struct consumer *consumer, uint64_t pending_count)
 {
     uint64_t count = 0;
     for (unsigned key = 0; key < EXPIRY_KEYS; key++)
-        count += consumer->keys & 1u << key ? final_tally->counts[key] : 0;
+        count += consumer->keys & 1u << key ? final_statistics->counts[key] : 0;
     REQUIRE(&sim->site.world, pending_count == count,
             "%s counts %" PRIu64 " pending messages instead of %" PRIu64, consumer->name,
             pending_count, count);
@@ -143,7 +143,7 @@ static void info_take(struct consumer *consumer, struct slice info)
     uint64_t pending_count = number_in(json_member(info, "num_pending"));
     uint64_t unacked_count = number_in(json_member(info, "num_ack_pending"));
     uint64_t floor = number_in(json_member(json_member(info, "ack_floor"), "stream_seq"));
-    bool is_final = final_tally && consumer->info_ns > final_ns;
+    bool is_final = final_statistics && consumer->info_ns > final_ns;
     TRACE(&sim->clients, "%s has floor=%" PRIu64 " pending=%" PRIu64 " unacknowledged=%" PRIu64,
           consumer->name, floor, pending_count, unacked_count);
     REQUIRE(&sim->site.world, unacked_count <= consumer->unacked_max, "%s exceeds max_ack_pending",
@@ -161,7 +161,7 @@ static bool consumer_act(struct peer *peer)
     struct consumer *consumer = CONTAINER_OF(peer, struct consumer, client.peer);
     if (!consumer->deliver_subject[0] && sim_now_ns(sim) >= consumer->pull_due_ns)
         pull_send(consumer);
-    if (sim_now_ns(sim) >= consumer->info_ns + (final_tally ? 200 : 2000) * MS) {
+    if (sim_now_ns(sim) >= consumer->info_ns + (final_statistics ? 200 : 2000) * MS) {
         consumer->info_ns = sim_now_ns(sim);
         nats_peer_send(&consumer->client,
                        (struct nats_outgoing){
@@ -259,9 +259,9 @@ static const char *end_lack(struct sim *unused, void *arg)
     return NULL;
 }
 
-void expiry_consumers_check(const struct expiry_tally *stored)
+void expiry_consumers_check(const struct expiry_statistics *stored)
 {
-    final_tally = stored;
+    final_statistics = stored;
     final_ns = sim_now_ns(sim);
     for (size_t i = 0; i < consumer_count; i++)
         if (consumers[i].lags)

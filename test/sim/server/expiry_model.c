@@ -107,7 +107,7 @@ bool expiry_may_return(const struct expiry_model *model, uint64_t seq)
 }
 
 /* A single server shows a removal before it is durable. After a crash, it repeats the removals
- * that durable messages have caused, and those that its clock demands. */
+ * that follow from durable messages or from its clock. */
 static void losses_allow(struct expiry_model *model)
 {
     struct sim *sim = model->sim;
@@ -221,27 +221,29 @@ void expiry_absent(struct expiry_model *model, uint64_t seq, uint64_t asked_ns)
 
 /* --- limits ----------------------------------------------------------------------------------- */
 
-static bool exceeds(const struct expiry_tally *tally, const struct expiry_limits *limits,
+static bool exceeds(const struct expiry_statistics *statistics, const struct expiry_limits *limits,
                     unsigned key)
 {
-    return (limits->count && tally->count > limits->count) ||
-           (limits->size && tally->size > limits->size) ||
-           (limits->count_per_key && tally->counts[key] > limits->count_per_key);
+    return (limits->count && statistics->count > limits->count) ||
+           (limits->size && statistics->size > limits->size) ||
+           (limits->count_per_key && statistics->counts[key] > limits->count_per_key);
 }
 
-static void tally_add(struct expiry_tally *tally, const struct expiry_message *message)
+static void statistics_add(struct expiry_statistics *statistics,
+                           const struct expiry_message *message)
 {
-    tally->count++;
-    tally->size += message->size;
-    tally->counts[message->key]++;
+    statistics->count++;
+    statistics->size += message->size;
+    statistics->counts[message->key]++;
 }
 
-void expiry_tally_add(const struct expiry_model *model, struct expiry_tally *tally, uint64_t seq)
+void expiry_statistics_add(const struct expiry_model *model, struct expiry_statistics *statistics,
+                           uint64_t seq)
 {
     const struct expiry_message *message = model->slots[seq].message;
     const struct expiry_limits *limits = model->quiet_ns ? &model->limits : &model->earlier_limits;
-    tally_add(tally, message);
-    DEMAND(model, seq, !exceeds(tally, limits, message->key), "is beyond a limit");
+    statistics_add(statistics, message);
+    DEMAND(model, seq, !exceeds(statistics, limits, message->key), "is beyond a limit");
 }
 
 /* A sequence that no client has seen has a marker or any message without a known sequence. Returns
@@ -273,7 +275,7 @@ static bool may_be_displaced(const struct expiry_model *model, uint64_t seq)
     const struct expiry_limits *limits =
         slot->absent_ns > model->lowered_ns ? &model->limits : &model->earlier_limits;
     unsigned key = slot->message->key;
-    struct expiry_tally tally = {0};
+    struct expiry_statistics statistics = {0};
     for (uint64_t at = seq; at <= model->last_seq; at++) {
         const struct expiry_message *message =
             model->slots[at].message ? model->slots[at].message : &unknown;
@@ -282,8 +284,8 @@ static bool may_be_displaced(const struct expiry_model *model, uint64_t seq)
             return false;
         if (is_successor && message->is_rollup)
             return !message->is_marker;
-        tally_add(&tally, message);
-        if (exceeds(&tally, limits, key))
+        statistics_add(&statistics, message);
+        if (exceeds(&statistics, limits, key))
             return true;
     }
     return false;

@@ -11,7 +11,7 @@
 #define VISIT_MS       500
 #define SECOND         (1000 * MS)
 
-enum letter { EXPIRING, LASTING, LETTER_COUNT };
+enum letter { EXPIRING, PERSISTENT, LETTER_COUNT };
 
 /* The times are the world's, and 0 until their event. */
 struct life {
