@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "jetstream/consumer/consumer_delay.h"
 #include "jetstream/consumer/consumer_state.h"
 #include "jetstream/gocompat/json.h"
 #include "jetstream/gocompat/time.h"

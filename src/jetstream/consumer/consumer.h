@@ -187,6 +187,9 @@ void jetstream_consumer_run_commit(struct jetstream_consumer *consumer,
 /* The clock has jumped by delta_ns. Every wait keeps its remaining duration, except for a pause,
  * whose end is a date. */
 void jetstream_consumer_shift(struct jetstream_consumer *consumer, int64_t delta_ns);
+/* After a slow read, the steps have the time at which that read began. The ack wait of their
+ * deliveries starts this much later. The delay applies until the next call. */
+void jetstream_consumer_delay_set(struct jetstream_consumer *consumer, int64_t delay_ns);
 /* Returns INT64_MAX if there is no deadline. */
 int64_t jetstream_consumer_deadline(const struct jetstream_consumer *consumer);
 /* Returns true if the message is still undelivered or unacknowledged. */

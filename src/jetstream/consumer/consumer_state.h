@@ -142,7 +142,7 @@ struct jetstream_consumer {
     struct list events;                    /* of jetstream_event.node */
     struct jetstream_event *current_event; /* the event last returned; valid until the next step */
     struct jetstream_finished finished;
-    int64_t delay_ns;      /* see consumer_delay.h */
+    int64_t delay_ns;      /* see jetstream_consumer_delay_set() */
     int64_t active_ns;     /* time of the last client activity */
     int64_t hold_until_ns; /* for rate limit and replay */
     int64_t deadline_ns;

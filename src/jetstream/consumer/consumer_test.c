@@ -1,6 +1,5 @@
 // Tests acknowledgements, redelivery and positions, mostly as observed on nats-server 2.15.
 // SPDX-License-Identifier: Apache-2.0
-#include "jetstream/consumer/consumer_delay.h"
 #include "jetstream/consumer/consumer_fixture.h"
 
 static void open_explicit(struct consumer_fixture *f, int messages, int64_t deliver_max)

@@ -6,7 +6,6 @@
 
 #include "broker/authorizer.h"
 #include "broker/run_as.h"
-#include "jetstream/consumer/consumer_delay.h"
 #include "jetstream/delivery/consumer_match.h"
 #include "jetstream/delivery/delivery_run.h"
 #include "jetstream/delivery/dispatcher_record.h"
