@@ -648,6 +648,11 @@ void store_log_find_max_time(struct store_log *log, struct store_lookup *lookup)
     store_log_find_time(log, lookup);
 }
 
+bool store_log_is_in_tail(const struct store_log *log, int64_t offset)
+{
+    return true;
+}
+
 bool store_log_epoch_end(const struct store_log *log, int32_t epoch, int32_t *out_epoch,
                          int64_t *out_end)
 {
