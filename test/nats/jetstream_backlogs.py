@@ -102,6 +102,25 @@ class Reads(Backlog):
                           range(self.COUNT), self.COUNT * 1200)
 
 
+class Counters(Backlog):
+    COUNT = 4000  # with these subjects, their values take 2 MB
+
+    def increment(self, numbers):
+        """The padding makes the messages too large for the caches of the log."""
+        headers = [("Nats-Incr", 1), ("Padding", "x" * 2000)]
+        return {json.loads(response)["val"] for first in range(0, len(numbers), 100)
+                for response in self.talk.burst([(f"c.{i:0450}", "", headers)
+                                                 for i in numbers[first:first + 100]])}
+
+    def test_many_active_counters_need_no_reads(self):
+        self.talk.must("STREAM.CREATE.C", {"name": "C", "subjects": ["c.>"],
+                                           "allow_msg_counter": True})
+        self.assertEqual(self.increment(range(self.COUNT)), {"1"})
+        before = self.file_io("rchar")
+        self.assertEqual(self.increment(random.Random(4).sample(range(self.COUNT), 500)), {"2"})
+        self.assertLess(self.file_io("rchar") - before, 500 * 1000)
+
+
 class Acknowledgements(Backlog):
     COUNT = 30_000
     CONFIG = {"ack_policy": "explicit", "max_ack_pending": -1, "ack_wait": HOUR_NS}

@@ -121,6 +121,21 @@ class MemoryBound(unittest.TestCase):
         self.assertTrue(case.eventually(lambda: self.used() < MEMORY_BYTES / 3, TIMEOUT_S, 0.1))
         self.assertEqual(self.health(), {"status": "ok"})
 
+    def test_counters_of_an_idle_stream_yield_their_memory(self):
+        client = self.client()
+        client.must("STREAM.CREATE.C", {"name": "C", "subjects": ["c.>"],
+                                        "allow_msg_counter": True})
+        for first in range(0, 5000, 100):
+            client.burst([(f"c.{i:0900}", "", [("Nats-Incr", 1)])
+                          for i in range(first, first + 100)])
+        numbers = itertools.count()
+        size_max = MEMORY_BYTES / 2 + 500_000  # the request for the metric also takes memory
+        while self.used() <= size_max:
+            client.burst([("s.a", "", [("Nats-Msg-Id", f"{next(numbers):0800}")])
+                          for _ in range(200)])
+        case.eventually(lambda: self.used() <= size_max, TIMEOUT_S, 0.1)
+        self.assertEqual(client.request(f"c.{0:0900}", "", [("Nats-Incr", 1)]).json()["val"], "2")
+
     def test_the_read_caches_of_all_cores_share_a_limit(self):
         self.server.cores, self.server.placement = 8, "spread"
         self.server.restart()

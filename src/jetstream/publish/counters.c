@@ -14,12 +14,16 @@
 #include "lib/json/json.h"
 #include "lib/wire/nats_headers.h"
 
-#define SIZE_MAX_KEPT SHRINKABLE("jetstream/publish: counter cache of a stream", (size_t)1 << 20, 1)
-#define SIZE_STEP     16
-#define SOURCES       "Nats-Counter-Sources"
+/* A cache may always have this size, and a share of the memory while half of the budget is free. */
+#define SIZE_KEPT      SHRINKABLE("jetstream/publish: counters of a stream", (size_t)1 << 20, 1)
+#define CACHE_SHARE    8
+#define TRIM_COUNT_MAX SHRINKABLE("jetstream/publish: counters evicted in a turn", (size_t)4096, 1)
+#define TRIM_WAIT_NS   NS_PER_S
+#define SIZE_STEP      16
+#define SOURCES        "Nats-Counter-Sources"
 
 struct counter {
-    struct list node; /* most recently used first */
+    struct list node; /* written values by descending sequence, then values from the log */
     uint64_t seq;     /* sequence of the message with the value */
     bool is_broken;   /* that message has no valid value */
     size_t subject_size;
@@ -54,9 +58,28 @@ static size_t size_of(const struct counter *counter)
     return size_for(counter->subject_size + counter->value_size + counter->sources_size);
 }
 
+/* Counts a change of the hash table's size as overhead. */
+static void table_recount(const struct jetstream_stream *stream, size_t size_before)
+{
+    struct budget_overhead overhead = {.budget = stream->js->budget, .size = size_before};
+    budget_overhead_set(&overhead, map_size(&stream->publishing->counters.by_subject));
+}
+
+/* A stream without publishes must also free its grown cache when others need the memory. */
+static void trim_schedule(struct jetstream_stream *stream, uint64_t wait_ns)
+{
+    struct core_timer *timer = &stream->publishing->ids_timer;
+    uint64_t deadline_ns = core_now_ns(stream->js->core) + wait_ns;
+    if (stream->publishing->counters.size > SIZE_KEPT &&
+        (!core_timer_is_set(timer) || timer->node.key > deadline_ns))
+        core_timer_set(stream->js->core, timer, deadline_ns);
+}
+
 static void counter_free(struct jetstream_stream *stream, struct counter *counter)
 {
+    size_t table_size = map_size(&stream->publishing->counters.by_subject);
     (void)map_remove(&stream->publishing->counters.by_subject, subject_of(counter));
+    table_recount(stream, table_size);
     list_remove(&counter->node);
     stream->publishing->counters.size -= size_of(counter);
     (void)jetstream_memory_resize(stream->js->budget, counter, size_of(counter), 0);
@@ -77,9 +100,13 @@ static struct counter *entry_for(struct jetstream_stream *stream, struct slice s
     *counter = (struct counter){.subject_size = subject.size};
     list_init(&counter->node);
     memcpy(counter->bytes, subject.data, subject.size);
-    if (!map_put(&counters->by_subject, subject_of(counter), counter, NULL))
+    size_t table_size = map_size(&counters->by_subject);
+    bool is_added = map_put(&counters->by_subject, subject_of(counter), counter, NULL);
+    table_recount(stream, table_size);
+    if (!is_added)
         return jetstream_memory_resize(stream->js->budget, counter, size, 0);
     counters->size += size;
+    trim_schedule(stream, TRIM_WAIT_NS);
     return counter;
 }
 
@@ -97,7 +124,11 @@ static enum err remember(struct jetstream_stream *stream, struct slice subject, 
     counter->sources_size = sources.size;
     (void)slice_put(slice_put(counter->bytes + subject.size, value), sources);
     list_remove(&counter->node);
-    list_push_front(&stream->publishing->counters.used, &counter->node);
+    /* The values that an undo discards stay together, so that it need not walk the whole cache. */
+    if (seq >= stream->next_seq)
+        list_push_front(&stream->publishing->counters.used, &counter->node);
+    else
+        list_push_back(&stream->publishing->counters.used, &counter->node);
     return ERR_OK;
 }
 
@@ -246,16 +277,38 @@ void jetstream_counters_undo(struct jetstream_stream *stream, uint64_t seq)
 {
     list_for_each_safe (node, following, &stream->publishing->counters.used) {
         struct counter *counter = CONTAINER_OF(node, struct counter, node);
-        if (counter->seq >= seq)
-            counter_free(stream, counter);
+        if (counter->seq < seq)
+            break;
+        counter_free(stream, counter);
     }
+}
+
+/* A miss stops all publishes of the stream, so the cache grows while memory is plentiful. */
+static bool is_overfull(const struct jetstream_stream *stream)
+{
+    const struct budget *budget = stream->js->budget;
+    size_t size = stream->publishing->counters.size;
+    size_t size_max =
+        SHRINKABLE("jetstream/publish: grown counter cache", budget->size_max / CACHE_SHARE, 1);
+    return size > SIZE_KEPT && (size > size_max || budget_total(budget) > budget->size_max / 2);
 }
 
 void jetstream_counters_trim(struct jetstream_stream *stream)
 {
     struct jetstream_counters *counters = &stream->publishing->counters;
-    while (counters->size > SIZE_MAX_KEPT)
-        counter_free(stream, CONTAINER_OF(counters->used.prev, struct counter, node));
+    size_t count = 0;
+    if (counters->size <= SIZE_KEPT)
+        return;
+    for (; count < TRIM_COUNT_MAX && is_overfull(stream); count++) {
+        struct counter *counter = CONTAINER_OF(counters->used.prev, struct counter, node);
+        if (counter->seq >= stream->next_seq)
+            break; /* the log does not have this value yet */
+        counter_free(stream, counter);
+    }
+    size_t table_size = map_size(&counters->by_subject);
+    map_shrink(&counters->by_subject);
+    table_recount(stream, table_size);
+    trim_schedule(stream, count == TRIM_COUNT_MAX ? 0 : TRIM_WAIT_NS);
 }
 
 static void fetched(struct jetstream_wait *wait)
@@ -277,5 +330,7 @@ void jetstream_counters_deinit(struct jetstream_stream *stream)
 {
     list_remove(&stream->publishing->counters.wait.node);
     jetstream_counters_undo(stream, 0);
+    size_t table_size = map_size(&stream->publishing->counters.by_subject);
     map_deinit(&stream->publishing->counters.by_subject);
+    table_recount(stream, table_size);
 }

@@ -260,6 +260,8 @@ void jetstream_publish_expire(struct jetstream_stream *stream)
         core_timer_set(core, &stream->publishing->ids_timer, core_now_ns(core));
     else if (stream->dedup.size > 0 && !core_timer_is_set(&stream->publishing->ids_timer))
         core_timer_set(core, &stream->publishing->ids_timer, core_now_ns(core) + wait_ns);
+    if (stream->publishing->inbox_count == 0) /* a waiting atomic batch needs all its values */
+        jetstream_counters_trim(stream);
 }
 
 static void expire_ids(struct core *core, struct core_timer *timer)
