@@ -2,13 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/wire/kafka_produce.h"
 #include "sim/server/kafka_batches.h"
 #include "sim/server/kafka_client.h"
 
-#define RACK_COUNT   3
-#define WAIT_MS      500 /* of a Fetch, as long as a follower's own */
-#define DELAY_MS_MAX 200 /* from an acknowledgement to a waiting consumer, without faults */
+#define RACK_COUNT      3
+#define WAIT_MS         500 /* of a Fetch, as long as a follower's own */
+#define REPLICA_WAIT_MS 500
+#define DELAY_MS_MAX    200 /* from an acknowledgement to a waiting consumer, without faults */
 
 struct consumer {
     struct kafka_peer client;
@@ -238,10 +240,13 @@ static void delay_check(struct sim *sim, struct consumer *consumer)
     codec_output_init(&timed.batch, BATCH_SIZE_MAX);
     kafka_peer_start(&timed.client);
     sim_await(sim, timed_lack, consumer);
+    /* A follower that has no session learns the high watermark only when its fetch times out. */
+    bool may_lack_session = SHRINKABLE("kafka: fetch sessions", 1000, 1) < 1000;
+    unsigned delay_ms = DELAY_MS_MAX + (may_lack_session ? REPLICA_WAIT_MS : 0);
     REQUIRE(&sim->site.world,
-            consumer->read_ns > 0 && consumer->read_ns < timed.acked_ns + DELAY_MS_MAX * MS,
-            "%s does not get a record from its follower within %d ms", consumer->reader.name,
-            DELAY_MS_MAX);
+            consumer->read_ns > 0 && consumer->read_ns < timed.acked_ns + delay_ms * MS,
+            "%s does not get a record from its follower within %u ms", consumer->reader.name,
+            delay_ms);
     is_timed = false;
 }
 
