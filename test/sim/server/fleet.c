@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/server/mqtt_client.h"
 #include "sim/server/nats_client.h"
+#include "sim/server/sql_client.h"
 
 #define TOPIC  "fleet" /* no other client has a filter that matches it */
 #define WINDOW 64
@@ -90,4 +91,4 @@ static void check(struct sim *sim)
     reports_check_memory(sim);
 }
 
-const struct workload fleet_workload = {"fleet", 100, .check = check};
+const struct workload fleet_workload = {"fleet", 100, sql_client_configure, .check = check};

@@ -14,13 +14,9 @@ static const struct workload *const all_workloads[] = {
 };
 
 /* These vary the servers or check them, and so accompany any focus. */
-static const struct workload *const background_workloads[] = {&reports_workload,
-                                                              &ports_workload,
-                                                              &controller_workload,
-                                                              &racks_workload,
-                                                              &rollback_workload,
-                                                              &fleet_workload,
-                                                              NULL};
+static const struct workload *const background_workloads[] = {
+    &reports_workload,  &ports_workload, &controller_workload, &racks_workload,
+    &rollback_workload, &churn_workload, &fleet_workload,      NULL};
 /* These have the writers and readers of the ledger's logs, which most workloads need. */
 static const struct workload *const ledger_workloads[] = {&kafka_workload, &jetstream_workload,
                                                           NULL};

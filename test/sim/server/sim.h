@@ -122,6 +122,7 @@ void reports_check_memory(struct sim *sim);
 
 /* Chooses how many of the shrinkable sizes this history reduces. */
 void sizes_open(struct sim *sim);
+bool sizes_are_usual(void);
 
 /* --- taps.c ----------------------------------------------------------------------------------- */
 

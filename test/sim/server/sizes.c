@@ -52,6 +52,12 @@ uint64_t shrinkable_choose(const char *name, uint64_t usual, uint64_t least)
     return MAX(size, least);
 }
 
+bool sizes_are_usual(void)
+{
+    const char *only = getenv("LEAT_SIM_SHRINK");
+    return only ? strcmp(only, "none") == 0 : percent == 0;
+}
+
 void sizes_open(struct sim *opened)
 {
     static const unsigned percents[] = {0, 25, 50, 100};
