@@ -16,7 +16,7 @@
 #include "nats/delivery/view.h"
 
 #define ANNOUNCEMENT_SIZE_MIN 4096
-/* The size of a piece; what belongs together may be larger. */
+/* An announcement exceeds this size only for changes that must arrive together. */
 #define ANNOUNCEMENT_SIZE_MAX SHRINKABLE("nats: bytes of an announcement", 32768u, 1)
 
 struct entry {

@@ -16,7 +16,7 @@
 #include "nats/delivery/share.h"
 #include "nats/delivery/trace.h"
 
-/* So many members on this core are compared; a larger group is sampled. */
+/* A group with more members on this core is sampled. */
 #define MEMBERS_MAX   SHRINKABLE("nats: compared members", 32, 1)
 #define BACKLOG_SHIFT 16 /* backlogs are compared in steps of 64 KiB */
 #define BACKLOG_MAX   UINT64_C(0xffffff)

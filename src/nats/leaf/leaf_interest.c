@@ -17,7 +17,7 @@
 #include "nats/delivery/account_state.h"
 #include "nats/leaf/state.h"
 
-/* So many bytes of the first list are queued in one turn. */
+/* One turn queues at most this part of the first list. */
 #define PAGE_SIZE_BYTES SHRINKABLE("nats: page of interest for a leaf", 256u << 10, 1)
 #define PART_CHARGE     48 /* for a count in `parts` */
 #define MIX             UINT64_C(0x9e3779b97f4a7c15)

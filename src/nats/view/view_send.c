@@ -12,7 +12,7 @@ enum {
     SEND_DECODED_MAX = 64 << 20, /* a batch that gets larger than this is left out, and logged */
 };
 
-/* So many bytes are sent before others get their turn; the second size is for a slow subscriber. */
+/* A subscriber yields to the others after this size, and a slow one after the second size. */
 #define SEND_ROUND_SIZE SHRINKABLE("nats: bytes of a round of the view", 1 << 20, 1)
 #define SEND_FULL_SIZE  SHRINKABLE("nats: bytes of a slow round of the view", 64 << 10, 1)
 

@@ -6,7 +6,7 @@
 
 static void call_serve_again(struct broker_call *asked);
 
-/* A refusal is fatal for the producer, and no append proves that the state behind it is current.
+/* A refusal is fatal for the producer, and no append proves that this node's state is current.
  * Without the lease, a successor may have continued the transaction, so the client must retry. */
 static void refuse(const struct transaction_partition *partition, struct transaction_call *of,
                    enum err err)
