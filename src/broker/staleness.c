@@ -3,8 +3,10 @@
 #include "broker/staleness.h"
 
 #include "broker/asker.h"
+#include "broker/cluster.h"
 #include "broker/state.h"
 #include "cluster/admin.h"
+#include "cluster/cluster.h"
 #include "lib/base/units.h"
 
 /* A founded cluster's lease is shorter than an election of the controllers, which must not
@@ -54,4 +56,11 @@ bool broker_staleness_refuses(const struct core *core, const struct security_pri
         return false;
     return !broker_asker_is_super(core, principal->name) &&
            (!is_tenant || broker_authorizer_has_acls(core, principal));
+}
+
+bool broker_staleness_is_reloading(const struct core *core)
+{
+    const struct broker *broker = broker_core(core)->broker;
+    return broker->cluster && broker_cluster_is_known(core) &&
+           !broker->cluster_ops->metadata(broker->cluster);
 }

@@ -24,3 +24,6 @@ bool broker_staleness_is_stale(const struct core *core);
 bool broker_staleness_is_current(const struct core *core);
 /* Whether the principal depends on ACLs that are too old. A super user depends on none. */
 bool broker_staleness_refuses(const struct core *core, const struct security_principal *principal);
+/* Whether this member has lost its metadata image and reads it again. It keeps its partitions
+ * meanwhile, but every group appears to have the default settings. Core 0 only. */
+bool broker_staleness_is_reloading(const struct core *core);

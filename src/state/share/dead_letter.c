@@ -63,9 +63,7 @@ void share_dead_letter_apply(struct share_cursor *cursor, const struct group_set
 
 void share_dead_letter_refresh(struct share_cursor *cursor)
 {
-    struct group_settings settings;
-    group_settings_get(cursor->group->shares->core, cursor->group->id, &settings);
-    share_dead_letter_apply(cursor, &settings);
+    share_dead_letter_apply(cursor, share_coordinator_settings(cursor->group));
 }
 
 /* Returns the cursor's topic, or NULL unless this node serves the cursor. */
@@ -370,7 +368,7 @@ static void attempt_start(struct share_letters *letters)
         letters_end(letters, 0);
         return;
     }
-    group_settings_get(core, letters->cursor->group->id, &settings);
+    settings = *share_coordinator_settings(letters->cursor->group);
     arena_reset(&letters->arena);
     struct slice name = stored_name(letters, settings.dead_letter_topic);
     if (!name.data && settings.dead_letter_topic[0]) {

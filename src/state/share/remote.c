@@ -103,9 +103,7 @@ static void read_done(struct share_state_request *request)
         return;
     }
     if (request->share.start < 0) {
-        struct group_settings settings;
-        group_settings_get(cursor->group->shares->core, cursor->group->id, &settings);
-        share_cursor_start(cursor, &settings);
+        share_cursor_start(cursor, share_coordinator_settings(cursor->group));
         return;
     }
     cursor->is_ready = true;

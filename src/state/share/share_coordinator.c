@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/cluster.h"
+#include "broker/staleness.h"
 #include "lib/base/units.h"
 #include "state/share/share_state.h"
 
@@ -171,6 +172,16 @@ const struct broker_topic *share_coordinator_topic(const struct shares *shares,
                                                    const struct uuid *id)
 {
     return broker_topic_find_id(shares->core, BROKER_SCOPE_CLUSTER, id);
+}
+
+const struct group_settings *share_coordinator_settings(struct share_group *group)
+{
+    struct core *core = group->shares->core;
+    bool is_known = !broker_staleness_is_reloading(core);
+    if (is_known || !group->has_settings)
+        group_settings_get(core, group->id, &group->settings);
+    group->has_settings |= is_known;
+    return &group->settings;
 }
 
 enum err share_coordinator_absence(const struct broker_topic *topic, int32_t index)

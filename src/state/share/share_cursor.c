@@ -14,10 +14,9 @@ static void cursor_send(struct share_cursor *cursor);
 static void start_find(struct share_cursor *cursor, enum broker_offset_kind kind,
                        int64_t timestamp_ms);
 
-static struct cursor_limits limits_now(const struct share_group *group)
+static struct cursor_limits limits_now(struct share_group *group)
 {
-    struct group_settings settings;
-    group_settings_get(group->shares->core, group->id, &settings);
+    struct group_settings settings = *share_coordinator_settings(group);
     return (struct cursor_limits){.window_max = SHARE_WINDOW(settings),
                                   .count_max = (int16_t)settings.share_delivery_count_limit};
 }

@@ -497,6 +497,11 @@ static void call_serve(struct core *core, struct broker_call *broker_call)
     else if (!group)
         err = ERR_NOT_FOUND;
     if (!err)
+        call->settings = *share_coordinator_settings(group);
+    /* The defaults could show aborted records, or skip the group's first ones. */
+    if (!err && !group->has_settings)
+        err = call->epoch == 0 ? ERR_LIMIT : ERR_NOT_FOUND;
+    if (!err)
         err = share_session_enter(group, call, &call->session);
     if (err) {
         if (group)
@@ -505,7 +510,6 @@ static void call_serve(struct core *core, struct broker_call *broker_call)
         return;
     }
     list_push_back(&shares->calls, &call->node);
-    group_settings_get(core, call->group_id, &call->settings);
     call->lock_ms = call->settings.share_record_lock_duration_ms;
     isolation_follow(call->session, group_settings_is_read_committed(&call->settings));
     call->pending = 1;

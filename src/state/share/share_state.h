@@ -105,8 +105,10 @@ struct share_group {
     struct map parts; /* topic id and index -> struct share_cursor */
     struct list cursors;
     struct list sessions;
-    bool has_erased;         /* may have cursors that can be freed */
-    struct list untidy_node; /* in shares.untidy */
+    bool has_erased;                /* may have cursors that can be freed */
+    struct list untidy_node;        /* in shares.untidy */
+    struct group_settings settings; /* as last seen */
+    bool has_settings; /* these are not merely the defaults of a node without metadata */
 };
 
 struct shares {
@@ -155,6 +157,8 @@ struct shares *share_coordinator_get(struct core *core);
 /* Returns false if the call has been answered, or has been parked and will be served again. */
 bool share_coordinator_enter(struct core *core, struct broker_call *call);
 struct share_group *share_coordinator_group(struct shares *shares, struct slice id, bool create);
+/* Returns the group's settings, or the last known ones while the metadata is read again. */
+const struct group_settings *share_coordinator_settings(struct share_group *group);
 /* Returns the topic as Kafka clients see it, or NULL if it does not exist. */
 const struct broker_topic *share_coordinator_topic(const struct shares *shares,
                                                    const struct uuid *id);
