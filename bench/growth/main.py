@@ -19,7 +19,7 @@ COLUMNS = ("load", "larger size", "CPU µs", "growth", "stall ms", "RSS / `memor
 
 def run(row: rig.Row, size: int) -> rig.Result:
     with rig.Rig() as each:
-        each.start(row.settings)
+        each.start(row)
         row.load(each, size)
         return each.finish()
 

@@ -1,4 +1,4 @@
-"""One server with its clients, and the measurement of one load on it."""
+"""One server or cluster with its clients, and the measurement of one load on it."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import dataclasses
@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from typing import Any
 from typing import TypeVar
 
+from cluster import trio
 from lib import api
 from lib import jetstream
 from lib import leatd
@@ -33,7 +34,10 @@ class Row:
 
     load: Callable[["Rig", int], None]
     size: int
-    settings: str = ""  # of the block kafka
+    settings: str = ""  # Kafka's, as lines of "name: value"
+    config: str | Callable[["Rig"], str] = ""  # more of leat.conf; a function runs before the start
+    cores: int = 1
+    nodes: int = 1  # several form a cluster under the mock controller
 
     @property
     def name(self) -> str:
@@ -47,7 +51,7 @@ class Result:
     resident_size: int = 0
     disk_size: int = 0
     live_size: int = 0  # set by the loads that remove data
-    refused_count: int = 0  # writes, for lack of memory
+    refused_count: int = 0  # writes, for lack of memory or beyond a limit
 
 
 def in_parts(items: Sequence[Item], size: int = 500) -> Iterator[Sequence[Item]]:
@@ -58,29 +62,67 @@ def thread_ns(task: pathlib.Path) -> int:
     return int((task / "schedstat").read_text().split()[0])
 
 
-def watch(port: int, core: pathlib.Path, pipe: Any) -> None:
-    """Sends the most CPU time that the core has used while a bystander's PING waited."""
+def cores_of(server: leatd.Server) -> list[pathlib.Path]:
+    """The first thread runs core 0, and the other cores have named threads."""
+    pid = str(server.process.pid)
+    return [task for task in pathlib.Path("/proc", pid, "task").iterdir()
+            if task.name == pid or (task / "comm").read_text().startswith("core-")]
+
+
+def watch(port: int, cores: list[pathlib.Path], pipe: Any) -> None:
+    """Sends the most CPU time that a core has used while a bystander's PING waited."""
     longest_ns = 0
     with nats.Client(port, TIMEOUT_S) as client:
         pipe.send(None)
         while not pipe.poll(PING_INTERVAL_S):
-            before_ns = thread_ns(core)
+            before_ns = {core: thread_ns(core) for core in cores}
             client.flush()
-            longest_ns = max(longest_ns, thread_ns(core) - before_ns)
+            longest_ns = max(longest_ns, *(thread_ns(core) - before_ns[core] for core in cores))
     pipe.send(longest_ns)
 
 
+def disk_size(server: leatd.Server) -> int:
+    """The journal is left out, because its size has a fixed limit."""
+    size = 0
+    for path in server.data.rglob("*"):
+        with contextlib.suppress(FileNotFoundError):
+            size += 0 if path.parent.name == "journal" else path.stat().st_blocks * 512
+    return size
+
+
 class Rig(contextlib.ExitStack):
-    def start(self, settings: str) -> None:
+    """In a cluster, `server`, the ports and the clients are those of node 1."""
+
+    def start(self, row: Row) -> None:
         self.result, self.random = Result(), random.Random(1)
         self.http_port, self.mqtt_port = leatd.free_port(), leatd.free_port()
-        self.server = leatd.Server(nats=True, cores=1, memory=str(MEMORY), config=(
+        config = row.config(self) if callable(row.config) else row.config
+        self.servers = (self.start_cluster if row.nodes > 1 else self.start_server)(row, config)
+        self.server = self.servers[0]
+        self.connect()
+
+    def start_server(self, row: Row, config: str) -> list[leatd.Server]:
+        server = leatd.Server(nats=True, cores=row.cores, memory=str(MEMORY), config=(
             f"http: 127.0.0.1:{self.http_port}\nmqtt {{ listen: 127.0.0.1:{self.mqtt_port} }}\n"
-            f"kafka {{\n{settings}\n}}"))
-        self.callback(self.server.close)
-        self.pid = self.server.start().process.pid
+            f"kafka {{\n{row.settings}\n}}\n{config}"))
+        self.callback(server.close)
+        return [server.start()]
+
+    def start_cluster(self, row: Row, config: str) -> list[leatd.Server]:
+        self.cluster = trio.Trio(row.nodes, cores=row.cores, config=config, settings=row.settings)
+        self.callback(self.cluster.close)
+        self.http_port = self.cluster[1].http_port
+        for node in self.cluster:
+            node.memory = str(MEMORY)
+        return list(self.cluster.start())
+
+    def connect(self) -> None:
+        """A load that restarts the server calls this again."""
         self.nats = self.enter_context(jetstream.Client(self.server.nats_port, timeout_s=TIMEOUT_S))
         self.kafka = self.enter_context(api.Client(self.server.port, TIMEOUT_S))
+
+    def running(self) -> list[leatd.Server]:
+        return [server for server in self.servers if server.is_alive()]
 
     def device(self, name: str, **options: Any) -> device.Device:
         return self.enter_context(contextlib.closing(
@@ -103,48 +145,45 @@ class Rig(contextlib.ExitStack):
         return self.random.choices(range(size), k=count)
 
     def cpu_s(self) -> float:
-        """Reads the process's CPU clock, whose id Linux derives from the process id."""
-        return time.clock_gettime(~self.pid << 3 | 2)
+        """Adds the processes' CPU clocks, whose ids Linux derives from the process ids."""
+        return sum(time.clock_gettime(~each.process.pid << 3 | 2) for each in self.running())
 
     def wait_quiet(self) -> None:
         """Work that the preparation has left behind must not count for the load."""
         for _ in range(int(QUIET_WAIT_S / QUIET_S)):
             before_s = self.cpu_s()
             time.sleep(QUIET_S)
-            if self.cpu_s() - before_s < QUIET_S / 100:
+            if self.cpu_s() - before_s < len(self.servers) * QUIET_S / 100:
                 return
 
-    def disk_size(self) -> int:
-        """The journal is left out, because its size has a fixed limit."""
-        size = 0
-        for path in self.server.data.rglob("*"):
-            with contextlib.suppress(FileNotFoundError):
-                size += 0 if path.parent.name == "journal" else path.stat().st_blocks * 512
-        return size
-
-    @contextlib.contextmanager
-    def measure(self, count: int) -> Iterator[None]:
-        """Measures the body, which does this many operations."""
-        self.wait_quiet()
-        core = pathlib.Path(f"/proc/{self.pid}/task/{self.pid}")  # the first thread runs core 0
+    def start_watcher(self, server: leatd.Server) -> Any:
         pipe, other_end = multiprocessing.Pipe()
         watcher = multiprocessing.Process(target=watch,
-                                          args=(self.server.nats_port, core, other_end))
+                                          args=(server.nats_port, cores_of(server), other_end))
         watcher.start()
         self.callback(watcher.terminate)
         other_end.close()
         pipe.recv()
+        return pipe
+
+    @contextlib.contextmanager
+    def measure(self, count: int) -> Iterator[None]:
+        """Measures the body, which does this many operations, and starts or stops no node."""
+        self.wait_quiet()
+        pipes = [self.start_watcher(server) for server in self.running()]
         before_s = self.cpu_s()
         yield
         self.result.cpu_us = (self.cpu_s() - before_s) / count * 1e6
-        pipe.send(None)
-        self.result.stall_ms = pipe.recv() / 1e6
+        for pipe in pipes:
+            pipe.send(None)
+        self.result.stall_ms = max(pipe.recv() for pipe in pipes) / 1e6
 
     def finish(self) -> Result:
-        """Fails unless an operator can still connect."""
-        with jetstream.Client(self.server.nats_port) as operator:
-            operator.must("STREAM.NAMES")
+        """Fails unless an operator can still connect to each node."""
+        for server in self.servers:
+            with jetstream.Client(server.nats_port) as operator:
+                operator.must("STREAM.NAMES")
         self.wait_quiet()
-        self.result.resident_size = self.server.rss_peak_bytes()
-        self.result.disk_size = self.disk_size()
+        self.result.resident_size = max(server.rss_peak_bytes() for server in self.servers)
+        self.result.disk_size = max(map(disk_size, self.servers))
         return self.result
