@@ -114,6 +114,16 @@ static void produce(struct archive *archive)
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
+static void skip_to(struct archive *archive, int64_t offset)
+{
+    struct site *site = &archive->client.sim->site;
+    /* An only replica skips a damaged batch on its disk, even if the bucket has a copy of it. */
+    bool may_skip = archive->log.sole_id && site->fault_counts[FAULT_FLIP] > 0;
+    for (; archive->cursor < offset; archive->cursor++)
+        REQUIRE(&site->world, may_skip || !archive->log.ids[archive->cursor],
+                "%s skips offset %" PRId64, archive->client.name, archive->cursor);
+}
+
 static void record_take(struct archive *archive, int64_t offset, struct slice value)
 {
     struct world *world = &archive->client.sim->site.world;
@@ -123,11 +133,7 @@ static void record_take(struct archive *archive, int64_t offset, struct slice va
                 slice_equal(value, value_of((uint32_t)id)),
             "%s gets bytes that nobody has sent at offset %" PRId64, archive->client.name, offset);
     place(archive, offset, (uint32_t)id);
-    /* An only replica skips a damaged batch on its disk, even if the bucket has a copy of it. */
-    bool may_skip = archive->log.sole_id && archive->client.sim->site.fault_counts[FAULT_FLIP] > 0;
-    for (; !may_skip && archive->cursor < offset; archive->cursor++)
-        REQUIRE(world, !archive->log.ids[archive->cursor], "%s skips offset %" PRId64,
-                archive->client.name, archive->cursor);
+    skip_to(archive, offset);
     archive->cursor = MAX(archive->cursor, offset + 1);
 }
 
@@ -152,6 +158,7 @@ static void fetched(void *arg, const void *message, const char *why)
             slice_make(bytes.data + BATCH_HEADER_SIZE, header.size - BATCH_HEADER_SIZE);
         while (record_next(&records, &record) == ERR_OK)
             record_take(archive, header.base_offset + record.offset_delta, record.value);
+        skip_to(archive, batch_last_offset(&header) + 1); /* an empty batch replaces lost records */
     }
     round_end(archive, partition->error_code);
 }
