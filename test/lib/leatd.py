@@ -127,6 +127,12 @@ def processes_of(server):
     return [server.process, *(peer.process for peer in (cluster.peers.values() if cluster else ()))]
 
 
+def io_count(process, field):
+    """Returns a counter of the process's input and output, such as rchar for the bytes read."""
+    text = pathlib.Path(f"/proc/{process.pid}/io").read_text(encoding="ascii")
+    return int(dict(line.split(": ") for line in text.splitlines())[field])
+
+
 def release(folder):
     """In a founded cluster, ends the other nodes and the controllers."""
     if IS_FOUNDED:

@@ -32,11 +32,7 @@ class UncachedTest(sessions.SessionsCase):
             self.assertLess(max(sender.expect(device.PUBACK).reason for _ in range(500)), 0x80)
 
     def read_size(self):
-        size = 0
-        for process in leatd.processes_of(self.server):
-            with open(f"/proc/{process.pid}/io", encoding="ascii") as counters:
-                size += int(counters.readline().removeprefix("rchar:"))
-        return size
+        return sum(leatd.io_count(each, "rchar") for each in leatd.processes_of(self.server))
 
     def check(self, connect, order):
         """Reads one site now, and another after the log has been loaded again."""

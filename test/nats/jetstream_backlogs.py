@@ -2,12 +2,11 @@
 """Lagging readers read little, and an acknowledgement beside many pending ones writes little."""
 # SPDX-License-Identifier: Apache-2.0
 import json
-import pathlib
 import random
-import re
 import unittest
 
 from lib import jetstream
+from lib import leatd
 
 BATCH = 10  # messages of 1 KB that are published together
 HOUR_NS = 3600 * 10**9
@@ -35,8 +34,7 @@ class Backlog(unittest.TestCase):
         self.talk.must("STREAM.INFO.B")
 
     def file_io(self, field):
-        texts = (pathlib.Path(f"/proc/{node.process.pid}/io").read_text() for node in self.nodes)
-        return sum(int(re.search(rf"{field}: (\d+)", text)[1]) for text in texts)
+        return sum(leatd.io_count(node.process, field) for node in self.nodes)
 
     def exchange(self, requests, each=1):
         """Sends (subject, body) pairs in one write, and returns the responses."""

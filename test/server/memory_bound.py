@@ -147,8 +147,7 @@ class MemoryBound(unittest.TestCase):
                 self.assertEqual(client.request(name, body).json()["seq"], seq)
 
         def read_size():
-            io = pathlib.Path(f"/proc/{self.server.process.pid}/io").read_text(encoding="ascii")
-            return int(re.search(r"rchar: (\d+)", io)[1])
+            return leatd.io_count(self.server.process, "rchar")
 
         def is_cached(name, wanted):
             before = read_size()
