@@ -7,7 +7,10 @@
 #include "cli/acl_syntax.h"
 #include "cli/client/cluster.h"
 #include "cli/client/error.h"
+#include "cli/client/profiles.h"
+#include "cli/mask.h"
 #include "cli/term/doc.h"
+#include "lib/json/json.h"
 #include "lib/security/acl_explain.h"
 #include "lib/security/acl_host.h"
 #include "lib/wire/kafka_apis.h"
@@ -326,6 +329,33 @@ enum cli_exit cli_acl_delete(struct cli *cli)
 
 /* --- why -------------------------------------------------------------------------------------- */
 
+static bool may_read_letters(const struct security_acl *acl)
+{
+    const struct slice suffix = SLICE_LITERAL(".dead"), name = acl->name;
+    return acl->resource == SECURITY_ACL_TOPIC && acl->operation == SECURITY_ACL_READ &&
+           name.size > suffix.size &&
+           slice_equal(slice_make(name.data + name.size - suffix.size, suffix.size), suffix);
+}
+
+/* Only the server knows the sources of dead letters. It may be Apache Kafka, so its HTTP address is
+ * not guessed. */
+static enum cli_exit letters_explain(struct cli *cli, const struct security_acl *acl,
+                                     struct security_acl_explain *why)
+{
+    const struct json_node *response = NULL;
+    if (!cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP")) {
+        cli_note(cli, "The dead letters of a query also need READ on its masked sources, which is "
+                      "not checked without --http HOST:PORT.");
+        return CLI_OK;
+    }
+    enum cli_exit result = cli_mask_explain(cli, cli_string(cli, acl->principal),
+                                            cli_string(cli, acl->name), &response);
+    if (!result && !slice_equal_text(json_get_string(response, "access"), "clear"))
+        *why = (struct security_acl_explain){
+            .message = cli_string(cli, json_get_string(response, "reason"))};
+    return result;
+}
+
 enum cli_exit cli_acl_why(struct cli *cli)
 {
     struct spec spec;
@@ -359,6 +389,10 @@ enum cli_exit cli_acl_why(struct cli *cli)
                                        .address = security_acl_address(acl->host, address) ? address
                                                                                            : NULL};
     security_acl_explain(rules.acls, rules.count, &query, &why);
+    if (why.is_allowed && may_read_letters(acl))
+        result = letters_explain(cli, acl, &why);
+    if (result)
+        return result;
     struct cli_doc *record = cli_doc_record(cli);
     cli_doc_add(cli, record, "allowed", CLI_DOC_BOOL, why.is_allowed);
     cli_doc_add_text(cli, record, "why", slice_text(why.message));

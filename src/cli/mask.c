@@ -210,16 +210,24 @@ enum cli_exit cli_mask_list(struct cli *cli)
     return cli_doc_print(cli, list);
 }
 
-enum cli_exit cli_mask_why(struct cli *cli)
+enum cli_exit cli_mask_explain(struct cli *cli, const char *user, const char *topic,
+                               const struct json_node **out)
 {
-    const struct json_node *response = NULL;
     struct text body = {0};
     struct json_writer *w = JSON_WRITER(&body, JSON_PLAIN);
     json_object(w, NULL);
-    json_text(w, "user", user_name(cli->arguments[0]));
-    json_text(w, "topic", cli->arguments[1]);
-    json_string_nonnull(w, "host", slice_text(cli_flags_text(&cli->flags, CLI_FLAG_HOST, NULL)));
-    enum cli_exit result = call(cli, "/why", &body, &response);
+    json_text(w, "user", user_name(user));
+    json_text(w, "topic", topic);
+    const char *host = cli_flags_text(&cli->flags, CLI_FLAG_HOST, "*");
+    if (strcmp(host, "*") != 0)
+        json_text(w, "host", host);
+    return call(cli, "/why", &body, out);
+}
+
+enum cli_exit cli_mask_why(struct cli *cli)
+{
+    const struct json_node *response = NULL;
+    enum cli_exit result = cli_mask_explain(cli, cli->arguments[0], cli->arguments[1], &response);
     if (result)
         return result;
     struct cli_doc *record = cli_doc_record(cli);

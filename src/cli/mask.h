@@ -15,6 +15,9 @@ enum cli_exit cli_mask_scan(struct cli *cli);
 
 /* Fetches the server's list: an object with "masks" and "has_hash_key". */
 enum cli_exit cli_mask_fetch(struct cli *cli, const struct json_node **out);
+/* Asks how the user reads the topic from --host: an object with "access", "mask" and "reason". */
+enum cli_exit cli_mask_explain(struct cli *cli, const char *user, const char *topic,
+                               const struct json_node **out);
 /* Reports the error in the body of a response. */
 enum cli_exit cli_mask_fail(struct cli_http *http, struct slice body);
 /* Reads --records. */

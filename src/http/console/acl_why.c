@@ -6,6 +6,8 @@
 
 #include <stdlib.h>
 
+#include "broker/mask_letters.h"
+#include "broker/tenant.h"
 #include "http/console/state.h"
 
 /* Parsed query parameters. */
@@ -99,6 +101,32 @@ static void add_acl(struct json_writer *w, const struct security_acl *acl)
     json_end(w);
 }
 
+/* Returns false if out of memory. */
+static bool letters_explain(const struct core *core, const struct params *params,
+                            const struct security_principal *asker,
+                            struct security_acl_explain *why)
+{
+    if (!why->is_allowed || params->query.resource != SECURITY_ACL_TOPIC ||
+        params->query.operation != SECURITY_ACL_READ)
+        return true;
+    const struct security_principal principal = {.login = SECURITY_LOGIN_PASSWORD,
+                                                 .account = asker->account,
+                                                 .is_system = asker->is_system,
+                                                 .name = params->user};
+    struct broker_caller user = {.principal = &principal};
+    struct arena arena;
+    memcpy(user.address, params->address, sizeof(user.address));
+    arena_init(&arena, 0);
+    struct slice topic = broker_tenant_topic(asker, params->name, &arena);
+    const char *reason =
+        topic.data ? broker_mask_letters_reason(broker_mask_letters_judge(core, &user, topic))
+                   : NULL;
+    if (reason)
+        *why = (struct security_acl_explain){.message = reason};
+    arena_deinit(&arena);
+    return topic.data != NULL;
+}
+
 static void respond(const struct core *core, const struct params *params, struct admin_call *call)
 {
     struct security_acl_explain why = {0};
@@ -106,11 +134,15 @@ static void respond(const struct core *core, const struct params *params, struct
     uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
     struct slice account = broker_account_prefix(admin_principal(call), memory);
     struct security_acl *acls = collect(core, account, &params->query, &count);
-    if (!acls) {
+    struct broker_caller caller;
+    console_caller(call, &caller);
+    if (acls)
+        security_acl_explain(acls, count, &params->query, &why);
+    if (!acls || !letters_explain(core, params, caller.principal, &why)) {
+        free(acls);
         console_fail(call, ERR_NO_MEMORY, "");
         return;
     }
-    security_acl_explain(acls, count, &params->query, &why);
     struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
     json_object(w, NULL);
     json_bool(w, "allowed", why.is_allowed);
