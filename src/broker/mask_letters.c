@@ -9,6 +9,7 @@
 #include "broker/mask.h"
 #include "broker/tenant.h"
 #include "broker/topic_config.h"
+#include "lib/base/text_setting.h"
 
 /* Queries can read the dead letters of others. Beyond this many, the sources count as unknown. */
 #define VISITS_MAX 64
@@ -250,4 +251,39 @@ const char *broker_mask_letters_reason(enum broker_mask_letters_verdict verdict)
 bool broker_mask_letters_is_protected(const struct core *core, struct slice topic)
 {
     return broker_mask_any(core, topic, false) || broker_mask_letters_judge(core, NULL, topic);
+}
+
+/* --- keeping the letters recognizable --------------------------------------------------------- */
+
+/* A value that only a controller can parse counts as a different one. */
+static bool keeps_setting(const struct broker_settings_alter *alter, const char *name,
+                          int64_t value)
+{
+    bool is_kept = !alter->replace_all;
+    for (size_t i = 0; i < alter->change_count; i++) {
+        const struct broker_setting_change *change = &alter->changes[i];
+        int64_t number;
+        if (slice_equal_text(change->name, name))
+            is_kept = change->op == BROKER_SETTING_SET &&
+                      text_setting_i64(change->value, &number) && number == value;
+    }
+    return is_kept;
+}
+
+enum err broker_mask_letters_check_change(const struct core *core, const struct broker_topic *topic,
+                                          struct broker_settings_alter *alter)
+{
+    if (!has_settings_of_letters(topic) || !broker_mask_letters_judge(core, NULL, topic->name))
+        return ERR_OK;
+    if (keeps_setting(alter, "max.message.bytes", INT32_MAX) &&
+        keeps_setting(alter, "message.timestamp.after.max.ms", INT64_MAX))
+        return ERR_OK;
+    diag_set(&alter->call.diag, "the topic may have dead letters of a masked source, so it must "
+                                "keep " BROKER_MASK_LETTERS_SETTINGS);
+    return ERR_INVALID;
+}
+
+bool broker_mask_letters_needs_query(const struct core *core, const struct broker_topic *topic)
+{
+    return !has_settings_of_letters(topic) && broker_mask_letters_judge(core, NULL, topic->name);
 }

@@ -35,6 +35,19 @@ bool broker_mask_letters_is_protected(const struct core *core, struct slice topi
  * if there are no masks. */
 uint64_t broker_mask_letters_generation(const struct core *core);
 
+struct broker_settings_alter;
+struct broker_topic;
+/* Once their query is dropped, only these settings distinguish dead letters from other topics. */
+#define BROKER_MASK_LETTERS_SETTINGS                                                               \
+    "max.message.bytes=2147483647 and message.timestamp.after.max.ms=9223372036854775807"
+/* Returns ERR_INVALID and a message in the call if the change would take these settings from dead
+ * letters that a mask protects. Any core. */
+NODISCARD enum err broker_mask_letters_check_change(const struct core *core,
+                                                    const struct broker_topic *topic,
+                                                    struct broker_settings_alter *alter);
+/* Whether a mask protects the dead letters now, but would not without their query. */
+bool broker_mask_letters_needs_query(const struct core *core, const struct broker_topic *topic);
+
 struct broker_mask_letters_topic {
     struct slice name;
     struct uuid id;       /* zero while the topic is being created */

@@ -6,6 +6,7 @@
 #include "broker/cluster_settings.h"
 #include "broker/ignored_config.h"
 #include "broker/leader_state.h"
+#include "broker/mask_letters.h"
 #include "broker/owner.h"
 #include "broker/stream_config.h"
 #include "broker/topic_name.h"
@@ -122,6 +123,8 @@ static enum err alter_topic_settings(struct core *core, const struct broker_topi
     }
     if (!err)
         err = check_state_topic(topic, now, settings, alter);
+    if (!err)
+        err = broker_mask_letters_check_change(core, topic, alter);
     if (err) {
         broker_topic_config_unref(settings);
         return err;

@@ -8,6 +8,7 @@
 #include "broker/cluster_settings.h"
 #include "broker/ignored_config.h"
 #include "broker/mask.h"
+#include "broker/mask_letters.h"
 #include "broker/tier.h"
 #include "broker/topic_name.h"
 #include "kafka/configs.h"
@@ -151,11 +152,12 @@ static int16_t resource_check(struct kafka_settings_resource *one, struct diag *
     if (one->type == KAFKA_RESOURCE_TOPIC && tier_is_refused(one, diag))
         return KAFKA_INVALID_CONFIG;
     const struct broker_topic *topic =
-        one->type == KAFKA_RESOURCE_TOPIC && broker_topic_name_is_internal(one->name)
-            ? kafka_topic_find(one->request, one->name)
-            : NULL;
-    enum err err =
-        topic ? broker_settings_check_state(one->request->core, topic, &one->alter) : ERR_OK;
+        one->type == KAFKA_RESOURCE_TOPIC ? kafka_topic_find(one->request, one->name) : NULL;
+    if (!topic)
+        return KAFKA_NONE;
+    enum err err = broker_mask_letters_check_change(one->request->core, topic, &one->alter);
+    if (!err && broker_topic_name_is_internal(one->name))
+        err = broker_settings_check_state(one->request->core, topic, &one->alter);
     if (err)
         *diag = one->alter.call.diag;
     return kafka_error_of_change(err);

@@ -13,7 +13,7 @@ from lib import case
 from lib import racks
 
 CARD, LETTERS = b'{"card":"4111111111111234"}', "report.dead"
-RETRY, DENIED = 3, 29
+RETRY, DENIED, INVALID_CONFIG = 3, 29, 40
 
 
 class LettersTest(tenants.Case):
@@ -58,6 +58,10 @@ class LettersTest(tenants.Case):
         self.mask("pay")
         for node in self.cluster:
             self.wait_read(node.id, DENIED)
+            answer = self.ask(node.id, "gus", "IncrementalAlterConfigs", resources=[
+                {"resource_type": 2, "resource_name": LETTERS,
+                 "configs": [{"name": "max.message.bytes", "value": "9999"}]}])
+            self.assertEqual(browser.error_codes(answer), {INVALID_CONFIG})
 
 
 if __name__ == "__main__":

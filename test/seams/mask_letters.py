@@ -3,15 +3,20 @@
 import json
 import re
 import unittest
+import urllib.request
 
 from lib import batch
 from lib import browser
 from lib import case
+from lib import command
 from lib import leatd
 from lib import rights
 from seams import masks
 
 MARKER = masks.MARKER.encode()
+SIZE, TIME = "max.message.bytes", "message.timestamp.after.max.ms"
+SETTINGS = {SIZE: 2**31 - 1, TIME: 2**63 - 1}
+DELETE, INVALID_CONFIG = 1, 40
 
 
 class LettersCase(masks.MaskCase):
@@ -120,6 +125,50 @@ class LettersTest(LettersCase):
         self.assertEqual(self.fetched(self.ana, ordinary), b"")
         self.admin.ask("DeleteTopics", topics=[{"name": self.dead}], timeout_ms=30000)
         self.wait_refused("every masked topic", second)
+
+    def alter(self, settings, request="IncrementalAlterConfigs", **fields):
+        return browser.error_codes(self.ana.ask(request, resources=[{
+            "resource_type": rights.TOPIC, "resource_name": self.dead, "configs": [
+                {"name": name, "value": str(value), **fields}
+                for name, value in settings.items()]}]))
+
+    def test_protected_letters_keep_the_settings_that_identify_them(self):
+        self.create(f"{self.view}_2", self.dead)
+        drop = f"DROP MATERIALIZED VIEW {self.view}"
+        self.assertEqual(self.alter({SIZE: 9999}), set())
+        self.mask()
+        status, text = self.http("admin").post("sql", json.dumps({"sql": drop}))
+        self.assertEqual((status, SIZE in text.decode()), (400, True))
+        self.assertEqual(self.alter(SETTINGS), set())
+        self.assertEqual(self.alter({SIZE: 9999}), {INVALID_CONFIG})
+        self.sql(drop, "admin")
+        for name, value in SETTINGS.items():
+            self.assertEqual(self.alter({name: 9999}), {INVALID_CONFIG})
+            self.assertEqual(self.alter({name: value}, config_operation=DELETE), {INVALID_CONFIG})
+            self.assertEqual(self.alter({name: value}, "AlterConfigs"), {INVALID_CONFIG})
+        self.assertEqual(self.alter({"retention.bytes": 10**9}), set())
+        self.assertEqual(self.alter(SETTINGS, "AlterConfigs"), set())
+        self.wait_refused("every masked topic")
+
+    def test_acl_why_knows_the_rule(self):
+        def why(user, *flags):
+            return command.run(
+                f"127.0.0.1:{self.port}", "acl", "why", self.start + user, "read", self.dead,
+                "--json", "-Xsecurity.protocol=sasl_plaintext", "-Xsasl.mechanism=PLAIN",
+                f"-Xsasl.username={self.start}admin", "-Xsasl.password=p", *flags)
+        self.mask()
+        for user, is_allowed in (("ana", False), ("bob", True)):
+            done = why(user, "--http", f"127.0.0.1:{self.http_port}")
+            self.assertEqual(done.code, command.OK if is_allowed else command.FAILED, done.err)
+            with urllib.request.urlopen(urllib.request.Request(
+                    f"http://127.0.0.1:{self.http_port}/api/v1/acls/why?user={self.start}{user}"
+                    f"&operation=read&kind=topic&name={self.dead}",
+                    headers=self.http("admin").headers), timeout=masks.TIMEOUT_S) as response:
+                answers = json.loads(done.out), json.load(response)
+            for answer in answers:
+                self.assertEqual((answer["allowed"], "READ on that source" in answer["why"]),
+                                 (is_allowed, not is_allowed))
+        self.assertIn("without --http", why("ana").err)
 
 
 class AccountLettersTest(LettersTest):

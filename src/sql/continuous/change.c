@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/mask_letters.h"
 #include "broker/registry/node.h"
 #include "broker/tenant.h"
 #include "lib/base/point.h"
@@ -326,10 +327,20 @@ static enum err prepare_drop(struct continuous_change *change)
         return continuous_change_fail(
             change, ERR_INVALID, "The %s %s reads this view and must be dropped first.",
             nouns[reader->statement.object], (const char *)reader->statement.name.data);
-    if (draft->dead.stored.data &&
-        (reader_of(continuous, &draft->dead) ||
-         !continuous_rights_allows(continuous, &change->caller, SECURITY_ACL_DELETE,
-                                   draft->dead.stored))) {
+    const struct broker_topic *letters =
+        broker_topic_find_id(continuous->core, BROKER_SCOPE_BOTH, &draft->dead.id);
+    bool keeps_letters = draft->dead.stored.data &&
+                         (reader_of(continuous, &draft->dead) ||
+                          !continuous_rights_allows(continuous, &change->caller,
+                                                    SECURITY_ACL_DELETE, draft->dead.stored));
+    if ((keeps_letters || !broker_settings_now(continuous->core)->delete_topic_enable) && letters &&
+        broker_mask_letters_needs_query(continuous->core, letters))
+        return continuous_change_fail(
+            change, ERR_INVALID,
+            "The topic %s would remain without the protection of its source's mask. First delete "
+            "it, or set " BROKER_MASK_LETTERS_SETTINGS ".",
+            draft->dead.name);
+    if (keeps_letters) {
         diag_set(&change->result.message, "The topic %s remains.", draft->dead.name);
         draft->dead = (struct continuous_topic){0};
     }
