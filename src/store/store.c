@@ -18,7 +18,6 @@
 #include "store/disk/sync_dir.h"
 #include "store/log/compact_run.h"
 #include "store/log/log_prefetch.h"
-#include "store/log/read_span.h"
 #include "store/loss.h"
 #include "store/recover.h"
 
@@ -288,7 +287,6 @@ static void store_free(struct store *store)
         core_task_cancel(&home->finish_task);
         log_entries_free(home);
         buf_unref(home->arena);
-        read_span_free(home->spans);
         buf_pool_pressure_set(core_buffers(home->core), NULL, NULL);
         if (home->journal)
             is_clean &= journal_close(home->journal);

@@ -69,7 +69,6 @@ enum log_state { LOG_CLOSED, LOG_WAKING, LOG_OPEN };
 struct backup;
 struct data_dir_contents;
 struct segment_job;
-struct read_spans;
 
 /* Reads of a log that are not answered yet. */
 struct log_readers {
@@ -156,7 +155,6 @@ struct log_core {
     struct core_timer delay_timer; /* set while a log is delayed */
     uint64_t delay_due_ns;
     struct log_siblings siblings;
-    struct read_spans *spans; /* NULL: none yet */
     struct buf *arena;
     uint32_t arena_used;
     uint16_t era;             /* see tail_cache_age(); it wraps around */

@@ -1,5 +1,8 @@
 // Reading a log: from memory when it is there, else from the segments by a job on a helper.
 // SPDX-License-Identifier: Apache-2.0
+//
+// Every read of a segment verifies its batches, even if an earlier read has done so. A cached page
+// proves nothing, because it may have been evicted, and loaded again from a damaged disk.
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -7,7 +10,6 @@
 #include "lib/base/shrinkable.h"
 #include "lib/record/build.h"
 #include "store/log/read.h"
-#include "store/log/read_span.h"
 
 #define READ_BUFFER_MIN SHRINKABLE("store: least read buffer", 64u << 10, 4096)
 #define READ_BUFFER_MAX SHRINKABLE("store: read buffer", 8u << 20, 4096)
@@ -457,19 +459,6 @@ static void job_results(struct read_job *job)
         read_index_install(log, segment, &job->index, job->index_to);
 }
 
-static void span_keep(const struct read_job *job)
-{
-    struct read_span span = {.layout = job->log->compaction.layout,
-                             .segment_base = job->scope.base,
-                             .offset = job->offset,
-                             .offset_next = job->offset_next,
-                             .position = job->position,
-                             .size = job->size,
-                             .size_max = job->size_max};
-    if (job->is_full && job->damage_first < 0)
-        read_span_keep(job->log, &span);
-}
-
 static enum err chunk_take(struct read_job *job)
 {
     struct store_read *read = job->read;
@@ -486,7 +475,6 @@ static enum err chunk_take(struct read_job *job)
         chunk.file = &job->file->file;
         chunk.file_offset = job->position;
         atomic_fetch_add(&chunk.file->refs, 1);
-        span_keep(job);
     }
     if (read_chunk_add(read, &chunk))
         return ERR_OK;
@@ -619,24 +607,6 @@ static enum err from_segment(struct store_log *log, struct store_read *read, int
     return ERR_AGAIN;
 }
 
-/* What was right before is served without a helper. */
-static bool from_span(struct store_log *log, struct store_read *read, struct segment *segment)
-{
-    if (!segment->file || read->want_memory || log->holes.count > 0)
-        return false;
-    const struct read_span *span = read_span_find(log, segment, read);
-    if (!span)
-        return false;
-    struct store_chunk chunk = {
-        .file = &segment->file->file, .file_offset = span->position, .size = span->size};
-    if (!read_chunk_add(read, &chunk))
-        return false;
-    atomic_fetch_add(&chunk.file->refs, 1);
-    segment_touch(log, segment);
-    read->offset_next = span->offset_next;
-    return true;
-}
-
 /* --- the face --- */
 
 enum err read_open(struct store_log *log, struct store_read *read)
@@ -651,8 +621,6 @@ enum err read_open(struct store_log *log, struct store_read *read)
         return ERR_CORRUPT;
     }
     DCHECK(!segment || !log->compaction.is_swapping); /* invariant 11 */
-    if (segment && from_span(log, read, segment))
-        return ERR_OK;
     if (segment)
         return from_segment(log, read, segment->base, 0);
     enum err err = read_from_tail(log, read);

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "store/log/read.h"
-#include "store/log/read_span.h"
 
 #define READ_AHEAD_MIN (256u << 10) /* for less the kernel reads ahead enough */
 
@@ -37,7 +36,9 @@ static void ahead_done(struct core *core, struct core_work *work)
 void read_ahead(struct log_core *home, struct segment_file *file, uint32_t position, uint32_t size)
 {
     struct os *os = file->os;
-    if (size < READ_AHEAD_MIN || read_span_is_cached(os, file->file.fd, position + size - 1, 1))
+    uint8_t last;
+    if (size < READ_AHEAD_MIN ||
+        os->ops->pread_cached(os, file->file.fd, &last, 1, position + size - 1) == 1)
         return;
     struct read_ahead *ahead = malloc(sizeof(*ahead));
     if (!ahead)

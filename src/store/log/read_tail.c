@@ -1,17 +1,8 @@
-// Reading a log's tail: from memory, or by reference to the segment it has been written to.
+// Reads a log's tail from memory.
 // SPDX-License-Identifier: Apache-2.0
-//
-// Bytes in memory are copied when they are sent, bytes of a file in the page cache are not. So a
-// long stretch of batches that this process has checked and written to one segment goes out as a
-// piece of its file. Were it not in the page cache sendfile would wait for the disk, and the disk
-// might give back other bytes: then memory serves it.
 #include <stdlib.h>
 
-#include "lib/base/shrinkable.h"
 #include "store/log/read.h"
-#include "store/log/read_span.h"
-
-#define TAIL_FILE_SIZE_MIN (64u << 10) /* less is copied sooner than it is looked for */
 
 bool read_chunk_add(struct store_read *read, const struct store_chunk *take_chunk)
 {
@@ -43,62 +34,13 @@ bool read_gap_shorten(const struct store_log *log, const struct store_read *read
     return true;
 }
 
-/* May the batch follow what was read, and so many bytes more? */
-static bool fits(const struct store_read *read, const struct tail_batch *batch, size_t more)
+/* May the batch follow what was read? */
+static bool fits(const struct store_read *read, const struct tail_batch *batch)
 {
-    size_t before = read->size + more;
     return batch->last_offset < read->offset_limit &&
-           (before + batch->bytes.size <= read->size_max || (before == 0 && read->want_one));
+           (read->size + batch->bytes.size <= read->size_max ||
+            (read->size == 0 && read->want_one));
 }
-
-/* --- from the file --- */
-
-/* Batches from number on that lie in one segment, back to back; returns the number behind them. */
-static uint64_t stretch_find(const struct store_log *log, const struct store_read *read,
-                             uint64_t number, uint32_t *out_size)
-{
-    const struct tail *tail = &log->tail;
-    const struct tail_batch *first = tail_at(tail, number);
-    *out_size = 0;
-    for (; number < tail->committed; number++) {
-        const struct tail_batch *batch = tail_at(tail, number);
-        if (!batch->is_written || batch->is_uncached ||
-            batch->segment_base != first->segment_base ||
-            batch->position != first->position + *out_size || !fits(read, batch, *out_size))
-            break;
-        *out_size += batch->bytes.size;
-    }
-    return number;
-}
-
-/* The number of the first batch that it does not serve. */
-static uint64_t from_file(struct store_log *log, struct store_read *read, uint64_t number)
-{
-    struct tail *tail = &log->tail;
-    bool may = log->state == LOG_OPEN && !log->compaction.is_swapping && !log_is_offline(log) &&
-               !read->want_memory && log->holes.count == 0;
-    if (!may || number >= tail->committed)
-        return number;
-    const struct tail_batch *first = tail_at(tail, number);
-    uint32_t size;
-    uint64_t next = stretch_find(log, read, number, &size);
-    if (size < SHRINKABLE("store: copied read", TAIL_FILE_SIZE_MIN, 128))
-        return number;
-    struct segment *segment = segment_find(log, first->segment_base);
-    if (!segment || !segment->file ||
-        !read_span_is_cached(log->store->os, segment->file->file.fd, first->position, size))
-        return number;
-    struct store_chunk chunk = {
-        .file = &segment->file->file, .file_offset = first->position, .size = size};
-    if (!read_chunk_add(read, &chunk))
-        return number;
-    atomic_fetch_add(&chunk.file->refs, 1);
-    segment_touch(log, segment);
-    read->offset_next = tail_at(tail, next - 1)->last_offset + 1;
-    return next;
-}
-
-/* --- from memory --- */
 
 static bool chunk_extend(struct store_read *read, struct buf_range bytes)
 {
@@ -117,7 +59,7 @@ static enum err from_gap(struct store_log *log, struct store_read *read, uint64_
 {
     uint8_t gap[BATCH_HEADER_SIZE];
     const struct tail_batch *batch = *number < log->tail.next ? tail_at(&log->tail, *number) : NULL;
-    if (!batch || batch->bytes.size != sizeof(gap) || !fits(read, batch, 0) ||
+    if (!batch || batch->bytes.size != sizeof(gap) || !fits(read, batch) ||
         !read_gap_shorten(log, read, buf_range_slice(batch->bytes), gap))
         return ERR_OK;
     struct buf *buf = buf_pool_get(core_buffers(log->home->core), sizeof(gap));
@@ -138,10 +80,9 @@ enum err read_from_tail(struct store_log *log, struct store_read *read)
     read->offset_next = read->offset;
     if (from_gap(log, read, &number) != ERR_OK)
         return ERR_BUSY;
-    number = from_file(log, read, number);
     for (; number < log->tail.next; number++) {
         const struct tail_batch *batch = tail_at(&log->tail, number);
-        if (!fits(read, batch, 0))
+        if (!fits(read, batch))
             break;
         read->offset_next = batch->last_offset + 1;
         if (chunk_extend(read, batch->bytes))
