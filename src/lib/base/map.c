@@ -1,13 +1,19 @@
 // The hash map: linear probing, tombstones that vanish when nothing follows them.
 // SPDX-License-Identifier: Apache-2.0
+//
+// Rebuilding a large table at once would stall the core. Such a table keeps its predecessor, and
+// each insertion moves a few entries from there. Nothing else moves them, so a walk may remove or
+// replace values, and several cores may read a map that no longer changes.
 #include "lib/base/map.h"
 
 #include <stdlib.h>
 
 #include "lib/base/hash.h"
 
-#define MAP_CAPACITY_MIN  16
-#define MAP_CAPACITY_KEPT 256 /* a table of this size is not worth shrinking */
+#define MAP_CAPACITY_MIN   16
+#define MAP_CAPACITY_KEPT  256 /* a table of this size is not worth shrinking */
+#define MAP_CAPACITY_LARGE (128u << 10)
+#define MAP_MOVE_COUNT     32 /* slots of the predecessor that an insertion empties */
 
 /* value NULL: free; the tombstone's address: removed, but a probe goes on behind it. */
 struct map_slot {
@@ -17,6 +23,13 @@ struct map_slot {
         uint64_t number;
     } key;
     void *value;
+};
+
+/* It follows the slots of a large table. The map's count includes its entries; `used` does not. */
+struct map_predecessor {
+    struct map_slot *slots; /* NULL once all entries have moved */
+    size_t capacity;
+    size_t moved_count; /* of the slots at its beginning */
 };
 
 /* A key to look for, of either kind. */
@@ -68,13 +81,20 @@ static bool key_matches(const struct map_slot *slot, const struct map_key *key)
                           : slice_equal(slot->key.bytes, key->bytes);
 }
 
-static struct map_slot *find(const struct map *map, const struct map_key *key)
+/* Returns NULL unless the map is being rebuilt. */
+static struct map_predecessor *predecessor_of(const struct map *map)
 {
-    if (map->count == 0)
+    if (map->capacity < MAP_CAPACITY_LARGE)
         return NULL;
-    size_t mask = map->capacity - 1;
+    struct map_predecessor *predecessor = (void *)(map->slots + map->capacity);
+    return predecessor->slots ? predecessor : NULL;
+}
+
+static struct map_slot *find_in(struct map_slot *slots, size_t capacity, const struct map_key *key)
+{
+    size_t mask = capacity - 1;
     for (size_t i = key->hash & mask;; i = (i + 1) & mask) {
-        struct map_slot *slot = &map->slots[i];
+        struct map_slot *slot = &slots[i];
         if (slot->value == NULL)
             return NULL;
         if (slot->value != TOMBSTONE && key_matches(slot, key))
@@ -82,12 +102,23 @@ static struct map_slot *find(const struct map *map, const struct map_key *key)
     }
 }
 
-static struct map_slot *free_slot(struct map_slot *slots, size_t capacity, uint64_t hash)
+static struct map_slot *find(const struct map *map, const struct map_key *key)
 {
-    size_t i = hash & (capacity - 1);
-    while (slots[i].value != NULL && slots[i].value != TOMBSTONE)
-        i = (i + 1) & (capacity - 1);
-    return &slots[i];
+    if (map->count == 0)
+        return NULL;
+    struct map_slot *slot = find_in(map->slots, map->capacity, key);
+    const struct map_predecessor *predecessor = slot ? NULL : predecessor_of(map);
+    return predecessor ? find_in(predecessor->slots, predecessor->capacity, key) : slot;
+}
+
+/* Returns the slot for a key that the table lacks, and counts it as used. */
+static struct map_slot *slot_claim(struct map *map, uint64_t hash)
+{
+    size_t i = hash & (map->capacity - 1);
+    while (slot_is_live(&map->slots[i]))
+        i = (i + 1) & (map->capacity - 1);
+    map->used += map->slots[i].value == NULL;
+    return &map->slots[i];
 }
 
 /* At least twice the room that is needed. The entries are in memory, so this cannot overflow. */
@@ -104,21 +135,48 @@ static size_t used_max(const struct map *map)
     return map->capacity - map->capacity / 4;
 }
 
-/* Rebuilds without tombstones. */
+/* Empties up to count further slots, and frees the predecessor after its last one. */
+static void entries_move(struct map *map, struct map_predecessor *from, size_t count)
+{
+    for (; count > 0 && from->moved_count < from->capacity; count--) {
+        struct map_slot *slot = &from->slots[from->moved_count++];
+        if (!slot_is_live(slot))
+            continue;
+        *slot_claim(map, slot->hash) = *slot;
+        slot->value = TOMBSTONE;
+    }
+    if (from->moved_count < from->capacity)
+        return;
+    free(from->slots);
+    from->slots = NULL;
+}
+
+static void rebuild_continue(struct map *map, size_t count)
+{
+    struct map_predecessor *predecessor = predecessor_of(map);
+    if (predecessor)
+        entries_move(map, predecessor, count);
+}
+
+/* Rebuilds without tombstones. A quarter of the new table is left for insertions, so those empty a
+ * predecessor that is not larger long before the table is full. */
 static bool rebuild(struct map *map)
 {
+    rebuild_continue(map, SIZE_MAX);
+    struct map_predecessor predecessor = {.slots = map->slots, .capacity = map->capacity};
     size_t capacity = capacity_wanted(map);
-    struct map_slot *slots = calloc(capacity, sizeof(*slots));
+    bool is_large = capacity >= MAP_CAPACITY_LARGE;
+    struct map_slot *slots =
+        calloc(1, capacity * sizeof(*slots) + (is_large ? sizeof(predecessor) : 0));
     if (!slots)
         return false;
-    for (size_t i = 0; i < map->capacity; i++) {
-        if (slot_is_live(&map->slots[i]))
-            *free_slot(slots, capacity, map->slots[i].hash) = map->slots[i];
-    }
-    free(map->slots);
     map->slots = slots;
     map->capacity = capacity;
-    map->used = map->count;
+    map->used = 0;
+    if (is_large && predecessor.capacity <= capacity)
+        memcpy(slots + capacity, &predecessor, sizeof(predecessor));
+    else
+        entries_move(map, &predecessor, SIZE_MAX);
     return true;
 }
 
@@ -130,8 +188,8 @@ static bool put(struct map *map, const struct map_key *key, void *value, void **
     if (!slot) {
         if (map->used + 1 > used_max(map) && !rebuild(map))
             return false;
-        slot = free_slot(map->slots, map->capacity, key->hash);
-        map->used += slot->value == NULL;
+        rebuild_continue(map, MAP_MOVE_COUNT);
+        slot = slot_claim(map, key->hash);
         map->count++;
     }
     slot->hash = key->hash;
@@ -152,10 +210,11 @@ static void *take(struct map *map, const struct map_key *key)
         return NULL;
     void *value = slot->value;
     size_t mask = map->capacity - 1;
-    size_t i = (size_t)(slot - map->slots);
+    size_t i = ((uintptr_t)slot - (uintptr_t)map->slots) / sizeof(*slot);
+    bool is_in_predecessor = i >= map->capacity;
     slot->value = TOMBSTONE;
     map->count--;
-    if (map->slots[(i + 1) & mask].value != NULL)
+    if (is_in_predecessor || map->slots[(i + 1) & mask].value != NULL)
         return value;
     /* no probe goes on behind a free slot, so neither this tombstone nor those before it matter */
     while (map->slots[i].value == TOMBSTONE) {
@@ -174,6 +233,9 @@ void map_init(struct map *map, uint64_t seed)
 
 void map_deinit(struct map *map)
 {
+    const struct map_predecessor *predecessor = predecessor_of(map);
+    if (predecessor)
+        free(predecessor->slots);
     free(map->slots);
     map->slots = NULL;
     map->capacity = map->count = map->used = 0;
@@ -224,11 +286,20 @@ void *map_next(const struct map *map, size_t *position)
         if (slot_is_live(slot))
             return slot->value;
     }
+    const struct map_predecessor *predecessor = predecessor_of(map);
+    while (predecessor && *position < map->capacity + predecessor->capacity) {
+        const struct map_slot *slot = &predecessor->slots[(*position)++ - map->capacity];
+        if (slot_is_live(slot))
+            return slot->value;
+    }
     return NULL;
 }
 
 size_t map_size(const struct map *map)
 {
+    const struct map_predecessor *predecessor = predecessor_of(map);
+    if (predecessor)
+        return (map->capacity + predecessor->capacity) * sizeof(struct map_slot);
     bool is_nearly_full = map->used + map->capacity / 64 > used_max(map);
     return (map->capacity + (is_nearly_full ? capacity_wanted(map) : 0)) * sizeof(struct map_slot);
 }

@@ -185,6 +185,55 @@ static void test_turnover_does_not_grow_it(void **state)
     map_deinit(&map);
 }
 
+/* The value of key i is the address of present[i]. */
+static void check_large(struct map *map, const bool *present, size_t key_count)
+{
+    size_t count = 0, position = 0;
+    for (size_t i = 0; i < key_count; i++) {
+        assert_ptr_equal(map_get_u64(map, i), present[i] ? &present[i] : NULL);
+        count += present[i];
+    }
+    assert_int_equal(map->count, count);
+    for (const bool *value; (value = map_next(map, &position)) != NULL; count--)
+        assert_true(*value);
+    assert_int_equal(count, 0);
+}
+
+/* The rebuild is completed by insertions, or ended by map_shrink() or map_deinit(). */
+static void test_a_large_map_is_rebuilt_in_steps(void **state)
+{
+    enum { CAPACITY = 128 << 10 };
+    for (unsigned variant = 0; variant < 3; variant++) {
+        struct map map;
+        bool *present = calloc(CAPACITY, sizeof(*present));
+        size_t next = 0, position = 0;
+        map_init(&map, variant);
+        for (; map.capacity < CAPACITY; next++)
+            present[next] = map_put_u64(&map, next, &present[next], NULL);
+        size_t both_size = map_size(&map);
+        assert_in_range(map.used, 1, 100);
+        for (size_t i = 0; i < (variant == 0 ? 3000 : 1000); i++, next++) {
+            void *old = NULL;
+            present[next] = map_put_u64(&map, next, &present[next], NULL);
+            assert_true(map_put_u64(&map, 2 * i, &present[2 * i], &old));
+            assert_ptr_equal(old, &present[2 * i]);
+            assert_ptr_equal(map_remove_u64(&map, 2 * i + 1), &present[2 * i + 1]);
+            present[2 * i + 1] = false;
+        }
+        check_large(&map, present, next);
+        assert_int_equal(map_size(&map), variant == 0 ? both_size / 3 * 2 : both_size);
+        for (bool *value; variant == 1 && (value = map_next(&map, &position)) != NULL;) {
+            if ((value - present) % 100 > 0)
+                *value = map_remove_u64(&map, (uint64_t)(value - present)) == NULL;
+        }
+        map_shrink(&map);
+        assert_int_equal(map.capacity < CAPACITY, variant == 1);
+        check_large(&map, present, next);
+        map_deinit(&map);
+        free(present);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +242,7 @@ int main(void)
         cmocka_unit_test(test_empty_map),
         cmocka_unit_test(test_replacing_takes_the_new_key),
         cmocka_unit_test(test_turnover_does_not_grow_it),
+        cmocka_unit_test(test_a_large_map_is_rebuilt_in_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
