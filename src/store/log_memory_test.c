@@ -160,6 +160,30 @@ static void logs_at_rest_are_small(void **state)
     log_fixture_free(f);
 }
 
+/* No log collects enough for a write of its own. */
+static void short_tails_leave_part_of_the_budget(void **state)
+{
+    enum { LOG_COUNT = 400, MEMORY = 4 << 20 };
+    struct log_fixture *f = log_fixture_new(1);
+    struct store_log *logs[LOG_COUNT];
+    budget_init(&f->budget, MEMORY);
+    f->budget.spare_size = MEMORY / 8;
+    f->options.cache_size_max_bytes = MEMORY / 32;
+    f->options.journal_size_max_bytes = 32 << 20;
+    f->options.journal_piece_bytes = 8 << 20; /* no checkpoint comes */
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    for (unsigned i = 0; i < LOG_COUNT; i++)
+        assert_int_equal(
+            store_log_new(f->store, f->core, log_fixture_key(1000 + i), &f->config, &logs[i]),
+            ERR_OK);
+    for (unsigned i = 0; i < 12 * LOG_COUNT; i++) {
+        f->logs[0] = logs[i % LOG_COUNT];
+        (void)log_fixture_put(f, 0, &(struct log_fixture_batch){.count = 1, .size = 1000});
+        assert_in_range(budget_used(&f->budget), 1, MEMORY / 4 * 3);
+    }
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -169,6 +193,7 @@ int main(void)
         cmocka_unit_test(closed_logs_are_small),
         cmocka_unit_test(logs_at_rest_are_small),
         cmocka_unit_test(small_batches_do_not_keep_old_arenas),
+        cmocka_unit_test(short_tails_leave_part_of_the_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

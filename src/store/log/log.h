@@ -166,8 +166,11 @@ struct log_core {
     uint64_t cached_bytes_max;
     _Atomic uint64_t unwritten_bytes; /* in the journal, to be in segments: core 0 looks too */
     uint64_t unwritten_bytes_max;     /* from here on logs are written sooner */
+    uint64_t all_written_ns;          /* when the writes of all logs were last started */
+    uint64_t all_written_bytes;       /* unwritten_bytes at that time */
     struct core_timer compact_timer;  /* looks for a log to compact */
     uint64_t compact_due_ns;
+    int64_t compact_lead_ns; /* time of the runs by key minus that of the others, while both wait */
     struct store_compaction compaction;
     struct compact_run *compact; /* one at a time */
     unsigned job_count;

@@ -73,6 +73,7 @@ static enum err keep(struct log_core *home, struct buf_range batch, struct buf_r
         home->arena = arena;
         home->arena_used = 0;
         tail_cache_age(home);
+        tail_unwritten_limit(home);
     }
     memcpy(home->arena->data + home->arena_used, batch.buf->data + batch.offset, size);
     *out = (struct buf_range){buf_ref(home->arena), home->arena_used, size};

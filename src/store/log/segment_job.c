@@ -16,8 +16,8 @@ struct segment_job *segment_job_new(struct store_log *log, size_t size)
         job->dir_parent = strdup(dir);
         job->log = log;
         job->os = log->store->os;
-        /* room for the existing segments and one new one */
-        job->segments = calloc(log->segments.count + 1, sizeof(*job->segments));
+        /* It has room for all segments and a new one. Few are used, so it is not zeroed. */
+        job->segments = malloc((log->segments.count + 1) * sizeof(*job->segments));
     }
     free(dir);
     if (job && job->dir && job->dir_parent && job->segments)

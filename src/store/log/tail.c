@@ -300,14 +300,36 @@ void tail_cache_age(struct log_core *home)
     home->era_bytes = 0;
 }
 
-/* What waits for its segment can leave once it is there. */
+/* What waits for its segment can leave once it is there. A turn may be refused many buffers, and
+ * visits the logs only for the first. */
 static void unwritten_start(struct log_core *home)
 {
+    uint64_t now_ns = core_now_ns(home->core);
+    uint64_t bytes = atomic_load_explicit(&home->unwritten_bytes, memory_order_relaxed);
+    if (bytes == 0 || (now_ns == home->all_written_ns && bytes == home->all_written_bytes))
+        return;
+    home->all_written_ns = now_ns;
+    home->all_written_bytes = bytes;
     list_for_each (node, &home->live) {
         struct store_log *log = LIST_ENTRY(node, struct store_log, pieces.live_node);
         if (log->tail.unwritten_bytes > 0)
             tail_write_start(log, false);
     }
+}
+
+/* The logs share their arenas, which are free only when all are written. By then each log has also
+ * allocated its partial block, so the writes begin while those still fit. */
+void tail_unwritten_limit(struct log_core *home)
+{
+    const struct budget *budget = reactor_budget(core_reactor(home->core));
+    size_t blocks_size = (size_t)home->turn_count * home->store->core_count * LOG_BLOCK_SIZE / 2;
+    uint64_t bytes = atomic_load_explicit(&home->unwritten_bytes, memory_order_relaxed);
+    if (bytes <= home->unwritten_bytes_max ||
+        budget_total(budget) + blocks_size < budget->size_max - budget->spare_size)
+        return;
+    home->is_short = true;
+    unwritten_start(home);
+    home->is_short = false;
 }
 
 void tail_cache_pressure(void *arg, size_t size)

@@ -74,6 +74,8 @@ void tail_cache_trim(struct log_core *home);
  * alive. An era therefore ends when the new arenas would fill the cache, and the written batches of
  * all earlier eras are then evicted. */
 void tail_cache_age(struct log_core *home);
+/* Call for each new arena. Writes all logs if their short tails are about to fill the budget. */
+void tail_unwritten_limit(struct log_core *home);
 /* The buf_pressure_fn of the core's buffers: evicts written batches from the cache. */
 void tail_cache_pressure(void *arg, size_t size);
 /* Updates the core's cache total; before is cached_bytes before the tail changed. */
