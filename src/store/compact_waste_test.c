@@ -251,6 +251,30 @@ static void a_power_cut_during_a_seal_loses_nothing(void **state)
     }
 }
 
+/* The second log has new records for every search, and nothing of it stays. */
+static void compaction_by_key_leaves_time_for_waste(void **state)
+{
+    struct log_fixture *f = fixture(MIB);
+    f->log_count = 2;
+    restart(f);
+    struct store_log_config by_key = f->config;
+    by_key.compact = true;
+    by_key.segment_size_bytes = 4000;
+    store_log_config_set(f->logs[1], &by_key);
+    jobs_finish(f, 43);
+    for (unsigned i = 0; i < 60; i++) {
+        for (unsigned j = 0; j < 2; j++)
+            log_fixture_put(f, 1, &(struct log_fixture_batch){.count = 1, .size = 3000});
+        checkpoint_queue(f->logs[1]);
+        log_fixture_turns(f, 50);
+        os_fake_advance(f->fake, NS_PER_S);
+        log_fixture_turns(f, 50);
+    }
+    assert_in_range(store_log_size(f->logs[0]), 1, MIB / 2);
+    assert_in_range(f->logs[1]->compaction.clean_end, 100, 120);
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -262,6 +286,7 @@ int main(void)
         cmocka_unit_test(a_full_disk_is_freed),
         cmocka_unit_test(a_damaged_segment_is_tried_once),
         cmocka_unit_test(a_power_cut_during_a_seal_loses_nothing),
+        cmocka_unit_test(compaction_by_key_leaves_time_for_waste),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

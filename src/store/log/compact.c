@@ -28,6 +28,7 @@
 #define COMPACT_WINDOW_SIZE SHRINKABLE("store: compaction window", 256u << 10, 64)
 #define COMPACT_STUCK_SHARE 16 /* stuck logs get this part of the runs while others wait */
 #define COMPACT_REST_MIN_NS NS_PER_MS
+#define COMPACT_PAUSE_NS    (NS_PER_S / 10) /* between two runs */
 
 static void next_slice(struct compact_run *run);
 static void run_end(struct compact_run *run);
@@ -109,12 +110,35 @@ static struct compact_run *run_new(struct store_log *log)
     return NULL;
 }
 
+struct candidate {
+    struct store_log *log; /* NULL: none */
+    uint64_t urgency;
+};
+
+/* The urgency of keys is a ratio and that of waste is a size, so either could always be the greater
+ * one. While both kinds of logs wait, each therefore gets half of the time. */
+static struct store_log *kind_choose(struct log_core *home, struct store_log *by_key,
+                                     struct store_log *by_waste)
+{
+    if (by_key && by_waste)
+        return home->compact_lead_ns < 0 ? by_key : by_waste;
+    home->compact_lead_ns = 0;
+    return by_key ? by_key : by_waste;
+}
+
+static void kind_account(const struct compact_run *run)
+{
+    int64_t used_ns = (int64_t)(core_now_ns(run->home->core) - run->started_ns + COMPACT_PAUSE_NS);
+    run->home->compact_lead_ns += run->log->config->compact ? used_ns : -used_ns;
+}
+
 /* The best of the logs here; what is running already is left alone. */
 static void tick(struct core *core, struct core_timer *timer)
 {
     struct log_core *home = CONTAINER_OF(timer, struct log_core, compact_timer);
-    struct store_log *best = NULL, *stuck = NULL;
-    uint64_t urgency = 0, stuck_count = 0;
+    struct candidate by_key = {0}, by_waste = {0};
+    struct store_log *stuck = NULL;
+    uint64_t stuck_count = 0;
     timer_set(home, backoff_ns(home));
     if (home->compact || home->store->is_draining || home->store->is_closing || home->is_kept)
         return;
@@ -128,11 +152,11 @@ static void tick(struct core *core, struct core_timer *timer)
                 stuck = log;
             continue;
         }
-        if (its > urgency) {
-            urgency = its;
-            best = log;
-        }
+        struct candidate *candidate = log->config->compact ? &by_key : &by_waste;
+        if (its > candidate->urgency)
+            *candidate = (struct candidate){log, its};
     }
+    struct store_log *best = kind_choose(home, by_key.log, by_waste.log);
     /* A log on which runs make no progress stays urgent, so such logs are drawn at random. */
     if (stuck && (!best || core_random(core) % COMPACT_STUCK_SHARE == 0)) {
         if (best)
@@ -224,6 +248,7 @@ static void run_end(struct compact_run *run)
     log->compaction.is_stuck = !has_advanced;
     compact_waste_end(run);
     compact_plan_note(log);
+    kind_account(run);
     run_log(run);
     run_free(run);
     if (is_changed && !log_is_offline(log) && log->quiet.purpose != LOG_IS_DELETED) {
@@ -231,7 +256,7 @@ static void run_end(struct compact_run *run)
         checkpoint_queue(log);
     }
     if (is_done && has_advanced && !log->store->is_draining) /* more may wait */
-        timer_set(home, MIN(backoff_ns(home), NS_PER_S / 10));
+        timer_set(home, MIN(backoff_ns(home), COMPACT_PAUSE_NS));
     log_retain_unlink(log);
     /* A log that closed before it is lean would be opened and sampled again. */
     if (is_done && !log->config->compact &&
