@@ -31,6 +31,7 @@ struct queue {
     struct core_timer timer;
     bool has_grown;     /* an operation was added since the gather timer was set */
     bool is_unanswered; /* the last request to the broker failed, and others have waited since */
+    bool was_fenced;    /* the broker, when the last request was sent */
     /* for the controller */
     struct cluster_address target; /* the controller that has the request in flight */
     int32_t target_epoch;          /* quorum epoch when that request was sent */
@@ -283,9 +284,10 @@ static void broker_run(struct core *core, struct core_task *task)
         return;
     const struct cluster_inter_broker *between = &queue->client->between;
     const struct cluster_image *image = cluster_observer_image(between->observer);
+    queue->was_fenced = cluster_brokers_is_fenced(image, queue->broker);
     /* Otherwise each waiting request would take its own timeout to fail, although other brokers
      * already lead this one's partitions. */
-    bool is_gone = queue->is_unanswered && cluster_brokers_is_fenced(image, queue->broker);
+    bool is_gone = queue->is_unanswered && queue->was_fenced;
     bool is_found = !is_gone && cluster_brokers_find(between, image, queue->broker, &address);
     if (!queue->ops && is_found)
         request_send(queue, &address, BROKER_TIMEOUT_MS, single_done);
@@ -336,12 +338,23 @@ void cluster_client_add(struct cluster_client *client, int32_t broker,
         ops->fail(node);
 }
 
+/* A broker that was fenced during a request is probably frozen, and its partitions have new
+ * leaders. A transaction's marker would otherwise wait for its timeout of 30 seconds. */
+static void queue_renew(struct queue *queue, const struct cluster_image *image)
+{
+    if (cluster_channel_is_busy(queue->channel) && !queue->was_fenced &&
+        cluster_brokers_is_fenced(image, queue->broker))
+        cluster_channel_abort(queue->channel, "it has been fenced");
+    else
+        (void)cluster_brokers_renew(&queue->client->between, image, queue->broker, queue->channel);
+}
+
 void cluster_client_renew(struct cluster_client *client)
 {
     const struct cluster_image *image = cluster_observer_image(client->between.observer);
     for (size_t i = 0; i < BUCKET_COUNT; i++)
         for (struct queue *queue = client->buckets[i]; queue; queue = queue->next)
-            (void)cluster_brokers_renew(&client->between, image, queue->broker, queue->channel);
+            queue_renew(queue, image);
 }
 
 /* --- life cycle ------------------------------------------------------------------------------- */

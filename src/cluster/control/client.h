@@ -57,7 +57,8 @@ void cluster_client_end(struct cluster_client *client);
 /* Fails the pending requests and operations for brokers; their callbacks must not use the client.
  * Requests to the controller are dropped without a callback. Accepts NULL. */
 void cluster_client_free(struct cluster_client *client);
-/* Call after a metadata change: fails the requests in flight to brokers that have restarted. */
+/* Call after a metadata change: fails the requests in flight to brokers that have restarted or
+ * were fenced since. */
 void cluster_client_renew(struct cluster_client *client);
 
 /* Queues a request for the active controller, and retries it for 30 s, unless the controller keeps

@@ -325,6 +325,23 @@ static void test_a_silent_fenced_broker_costs_its_queue_one_timeout(void **state
     assert_true(singles[0].result == 1 && operations[0].result == 2);
 }
 
+static void test_fencing_fails_only_the_requests_that_were_sent_before(void **state)
+{
+    struct world *world = *state;
+    struct job before, after;
+    job_send(job_init(&before, world, SILENT), BROKER);
+    run(world, 50);
+    broker_register(world, 1, true);
+    cluster_client_renew(world->client);
+    assert_string_equal(before.why.text, "it has been fenced");
+    job_send(job_init(&after, world, SILENT), BROKER);
+    run(world, 50);
+    cluster_client_renew(world->client);
+    assert_int_equal(after.order, 0);
+    run(world, 5000);
+    assert_int_equal(after.order, 2);
+}
+
 static void test_a_controller_request_is_retried_until_its_deadline(void **state)
 {
     struct world *world = *state;
@@ -399,6 +416,7 @@ int main(void)
         TEST(test_operations_are_gathered_until_none_is_added),
         TEST(test_an_unknown_or_restarted_broker_fails_the_request),
         TEST(test_a_silent_fenced_broker_costs_its_queue_one_timeout),
+        TEST(test_fencing_fails_only_the_requests_that_were_sent_before),
         TEST(test_a_controller_request_is_retried_until_its_deadline),
         TEST(test_a_request_that_the_controller_drops_does_not_block_the_queue),
         TEST(test_an_isr_change_does_not_wait_for_administrative_requests),
