@@ -162,9 +162,14 @@ static void route_lead_or(struct kafka_request *request, int16_t code,
         otherwise(request, code);
 }
 
+/* Without the metadata, the handlers would report every topic as unknown, which clients believe.
+ * The listings, which have no code here, name no topic. */
 static void route_coordinate(struct kafka_request *request, int16_t code)
 {
-    route_lead_or(request, code, route_refuse);
+    if (code && !broker_cluster_is_known(request->core))
+        route_refuse(request, code);
+    else
+        route_lead_or(request, code, route_refuse);
 }
 
 static void route_offsets(struct kafka_request *request, int16_t code)

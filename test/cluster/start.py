@@ -3,16 +3,19 @@
 import ssl
 import tempfile
 import unittest
+import uuid
 
 from member import Member
 
 from lib import case
 from lib import controller
+from lib import flex
 from lib import leader
 from lib import leatd
 from lib import nats
 from lib import pki
 
+NOT_COORDINATOR = 16
 ONE_COPY = "offsets.topic.replication.factor=1\n"
 
 
@@ -62,6 +65,12 @@ class StartTest(unittest.TestCase):
         member.write(self.address, member="broker")
         member.start()
         self.wait(lambda: answer() == b"-ERR 'Authorization Violation'\r\n")
+
+    def test_no_topic_is_unknown_before_the_metadata_is_known(self):
+        member = self.member(f"127.0.0.1:{leatd.free_port()}", member="broker").start()
+        with flex.Client(member.port) as client:
+            self.assertEqual(client.commit("g", "", -1, uuid.uuid4(), 0, 1), NOT_COORDINATOR)
+            self.assertEqual(client.committed("g", "", -1, uuid.uuid4(), 0)[1], NOT_COORDINATOR)
 
     def test_the_folder_of_a_standalone_server_stays_standalone(self):
         member = self.member(member="broker").start()
