@@ -225,6 +225,17 @@ class LeaderChangeTest(Case):
                                                 max_age=SECOND_NS // 5))
         trio.until(lambda: self.state(client, "AHEAD")["messages"] == 0)
 
+    def test_the_reply_to_an_atomic_commit_comes_last(self):
+        client = self.create("atomic", allow_atomic=True)
+        sid = client.subscribe("answer.*")
+        replies = [f"answer.{seq}" for seq in range(1, 101)]
+        for number in range(10):
+            for seq, reply in enumerate(replies, 1):
+                commit = [("Nats-Batch-Commit", "1")] if reply == replies[-1] else []
+                client.publish("atomic.a", "x", [("Nats-Batch-Id", f"b{number}"),
+                                                 ("Nats-Batch-Sequence", seq), *commit], reply)
+            self.assertEqual([client.next(sid).subject for _ in replies], replies)
+
     def test_delete_records_is_a_purge(self):
         client = self.create("TRIM")
         self.fill(client, [("TRIM.a", "v", ())] * 5)

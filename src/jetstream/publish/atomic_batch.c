@@ -440,7 +440,8 @@ void jetstream_atomic_batch_receive(struct jetstream_stream *stream,
         is_ok = commit(atomic, item->reply, &api_error);
         atomic_free(atomic);
     } else if (is_ok) {
-        jetstream_batch_reply(stream, item->reply, &(struct text){0});
+        /* It promises nothing, and after a barrier it could follow the commit's reply. */
+        jetstream_batch_reply_now(stream, item->reply, SLICE_LITERAL(""));
     }
     if (!is_ok)
         jetstream_batch_refuse(stream, item->reply, &api_error);
