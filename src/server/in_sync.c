@@ -65,6 +65,9 @@ static void altered(struct cluster_alter *alter)
     struct server_in_sync *in_sync = CONTAINER_OF(alter, struct server_in_sync, alter);
     struct logger *logger = in_sync->options->logger;
     in_sync->is_altering = false;
+    /* An administrator may restore the old value before this node has seen the new one. */
+    if (alter->err == ERR_OK)
+        in_sync->previous = ABSENT;
     if (alter->err == ERR_OK)
         log_info(logger, "server", "set the cluster-wide " NAME " to %s, as in the configuration",
                  in_sync->value);
