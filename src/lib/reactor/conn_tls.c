@@ -157,11 +157,24 @@ void conn_tls_free(struct conn *conn)
     conn->tls = NULL;
 }
 
+/* Clients that pause would otherwise take the spare part of the budget, and nobody could connect.
+ */
+static bool are_handshakes_at_limit(const struct core *core)
+{
+    enum { FULL_BUDGET_SHARE = 32, COUNT_MIN = 8 };
+    const struct budget *budget = core->reactor->options.budget;
+    size_t size_max = budget->size_max / FULL_BUDGET_SHARE / core->reactor->options.core_count;
+    size_t count = core->conns.handshake_count;
+    return count >= CONN_TLS_HANDSHAKES_MAX ||
+           (count >= MAX(size_max / CONN_TLS_HANDSHAKE_SIZE, (size_t)COUNT_MIN) &&
+            budget_is_full(budget));
+}
+
 /* Registers a handshake. At the limit, the oldest one is aborted. */
 static void handshake_enter(struct conn_tls *tls)
 {
     struct core_conns *conns = &tls->conn->core->conns;
-    if (conns->handshake_count >= CONN_TLS_HANDSHAKES_MAX) {
+    if (are_handshakes_at_limit(tls->conn->core)) {
         struct conn_tls *oldest = LIST_ENTRY(list_first(&conns->handshakes), struct conn_tls, node);
         handshake_leave(oldest);
         conn_abort(oldest->conn, CONN_CLOSED_TLS);

@@ -303,6 +303,38 @@ static void test_a_handshake_that_never_ends(void **state)
         close(fds[i]);
 }
 
+static void on_open_patient(struct conn *conn, void *arg)
+{
+    app_on_open(conn, arg);
+    SSL_CTX_up_ref(now->server);
+    conn_secure(conn, now->server, 3600000);
+}
+
+static void test_unfinished_handshakes_leave_room_for_a_client(void **state)
+{
+    struct secure *secure = *state;
+    struct budget *budget = reactor_budget(core_reactor(secure->app->core));
+    SSL *paused[80];
+    budget->size_max = 64 * CONN_TLS_HANDSHAKE_SIZE;
+    budget->spare_size = budget->size_max / 4;
+    secure->app->conn_ops.on_open = on_open_patient;
+    for (size_t i = 0; i < COUNT_OF(paused); i++) {
+        uint8_t byte;
+        int fd = client_connect(secure->app);
+        assert_int_equal(fcntl(fd, F_SETFL, O_NONBLOCK), 0);
+        paused[i] = SSL_new(secure->client);
+        assert_true(SSL_set_fd(paused[i], fd));
+        assert_int_equal(SSL_connect(paused[i]), -1);
+        PUMP_UNTIL(secure->app, recv(fd, &byte, 1, MSG_PEEK) == 1);
+        assert_true(budget_used(budget) < budget->size_max - budget->spare_size / 2);
+    }
+    hang_up(secure, dial(secure));
+    for (size_t i = 0; i < COUNT_OF(paused); i++) {
+        close(SSL_get_fd(paused[i]));
+        SSL_free(paused[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -314,6 +346,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_pauses, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_peer_without_tls, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_handshake_that_never_ends, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_unfinished_handshakes_leave_room_for_a_client, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
