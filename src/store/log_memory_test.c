@@ -184,6 +184,35 @@ static void short_tails_leave_part_of_the_budget(void **state)
     log_fixture_free(f);
 }
 
+static void large_checkpoints_take_turns_and_are_counted(void **state)
+{
+    enum { PRODUCER_COUNT = 4000, ENCODED_SIZE = 50 * PRODUCER_COUNT };
+    struct log_fixture *f = log_fixture_new(1);
+    budget_init(&f->budget, 8 << 20);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    for (unsigned i = 0; i < FIXTURE_LOG_COUNT; i++) {
+        (void)log_fixture_put(f, i, &(struct log_fixture_batch){.count = 1, .size = 10});
+        for (struct batch_header batch = {0}; batch.producer_id < PRODUCER_COUNT;
+             batch.producer_id++)
+            assert_int_equal(producers_add(&f->logs[i]->producers, &batch, 0), ERR_OK);
+    }
+    for (unsigned i = 0; i < FIXTURE_LOG_COUNT; i++)
+        checkpoint_queue(f->logs[i]);
+    for (unsigned turn = 0; turn < 60; turn++) {
+        unsigned encoded_count = 0;
+        log_fixture_turns(f, 1);
+        for (unsigned i = 0; i < FIXTURE_LOG_COUNT; i++)
+            encoded_count += f->logs[i]->checkpoint.publish != NULL;
+        assert_in_range(encoded_count, 0, 1);
+    }
+    for (unsigned i = 0; i < FIXTURE_LOG_COUNT; i++)
+        assert_int_equal(f->logs[i]->pieces.count, 0);
+    assert_int_equal(f->budget.overhead / ENCODED_SIZE, FIXTURE_LOG_COUNT);
+    log_fixture_close(f);
+    assert_int_equal(f->budget.overhead, 0);
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -194,6 +223,7 @@ int main(void)
         cmocka_unit_test(logs_at_rest_are_small),
         cmocka_unit_test(small_batches_do_not_keep_old_arenas),
         cmocka_unit_test(short_tails_leave_part_of_the_budget),
+        cmocka_unit_test(large_checkpoints_take_turns_and_are_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -163,6 +163,7 @@ static void home_init(struct store *store, unsigned id)
     list_init(&home->open_lru);
     list_init(&home->removals);
     list_init(&home->checkpoints);
+    list_init(&home->deferred);
     list_init(&home->group.waiting);
     list_init(&home->group.syncing);
     home->group.dir_fd = -1;

@@ -35,6 +35,9 @@
 #include "lib/base/hex.h"
 #include "store/catalogue/catalogue_state.h"
 
+/* The owners of smaller items have them in their own estimates of memory. */
+#define COUNTED_SIZE_MIN 1024u
+
 static void commit_task_run(struct core *core, struct core_task *task);
 
 char *catalogue_path(const char *dir, const char *kind, uint64_t number)
@@ -78,8 +81,15 @@ struct catalogue_item *catalogue_item_new(struct slice key, struct slice value)
     return item;
 }
 
+static size_t counted_size(const struct catalogue_item *item)
+{
+    size_t size = catalogue_item_size(item);
+    return size >= COUNTED_SIZE_MIN ? size : 0;
+}
+
 static void item_drop(struct catalogue *catalogue, struct catalogue_item *item)
 {
+    budget_overhead_set(&catalogue->overhead, catalogue->overhead.size - counted_size(item));
     if (catalogue->snap.cursor == &item->node)
         catalogue->snap.cursor = item->node.next;
     list_remove(&item->node);
@@ -102,6 +112,8 @@ enum err catalogue_apply(struct catalogue *catalogue, struct catalogue_item *tak
         CHECK(last == &catalogue->items ||
               LIST_ENTRY(last, struct catalogue_item, node)->generation <= take_item->generation);
         list_push_back(&catalogue->items, &take_item->node);
+        budget_overhead_set(&catalogue->overhead,
+                            catalogue->overhead.size + counted_size(take_item));
     }
     if (old)
         item_drop(catalogue, old);
@@ -114,6 +126,7 @@ void catalogue_clear(struct catalogue *catalogue)
     while ((node = list_pop_front(&catalogue->items)))
         free(LIST_ENTRY(node, struct catalogue_item, node));
     map_deinit(&catalogue->map);
+    budget_overhead_set(&catalogue->overhead, 0);
 }
 
 static struct slice item_value(const struct catalogue_item *item)
@@ -175,6 +188,7 @@ enum err catalogue_open(struct core *core, const char *dir, struct catalogue **o
         return ERR_NO_MEMORY;
     catalogue->core = core;
     catalogue->os = core_os(core);
+    catalogue->overhead.budget = reactor_budget(core_reactor(core));
     catalogue->dir_fd = catalogue->end_fd = catalogue->snap.fd = -1;
     catalogue->file = (struct catalogue_file){.fds = {-1, -1}};
     while (catalogue->run == 0)

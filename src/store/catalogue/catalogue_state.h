@@ -106,6 +106,7 @@ struct catalogue {
     uint64_t run;
     struct map map;
     struct list items;
+    struct budget_overhead overhead; /* of the large items */
     struct list queue;
     struct catalogue_commit commit;
     struct catalogue_file file;

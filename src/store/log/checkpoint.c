@@ -16,6 +16,10 @@
 #include "lib/base/text.h"
 #include "store/log/tail_write.h"
 
+/* A checkpoint has all producers, holes and aborted transactions of its log. No further one is
+ * encoded while those in progress take this part of the memory. */
+#define ENCODED_SHARE 64
+
 struct log_publish {
     struct core_message message;
     struct catalogue_change change;
@@ -47,17 +51,34 @@ bool checkpoint_key_read(struct slice bytes, struct store_log_key *out)
     return true;
 }
 
-static void publish_free(struct log_publish *publish)
+static bool has_memory(const struct log_core *home)
+{
+    const struct store *store = home->store;
+    size_t size_max = reactor_budget(store->options.reactor)->size_max / ENCODED_SHARE;
+    return home->checkpoint_bytes <=
+           SHRINKABLE("store: encoded checkpoints", size_max, 256) / store->core_count;
+}
+
+static enum err publish_encode(struct store_log *log, struct log_publish *publish)
+{
+    enum err err = log_checkpoint_encode(log, &publish->value);
+    log->home->checkpoint_bytes += publish->value.size;
+    return err;
+}
+
+static void publish_free(struct log_core *home, struct log_publish *publish)
 {
     if (!publish)
         return;
+    CHECK(home->checkpoint_bytes >= publish->value.size);
+    home->checkpoint_bytes -= publish->value.size;
     text_deinit(&publish->value);
     free(publish);
 }
 
 static void finish(struct store_log *log, enum err err)
 {
-    publish_free(log->checkpoint.publish);
+    publish_free(log->home, log->checkpoint.publish);
     log->checkpoint.publish = NULL;
     log->checkpoint.state = LOG_CP_NONE;
     log->home->checkpoint_count--;
@@ -132,6 +153,10 @@ static void abandon(struct log_core *home);
 
 void checkpoint_pump(struct log_core *home)
 {
+    if (!has_memory(home))
+        return; /* the end of a checkpoint calls again */
+    list_splice_back(&home->deferred, &home->checkpoints);
+    list_splice_back(&home->checkpoints, &home->deferred);
     if (checkpoint_is_late(home))
         abandon(home);
     bool is_calm = !home->is_pressed && !home->store->is_draining;
@@ -172,13 +197,19 @@ void checkpoint_cut(struct store_log *log)
         finish(log, log_is_offline(log) ? ERR_OFFLINE : ERR_OK);
         return;
     }
+    if (!has_memory(log->home)) {
+        log->checkpoint.state = LOG_CP_QUEUED;
+        log->home->checkpoint_count--;
+        list_push_back(&log->home->deferred, &log->checkpoint.node);
+        return;
+    }
     struct log_publish *publish = calloc(1, sizeof(*publish));
     log->checkpoint.publish = publish;
     enum err err = publish ? tail_block_sync(log) : ERR_NO_MEMORY;
     if (publish)
         text_init(&publish->value);
     if (err == ERR_OK)
-        err = log_checkpoint_encode(log, &publish->value);
+        err = publish_encode(log, publish);
     if (err != ERR_OK) {
         finish(log, err);
         return;
@@ -202,7 +233,7 @@ void checkpoint_replace(struct store_log *log)
     enum err err = publish ? ERR_OK : ERR_NO_MEMORY;
     if (publish) {
         text_init(&publish->value);
-        err = log_checkpoint_encode(log, &publish->value);
+        err = publish_encode(log, publish);
         publish->log = log;
         publish->lsn = log->commit.lsn;
         publish->segment_base = log->place.segment_base;
