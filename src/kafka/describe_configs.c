@@ -10,8 +10,11 @@
 #include "kafka/handlers.h"
 #include "kafka/loggers.h"
 #include "kafka/topic.h"
+#include "lib/base/shrinkable.h"
 #include "state/group/settings.h"
 #include "state/telemetry/telemetry.h"
+
+#define STEP_RESOURCES SHRINKABLE("kafka: resources described in a turn", 128u, 1)
 
 struct describe {
     struct kafka_request *request;
@@ -19,10 +22,11 @@ struct describe {
     const struct kafka_describe_configs_request_resource *resource;
     struct kafka_describe_configs_response_result *out;
     const struct kafka_describe_configs_response_result *previous; /* the last one with entries */
+    struct kafka_describe_configs_response response;               /* has the results so far */
+    size_t output_size; /* at least that of the encoded results */
     size_t capacity;
     size_t whole_count; /* topics that are requested with all their settings */
     bool failed;
-    bool is_rejected;
 };
 
 /* Returns Kafka's code for the config type. */
@@ -141,8 +145,10 @@ static void entries_fill(struct describe *describe, const struct broker_topic *t
         topic && describe->whole_count * describe->capacity > budget->size_max / size;
     if (describe->failed)
         return;
-    describe->out->configs = kafka_request_alloc(describe->request, describe->capacity, size);
-    describe->failed = describe->is_rejected = !describe->out->configs;
+    /* kafka_request_alloc() would reject the request, and so free `describe`. */
+    kafka_request_arena_bound(describe->request);
+    describe->out->configs = arena_alloc_array(&describe->request->arena, describe->capacity, size);
+    describe->failed = !kafka_request_arena_charge(describe->request) || !describe->out->configs;
     if (describe->failed)
         return;
     each(describe, topic, entry_add);
@@ -221,43 +227,70 @@ static void resource_describe(struct describe *describe)
         entries_fill(describe, NULL);
 }
 
-/* Encoding does not ask the budget, so the room for a large response is reserved before. */
-static bool output_reserve(struct kafka_request *request,
-                           const struct kafka_describe_configs_response *response)
+/* Returns the encoded size of a response with the results from this index on. */
+static size_t results_size(const struct describe *describe, size_t start)
 {
+    struct kafka_describe_configs_response part = describe->response;
     struct wire_writer w;
+    part.results += start;
+    part.results_count -= start;
     wire_writer_init_counting(&w);
-    kafka_describe_configs_response_codec.encode(response, request->version, &w);
-    return w.size <= BUDGET_SMALL_SIZE || kafka_request_charge(request, w.size);
+    kafka_describe_configs_response_codec.encode(&part, describe->request->version, &w);
+    return w.size;
+}
+
+/* Encoding does not ask the budget, so the room for a large response is reserved before. */
+static void describe_finish(struct describe *describe)
+{
+    struct kafka_request *request = describe->request;
+    if (describe->failed || (describe->output_size > BUDGET_SMALL_SIZE &&
+                             !kafka_request_charge(request, describe->output_size)))
+        kafka_request_reject_memory(request);
+    else
+        kafka_request_answer(request, &kafka_describe_configs_response_codec, &describe->response);
+}
+
+/* request->state belongs to describe_node.c. */
+static void describe_step(struct kafka_request *request)
+{
+    struct kafka_describe_configs_response *response = request->response;
+    struct describe *describe = CONTAINER_OF(response, struct describe, response);
+    size_t start = response->results_count, count = describe->asked->resources_count;
+    size_t end = start + STEP_RESOURCES;
+    while (response->results_count < MIN(end, count) && !describe->failed) {
+        describe->resource = &describe->asked->resources[response->results_count];
+        describe->out = &response->results[response->results_count++];
+        kafka_describe_configs_response_result_init(describe->out);
+        resource_describe(describe);
+    }
+    if (!describe->failed)
+        describe->output_size += results_size(describe, start);
+    if (describe->failed || response->results_count == count)
+        describe_finish(describe);
+    else if (request->conn)
+        kafka_request_later(request, describe_step);
+    else
+        kafka_request_answer_none(request);
 }
 
 void kafka_describe_configs_handle(struct kafka_request *request)
 {
-    struct kafka_describe_configs_request asked;
-    struct kafka_describe_configs_response response;
-    if (!kafka_describe_node_is_ready(request, kafka_describe_configs_handle) ||
-        !kafka_request_decode(request, &kafka_describe_configs_request_codec, &asked))
+    if (!kafka_describe_node_is_ready(request, kafka_describe_configs_handle))
         return;
-    kafka_describe_configs_response_init(&response);
-    response.results =
-        kafka_request_alloc(request, asked.resources_count, sizeof(*response.results));
-    if (!response.results)
+    struct kafka_describe_configs_request *asked = kafka_request_alloc(request, 1, sizeof(*asked));
+    if (!asked || !kafka_request_decode(request, &kafka_describe_configs_request_codec, asked))
         return;
-    response.results_count = asked.resources_count;
-    struct describe describe = {.request = request, .asked = &asked};
-    for (size_t i = 0; i < asked.resources_count; i++)
-        describe.whole_count += asked.resources[i].resource_type == KAFKA_RESOURCE_TOPIC &&
-                                asked.resources[i].configuration_keys_count == 0;
-    for (size_t i = 0; i < asked.resources_count && !describe.failed; i++) {
-        describe.resource = &asked.resources[i];
-        describe.out = &response.results[i];
-        kafka_describe_configs_response_result_init(describe.out);
-        resource_describe(&describe);
-    }
-    if (describe.is_rejected)
+    struct kafka_describe_configs_response_result *results =
+        kafka_request_alloc(request, asked->resources_count, sizeof(*results));
+    struct describe *describe = results ? kafka_request_alloc(request, 1, sizeof(*describe)) : NULL;
+    if (!describe)
         return;
-    if (describe.failed || !output_reserve(request, &response))
-        kafka_request_reject_memory(request);
-    else
-        kafka_request_answer(request, &kafka_describe_configs_response_codec, &response);
+    *describe = (struct describe){.request = request, .asked = asked};
+    kafka_describe_configs_response_init(&describe->response);
+    describe->response.results = results;
+    for (size_t i = 0; i < asked->resources_count; i++)
+        describe->whole_count += asked->resources[i].resource_type == KAFKA_RESOURCE_TOPIC &&
+                                 asked->resources[i].configuration_keys_count == 0;
+    request->response = &describe->response;
+    describe_step(request);
 }

@@ -319,11 +319,18 @@ void kafka_routing_subjects_answer(struct kafka_routing_subjects *subjects, void
 
 /* --- DescribeConfigs -------------------------------------------------------------------------- */
 
-static bool is_asked_for(const struct kafka_describe_configs_request *asked, struct slice topic,
+/* Results are normally in the order of the request, so the search begins at the result's index. */
+static bool is_asked_for(const struct cluster_call *call,
+                         const struct kafka_describe_configs_response_result *result,
                          const char *name)
 {
+    const struct kafka_describe_configs_request *asked = call->asked;
+    const struct kafka_describe_configs_response *response = call->answer;
+    size_t start = (size_t)(result - response->results);
+    struct slice topic = result->resource_name;
     for (size_t i = 0; i < asked->resources_count; i++) {
-        const struct kafka_describe_configs_request_resource *one = &asked->resources[i];
+        const struct kafka_describe_configs_request_resource *one =
+            &asked->resources[(start + i) % asked->resources_count];
         if (one->resource_type != KAFKA_RESOURCE_TOPIC || !slice_equal(one->resource_name, topic))
             continue;
         for (size_t j = 0; j < one->configuration_keys_count; j++)
@@ -340,7 +347,7 @@ static void result_put(const struct cluster_call *call,
                        const char *text, int8_t type)
 {
     const struct kafka_describe_configs_request *asked = call->asked;
-    if (result->error_code || !is_asked_for(asked, result->resource_name, name))
+    if (result->error_code || !is_asked_for(call, result, name))
         return;
     struct kafka_describe_configs_response_config *configs =
         arena_alloc_array(call->arena, result->configs_count + 1, sizeof(*configs));

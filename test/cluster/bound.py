@@ -148,6 +148,11 @@ class BoundTest(placed.Case):
         self.assertEqual((self.described("AGED"), limits()),
                          ("aged", (3600_000, -1, "3600000", "-1")))
         self.assertEqual(json.loads(self.described("AGED", "nats.stream"))["name"], "AGED")
+        keys = [["nats.stream"], [SETTING]]
+        results = placed.kafka(self.cluster[1], "DescribeConfigs", resources=[
+            {"resource_type": TOPIC, "resource_name": "AGED", "configuration_keys": each}
+            for each in keys])["results"]
+        self.assertEqual([[one["name"] for one in each["configs"]] for each in results], keys)
         self.assertEqual(change(retention_ms="90000", retention_bytes="50000"), 0)
         self.assertEqual(change(compression_type="gzip"), 0)
         changed = (90_000, 50_000, "90000", "50000")

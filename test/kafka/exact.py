@@ -329,6 +329,15 @@ class ExactTest(case.ServerCase):
         self.assertEqual(client.alter_topic(topic, limit, None, 1)[0], NONE)
         self.assertEqual(produce(501), (NONE, 4))
 
+    def test_a_description_of_several_turns_keeps_its_order(self):
+        topic = self.make_topic()
+        keys = [["segment.ms"], ["retention.ms"], ["cleanup.policy"]] * 200
+        with api.Client(self.server.port) as client:
+            results = client.ask("DescribeConfigs", resources=[
+                {"resource_type": 2, "resource_name": topic, "configuration_keys": each}
+                for each in keys])["results"]
+        self.assertEqual([[one["name"] for one in each["configs"]] for each in results], keys)
+
     def test_settings_are_described_as_by_kafka(self):
         topic = self.make_topic(settings={"remote.copy.lag.ms": "5", "segment.ms": "9000"})
         with api.Client(self.server.port) as client:
