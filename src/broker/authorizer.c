@@ -14,6 +14,7 @@
 #include "broker/state.h"
 #include "broker/tenant.h"
 #include "lib/security/acl_host.h"
+#include "lib/security/acl_size.h"
 
 /* --- the table -------------------------------------------------------------------------------- */
 
@@ -115,6 +116,8 @@ struct authorizer_sets {
     const struct authorizer_sets *base; /* the sets of the base table, or NULL */
     const struct broker_authorizer_options *options;
     uint64_t seed;
+    struct budget_overhead
+        overhead; /* a charge could fail, and so keep a right from being revoked */
     struct security_acl_set *global;
     struct security_acl_set *none; /* the empty set, for accounts without ACLs */
     struct map accounts;           /* account -> struct authorizer_set */
@@ -134,6 +137,7 @@ static void compiled_release(void *compiled)
     map_deinit(&sets->accounts);
     security_acl_set_free(sets->none);
     security_acl_set_free(sets->global);
+    budget_overhead_set(&sets->overhead, 0);
     free(sets);
 }
 
@@ -147,12 +151,12 @@ static const struct security_acl_set *account_find(const struct authorizer_sets 
     return set ? set->acls : NULL;
 }
 
-static struct security_acl_set *set_new(const struct authorizer_sets *sets,
+static struct security_acl_set *set_new(struct authorizer_sets *sets,
                                         const struct security_acl *acls, size_t count,
                                         const struct security_acl_set *base)
 {
     const struct broker_authorizer_options *authorizer = sets->options;
-    return security_acl_set_new(
+    struct security_acl_set *set = security_acl_set_new(
         &(struct security_acl_options){.acls = acls,
                                        .count = count,
                                        .super_users = authorizer->super_users,
@@ -160,6 +164,9 @@ static struct security_acl_set *set_new(const struct authorizer_sets *sets,
                                        .allows_without = authorizer->allows_without,
                                        .seed = sets->seed,
                                        .base = base});
+    if (set)
+        budget_overhead_set(&sets->overhead, sets->overhead.size + security_acl_size(set));
+    return set;
 }
 
 static int account_compare(const void *a, const void *b)
@@ -229,6 +236,7 @@ static enum err entries_compile(struct core *core, const struct map *entries, co
     if (!sets)
         return ERR_NO_MEMORY;
     sets->base = base;
+    sets->overhead.budget = reactor_budget(core_reactor(core));
     sets->options = broker_of(core)->authorizer;
     sets->seed = entries->seed[0];
     map_init(&sets->accounts, sets->seed);

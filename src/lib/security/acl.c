@@ -11,102 +11,8 @@
 
 #include <stdlib.h>
 
-#include "lib/base/arena.h"
-#include "lib/security/acl_host.h"
-
-#define NONE UINT32_MAX
-
-/* A rule for an address or a network. next links the entries of the same pattern and user. */
-struct host {
-    uint32_t next;
-    uint16_t allow;
-    uint16_t deny;
-    struct security_acl_host clients;
-};
-
-/* Operation masks: bit n is operation n. */
-struct masks {
-    uint16_t allow;
-    uint16_t deny;
-    uint32_t hosts; /* first host entry; NONE if all rules apply to every address */
-};
-
-#define NAME_SIZE_SHORT 36
-
-struct pattern {
-    struct masks all;    /* rules for User:* */
-    struct masks first;  /* rules for first_user */
-    uint32_t first_user; /* NONE if there are no per-user rules */
-    uint16_t name_size;
-    uint8_t resource;
-    uint8_t kind;
-    union {
-        uint8_t name[NAME_SIZE_SHORT];   /* a short name, stored inline */
-        uint8_t name_at[sizeof(void *)]; /* pointer to a longer name */
-    };
-    uint32_t grant_count; /* users with rules, other than first_user */
-};
-_Static_assert(sizeof(struct pattern) == 64, "one cache line");
-
-/* The rules of a user other than the pattern's first_user. */
-struct grant {
-    uint32_t pattern;
-    uint32_t user;
-    struct masks masks;
-};
-
-/* A user who appears in a rule or is a super user. */
-struct user {
-    struct slice name; /* without "User:" */
-    bool is_super;
-};
-
-/* Open addressing: each cell holds index + 1 and some bits of the hash. */
-struct table {
-    uint64_t *cells;
-    uint64_t mask;
-};
-
-#define START_SIZE 4
-
-/* A filter on the first bytes of a name that rules out most prefixes without a table lookup. */
-struct starts {
-    /* lengths[position][byte] is the set of lengths of the prefixes that have this byte at this
-     * position, or that end before the position. Bit n stands for length n; the last bit covers all
-     * longer prefixes. */
-    uint64_t lengths[START_SIZE][256];
-};
-
-/* Prefixes of one length. */
-struct length {
-    uint16_t size;
-    uint64_t ends[4]; /* bit n is set if one of them ends with byte n */
-};
-
-struct security_acl_set {
-    struct arena arena;
-    const struct security_acl_set *base; /* has further rules; may be NULL */
-    uint64_t seed;
-    bool allows_without;
-    struct table patterns_by_name;
-    struct table grants_by_user;
-    struct table users_by_name;
-    uint64_t *prefix_bits; /* one bit per prefix hash; avoids the lookup for most lengths */
-    uint64_t prefix_mask;
-    struct pattern *patterns;
-    struct grant *grants;
-    struct host *hosts;
-    struct user *users;
-    uint32_t user_count;
-    uint32_t pattern_count;
-    uint32_t grant_count;
-    uint32_t host_count;
-    uint32_t anything[SECURITY_ACL_RESOURCE_END]; /* the literal pattern "*", or NONE */
-    /* The distinct prefix lengths of each resource type, in ascending order. */
-    struct length *lengths[SECURITY_ACL_RESOURCE_END];
-    struct starts *starts[SECURITY_ACL_RESOURCE_END]; /* only for types that have prefixes */
-    uint32_t length_count[SECURITY_ACL_RESOURCE_END];
-};
+#include "lib/security/acl_size.h"
+#include "lib/security/acl_state.h"
 
 /* --- hashing ---------------------------------------------------------------------------------- */
 
@@ -348,9 +254,20 @@ static uint32_t user_add(struct security_acl_set *set, struct slice name)
     if (!copy.data)
         return NONE;
     index = set->user_count++;
-    set->users[index] = (struct user){.name = copy};
+    set->users[index] = (struct user){.name = copy, .links = NONE};
     table_add(&set->users_by_name, hash, index);
     return index;
+}
+
+/* Call before a rule is added to the masks. */
+static void link_add(struct security_acl_set *set, const struct masks *masks, uint32_t pattern,
+                     uint32_t *first)
+{
+    bool is_listed = masks->allow || masks->deny || masks->hosts != NONE;
+    if (is_listed)
+        return;
+    set->links[set->link_count] = (struct link){*first, pattern};
+    *first = set->link_count++;
 }
 
 static bool grant_add(struct security_acl_set *set, const struct security_acl *acl, uint32_t index,
@@ -370,6 +287,7 @@ static bool grant_add(struct security_acl_set *set, const struct security_acl *a
         pattern->grant_count++;
         masks = &grant->masks;
     }
+    link_add(set, masks, index, &set->users[user].links);
     masks_add(set, masks, acl);
     return true;
 }
@@ -393,10 +311,10 @@ static bool acl_add(struct security_acl_set *set, const struct security_acl *acl
     struct slice user = security_acl_user(acl->principal);
     if (index == NONE)
         return false;
-    if (slice_equal_text(user, "*"))
-        masks_add(set, &set->patterns[index].all, acl);
-    else if (user.data)
-        return grant_add(set, acl, index, user);
+    if (!slice_equal_text(user, "*"))
+        return !user.data || grant_add(set, acl, index, user);
+    link_add(set, &set->patterns[index].all, index, &set->links_of_all);
+    masks_add(set, &set->patterns[index].all, acl);
     return true;
 }
 
@@ -483,10 +401,15 @@ static bool patterns_init(struct security_acl_set *set, size_t count)
 static bool compile(struct security_acl_set *set, const struct security_acl_options *options)
 {
     size_t count = options->count, user_count = count + options->super_user_count;
+    size_t host_count = 0;
+    for (size_t i = 0; i < count; i++)
+        host_count += !slice_equal_text(options->acls[i].host, "*");
+    set->links = arena_alloc_array(&set->arena, count, sizeof(*set->links));
+    set->links_of_all = NONE;
     set->grants = arena_alloc_array(&set->arena, count, sizeof(*set->grants));
-    set->hosts = arena_alloc_array(&set->arena, count, sizeof(*set->hosts));
+    set->hosts = arena_alloc_array(&set->arena, host_count, sizeof(*set->hosts));
     set->users = arena_alloc_array(&set->arena, user_count, sizeof(*set->users));
-    if (!set->grants || !set->hosts || !set->users || !patterns_init(set, count) ||
+    if (!set->links || !set->grants || !set->hosts || !set->users || !patterns_init(set, count) ||
         !prefix_bits_init(set, count) || !table_init(&set->patterns_by_name, &set->arena, count) ||
         !table_init(&set->grants_by_user, &set->arena, count) ||
         !table_init(&set->users_by_name, &set->arena, user_count) || !super_users_add(set, options))
@@ -516,6 +439,11 @@ struct security_acl_set *security_acl_set_new(const struct security_acl_options 
         return set;
     security_acl_set_free(set);
     return NULL;
+}
+
+size_t security_acl_size(const struct security_acl_set *set)
+{
+    return sizeof(*set) + set->arena.size_total;
 }
 
 void security_acl_set_free(struct security_acl_set *set)
@@ -666,6 +594,22 @@ static bool is_denied(const struct security_acl_set *set, const struct pattern *
     return over.deny >> query->operation & 1;
 }
 
+/* Returns whether a pattern in this list of a part of the set allows the operation. */
+static bool links_read(const struct security_acl_set *set, const struct security_acl_set *part,
+                       uint32_t first, const struct security_acl_query *query)
+{
+    uint32_t user = user_of(part, query);
+    for (uint32_t i = first; i != NONE; i = part->links[i].next) {
+        uint32_t index = part->links[i].pattern;
+        struct result own = {.query = query, .user = user};
+        if (part->patterns[index].resource == query->resource)
+            pattern_read(part, index, &own);
+        if ((own.allow >> query->operation & 1) && !is_denied(set, &part->patterns[index], query))
+            return true;
+    }
+    return false;
+}
+
 bool security_acl_allows_any(const struct security_acl_set *set,
                              const struct security_acl_query *query)
 {
@@ -682,13 +626,9 @@ bool security_acl_allows_any(const struct security_acl_set *set,
         return true;
     for (const struct security_acl_set *part = set; part; part = part->base) {
         uint32_t user = user_of(part, query);
-        for (uint32_t i = 0; i < part->pattern_count; i++) {
-            struct result own = {.query = query, .user = user};
-            if (part->patterns[i].resource == query->resource)
-                pattern_read(part, i, &own);
-            if ((own.allow >> query->operation & 1) && !is_denied(set, &part->patterns[i], query))
-                return true;
-        }
+        if ((user != NONE && links_read(set, part, part->users[user].links, query)) ||
+            links_read(set, part, part->links_of_all, query))
+            return true;
     }
     return false;
 }
