@@ -63,6 +63,7 @@ static void group_free(struct share_group *group)
     list_for_each_safe (node, following, &group->cursors)
         share_cursor_free(LIST_ENTRY(node, struct share_cursor, node));
     map_deinit(&group->parts);
+    map_deinit(&group->by_member);
     map_remove(&shares->by_id, group->id);
     list_remove(&group->untidy_node);
     list_remove(&group->node);
@@ -120,6 +121,7 @@ struct share_group *share_coordinator_group(struct shares *shares, struct slice 
     list_init(&group->sessions);
     list_init(&group->untidy_node);
     map_init(&group->parts, core_random(shares->core));
+    map_init(&group->by_member, group->parts.seed[0]);
     if (!map_put(&shares->by_id, group->id, group, NULL)) {
         budget_release(shares->budget, size);
         map_deinit(&group->parts);

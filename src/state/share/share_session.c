@@ -9,12 +9,8 @@
 
 static struct share_session *session_find(struct share_group *group, struct slice member_id)
 {
-    list_for_each (node, &group->sessions) {
-        struct share_session *session = LIST_ENTRY(node, struct share_session, node);
-        if (slice_equal(session->member_id, member_id) && !session->is_gone)
-            return session;
-    }
-    return NULL;
+    struct share_session *session = map_get(&group->by_member, member_id);
+    return session && !session->is_gone ? session : NULL;
 }
 
 static struct session_part *session_part_find(const struct share_session *session,
@@ -68,6 +64,8 @@ static void session_part_free(struct share_group *group, struct share_session *s
 
 void share_session_free(struct share_group *group, struct share_session *session)
 {
+    if (map_get(&group->by_member, session->member_id) == session)
+        map_remove(&group->by_member, session->member_id);
     list_remove(&session->node);
     group->shares->session_count--;
     list_splice_back(&session->woken, &session->parts);
@@ -112,7 +110,12 @@ static enum err session_new(struct share_group *group, const struct share_call *
     if (!budget_charge(shares->budget, size))
         return ERR_NO_MEMORY;
     struct share_session *session = calloc(1, size);
-    if (!session) {
+    if (session) {
+        memcpy(session + 1, call->member_id.data, call->member_id.size);
+        session->member_id = slice_make(session + 1, call->member_id.size);
+    }
+    if (!session || !map_put(&group->by_member, session->member_id, session, NULL)) {
+        free(session);
         budget_release(shares->budget, size);
         return ERR_NO_MEMORY;
     }
@@ -120,8 +123,6 @@ static enum err session_new(struct share_group *group, const struct share_call *
         old->is_gone = true;
     if (old && !old->is_busy)
         share_session_free(group, old);
-    memcpy(session + 1, call->member_id.data, call->member_id.size);
-    session->member_id = slice_make(session + 1, call->member_id.size);
     session->client = call->client;
     session->owner = owner;
     list_init(&session->parts);

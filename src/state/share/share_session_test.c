@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "state/share/share.h"
 #define FIXTURE_MODULES &group_module, &share_module
+#include "broker/staleness_fixture.h"
 #include "state/group/fixture.h"
 #include "state/share/share_state.h"
 
@@ -17,6 +18,7 @@ struct member {
     struct share_call_part named[PARTITION_COUNT];
     size_t named_count;
     struct cursor_ack ack;
+    bool is_reloading; /* the next fetch finds a node without metadata */
     sem_t answered;
 };
 
@@ -61,9 +63,25 @@ static void fetch_done(struct broker_call *call)
     sem_post(&m->answered);
 }
 
+static void serve_fn(struct core *core, void *call)
+{
+    share_serve(core, call);
+}
+
+/* Core 0 serves the call at once. */
+static void reloading_serve(struct core *core, void *call)
+{
+    fixture_while_reloading(core, serve_fn, call);
+}
+
 static void fetch_fn(struct core *core, void *arg)
 {
-    share_serve(core, arg);
+    struct member *m = arg;
+    if (m->is_reloading)
+        reloading_serve(core, &m->call);
+    else
+        share_serve(core, &m->call);
+    m->is_reloading = false;
 }
 
 static void fetch_send(struct member *m, int32_t wait_ms)
@@ -81,7 +99,7 @@ static void fetch_send(struct member *m, int32_t wait_ms)
                                   .named_count = m->named_count};
     m->named_count = 0;
     arena_init(&m->call.arena, 0);
-    fixture_on(m->f, 0, fetch_fn, &m->call);
+    fixture_on(m->f, 0, fetch_fn, m);
 }
 
 /* Returns the last partition with records, or -1. */
@@ -228,6 +246,35 @@ static void a_fetch_may_be_repeated_while_its_group_is_rebuilt(void **state)
     fixture_free(f);
 }
 
+static void alter_fn(struct core *core, void *arg)
+{
+    group_settings_alter(core, arg);
+}
+
+static void no_fetch_gets_the_defaults_while_the_metadata_is_read_again(void **state)
+{
+    const struct broker_setting_change change = {SLICE_LITERAL("share.isolation.level"),
+                                                 SLICE_LITERAL("read_committed"),
+                                                 BROKER_SETTING_SET};
+    struct broker_settings_alter alter = {
+        .name = SLICE_LITERAL("g"), .changes = &change, .change_count = 1};
+    struct uuid topic_id;
+    struct fixture *f = group_open(&topic_id);
+    assert_int_equal(fixture_call(f, 0, &alter.call, alter_fn, &alter), ERR_OK);
+    struct member *m = member_open(f, &topic_id, "a");
+    m->is_reloading = true;
+    fetch_send(m, 0);
+    while (sem_wait(&m->answered) != 0) {
+    }
+    assert_int_equal(m->call.call.err, ERR_OK);
+    assert_true(group_settings_is_read_committed(&m->call.settings));
+    struct share_call first = {
+        .group_id = SLICE_LITERAL("new"), .member_id = SLICE_LITERAL("b"), .is_fetch = true};
+    assert_int_equal(fixture_call(f, 0, &first.call, reloading_serve, &first), ERR_LIMIT);
+    member_close(m);
+    fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +282,7 @@ int main(void)
         cmocka_unit_test(a_released_record_wakes_another_member),
         cmocka_unit_test(a_new_start_offset_ends_a_rest),
         cmocka_unit_test(a_fetch_may_be_repeated_while_its_group_is_rebuilt),
+        cmocka_unit_test(no_fetch_gets_the_defaults_while_the_metadata_is_read_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

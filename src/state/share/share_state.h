@@ -105,6 +105,7 @@ struct share_group {
     struct map parts; /* topic id and index -> struct share_cursor */
     struct list cursors;
     struct list sessions;
+    struct map by_member;           /* member id -> its newest session */
     bool has_erased;                /* may have cursors that can be freed */
     struct list untidy_node;        /* in shares.untidy */
     struct group_settings settings; /* as last seen */
