@@ -86,6 +86,7 @@ static bool changes_adopt(struct core *core, const struct cluster_image *image,
     struct comparison comparison = {.old = adopted->compiled, .old_count = adopted->entries.count};
     struct broker_table_delta *delta = &comparison.delta;
     adopted->compiled = NULL;
+    delta->source = BROKER_TABLE_METADATA;
     delta->removed = comparison.old;
     delta->added = reallocarray(NULL, cluster_image_count(image, type) + 1, sizeof(*delta->added));
     enum err err = delta->added ? ERR_OK : ERR_NO_MEMORY;

@@ -602,13 +602,13 @@ static struct broker_table *table_extend(struct core *core, const struct broker_
 enum err broker_table_delta_adopt(struct core *core, const struct broker_table_kind *kind,
                                   const struct broker_table_delta *delta)
 {
-    enum err err = delta_apply(broker_of(core)->adopted[kind->id][BROKER_TABLE_METADATA], delta);
+    enum err err = delta_apply(broker_of(core)->adopted[kind->id][delta->source], delta);
     if (err)
         return err;
     struct broker_table *table = table_extend(core, kind, delta);
     if (!table)
         table = table_join(core, kind, broker_table_now(core, kind->id));
-    return adoption_spread(core, kind, BROKER_TABLE_METADATA, table);
+    return adoption_spread(core, kind, delta->source, table);
 }
 
 /* The registry's ACLs are adopted after its other tables. */

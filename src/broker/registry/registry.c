@@ -19,6 +19,7 @@ struct stored {
     struct tree_node node;
     struct list changed;
     uint64_t pass; /* in which its record was read */
+    size_t size;   /* counted as overhead */
     uint8_t bytes[];
 };
 
@@ -44,6 +45,7 @@ static void stored_free(struct broker_registry *registry, struct stored *stored)
 {
     tree_remove(&registry->entries, &stored->node);
     list_remove(&stored->changed);
+    budget_overhead_set(&registry->overhead, registry->overhead.size - stored->size);
     free(stored);
 }
 
@@ -55,11 +57,14 @@ enum err broker_registry_apply(struct broker_registry *registry, int64_t offset,
     CHECK(!old || old->pass != registry->pass || old->entry.offset < offset);
     if (key.size == 0 || (!old && !value.data))
         return ERR_OK;
-    struct stored *stored = malloc(sizeof(*stored) + key.size + value.size);
+    size_t size = sizeof(*old) + key.size + value.size;
+    struct stored *stored = malloc(size);
     if (!stored)
         return ERR_NO_MEMORY;
     *stored = (struct stored){.entry = {key, value, offset, core_now_ns(registry->core)},
-                              .pass = registry->pass};
+                              .pass = registry->pass,
+                              .size = size + BUDGET_MALLOC_SIZE};
+    budget_overhead_set(&registry->overhead, registry->overhead.size + stored->size);
     stored->entry.key.data = memcpy(stored->bytes, key.data, key.size);
     if (value.data)
         stored->entry.value.data = memcpy(stored->bytes + key.size, value.data, value.size);
@@ -97,6 +102,19 @@ const struct broker_registry_entry *broker_registry_after(const struct broker_re
     return NULL;
 }
 
+const struct broker_registry_entry *broker_registry_next(const struct broker_registry *registry,
+                                                         struct slice prefix,
+                                                         const struct broker_registry_entry *entry)
+{
+    if (!entry)
+        return broker_registry_after(registry, prefix, SLICE_NULL);
+    const struct stored *stored = CONTAINER_OF(entry, struct stored, entry);
+    do {
+        stored = stored_of(tree_next(&stored->node));
+    } while (stored && !stored->entry.value.data);
+    return stored && slice_has_prefix(stored->entry.key, prefix) ? &stored->entry : NULL;
+}
+
 bool broker_registry_is_leaving(const struct broker_registry *registry, int32_t node)
 {
     char key[32];
@@ -107,6 +125,7 @@ bool broker_registry_is_leaving(const struct broker_registry *registry, int32_t 
 void broker_registry_restart(struct broker_registry *registry)
 {
     registry->pass++;
+    memset(registry->adopted_ends, 0, sizeof(registry->adopted_ends));
     broker_tracker_restart(&registry->tracker);
     registry->mark_end = 0;
     registry->is_current = registry->is_leading = false;
@@ -122,6 +141,8 @@ void broker_registry_pass_end(struct broker_registry *registry)
         list_remove(&stored->changed);
         list_push_back(&registry->changed, &stored->changed);
     }
+    if (!registry->is_loaded && registry->entries.root)
+        budget_excuse(registry->overhead.budget);
     registry->is_current = registry->is_loaded = true;
     registry->term_seen = UINT64_MAX; /* makes the listeners learn of it */
 }
@@ -311,6 +332,7 @@ static enum err module_open(struct core *core)
     if (!registry)
         return ERR_NO_MEMORY;
     registry->core = core;
+    registry->overhead.budget = reactor_budget(core_reactor(core));
     registry->topics.changed = topic_changed;
     tree_init(&registry->entries, compare);
     list_init(&registry->changed);

@@ -4,6 +4,7 @@
 
 #include "broker/registry/state.h"
 #include "broker/state.h"
+#include "broker/table_delta.h"
 
 #define PREFIX "table/" /* precedes the entry's key in the catalogue */
 
@@ -14,30 +15,72 @@ static struct slice slice_after(struct slice slice, size_t size)
     return slice_make(slice.data + size, slice.size - size);
 }
 
+/* The entries that the registry has for one table. */
+struct collection {
+    const struct broker_table_kind *kind;
+    const struct broker_table *adopted; /* the previous entries, or NULL */
+    struct table_entry **entries;       /* references; the decoded ones come first */
+    size_t count;
+    size_t decoded_count;
+    int64_t offset_end;
+};
+
+/* An unchanged entry is shared with the previous table, so that it is not charged twice. */
+static enum err entry_collect(struct broker_registry *registry, struct collection *all,
+                              struct slice key, const struct broker_registry_entry *stored)
+{
+    bool is_unchanged = all->adopted && stored->offset < registry->adopted_ends[all->kind->id];
+    struct table_entry *entry = is_unchanged ? map_get(&all->adopted->entries, key) : NULL;
+    struct diag diag;
+    all->offset_end = MAX(all->offset_end, stored->offset + 1);
+    if (entry) {
+        all->entries[all->count++] = broker_table_entry_ref(entry);
+        return ERR_OK;
+    }
+    enum err err = all->kind->decode(registry->core, key, stored->value, &entry, &diag);
+    if (err)
+        return err;
+    all->entries[all->count++] = all->entries[all->decoded_count];
+    all->entries[all->decoded_count++] = entry;
+    return ERR_OK;
+}
+
+static enum err collection_adopt(struct core *core, struct collection *all)
+{
+    size_t count = all->count;
+    bool only_adds = all->adopted && count - all->decoded_count == all->adopted->entries.count;
+    const struct broker_table_delta delta = {
+        .source = BROKER_TABLE_REGISTRY, .added = all->entries, .added_count = all->decoded_count};
+    if (only_adds && broker_table_delta_adopt(core, all->kind, &delta) == ERR_OK)
+        return ERR_OK;
+    all->count = 0; /* the table takes the references */
+    return broker_table_adopt(core, all->kind, BROKER_TABLE_REGISTRY, all->entries, count);
+}
+
 /* An unreadable entry could be an ACL that denies, so the table then stays as it is. */
 static enum err table_adopt(struct broker_registry *registry, const struct broker_table_kind *kind)
 {
     const struct broker_registry_entry *each = NULL;
-    struct diag diag;
-    size_t all = 0, count = 0;
-    diag_set(&diag, PREFIX "%s", kind->prefix);
-    const struct diag name = diag;
+    struct diag name;
+    size_t count = 0;
+    diag_set(&name, PREFIX "%s", kind->prefix);
     struct slice prefix = slice_text(name.text);
-    while ((each = broker_registry_after(registry, prefix, each ? each->key : SLICE_NULL)))
-        all++;
-    struct table_entry **entries = reallocarray(NULL, all + 1, sizeof(*entries));
-    enum err err = entries ? ERR_OK : ERR_NO_MEMORY;
-    while (!err &&
-           (each = broker_registry_after(registry, prefix, each ? each->key : SLICE_NULL))) {
-        err = kind->decode(registry->core, slice_after(each->key, prefix.size), each->value,
-                           &entries[count], &diag);
-        count += !err;
-    }
-    for (size_t i = 0; err && i < count; i++)
-        broker_table_entry_unref(entries[i]);
+    while ((each = broker_registry_next(registry, prefix, each)))
+        count++;
+    struct collection all = {
+        .kind = kind,
+        .adopted = broker_of(registry->core)->adopted[kind->id][BROKER_TABLE_REGISTRY],
+        .entries = calloc(count + 1, sizeof(*all.entries))};
+    enum err err = all.entries ? ERR_OK : ERR_NO_MEMORY;
+    while (!err && (each = broker_registry_next(registry, prefix, each)))
+        err = entry_collect(registry, &all, slice_after(each->key, prefix.size), each);
     if (!err)
-        err = broker_table_adopt(registry->core, kind, BROKER_TABLE_REGISTRY, entries, count);
-    free(entries);
+        err = collection_adopt(registry->core, &all);
+    if (!err)
+        registry->adopted_ends[kind->id] = all.offset_end;
+    for (size_t i = 0; i < all.count; i++)
+        broker_table_entry_unref(all.entries[i]);
+    free(all.entries);
     return err;
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/registry/registry.h"
+#include "broker/table.h"
 #include "broker/tracker.h"
 
 /* The registry of a node without a cluster: registry_catalogue.c. */
@@ -27,7 +28,8 @@ struct broker_registry {
 
     /* registry.c */
     struct tree entries;
-    struct list changed; /* entries that the listeners have yet to see */
+    struct budget_overhead overhead; /* of the entries, which a node cannot refuse */
+    struct list changed;             /* entries that the listeners have yet to see */
     struct list listeners;
     bool is_loaded;
     enum err load_err; /* why the catalogue could not be loaded */
@@ -67,8 +69,9 @@ struct broker_registry {
 
     /* registry_tables.c */
     struct broker_registry_listener tables;
-    unsigned stale_tables; /* one bit for each broker_table_id */
-    enum err tables_err;   /* as last logged */
+    unsigned stale_tables;                    /* one bit for each broker_table_id */
+    enum err tables_err;                      /* as last logged */
+    int64_t adopted_ends[BROKER_TABLE_COUNT]; /* a table has its entries below this offset */
 
     /* registry_local.c */
     struct broker_topic_listener local_topics;
@@ -92,6 +95,11 @@ struct broker_registry {
 /* --- registry.c --- */
 NODISCARD enum err broker_registry_apply(struct broker_registry *registry, int64_t offset,
                                          struct slice key, struct slice value);
+/* Like broker_registry_after(), but without a search. `entry` is the previous result of this turn,
+ * or NULL. */
+const struct broker_registry_entry *broker_registry_next(const struct broker_registry *registry,
+                                                         struct slice prefix,
+                                                         const struct broker_registry_entry *entry);
 /* Reads the topic again from its start. Entries that it no longer has are removed afterwards. */
 void broker_registry_restart(struct broker_registry *registry);
 /* The pass from the start of the topic is complete. */
