@@ -38,6 +38,7 @@ class Row:
     config: str | Callable[["Rig"], str] = ""  # more of leat.conf; a function runs before the start
     cores: int = 1
     nodes: int = 1  # several form a cluster under the mock controller
+    prepare: Callable[["Rig"], None] | None = None  # changes the servers before they start
 
     @property
     def name(self) -> str:
@@ -97,24 +98,27 @@ class Rig(contextlib.ExitStack):
         self.result, self.random = Result(), random.Random(1)
         self.http_port, self.mqtt_port = leatd.free_port(), leatd.free_port()
         config = row.config(self) if callable(row.config) else row.config
-        self.servers = (self.start_cluster if row.nodes > 1 else self.start_server)(row, config)
+        self.servers = (self.new_cluster if row.nodes > 1 else self.new_server)(row, config)
         self.server = self.servers[0]
+        if row.prepare:
+            row.prepare(self)
+        (self.cluster if row.nodes > 1 else self.server).start()
         self.connect()
 
-    def start_server(self, row: Row, config: str) -> list[leatd.Server]:
+    def new_server(self, row: Row, config: str) -> list[leatd.Server]:
         server = leatd.Server(nats=True, cores=row.cores, memory=str(MEMORY), config=(
             f"http: 127.0.0.1:{self.http_port}\nmqtt {{ listen: 127.0.0.1:{self.mqtt_port} }}\n"
             f"kafka {{\n{row.settings}\n}}\n{config}"))
         self.callback(server.close)
-        return [server.start()]
+        return [server]
 
-    def start_cluster(self, row: Row, config: str) -> list[leatd.Server]:
+    def new_cluster(self, row: Row, config: str) -> list[leatd.Server]:
         self.cluster = trio.Trio(row.nodes, cores=row.cores, config=config, settings=row.settings)
         self.callback(self.cluster.close)
         self.http_port = self.cluster[1].http_port
         for node in self.cluster:
             node.memory = str(MEMORY)
-        return list(self.cluster.start())
+        return list(self.cluster)
 
     def connect(self) -> None:
         """A load that restarts the server calls this again."""
@@ -128,7 +132,7 @@ class Rig(contextlib.ExitStack):
         return self.enter_context(contextlib.closing(
             device.Device(self.mqtt_port, name, timeout_s=TIMEOUT_S, **options)))
 
-    def http(self, path: str, body: dict[str, str] | None = None) -> bytes:
+    def http(self, path: str, body: dict[str, Any] | None = None) -> bytes:
         request = urllib.request.Request(f"http://127.0.0.1:{self.http_port}{path}",
                                          json.dumps(body).encode() if body else None,
                                          {"Content-Type": "application/json"})

@@ -26,9 +26,10 @@ def create(rig: Rig, partitions: int = 1, settings: dict[str, str] | None = None
     assert rig.kafka.create_topic("t", partitions, settings)[0] == 0
 
 
-def create_many(rig: Rig, size: int) -> None:
+def create_many(rig: Rig, size: int, version: int = 4) -> None:
+    """From version 5 on, a response lists all settings, which the client is slow to parse."""
     for part in in_parts(rig.shuffled(size)):
-        answer = rig.kafka.ask("CreateTopics", timeout_ms=TIMEOUT_S * 1000, topics=[
+        answer = rig.kafka.ask("CreateTopics", version, timeout_ms=TIMEOUT_S * 1000, topics=[
             {"name": f"t{index}", "num_partitions": 1, "replication_factor": 1} for index in part])
         assert not any(topic["error_code"] for topic in answer["topics"])
 
