@@ -167,7 +167,8 @@ def share_sessions(rig: Rig, size: int) -> None:
     with rig.measure(size):
         answers = ask_all(rig, "ShareFetch", ({
             "group_id": "g", "member_id": f"m{index}", "max_bytes": 100, "max_records": 1,
-            "batch_size": 1, "topics": [{"topic_id": group.topic_id, "partitions": [{}]}]}
+            "batch_size": 1, "min_bytes": 1, "max_wait_ms": TIMEOUT_S * 1000,
+            "topics": [{"topic_id": group.topic_id, "partitions": [{}]}]}
             for index in rig.shuffled(size)))
     offsets = [each["first_offset"] for answer in answers
                for part in partitions_of(answer["responses"]) for each in part["acquired_records"]]
