@@ -138,5 +138,5 @@ ROWS = (
     Row(failed_logins, 2000, ANONYMOUS, USERS),
     Row(creator_tokens, 300, ANONYMOUS, operator_mode),
     Row(account_tokens, 200, ANONYMOUS, operator_mode),
-    Row(unknown_accounts, 1024, ANONYMOUS, operator_mode),
+    Row(unknown_accounts, 300, ANONYMOUS, operator_mode),
 )

@@ -6,12 +6,22 @@ import argparse
 import sys
 import traceback
 
+import backlog_loads
+import connection_loads
 import device_loads
+import link_loads
+import login_loads
+import monitor_loads
+import replica_loads
+import request_loads
 import rig
+import session_loads
 import stream_loads
 import topic_loads
 
-ROWS = {row.name: row for row in (*stream_loads.ROWS, *device_loads.ROWS, *topic_loads.ROWS)}
+MODULES = (backlog_loads, connection_loads, device_loads, link_loads, login_loads, monitor_loads,
+           replica_loads, request_loads, session_loads, stream_loads, topic_loads)
+ROWS = {row.name: row for module in MODULES for row in module.ROWS}
 GROWTH = 10
 COLUMNS = ("load", "larger size", "CPU µs", "growth", "stall ms", "RSS / `memory`",
            "disk / live MB", "refused")
