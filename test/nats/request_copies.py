@@ -1,6 +1,7 @@
 """Subscribers get JetStream's requests unchanged, and a service can answer a long backlog."""
 # SPDX-License-Identifier: Apache-2.0
 import json
+import signal
 import unittest
 
 from lib import case
@@ -74,6 +75,32 @@ class ServerTest(case.ServerCase, Checks):
 
     def test_a_backlog_of_imported_requests(self):
         self.assert_backlog_is_answered(self.client("b"), self.client("a"))
+
+
+class ReloadTest(case.ServerCase, Checks):
+    nats = True
+    config = (ACCOUNTS.replace("allow_responses: true", "allow_responses { max: 2 }")
+              + 'ping_interval: "100ms"\nping_max: 10000\nkafka { anonymous: true }')
+
+    def test_a_lower_limit_of_responses_keeps_the_unanswered_requests(self):
+        client = listen(self.dial(self.server.nats_port, "a"), "first")
+        service = listen(self.dial(self.server.nats_port, "responder"), "work")
+        for reply in "first", "last":
+            client.publish("work", reply=reply)
+            service.read()
+        service.publish("last")
+        service.flush()
+        self.server.config = self.server.config.replace("max: 2", "max: 1")
+        self.server.command()
+        self.server.process.send_signal(signal.SIGHUP)
+        case.eventually(lambda: "configuration reloaded" in "".join(self.server.lines),
+                        60 * case.SLOWER)
+        service.flush()
+        while service.line() not in (b"PING", None):  # its timer also frees expired requests
+            pass
+        service.publish("first")
+        self.assertNotIn(b"-ERR", service.flush())
+        self.assertEqual(client.read().subject, "first")
 
 
 class RoutesTest(routes.Case, Checks):

@@ -29,13 +29,19 @@ static void reply_remove(struct nats_replies *replies, struct reply *reply)
     free(reply);
 }
 
-static bool is_over(const struct nats_conn *conn, const struct reply *reply)
+static bool is_old(const struct nats_conn *conn, const struct reply *reply)
 {
     const struct security_permissions *permissions = conn->principal->permissions;
     uint64_t age_ns = core_now_ns(conn->home->core) - reply->at_ns;
-    bool is_old = permissions->response_ttl_ms > 0 &&
-                  age_ns > (uint64_t)permissions->response_ttl_ms * NS_PER_MS;
-    return is_old || (permissions->responses_max > 0 && reply->count >= permissions->responses_max);
+    return permissions->response_ttl_ms > 0 &&
+           age_ns > (uint64_t)permissions->response_ttl_ms * NS_PER_MS;
+}
+
+static bool is_over(const struct nats_conn *conn, const struct reply *reply)
+{
+    const struct security_permissions *permissions = conn->principal->permissions;
+    return is_old(conn, reply) ||
+           (permissions->responses_max > 0 && reply->count >= permissions->responses_max);
 }
 
 /* Requests that are never answered must not keep a service from answering new ones. */
@@ -112,7 +118,7 @@ void nats_replies_expire(struct nats_conn *conn)
 {
     const struct nats_replies *replies = conn->replies;
     if (!replies || list_empty(&replies->by_age) ||
-        !is_over(conn, LIST_ENTRY(replies->by_age.prev, struct reply, node)))
+        !is_old(conn, LIST_ENTRY(replies->by_age.prev, struct reply, node)))
         return;
     nats_replies_free(conn);
     nats_replies_start(conn);
