@@ -194,6 +194,25 @@ class MakersTest(unittest.TestCase):
         self.assertTrue(case.eventually(lambda: time.time() > now + 4, TIMEOUT_S))
         self.assertTrue(case.eventually(lambda: self.has_stopped(reader), TIMEOUT_S))
 
+    def test_a_pull_consumer_stores_no_token(self):
+        server = self.start(
+            "jetstream: enabled\n" + configuration(ACCOUNT=account(ACCOUNT, **UNLIMITED)))
+        with Token(self.port, user(USER), USER) as maker:
+            maker.must("STREAM.CREATE.s", {"name": "s"})
+        tokens = []
+        for number, config in enumerate(({}, {"Deliver_Subject": "deliver"})):
+            key = nkey.Key("U", 20 + number)
+            tokens.append(user(key))
+            with Token(self.port, tokens[-1], key) as maker:
+                maker.must(f"CONSUMER.CREATE.s.c{number}", {
+                    "stream_name": "s", "config": {"durable_name": f"c{number}", **config}})
+
+        def is_stored(token):
+            return any(token.split(".")[1].encode() in path.read_bytes()
+                       for path in (server.data / "catalogue").iterdir())
+        case.eventually(lambda: is_stored(tokens[1]), TIMEOUT_S)
+        self.assertFalse(is_stored(tokens[0]))
+
     def test_an_account_on_a_web_server(self):
         """After a restart the server fetches the account for background work, without a login."""
         site = web.Site()

@@ -243,12 +243,18 @@ bool nats_creator_is_tracked(const struct nats_conn *conn)
     return conn->home->is_guarded || conn->principal != &security_principal_anonymous;
 }
 
-void nats_creator_write(struct nats_conn *conn, struct slice subject, struct text *out)
+void nats_creator_write_identity(const struct nats_conn *conn, struct slice subject,
+                                 struct text *out)
 {
     struct broker_caller caller;
-    update_token(conn, true);
     broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
     broker_run_as_format(&caller, subject, out);
+}
+
+void nats_creator_write(struct nats_conn *conn, struct slice subject, struct text *out)
+{
+    update_token(conn, true);
+    nats_creator_write_identity(conn, subject, out);
 }
 
 /* --- authorization ---------------------------------------------------------------------------- */
@@ -416,11 +422,9 @@ int64_t nats_creator_authorized_until(struct nats_core *home, struct slice accou
 /* The size of the run-as identity in four bytes, that identity, and the token if there is one. */
 void nats_creator_write_portable(struct nats_conn *conn, struct slice subject, struct text *out)
 {
-    struct broker_caller caller;
     CHECK(out->size == 0);
     text_add(out, SLICE_LITERAL("size"));
-    broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
-    broker_run_as_format(&caller, subject, out);
+    nats_creator_write_identity(conn, subject, out);
     if (!out->failed)
         be32_put(out->data, (uint32_t)out->size - 4);
     if (has_token(conn->principal))

@@ -10,8 +10,10 @@ struct nats_creators; /* core 0: JWTs being written to disk */
 /* Returns whether the client's background work records a creator. It does not for anonymous clients
  * on a server without ACLs. */
 bool nats_creator_is_tracked(const struct nats_conn *conn);
-/* Appends the client's run-as identity (broker/run_as.h) with the request subject. Also stores the
- * client's JWT, so that it can be checked after the client has disconnected. */
+/* Appends the client's run-as identity (broker/run_as.h) with the request subject. */
+void nats_creator_write_identity(const struct nats_conn *conn, struct slice subject,
+                                 struct text *out);
+/* Also stores the client's JWT, so that it can be checked after the client has disconnected. */
 void nats_creator_write(struct nats_conn *conn, struct slice subject, struct text *out);
 /* Call after a login. If the user is a known creator, a newer JWT replaces the stored one. */
 void nats_creator_renew(struct nats_conn *conn);

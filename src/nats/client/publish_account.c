@@ -15,6 +15,7 @@
 #include "nats/delivery/account_reply.h"
 #include "nats/delivery/audit.h"
 #include "nats/delivery/authorizer.h"
+#include "nats/delivery/body.h"
 #include "nats/delivery/describe.h"
 #include "nats/delivery/publish.h"
 
@@ -55,6 +56,23 @@ static bool creates_background_work(const struct nats_conn *conn, struct slice s
         if (nats_account_import_has_prefix(subject, requests[i]))
             return true;
     return false;
+}
+
+/* A pull consumer records its creator, but never needs that user's token, which would be stored for
+ * good. An update that adds a deliver_subject is a request of its own. */
+static bool creates_pull_consumer(const struct wire_nats_request *request)
+{
+    struct arena arena;
+    struct nats_body_field field = {.body = nats_body_of_request(request),
+                                    .parent = "config",
+                                    .name = "deliver_subject",
+                                    .arena = &arena};
+    if (!nats_account_import_has_prefix(request->subject, "$JS.API.CONSUMER."))
+        return false;
+    arena_init(&arena, 0);
+    bool is_pull = !nats_body_next(&field) && !field.has_failed;
+    arena_deinit(&arena);
+    return is_pull;
 }
 
 /* Returns whether an advisory needs the client's info. Pulls and direct gets cause none. */
@@ -100,7 +118,9 @@ bool nats_publish_account_identify(struct nats_conn *conn, const struct wire_nat
     text_init(&client);
     text_init(&run_as);
     nats_describe_client(conn, SLICE_NULL, &client);
-    if (is_creation)
+    if (is_creation && creates_pull_consumer(request))
+        nats_creator_write_identity(conn, request->subject, &run_as);
+    else if (is_creation)
         nats_creator_write(conn, request->subject, &run_as);
     else if (has_run_as)
         nats_authorizer_write_run_as(conn, &run_as);
