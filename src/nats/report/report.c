@@ -14,6 +14,7 @@
 #include "nats/report/account_stats.h"
 #include "nats/report/closed.h"
 #include "nats/report/parts.h"
+#include "nats/report/rows.h"
 #include "nats/resolver/resolver.h"
 #include "nats/route/route.h"
 
@@ -222,12 +223,6 @@ void nats_report_absence(struct nats *nats, enum nats_report_absent absent, nats
 
 /* --- every core in turn ----------------------------------------------------------------------- */
 
-struct row {
-    uint64_t id;
-    uint64_t weight; /* the greatest comes first, then the lowest id */
-    struct text text;
-};
-
 /* Goes from core to core and home again. */
 struct walk {
     struct core_message message;
@@ -241,9 +236,7 @@ struct walk {
     bool is_conns;
     bool failed;
     uint32_t account; /* options.account is given: its number; UINT32_MAX: nobody is there */
-    struct row *rows;
-    size_t count;
-    size_t capacity;
+    struct nats_rows rows;
     struct interest_stats stats;
 };
 
@@ -376,21 +369,6 @@ static uint64_t weight_of(const struct walk *walk, const struct nats_conn_facts 
     }
 }
 
-static struct row *row_new(struct walk *walk)
-{
-    if (walk->count == walk->capacity) {
-        size_t capacity = MAX(walk->capacity * 2, (size_t)64);
-        struct row *rows = reallocarray(walk->rows, capacity, sizeof(*rows));
-        if (!rows)
-            return NULL;
-        walk->rows = rows;
-        walk->capacity = capacity;
-    }
-    struct row *row = &walk->rows[walk->count++];
-    text_init(&row->text);
-    return row;
-}
-
 /* conn: as long as it is open. */
 static void walk_conn(struct walk *walk, const struct nats_conn_facts *facts,
                       const struct nats_conn *conn)
@@ -402,15 +380,11 @@ static void walk_conn(struct walk *walk, const struct nats_conn_facts *facts,
          !(nats_config_is_mqtt(facts->kind) && slice_equal(options->mqtt_client, facts->name))) ||
         (options->account.data && !slice_equal(options->account, facts->account)))
         return;
-    struct row *row = row_new(walk);
-    if (!row) {
-        walk->failed = true;
+    struct text *row = nats_rows_offer(&walk->rows, weight_of(walk, facts), facts->id);
+    if (!row)
         return;
-    }
-    row->id = facts->id;
-    row->weight = weight_of(walk, facts);
-    add_conn(JSON_WRITER(&row->text, JSON_PLAIN), facts, conn, options);
-    walk->failed |= row->text.failed;
+    add_conn(JSON_WRITER(row, JSON_PLAIN), facts, conn, options);
+    walk->failed |= row->failed;
 }
 
 static void walk_conns(struct walk *walk, struct nats_core *home)
@@ -444,16 +418,12 @@ static void walk_subs(struct walk *walk, const struct nats_conn *conn)
     while ((sub = nats_sids_next(&conn->subs, &at_sub)) != NULL) {
         if (test.data && !subject_matches(test, interest_subject(&sub->interest)))
             continue;
-        struct row *row = row_new(walk);
-        if (!row) {
-            walk->failed = true;
-            return;
-        }
-        row->id = conn->id;
-        row->weight = 0;
-        add_sub(JSON_WRITER(&row->text, JSON_PLAIN), nats_closed_sub_facts(sub),
-                conn->principal->account, conn->id, true);
-        walk->failed |= row->text.failed;
+        struct text *row = nats_rows_offer(&walk->rows, 0, conn->id);
+        if (!row)
+            continue;
+        add_sub(JSON_WRITER(row, JSON_PLAIN), nats_closed_sub_facts(sub), conn->principal->account,
+                conn->id, true);
+        walk->failed |= row->failed;
     }
 }
 
@@ -486,23 +456,12 @@ static void walk_stats(struct walk *walk, struct nats_core *home)
         walk_subs(walk, LIST_ENTRY(node, struct nats_conn, node));
 }
 
-static int compare_rows(const void *a, const void *b)
-{
-    const struct row *left = a;
-    const struct row *right = b;
-    if (left->weight != right->weight)
-        return left->weight > right->weight ? -1 : 1;
-    return left->id < right->id ? -1 : left->id > right->id;
-}
-
 /* So many rows from the offset on, sorted; returns how many. */
 static uint64_t rows_shown(struct walk *walk, uint64_t *out_first)
 {
-    const struct nats_report_options *options = &walk->options;
-    *out_first = MIN(options->offset, (uint64_t)walk->count);
-    if (walk->count > 0)
-        qsort(walk->rows, walk->count, sizeof(*walk->rows), compare_rows);
-    return MIN(options->limit, walk->count - *out_first);
+    nats_rows_cut(&walk->rows);
+    *out_first = MIN(walk->options.offset, (uint64_t)walk->rows.count);
+    return walk->rows.count - *out_first;
 }
 
 static void add_rows(struct json_writer *w, const char *key, const struct walk *walk,
@@ -510,7 +469,7 @@ static void add_rows(struct json_writer *w, const char *key, const struct walk *
 {
     json_array(w, key);
     for (uint64_t i = 0; i < count; i++)
-        json_raw(w, NULL, text_slice(&walk->rows[first + i].text));
+        json_raw(w, NULL, text_slice(&walk->rows.list[first + i].text));
     json_end(w);
 }
 
@@ -519,7 +478,7 @@ static void add_connections(struct json_writer *w, struct walk *walk)
     uint64_t first;
     uint64_t count = rows_shown(walk, &first);
     json_uint(w, "num_connections", count);
-    json_uint(w, "total", walk->count);
+    json_uint(w, "total", walk->rows.total);
     json_uint(w, "offset", walk->options.offset);
     json_uint(w, "limit", walk->options.limit);
     add_rows(w, "connections", walk, first, count);
@@ -531,7 +490,7 @@ static void add_stats(struct json_writer *w, struct walk *walk)
     if (!options->account.data)
         walk->stats.subs += nats_route_report_subscriptions(walk->nats);
     nats_account_stats_write_sublist(&walk->stats, w);
-    json_uint(w, "total", options->subscriptions ? walk->count : 0);
+    json_uint(w, "total", options->subscriptions ? walk->rows.total : 0);
     json_uint(w, "offset", options->offset);
     json_uint(w, "limit", options->limit);
     if (options->subscriptions) {
@@ -551,11 +510,9 @@ static void walk_end(struct walk *walk)
     else
         add_stats(w, walk);
     json_end(w);
-    text.failed |= walk->failed;
+    text.failed |= walk->failed || walk->rows.failed;
     answer(&text, walk->fn, walk->arg);
-    for (size_t i = 0; i < walk->count; i++)
-        text_deinit(&walk->rows[i].text);
-    free(walk->rows);
+    nats_rows_deinit(&walk->rows);
     free(walk->texts);
     free(walk);
 }
@@ -598,6 +555,7 @@ static void walk_start(struct nats *nats, const struct walk *how, nats_report_fn
         return;
     }
     *walk = *how;
+    nats_rows_init(&walk->rows, how->options.offset, how->options.limit);
     walk->message.run = walk_step;
     walk->nats = nats;
     walk->texts = bytes;
