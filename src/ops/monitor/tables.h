@@ -26,9 +26,6 @@ struct monitor_tables {
     struct query_table lagging; /* sampled by the history; not visible to queries */
 };
 
-/* Indexes of the first three entries of monitor_tables.tables. */
-enum monitor_tables_index { MONITOR_TABLES_GROUPS, MONITOR_TABLES_LAG, MONITOR_TABLES_CONNECTIONS };
-
 /* Fills in the tables. The pointers to the rooms must already be set. */
 void monitor_tables_init(struct monitor_tables *tables);
 

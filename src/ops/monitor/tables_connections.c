@@ -12,12 +12,22 @@
 #include "nats/report/report.h"
 #include "sql/postgres/postgres.h"
 #include "sql/query/json.h"
+#include "sql/query/steps.h"
+
+#define STEP_CONNECTIONS 128
+
+struct report {
+    struct text text;
+    struct slice rest; /* its connections that have no row yet, or null */
+};
 
 /* State of one fill: NATS is queried first, then Kafka. */
 struct walk {
     const struct monitor_tables *tables;
     struct core *core;
     struct query_rows *rows;
+    struct report nats;
+    struct report kafka;
     struct text scratch;
     bool sees_all;  /* if false, only the caller's own connections */
     bool is_tenant; /* the caller sees only its own account */
@@ -106,21 +116,6 @@ static void add_kafka(struct walk *walk, struct slice one)
     add_number(walk, one, "bytes_out");
 }
 
-static void on_kafka_report(void *arg, struct slice list)
-{
-    struct walk *walk = arg;
-    struct slice one;
-    if (!list.data)
-        query_rows_fail(walk->rows);
-    else if (query_json_begin_array(&list))
-        while (query_json_next_element(&list, &one))
-            add_kafka(walk, one);
-    postgres_each(walk->tables->postgres, add_postgres, walk);
-    text_deinit(&walk->scratch);
-    query_rows_end(walk->rows);
-    free(walk);
-}
-
 /* --- NATS ------------------------------------------------------------------------------------- */
 
 /* Converts "1d2h3m4s" to seconds. */
@@ -163,15 +158,58 @@ static void add_nats(struct walk *walk, struct slice one)
     add_number(walk, one, "out_bytes");
 }
 
+/* --- filling ---------------------------------------------------------------------------------- */
+
+static void report_keep(struct walk *walk, struct report *report, struct slice list)
+{
+    text_add(&report->text, list);
+    report->rest = text_slice(&report->text);
+    if (!list.data || report->text.failed || !query_json_begin_array(&report->rest)) {
+        report->rest = SLICE_NULL;
+        query_rows_fail(walk->rows);
+    }
+}
+
+static bool report_next(struct report *report, struct slice *out)
+{
+    if (report->rest.data && query_json_next_element(&report->rest, out))
+        return true;
+    text_deinit(&report->text);
+    *report = (struct report){0};
+    return false;
+}
+
+static bool connection_next(void *state, struct core *core, struct query_rows *rows)
+{
+    struct walk *walk = state;
+    struct slice one;
+    if (report_next(&walk->nats, &one)) {
+        add_nats(walk, one);
+        return true;
+    }
+    if (report_next(&walk->kafka, &one)) {
+        add_kafka(walk, one);
+        return true;
+    }
+    postgres_each(walk->tables->postgres, add_postgres, walk);
+    text_deinit(&walk->scratch);
+    return false;
+}
+
+static void on_kafka_report(void *arg, struct slice list)
+{
+    struct walk *walk = arg;
+    report_keep(walk, &walk->kafka, list);
+    query_steps_run(
+        walk->core, walk->rows,
+        &(struct query_steps_options){connection_next, walk, sizeof(*walk), STEP_CONNECTIONS});
+    free(walk);
+}
+
 static void on_nats_report(void *arg, struct slice page)
 {
     struct walk *walk = arg;
-    struct slice list = query_json_member(page, "connections"), one;
-    if (!page.data)
-        query_rows_fail(walk->rows);
-    else if (list.data && query_json_begin_array(&list))
-        while (query_json_next_element(&list, &one))
-            add_nats(walk, one);
+    report_keep(walk, &walk->nats, query_json_member(page, "connections"));
     kafka_usage_report(walk->tables->kafka, on_kafka_report, walk);
 }
 
