@@ -8,13 +8,16 @@
 #include "lib/base/arena.h"
 
 #define ROWS_SIZE_MAX ((size_t)256 << 20)
+/* Only whole steps are charged, so that an operator can read small tables while memory is full. */
+#define CHARGE_STEP ((size_t)1 << 20)
 
 struct value {
     int kind; /* SQLITE_INTEGER and so on */
+    uint32_t text_size;
     union {
         int64_t integer;
         double real;
-        struct slice text;
+        const uint8_t *text;
     };
 };
 
@@ -23,6 +26,8 @@ struct query_rows {
     const struct query_table *table;
     const struct broker_caller *caller;
     const struct query_options *options; /* NULL for a snapshot */
+    struct budget *budget;
+    size_t charged_size;
     struct arena arena;
     struct value *values; /* in row-major order */
     size_t count;
@@ -45,6 +50,7 @@ void query_system_free(struct query_rows *rows)
 {
     if (!rows)
         return;
+    budget_release(rows->budget, rows->charged_size);
     arena_deinit(&rows->arena);
     free(rows->values);
     free(rows);
@@ -68,6 +74,16 @@ bool query_rows_is_snapshot(const struct query_rows *rows)
     return rows->on_snapshot != NULL;
 }
 
+/* The unused part of the array is not charged, because its pages are never touched. */
+static void rows_charge(struct query_rows *rows)
+{
+    size_t size = rows->arena.size_total + rows->count * sizeof(struct value);
+    while (!rows->failed && rows->charged_size + CHARGE_STEP <= size) {
+        rows->failed = !budget_charge_passing(rows->budget, CHARGE_STEP);
+        rows->charged_size += rows->failed ? 0 : CHARGE_STEP;
+    }
+}
+
 static void rows_add(struct query_rows *rows, const struct value *value)
 {
     if ((rows->count & (rows->count - 1)) == 0) {
@@ -79,13 +95,30 @@ static void rows_add(struct query_rows *rows, const struct value *value)
         rows->values = grown;
     }
     rows->values[rows->count++] = *value;
+    rows_charge(rows);
+}
+
+static struct slice text_of(const struct value *value)
+{
+    return value->kind == SQLITE_TEXT ? slice_make(value->text, value->text_size) : SLICE_NULL;
+}
+
+/* Adjacent rows often name the same topic or group, and then share its text. */
+static const uint8_t *text_keep(struct query_rows *rows, struct slice text)
+{
+    struct slice above =
+        rows->count >= rows->width ? text_of(&rows->values[rows->count - rows->width]) : SLICE_NULL;
+    return above.data && slice_equal(above, text) ? above.data
+                                                  : arena_copy(&rows->arena, text).data;
 }
 
 void query_rows_add_text(struct query_rows *rows, struct slice text)
 {
-    struct value value = {.kind = text.data ? SQLITE_TEXT : SQLITE_NULL};
-    value.text = arena_copy(&rows->arena, text);
-    rows->failed |= text.data && !value.text.data;
+    struct value value = {.kind = SQLITE_NULL};
+    if (text.data && !rows->failed) {
+        value = (struct value){SQLITE_TEXT, (uint32_t)text.size, .text = text_keep(rows, text)};
+        rows->failed = !value.text;
+    }
     if (!rows->failed)
         rows_add(rows, &value);
 }
@@ -158,6 +191,7 @@ void query_snapshot(const struct query_table *table, struct core *core,
     }
     *rows = (struct query_rows){.table = table,
                                 .caller = caller,
+                                .budget = reactor_budget(core_reactor(core)),
                                 .width = width_of(table),
                                 .on_snapshot = done,
                                 .snapshot_arg = arg};
@@ -177,8 +211,7 @@ size_t query_snapshot_count(const struct query_rows *rows)
 
 struct slice query_snapshot_text(const struct query_rows *rows, size_t row, size_t column)
 {
-    const struct value *value = &rows->values[row * rows->width + column];
-    return value->kind == SQLITE_TEXT ? value->text : SLICE_NULL;
+    return text_of(&rows->values[row * rows->width + column]);
 }
 
 int64_t query_snapshot_integer(const struct query_rows *rows, size_t row, size_t column)
@@ -257,6 +290,7 @@ int query_system_read(struct query_engine *engine, const struct query_table *tab
                                 .table = table,
                                 .caller = engine->caller,
                                 .options = engine->options,
+                                .budget = reactor_budget(engine->options->reactor),
                                 .width = width_of(table)};
     arena_init(&rows->arena, ROWS_SIZE_MAX);
     query_core_call_send(engine->replies, &rows->core_call);
@@ -319,7 +353,7 @@ static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, in
     else if (value->kind == SQLITE_FLOAT)
         sqlite3_result_double(context, value->real);
     else if (value->kind == SQLITE_TEXT)
-        sqlite3_result_text64(context, (const char *)value->text.data, value->text.size,
+        sqlite3_result_text64(context, (const char *)value->text, value->text_size,
                               SQLITE_TRANSIENT, SQLITE_UTF8);
     return SQLITE_OK;
 }
