@@ -221,6 +221,7 @@ static enum err open_query(struct server_http *http, const struct monitor_pages_
         .dialect = settings->has_postgres_dialect ? SYNTAX_POSTGRES : SYNTAX_SQLITE,
         .tables = http->tables.tables,
         .table_count = COUNT_OF(http->tables.tables),
+        .open_files_max = pages->open_files_max,
     };
     enum err err = query_open(&options, &http->query);
     const struct continuous_options continuous = {

@@ -39,7 +39,7 @@
 
 #define SERVER_HELPERS 2
 /* Shares of the memory budget. */
-#define SERVER_FILES_SHARE         4  /* of the descriptors: for segments */
+#define SERVER_FILES_SHARE         4  /* of the descriptors: for segments and key indexes */
 #define SERVER_FILES_CORE          64 /* of each core, for its journal */
 #define SERVER_CACHE_SHARE         8  /* who is behind it reads files, and the page cache */
 #define SERVER_SMALL_SHARE         32 /* the same in a small server */
@@ -144,7 +144,8 @@ static enum err open_store(struct server *server, struct diag *diag)
         .scrub_bytes_per_second =
             (options->settings->scrub_bytes_per_second + options->core_count - 1) /
             options->core_count,
-        .open_files_max = options->open_files_max / SERVER_FILES_SHARE,
+        .open_files_max = options->open_files_max / SERVER_FILES_SHARE -
+                          options->open_files_max / QUERY_FILES_SHARE,
         .turn_interval_ms = kafka->log_retention_check_interval_ms,
         .recover = options->settings->recover,
         .lost = broker_facts_lost,

@@ -238,5 +238,28 @@ class FullTest(continuous.ContinuousCase):
         case.eventually_equal(files, before, TIMEOUT_S)
 
 
+class ManyFilesTest(continuous.ContinuousCase):
+    memory = "32mib"
+
+    def look_up(self, name):
+        answer = self.sql(f"SELECT _key FROM LATEST({name}) WHERE _key = '07'", stats=True)
+        self.assertEqual(answer.rows, [{"_key": "07"}])
+        return answer.end["records"]
+
+    def test_many_indexes_continue_in_files(self):
+        """The small tables of the first topic's partitions leave no memory for the others."""
+        topics = {"wide": (64, 120000), **{f"t{n}": (1, 4000) for n in range(20)}}
+        producer = confluent_kafka.Producer({**self.client_settings(),
+                                             "queue.buffering.max.messages": 0})
+        for name, (partition_count, count) in topics.items():
+            self.make_topic(partition_count, name=name)
+            for n in range(count):
+                producer.produce(name, b"1", f"0{n}")
+        self.assertEqual(producer.flush(TIMEOUT_S), 0)
+        for name in topics:
+            self.look_up(name)
+        self.assertEqual([self.look_up(name) for name in topics], [1] * len(topics))
+
+
 if __name__ == "__main__":
     unittest.main()

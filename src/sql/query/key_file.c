@@ -28,6 +28,7 @@ struct cached {
 struct query_key_file {
     struct core_work closing;
     struct query_sort *sort;
+    struct budget_overhead memory;
     struct os *os;
     int fd;
     bool has_failed;
@@ -36,7 +37,7 @@ struct query_key_file {
     struct cached cache[CACHED_COUNT];
 };
 
-struct query_key_file *query_key_file_open(struct query_sort *sort)
+struct query_key_file *query_key_file_open(struct query_sort *sort, struct budget *budget)
 {
     struct query_key_file *file = calloc(1, sizeof(*file));
     if (!file || (file->fd = query_sort_create(sort)) < 0) {
@@ -45,6 +46,8 @@ struct query_key_file *query_key_file_open(struct query_sort *sort)
     }
     file->sort = sort;
     file->os = sort->os;
+    file->memory.budget = budget;
+    budget_overhead_set(&file->memory, sizeof(*file));
     return file;
 }
 
@@ -63,6 +66,7 @@ static void closing_done(struct core *core, struct core_work *work)
 void query_key_file_close(struct query_key_file *take_file, struct core *core)
 {
     query_sort_release(take_file->sort, query_key_file_size(take_file));
+    budget_overhead_set(&take_file->memory, 0);
     take_file->closing = (struct core_work){.run = closing_run, .done = closing_done};
     if (core) {
         core_work_submit(core, CORE_LANE_BULK, &take_file->closing);

@@ -21,8 +21,8 @@ uint64_t query_key_file_size(const struct query_key_file *file);
 
 /* --- On a query thread --- */
 
-/* Returns NULL if no file can be created. */
-struct query_key_file *query_key_file_open(struct query_sort *sort);
+/* Returns NULL if no file can be created. Its cached blocks count as overhead. */
+struct query_key_file *query_key_file_open(struct query_sort *sort, struct budget *budget);
 /* Appends at least this many free slots. Returns false if there is no room for them. */
 NODISCARD bool query_key_file_extend(struct query_key_file *file, size_t count,
                                      uint64_t *out_first);

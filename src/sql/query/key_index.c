@@ -53,8 +53,8 @@ static void *allocate(struct query_key_cache *cache, size_t count, size_t size)
 static bool file_open(struct query_key_index *index)
 {
     struct query_key_cache *cache = index->cache;
-    if (atomic_fetch_add(&cache->file_count, 1) < QUERY_KEY_INDEX_FILES)
-        index->file = query_key_file_open(cache->sort);
+    if (atomic_fetch_add(&cache->file_count, 1) < cache->file_count_max)
+        index->file = query_key_file_open(cache->sort, cache->budget);
     if (!index->file)
         atomic_fetch_sub(&cache->file_count, 1);
     return index->file != NULL;
@@ -244,9 +244,10 @@ static void sweep(struct core *core, struct core_timer *timer)
 }
 
 void query_key_index_open(struct query_key_cache *cache, struct core *core, struct budget *budget,
-                          struct query_sort *sort)
+                          struct query_sort *sort, unsigned file_count_max)
 {
-    *cache = (struct query_key_cache){.core = core, .budget = budget, .sort = sort};
+    *cache = (struct query_key_cache){
+        .core = core, .budget = budget, .sort = sort, .file_count_max = file_count_max};
     list_init(&cache->indexes);
     core_timer_init(&cache->timer, sweep);
 }

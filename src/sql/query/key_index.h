@@ -9,7 +9,6 @@
 
 enum query_key_index_limit {
     QUERY_KEY_INDEX_SHARE = 8,    /* all indexes together may use 1/n of the memory budget */
-    QUERY_KEY_INDEX_FILES = 16,   /* indexes that may have a file, and thus a descriptor */
     QUERY_KEY_INDEX_ALIASES = 64, /* of one hash in a partition; further ones are not stored */
 };
 
@@ -59,12 +58,13 @@ struct query_key_cache {
     struct query_sort *sort;
     _Atomic size_t size;
     _Atomic unsigned file_count;
+    unsigned file_count_max;
     struct list indexes;
     struct core_timer timer;
 };
 
 void query_key_index_open(struct query_key_cache *cache, struct core *core, struct budget *budget,
-                          struct query_sort *sort);
+                          struct query_sort *sort, unsigned file_count_max);
 /* Call this after the query threads have exited. */
 void query_key_index_close(struct query_key_cache *cache);
 

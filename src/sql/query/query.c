@@ -53,7 +53,8 @@ enum err query_open(const struct query_options *options, struct query **out)
     query->memory.budget = reactor_budget(options->reactor);
     list_init(&query->calls);
     query_tail_open(&query->tails, query->core);
-    query_key_index_open(&query->keys, query->core, query->memory.budget, &query->sort);
+    query_key_index_open(&query->keys, query->core, query->memory.budget, &query->sort,
+                         options->open_files_max / QUERY_FILES_SHARE);
     core_timer_init(&query->abandon_timer, abandon);
     *out = query;
     return ERR_OK;

@@ -18,6 +18,7 @@ enum query_limit {
     QUERY_SUBSCRIPTIONS_MAX = 1000, /* these do not count as queries */
     QUERY_THREADS_MAX = 3,          /* another thread starts only when all running ones are busy */
     QUERY_MEMORY_SHARE = 8,         /* all queries together may use 1/n of the memory budget */
+    QUERY_FILES_SHARE = 64,         /* key indexes may use 1/n of the descriptors */
 };
 
 #define QUERY_ROWS_MAX  UINT64_C(100000000) /* default; a request may set another limit */
@@ -100,6 +101,7 @@ struct query_options {
     enum syntax_dialect dialect;      /* for the clients that name none */
     const struct query_table *tables; /* additional system tables; must outlive the service */
     size_t table_count;
+    unsigned open_files_max; /* of the process */
 };
 NODISCARD enum err query_open(const struct query_options *options, struct query **out);
 enum syntax_dialect query_dialect(const struct query *query);
