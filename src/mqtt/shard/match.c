@@ -209,6 +209,18 @@ struct mqtt_subscription *mqtt_match_set(struct mqtt_shard *shard, struct mqtt_c
     return subscription;
 }
 
+static bool admits_subscription(struct mqtt_shard *shard, const struct mqtt_client *client,
+                                struct slice filter, bool is_new, size_t copy_count)
+{
+    if ((is_new && client->filter_size + filter.size > FILTERS_SIZE_MAX) ||
+        client->queue.copy_count + copy_count > COPIES_MAX) {
+        shard->stats.refused++;
+        return false;
+    }
+    return (!is_new && copy_count == 0) ||
+           (mqtt_shard_admits(shard) && mqtt_shard_admits_entries(shard, copy_count));
+}
+
 enum wire_mqtt_reason mqtt_match_subscribe(struct mqtt_shard *shard, struct mqtt_client *client,
                                            const struct mqtt_item *request)
 {
@@ -216,20 +228,17 @@ enum wire_mqtt_reason mqtt_match_subscribe(struct mqtt_shard *shard, struct mqtt
     bool wants_retained = !shared_filter(request->topic).data &&
                           !(request->flags & WIRE_MQTT_OPTION_RETAINED_NEVER) &&
                           (is_new || !(request->flags & WIRE_MQTT_OPTION_RETAINED_NEW));
-    size_t count = wants_retained ? mqtt_retained_copy(shard, client, request, true) : 0;
-    if ((is_new && client->filter_size + request->topic.size > FILTERS_SIZE_MAX) ||
-        client->queue.copy_count + count > COPIES_MAX) {
-        shard->stats.refused++;
+    struct text found = {0};
+    size_t count = wants_retained ? mqtt_retained_find(shard, client, request, &found) : 0;
+    if (!admits_subscription(shard, client, request->topic, is_new, count)) {
+        text_deinit(&found);
         return WIRE_MQTT_QUOTA;
     }
-    if ((is_new || count > 0) &&
-        !(mqtt_shard_admits(shard) && mqtt_shard_admits_entries(shard, count)))
-        return WIRE_MQTT_QUOTA;
     struct mqtt_subscription *subscription = mqtt_match_set(shard, client, request);
     if (subscription)
         mqtt_match_activate(shard, subscription);
-    if (count > 0)
-        mqtt_retained_copy(shard, client, request, false);
+    mqtt_retained_copy(shard, client, request, &found);
+    text_deinit(&found);
     client->is_catching_up |= count > 0;
     return WIRE_MQTT_OK;
 }

@@ -50,12 +50,18 @@ static uint32_t growth_of(const struct mqtt_shard *shard, const struct mqtt_queu
     return queue->count / (is_ample ? 2 : 64) + 2;
 }
 
+bool mqtt_queue_reserve(struct mqtt_shard *shard, struct mqtt_queue *queue, uint32_t count)
+{
+    size_t used = queue->memory ? (size_t)(queue->at - queue->memory) + queue->count : 0;
+    return used + count <= queue->capacity ||
+           queue_resize(shard, queue, queue->count + MAX(count, growth_of(shard, queue)));
+}
+
 void mqtt_queue_append(struct mqtt_shard *shard, struct mqtt_client *client,
                        const struct mqtt_entry *entry)
 {
     struct mqtt_queue *queue = &client->queue;
-    bool is_full = !queue->memory || queue->at + queue->count == queue->memory + queue->capacity;
-    if (is_full && !queue_resize(shard, queue, queue->count + growth_of(shard, queue)))
+    if (!mqtt_queue_reserve(shard, queue, 1))
         return;
     /* Invariant 3. */
     DCHECK(queue->count == 0 || queue->at[queue->count - 1].position < entry->position);

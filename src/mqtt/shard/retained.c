@@ -3,6 +3,8 @@
 #include "lib/base/hash.h"
 #include "mqtt/shard/state.h"
 
+#define PREFETCH_DISTANCE 8 /* messages */
+
 static struct mqtt_retained *retained_of(const struct tree_node *node)
 {
     return node ? CONTAINER_OF(node, struct mqtt_retained, by_topic) : NULL;
@@ -135,15 +137,15 @@ static enum verdict judge(struct slice filter, struct slice topic, struct text *
     return wildcard_end == SIZE_MAX ? STOP : seek(out_seek, topic, wildcard_end, after);
 }
 
-size_t mqtt_retained_copy(struct mqtt_shard *shard, struct mqtt_client *client,
-                          const struct mqtt_item *subscribe, bool is_counting)
+size_t mqtt_retained_find(struct mqtt_shard *shard, const struct mqtt_client *client,
+                          const struct mqtt_item *subscribe, struct text *out)
 {
     const struct tree *tree = &client->account->retained;
     struct mqtt_retained *retained = retained_of(tree_first(tree));
     bool skips_own = subscribe->flags & WIRE_MQTT_OPTION_NO_LOCAL;
     uint64_t own = skips_own ? mqtt_retained_publisher(client) : 0;
-    size_t count = 0;
     while (retained) {
+        __builtin_prefetch(retained->by_topic.right);
         enum verdict verdict = judge(subscribe->topic, retained->topic, &shard->subject);
         if (verdict == STOP)
             break;
@@ -152,18 +154,32 @@ size_t mqtt_retained_copy(struct mqtt_shard *shard, struct mqtt_client *client,
             retained = retained_of(tree_at_least(tree, &key.by_topic));
             continue;
         }
-        uint64_t qos = MIN(retained->message->qos, subscribe->flags & WIRE_MQTT_OPTION_QOS);
-        bool is_copied = verdict == MATCHES && !(skips_own && retained->publisher == own);
-        count += is_copied;
-        if (is_copied && !is_counting)
-            mqtt_queue_add(shard, client,
-                           (struct mqtt_entry){
-                               .message = retained->message,
-                               .subscription_id = (uint32_t)subscribe->subscription_id,
-                               .flags = (uint8_t)(qos | MQTT_ITEM_RETAIN | MQTT_ITEM_IS_COPY),
-                           });
+        if (verdict == MATCHES && !(skips_own && retained->publisher == own))
+            text_add(out, slice_make(&retained->message, sizeof(struct mqtt_message *)));
         retained = retained_of(tree_next(&retained->by_topic));
     }
-    shard->has_failed |= shard->subject.failed;
-    return count;
+    shard->has_failed |= shard->subject.failed || out->failed;
+    return out->size / sizeof(struct mqtt_message *);
+}
+
+/* The order of the topics is not that of their memory, so most of the time goes to cache misses. */
+void mqtt_retained_copy(struct mqtt_shard *shard, struct mqtt_client *client,
+                        const struct mqtt_item *subscribe, const struct text *found)
+{
+    struct mqtt_message *const *messages = (const void *)found->data;
+    size_t count = found->size / sizeof(struct mqtt_message *);
+    if (!mqtt_queue_reserve(shard, &client->queue, (uint32_t)count))
+        return;
+    for (size_t i = 0; i < count; i++) {
+        const struct mqtt_message *later = messages[MIN(i + PREFETCH_DISTANCE, count - 1)];
+        __builtin_prefetch(&later->number);
+        __builtin_prefetch(&later->refs);
+        uint64_t qos = MIN(messages[i]->qos, subscribe->flags & WIRE_MQTT_OPTION_QOS);
+        mqtt_queue_add(shard, client,
+                       (struct mqtt_entry){
+                           .message = messages[i],
+                           .subscription_id = (uint32_t)subscribe->subscription_id,
+                           .flags = (uint8_t)(qos | MQTT_ITEM_RETAIN | MQTT_ITEM_IS_COPY),
+                       });
+    }
 }

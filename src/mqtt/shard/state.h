@@ -326,6 +326,8 @@ bool mqtt_queue_needs_body(const struct mqtt_entry *entry);
 size_t mqtt_queue_room(const struct mqtt_shard *shard, const struct mqtt_client *client);
 /* Frees the unused capacity of a queue. */
 void mqtt_queue_fit(struct mqtt_shard *shard, struct mqtt_queue *queue);
+/* Makes room for this many more entries. Returns false after setting has_failed. */
+bool mqtt_queue_reserve(struct mqtt_shard *shard, struct mqtt_queue *queue, uint32_t count);
 /* Appends an entry as it is, and takes a reference to its message. */
 void mqtt_queue_append(struct mqtt_shard *shard, struct mqtt_client *client,
                        const struct mqtt_entry *entry);
@@ -360,6 +362,10 @@ void mqtt_retained_record(struct mqtt_shard *shard, const struct mqtt_retained *
 void mqtt_retained_schedule(struct mqtt_shard *shard, struct mqtt_retained *retained);
 /* Returns what stands for a client identifier in a retained message. */
 uint64_t mqtt_retained_publisher(const struct mqtt_client *client);
-/* Queues the retained messages that match a subscription, or only counts them. */
-size_t mqtt_retained_copy(struct mqtt_shard *shard, struct mqtt_client *client,
-                          const struct mqtt_item *subscribe, bool is_counting);
+/* Appends a pointer to each retained message that matches a subscription, and returns their number.
+ * They are valid until a retained message changes. */
+size_t mqtt_retained_find(struct mqtt_shard *shard, const struct mqtt_client *client,
+                          const struct mqtt_item *subscribe, struct text *out);
+/* Queues the messages that mqtt_retained_find() has found. */
+void mqtt_retained_copy(struct mqtt_shard *shard, struct mqtt_client *client,
+                        const struct mqtt_item *subscribe, const struct text *found);
