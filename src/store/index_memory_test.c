@@ -99,6 +99,26 @@ static void a_part_is_found_through_the_file(void **state)
     log_fixture_free(f);
 }
 
+static void the_parts_of_a_batch_share_one_search(void **state)
+{
+    static const int64_t offsets[] = {900, 2901, 900 + 1024};
+    struct log_fixture *f = fixture();
+    struct store_part items[100];
+    uint8_t bases[COUNT_OF(items)][8] = {0};
+    uint32_t size = (uint32_t)(store_log_size(f->logs[0]) / BATCH_COUNT);
+    for (size_t i = 0; i < COUNT_OF(items); i++)
+        items[i] = (struct store_part){
+            .offset = offsets[i == 0 ? 2 : i % 2], .distance = size, .size = 8, .data = bases[i]};
+    struct store_parts parts = {.items = items, .count = COUNT_OF(items), .done = parts_done};
+    read_bytes = 0;
+    store_parts_read(f->logs[0], &parts);
+    log_fixture_turns(f, 5);
+    for (size_t i = 0; i < COUNT_OF(items); i++)
+        assert_int_equal(be64_get(bases[i]), items[i].offset);
+    assert_in_range(read_bytes, 1, COUNT_OF(offsets) * 8192);
+    log_fixture_free(f);
+}
+
 static void a_damaged_or_missing_file_only_costs_reads(void **state)
 {
     struct log_fixture *f = fixture();
@@ -118,6 +138,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(written_and_loaded_indexes_are_thinned),
         cmocka_unit_test(a_part_is_found_through_the_file),
+        cmocka_unit_test(the_parts_of_a_batch_share_one_search),
         cmocka_unit_test(a_damaged_or_missing_file_only_costs_reads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

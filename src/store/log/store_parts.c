@@ -10,7 +10,15 @@
 #include "store/log/read_file.h"
 
 /* An index entry mostly leads straight to a large batch, so the search reads little at a time. */
-#define SEEK_SIZE 512
+#define SEEK_SIZE   512
+#define FOUND_COUNT 256
+
+/* A batch that the job has found. Its further parts need no search. */
+struct found {
+    int64_t offset; /* that was sought */
+    uint64_t end;
+    uint32_t size; /* 0: none */
+};
 
 static bool is_in_batch(const struct store_part *part, int64_t base_offset, uint32_t size)
 {
@@ -31,8 +39,8 @@ static uint32_t position_find(const struct store_log *log, struct read_window *w
     return step.position;
 }
 
-static bool from_file(const struct store_log *log, struct read_window *window,
-                      const struct store_part *part)
+static bool batch_find(const struct store_log *log, struct read_window *window,
+                       const struct store_part *part, struct found *out)
 {
     struct batch_header header;
     const uint8_t *bytes;
@@ -46,19 +54,31 @@ static bool from_file(const struct store_log *log, struct read_window *window,
             return false;
         end += header.size;
     } while (batch_last_offset(&header) < part->offset);
-    return is_in_batch(part, header.base_offset, header.size) &&
-           window->os->ops->pread(window->os, window->fd, part->data, part->size,
-                                  end - part->distance) == (ssize_t)part->size;
+    if (header.base_offset > part->offset)
+        return false;
+    *out = (struct found){.offset = part->offset, .end = end, .size = header.size};
+    return true;
+}
+
+static bool from_file(const struct store_log *log, struct read_window *window,
+                      const struct store_part *part, struct found *found)
+{
+    bool is_known = found->size > 0 && found->offset == part->offset;
+    return (is_known || batch_find(log, window, part, found)) && part->distance <= found->size &&
+           window->os->ops->pread(window->os, part->file->file.fd, part->data, part->size,
+                                  found->end - part->distance) == (ssize_t)part->size;
 }
 
 static void parts_run(struct core_work *work)
 {
     const struct store_parts *parts = CONTAINER_OF(work, struct store_parts, work);
     struct read_window window = {.os = parts->log->store->os};
+    struct found found[FOUND_COUNT] = {0};
     read_file_widen(&window, SEEK_SIZE);
     for (size_t i = 0; i < parts->count; i++) {
         const struct store_part *part = &parts->items[i];
-        if (part->file && !from_file(parts->log, &window, part))
+        if (part->file &&
+            !from_file(parts->log, &window, part, &found[(uint64_t)part->offset % FOUND_COUNT]))
             memset(part->data, 0, part->size);
     }
     free(window.data);
