@@ -13,13 +13,15 @@
 
 #include "lib/base/list.h"
 #include "lib/base/map.h"
+#include "lib/base/shrinkable.h"
 #include "lib/interest/interest.h"
 
 /* Defaults and fixed sizes; powers of two where used as masks. */
-#define INTEREST_CACHE_ENTRIES    16384
-#define INTEREST_CACHE_SIZE_BYTES ((size_t)8 << 20)
-#define INTEREST_CACHE_WAYS       4
-#define INTEREST_BUCKETS_MIN      64
+#define INTEREST_CACHE_ENTRIES SHRINKABLE("interest: cached matches", 16384, 1)
+#define INTEREST_CACHE_SIZE_BYTES                                                                  \
+    SHRINKABLE("interest: bytes of cached matches", (size_t)8 << 20, 2048)
+#define INTEREST_CACHE_WAYS  4
+#define INTEREST_BUCKETS_MIN 64
 
 enum interest_kind {
     INTEREST_LITERAL,

@@ -6,11 +6,12 @@
 
 #include "broker/settings.h"
 #include "lib/base/map.h"
+#include "lib/base/shrinkable.h"
 #include "lib/record/build.h"
 #include "state/audit/forward.h"
 
 #define MINUTE_NS      UINT64_C(60000000000)
-#define BATCH_SIZE_MAX ((size_t)1 << 20)
+#define BATCH_SIZE_MAX SHRINKABLE("audit: bytes of a batch", (size_t)1 << 20, 1)
 
 enum audit_kind {
     KIND_REFUSAL,

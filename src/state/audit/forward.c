@@ -8,10 +8,11 @@
 
 #include "broker/cluster.h"
 #include "cluster/create.h"
+#include "lib/base/shrinkable.h"
 #include "lib/record/build.h"
 #include "state/audit/audit.h"
 
-#define READ_SIZE      ((size_t)256 << 10)
+#define READ_SIZE      SHRINKABLE("audit: bytes of a forwarded read", (size_t)256 << 10, 1)
 #define BATCH_SIZE_MAX (4 * AUDIT_QUEUE_SIZE_MAX)
 #define RETRY_NS       UINT64_C(1000000000)
 
