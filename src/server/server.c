@@ -33,7 +33,6 @@
 #include "server/setup/setup.h"
 #include "server/state.h"
 #include "server/stop.h"
-#include "state/audit/audit.h"
 #include "store/crypt/crypt.h"
 #include "store/loss.h"
 
