@@ -7,20 +7,27 @@ import sys
 import traceback
 
 import backlog_loads
+import bucket_loads
+import cluster_loads
 import connection_loads
+import coordinator_loads
 import device_loads
 import link_loads
+import log_loads
 import login_loads
 import monitor_loads
+import query_loads
 import replica_loads
 import request_loads
 import rig
 import session_loads
 import stream_loads
 import topic_loads
+import user_loads
 
-MODULES = (backlog_loads, connection_loads, device_loads, link_loads, login_loads, monitor_loads,
-           replica_loads, request_loads, session_loads, stream_loads, topic_loads)
+MODULES = (backlog_loads, bucket_loads, cluster_loads, connection_loads, coordinator_loads,
+           device_loads, link_loads, log_loads, login_loads, monitor_loads, query_loads,
+           replica_loads, request_loads, session_loads, stream_loads, topic_loads, user_loads)
 ROWS = {row.name: row for module in MODULES for row in module.ROWS}
 GROWTH = 10
 COLUMNS = ("load", "larger size", "CPU µs", "growth", "stall ms", "RSS / `memory`",
