@@ -6,6 +6,7 @@
 #include "jetstream/api.h"
 #include "jetstream/config/overlap.h"
 #include "jetstream/config/request.h"
+#include "jetstream/consumer/undo.h"
 #include "jetstream/copy/source_consumer.h"
 #include "jetstream/delivery/consumer_match.h"
 #include "jetstream/delivery/dispatcher.h"
@@ -242,6 +243,8 @@ static void create_consumer(struct jetstream_request *request, struct jetstream_
     struct jetstream_consumer *consumer = jetstream_consumer_new(&options);
     struct jetstream_dispatcher *dispatcher =
         consumer ? jetstream_dispatcher_new(stream, consumer, options.now_ns) : NULL;
+    if (dispatcher)
+        jetstream_undo_created(consumer);
     if (!dispatcher) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return;

@@ -90,6 +90,15 @@ static void explain_missing(const struct jetstream_stream *stream, uint64_t seq,
                                    seq > state.last_seq ? "stream store EOF" : "no message found");
 }
 
+static bool remove_if_stored(struct jetstream_stream *stream, uint64_t seq)
+{
+    struct jetstream_message message;
+    if (!jetstream_index_get(stream->index, seq, &message))
+        return false;
+    jetstream_limits_request(stream);
+    return jetstream_limits_remove_undoable(stream, seq) > 0;
+}
+
 void jetstream_api_message_delete(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_api_error api_error;
@@ -107,7 +116,7 @@ void jetstream_api_message_delete(struct jetstream_request *request, struct slic
     else if (stream->config->deny_delete)
         jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED,
                                    "message delete not permitted");
-    else if (!request->is_settled && jetstream_limits_remove(stream, seq) > 0)
+    else if (!request->is_settled && remove_if_stored(stream, seq))
         is_ok = true;
     else if (jetstream_limits_settle(stream, request, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED))
         explain_missing(stream, seq, &api_error); /* earlier removals are durable by now */

@@ -377,6 +377,38 @@ class FullTest(unittest.TestCase):
         case.eventually(lambda: has_message(client, "O.next"), DEADLINE_S)
         self.assertFalse(has_message(client, "O.first"))
 
+    def test_a_consumer_keeps_the_message_that_a_failed_write_has_displaced(self):
+        self.check_an_undone_removal({"max_msgs": 3}, [])
+
+    def test_a_consumer_gets_the_messages_that_a_failed_write_has_rolled_up(self):
+        self.check_an_undone_removal({"allow_rollup_hdrs": True}, [("Nats-Rollup", "all")])
+
+    def check_an_undone_removal(self, config, headers):
+        """Of three messages, the consumer holds the first and has acknowledged the second."""
+        def held_during_a_failed_write():
+            for _ in range(3):
+                case.eventually(lambda: "error" not in client.request("S").json(), DEADLINE_S)
+            client.must("STREAM.PURGE.S", {"keep": 3})
+            (first, second), _ = client.pull("S", "C", 2, DEADLINE_S)
+            client.request(second.reply, "+ACK")
+            size = SIZE_MIB << 20
+            case.eventually(lambda: disk.resize(self.folder, size - disk.free_bytes(self.folder)),
+                            DEADLINE_S)
+            client.request("S", bytes(1000000), headers)
+            self.assertTrue(disk.resize(self.folder, size))
+            return any("log is read again" in line for line in self.server.lines) and first
+
+        client = jetstream.Client(self.server.nats_port)
+        self.addCleanup(client.close)
+        client.must("STREAM.CREATE.S", {"name": "S", **config})
+        client.must("CONSUMER.CREATE.S.C", {
+            "stream_name": "S", "config": {"durable_name": "C", "ack_policy": "explicit"}})
+        held = case.eventually(held_during_a_failed_write, DEADLINE_S)
+        seq = client.must("STREAM.INFO.S")["state"]["first_seq"]
+        client.publish(held.reply, "-NAK")
+        self.assertEqual([int(one.reply.split(".")[-4]) for one in client.pull("S", "C", 3)[0]],
+                         [seq, seq + 2])
+
     def fail_a_write(self, client):
         """Returns whether S was reloaded, which needs a server that has not seen the full disk."""
         # On a busy machine, filling the disk takes longer than the server needs to notice it.

@@ -331,6 +331,7 @@ static enum jetstream_hold find_new(struct jetstream_consumer *consumer, uint64_
     }
     struct jetstream_index_state state;
     jetstream_index_state(consumer->index, &state);
+    jetstream_undo_skipping(consumer, state.last_seq + 1);
     consumer->next_seq = MAX(consumer->next_seq, state.last_seq + 1);
     return JETSTREAM_HOLD_MESSAGE;
 }

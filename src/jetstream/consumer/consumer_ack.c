@@ -59,6 +59,7 @@ void jetstream_consumer_ack_clear(struct jetstream_consumer *consumer)
 {
     jetstream_unacked_clear(&consumer->unacked);
     exhausted_trim(consumer, UINT64_MAX);
+    jetstream_undo_clear(consumer);
 }
 
 /* --- completing a delivery --- */
@@ -124,6 +125,7 @@ void jetstream_consumer_ack_drop(struct jetstream_consumer *consumer,
                                               .consumer_seq = message->consumer_seq,
                                               .count = message->count};
         terminated(consumer, &delivery, SLICE_LITERAL(REASON_DELETED));
+        jetstream_undo_dropping(consumer, message);
     }
     consumer->ack_floor.last_active_ns =
         MAX(consumer->active_ns, consumer->delivered.last_active_ns);
@@ -408,8 +410,10 @@ void jetstream_consumer_purged(struct jetstream_consumer *consumer, uint64_t seq
     while ((first = jetstream_unacked_first(&consumer->unacked)) && first->seq < seq) {
         consumer->ack_floor.last_active_ns =
             MAX(consumer->active_ns, consumer->delivered.last_active_ns);
+        jetstream_undo_dropping(consumer, first);
         settle(consumer, first);
     }
+    jetstream_undo_skipping(consumer, seq);
     consumer->next_seq = MAX(consumer->next_seq, seq);
     consumer->delivered.stream_seq = MAX(consumer->delivered.stream_seq + 1, seq) - 1;
     /* Messages that had reached max_deliver may have kept the floor down. */
@@ -422,6 +426,20 @@ void jetstream_consumer_purged(struct jetstream_consumer *consumer, uint64_t seq
     consumer->version++;
 }
 
+void jetstream_consumer_forget_after(struct jetstream_consumer *consumer, uint64_t kept_seq)
+{
+    struct jetstream_unacked *unacked = &consumer->unacked;
+    while (unacked->count > 0 && unacked->messages[unacked->end - 1].seq > kept_seq)
+        jetstream_unacked_remove(unacked, &unacked->messages[unacked->end - 1]);
+    struct jetstream_exhausted *exhausted = NULL;
+    while ((exhausted = exhausted_of(tree_last(&consumer->exhausted))) && exhausted->seq > kept_seq)
+        exhausted_free(consumer, exhausted);
+    consumer->next_seq = MIN(consumer->next_seq, kept_seq + 1);
+    consumer->proven_seq = MIN(consumer->proven_seq, kept_seq + 1);
+    consumer->delivered.stream_seq = MIN(consumer->delivered.stream_seq, kept_seq);
+    consumer->ack_floor.stream_seq = MIN(consumer->ack_floor.stream_seq, kept_seq);
+}
+
 /* A position beyond last_seq was chosen by the client, and so was a start sequence. */
 void jetstream_consumer_truncated(struct jetstream_consumer *consumer, uint64_t kept_seq,
                                   uint64_t last_seq)
@@ -430,16 +448,6 @@ void jetstream_consumer_truncated(struct jetstream_consumer *consumer, uint64_t 
         kept_seq = MAX(kept_seq, consumer->config->start_seq - 1);
     if (kept_seq >= last_seq || consumer->next_seq > last_seq + 1)
         return;
-    struct jetstream_unacked_message *message = NULL;
-    for (uint64_t seq = kept_seq + 1; seq <= last_seq; seq++)
-        if ((message = jetstream_unacked_find(&consumer->unacked, seq)))
-            jetstream_unacked_remove(&consumer->unacked, message);
-    struct jetstream_exhausted *exhausted = NULL;
-    while ((exhausted = exhausted_of(tree_last(&consumer->exhausted))) && exhausted->seq > kept_seq)
-        exhausted_free(consumer, exhausted);
-    consumer->next_seq = MIN(consumer->next_seq, kept_seq + 1);
-    consumer->proven_seq = MIN(consumer->proven_seq, kept_seq + 1);
+    jetstream_consumer_forget_after(consumer, kept_seq);
     consumer->heads.until = MIN(consumer->heads.until, kept_seq);
-    consumer->delivered.stream_seq = MIN(consumer->delivered.stream_seq, kept_seq);
-    consumer->ack_floor.stream_seq = MIN(consumer->ack_floor.stream_seq, kept_seq);
 }

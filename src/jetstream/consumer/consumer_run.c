@@ -69,6 +69,7 @@ void jetstream_consumer_run_commit(struct jetstream_consumer *consumer,
     for (size_t i = 0; i < others && consumer->config->ack != JETSTREAM_ACK_NONE; i++)
         jetstream_unacked_add(&consumer->unacked, first->stream_seq + i, first->consumer_seq + i,
                               now_ns + consumer->delay_ns);
+    consumer->next_seq += others;
     consumer->run.next += others;
     consumer->run.pending -= others;
     consumer->delivered.consumer_seq += others;

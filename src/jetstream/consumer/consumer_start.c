@@ -12,6 +12,7 @@ uint64_t jetstream_consumer_first_new(struct jetstream_consumer *consumer)
             heads->at++;
         if (heads->at < heads->count)
             return heads->seqs[heads->at];
+        jetstream_undo_skipping(consumer, heads->until + 1);
         consumer->next_seq = MAX(consumer->next_seq, heads->until + 1);
         jetstream_consumer_heads_free(consumer);
     }
@@ -22,6 +23,8 @@ void jetstream_consumer_advance(struct jetstream_consumer *consumer, uint64_t se
 {
     if (consumer->heads.until > 0)
         jetstream_consumer_heads_remove(consumer, seq);
+    if (seq > consumer->next_seq)
+        jetstream_undo_skipping(consumer, seq);
     jetstream_filter_run_advance(&consumer->run, seq);
     consumer->next_seq = seq + 1;
 }

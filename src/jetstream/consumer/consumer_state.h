@@ -4,6 +4,7 @@
 
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/unacked.h"
+#include "jetstream/consumer/undo.h"
 #include "jetstream/index/filter.h"
 #include "lib/base/list.h"
 #include "lib/base/text.h"
@@ -93,6 +94,15 @@ struct jetstream_refused {
     uint64_t consumer_seq; /* of the last one */
 };
 
+/* The steps that a failed write may undo: undo.h. */
+struct jetstream_undo {
+    const struct jetstream_undo_removals *removals; /* NULL: nothing is logged */
+    struct jetstream_undo_mark needed;
+    struct jetstream_undo_step *steps;
+    size_t count;
+    size_t capacity;
+};
+
 struct jetstream_consumer {
     struct jetstream_consumer_config *config;
     const struct jetstream_stream_config *stream;
@@ -119,6 +129,7 @@ struct jetstream_consumer {
     struct jetstream_refused refused;
     struct jetstream_position ack_floor;
     struct jetstream_unacked unacked;
+    struct jetstream_undo undo;
     struct tree exhausted;   /* of jetstream_exhausted.node */
     uint64_t trimmed_seq;    /* unacknowledged messages below this were removed */
     int64_t pause_until_ns;  /* 0: not paused */
@@ -224,6 +235,17 @@ NODISCARD bool jetstream_consumer_exhausted_add(struct jetstream_consumer *consu
                                                 uint32_t count);
 struct jetstream_exhausted *
 jetstream_consumer_exhausted_find(const struct jetstream_consumer *consumer, uint64_t seq);
+/* Makes the messages after kept_seq undelivered. The heads are left to the caller. */
+void jetstream_consumer_forget_after(struct jetstream_consumer *consumer, uint64_t kept_seq);
+
+/* --- undo.c --- */
+
+/* Call these before next_seq moves to end_seq without deliveries, and before a removed message
+ * leaves the unacknowledged ones. */
+void jetstream_undo_skipping(struct jetstream_consumer *consumer, uint64_t end_seq);
+void jetstream_undo_dropping(struct jetstream_consumer *consumer,
+                             const struct jetstream_unacked_message *message);
+void jetstream_undo_clear(struct jetstream_consumer *consumer);
 
 /* --- consumer_pull.c: requests --- */
 

@@ -1,6 +1,7 @@
 // Tests acknowledgements, redelivery and positions, mostly as observed on nats-server 2.15.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer/consumer_fixture.h"
+#include "jetstream/consumer/undo.h"
 
 static void open_explicit(struct consumer_fixture *f, int messages, int64_t deliver_max)
 {
@@ -330,10 +331,33 @@ static void reset_begins_again(void **state)
     fixture_close(&f);
 }
 
+static void only_a_lost_cause_undoes_a_skip(void **state)
+{
+    struct consumer_fixture f;
+    const struct jetstream_undo_removals removals = {
+        .latest = {.seq = 4, .request = 1}, .first_seq = 2, .end_seq = 3};
+    open_explicit(&f, 4, -1);
+    jetstream_undo_attach(f.consumer, &removals);
+    assert_true(jetstream_index_remove(f.index, 2));
+    fixture_pull(&f, "a", "1");
+    assert_string_equal(fixture_run(&f), "a 1");
+    assert_int_equal(jetstream_undo_needed(f.consumer).seq, 0);
+    fixture_pull(&f, "a", "1");
+    assert_string_equal(fixture_run(&f), "a 3");
+    assert_true(jetstream_undo_covers(jetstream_undo_needed(f.consumer), removals.latest));
+    jetstream_undo_apply(f.consumer, removals.latest);
+    assert_int_equal(jetstream_consumer_next_seq(f.consumer), 4);
+    jetstream_undo_apply(f.consumer, (struct jetstream_undo_mark){.seq = 4});
+    assert_string_equal(fixture_state(&f), "delivered 2/1 floor 0/0 unacked 1 redelivered 0 "
+                                           "waiting 0 pending 2");
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(unacknowledged_messages_come_again),
+        cmocka_unit_test(only_a_lost_cause_undoes_a_skip),
         cmocka_unit_test(a_clock_that_is_set_back_does_not_delay_redelivery),
         cmocka_unit_test(a_slow_read_does_not_shorten_the_ack_wait),
         cmocka_unit_test(floor_follows_the_lowest_message),

@@ -387,6 +387,20 @@ enum err jetstream_unacked_restore(struct jetstream_unacked *unacked,
     return is_queued ? jetstream_unacked_enqueue(unacked, added) : ERR_OK;
 }
 
+static int compare_messages(const void *a, const void *b)
+{
+    const struct jetstream_unacked_message *left = a, *right = b;
+    return left->seq < right->seq ? -1 : left->seq > right->seq;
+}
+
+void jetstream_unacked_reorder(struct jetstream_unacked *unacked)
+{
+    compact(unacked);
+    unacked->fifo = 0;
+    if (unacked->end > 1)
+        qsort(unacked->messages, unacked->end, sizeof(*unacked->messages), compare_messages);
+}
+
 /* --- the redelivery queue --- */
 
 static struct jetstream_unacked_message *queue_message(const struct jetstream_unacked *unacked,

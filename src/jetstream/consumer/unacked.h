@@ -69,10 +69,11 @@ void jetstream_unacked_resend(struct jetstream_unacked *unacked,
 /* Undoes the last redelivery, which did not take place, and queues the message again. */
 void jetstream_unacked_unsend(struct jetstream_unacked *unacked,
                               struct jetstream_unacked_message *message);
-/* Adds a message from durable state. Call it in sequence order. */
+/* Adds a message from durable state. Call it in sequence order, or reorder the messages next. */
 NODISCARD enum err jetstream_unacked_restore(struct jetstream_unacked *unacked,
                                              const struct jetstream_unacked_message *message,
                                              bool is_queued);
+void jetstream_unacked_reorder(struct jetstream_unacked *unacked);
 
 /* Returns NULL if not found. Message pointers are valid until the next message is added. */
 struct jetstream_unacked_message *jetstream_unacked_find(const struct jetstream_unacked *unacked,

@@ -6,6 +6,7 @@
 #include "jetstream/copy/source_batch.h"
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/index/filter.h"
+#include "jetstream/retention/limits.h"
 #include "jetstream/retention/prune.h"
 #include "lib/base/subject.h"
 
@@ -124,6 +125,7 @@ enum err jetstream_purge(struct jetstream_stream *stream, struct jetstream_reque
         jetstream_index_state(stream->index, &state);
         purge->keep = 0;
         purge->seq = purge->prune.before = MAX(purge->seq, state.first_seq);
+        jetstream_limits_request(stream);
         bool is_over = is_all ? jetstream_prune_below(stream, purge->seq, &purge->prune.count)
                               : jetstream_prune_some(stream, filter, &purge->prune);
         err = !is_over ? ERR_AGAIN : is_all ? ERR_OK : move_consumers(stream, filter);

@@ -114,10 +114,13 @@ static void messages_are_stored(struct jetstream_flush *flush, enum err err)
     /* Invariant 20. */
     DCHECK(err ||
            broker_hook_visible(jetstream_stream_partition(stream)) >= (int64_t)flush->last_seq);
-    if (err)
+    if (err) {
         flush_apply(flush, err);
-    else
-        jetstream_source_position_store(stream, positions_are_stored, flush);
+        return;
+    }
+    struct jetstream_undo_mark *stored = &stream->limits->undoable.stored;
+    stored->seq = MAX(stored->seq, flush->last_seq);
+    jetstream_source_position_store(stream, positions_are_stored, flush);
 }
 
 struct flush_sync {
@@ -163,8 +166,10 @@ static enum err flush_sync_start(struct jetstream_flush *flush)
     return err;
 }
 
-/* Sends the removals of durable messages to the log. */
-static void flush_start(struct jetstream_stream *stream, jetstream_state_done_fn done, void *arg)
+/* Sends the removals of durable messages to the log. They include those of the deletions and purges
+ * up to `request`. */
+static void flush_start(struct jetstream_stream *stream, uint64_t request,
+                        jetstream_state_done_fn done, void *arg)
 {
     const struct jetstream_pending_deletes *deletes = &stream->limits->deletes;
     struct jetstream_index_state state;
@@ -178,7 +183,9 @@ static void flush_start(struct jetstream_stream *stream, jetstream_state_done_fn
         jetstream_flush_new(stream, deletes->count, first_seq, done, arg);
     if (!flush)
         return;
-    if (deletes->count > 0 || first_seq < state.first_seq)
+    bool is_partial = deletes->count > 0 || first_seq < state.first_seq;
+    flush->request = is_partial ? request : stream->limits->undoable.latest.request;
+    if (is_partial)
         jetstream_flush_schedule(stream);
     if (!flush->has_work) {
         jetstream_stored_ids_store(stream, 0, ids_are_stored, flush);
@@ -195,6 +202,7 @@ struct early_flush {
     struct jetstream_wait wait;
     struct jetstream_stream *stream; /* closing the stream ends the wait */
     uint64_t seq;
+    uint64_t request;
     jetstream_state_done_fn done;
     void *arg;
 };
@@ -206,7 +214,7 @@ static void early_flush_ready(struct jetstream_wait *wait)
     if (stream->stage != JETSTREAM_STAGE_OPEN) {
         early->done(early->arg, ERR_CANCELLED);
     } else if (stream->durable_seq >= early->seq) {
-        flush_start(stream, early->done, early->arg);
+        flush_start(stream, early->request, early->done, early->arg);
     } else if (jetstream_stream_is_offline(stream)) {
         early->done(early->arg, ERR_OFFLINE);
     } else {
@@ -231,7 +239,7 @@ static void flush_all(struct jetstream_stream *stream, jetstream_state_done_fn d
 {
     uint64_t seq = done ? last_early_removal(stream) : 0;
     if (seq == 0) {
-        flush_start(stream, done, arg);
+        flush_start(stream, 0, done, arg);
         return;
     }
     struct early_flush *early = malloc(sizeof(*early));
@@ -239,8 +247,12 @@ static void flush_all(struct jetstream_stream *stream, jetstream_state_done_fn d
         done(arg, ERR_NO_MEMORY);
         return;
     }
-    *early = (struct early_flush){
-        .wait.ready = early_flush_ready, .stream = stream, .seq = seq, .done = done, .arg = arg};
+    *early = (struct early_flush){.wait.ready = early_flush_ready,
+                                  .stream = stream,
+                                  .seq = seq,
+                                  .request = stream->limits->undoable.latest.request,
+                                  .done = done,
+                                  .arg = arg};
     list_init(&early->wait.node);
     early_flush_ready(&early->wait);
 }
@@ -357,7 +369,9 @@ static void close_dispatchers(struct jetstream_stream *stream)
     uint64_t kept_seq = stream->lifecycle->has_hook
                             ? (uint64_t)broker_hook_end(partition_of(stream))
                             : stream->next_seq - 1;
+    const struct jetstream_undo_mark kept = {kept_seq, stream->limits->undoable.stored.request};
     while ((dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL))) {
+        jetstream_undo_apply(dispatcher->consumer, kept);
         jetstream_consumer_truncated(dispatcher->consumer, kept_seq, stream->next_seq - 1);
         if (!jetstream_dispatcher_record_stash(dispatcher))
             log_error(core_logger(stream->js->core), "jetstream",

@@ -36,7 +36,8 @@ struct jetstream_state_write {
     bool erases_changes; /* the consumer's second record, once this one is durable */
     bool is_durable;
     uint64_t version;
-    struct list waits; /* struct write_wait */
+    uint64_t needed_seq; /* the consumer's state depends on the messages up to this one */
+    struct list waits;   /* struct write_wait */
 };
 
 /* A callback that waits for the state to be durable. */
@@ -182,19 +183,64 @@ static void write_forward(struct store_sync *sync, enum err err)
         broker_call_to_owner(write->js->core, &write->call, write_serve);
 }
 
+static void write_begin(struct jetstream_state_write *write)
+{
+    jetstream_drain_hold(write->js);
+    write->call.done = write_done;
+}
+
 /* The record follows the messages up to seq onto the disk (invariant 19). If a crash lost them and
  * kept the record, new messages would get their sequences, and would count as already handled. */
 static void write_send(const struct jetstream_stream *stream, struct jetstream_state_write *write,
                        uint64_t seq)
 {
-    jetstream_drain_hold(write->js);
-    write->call.done = write_done;
+    write_begin(write);
     write->sync = (struct store_sync){.end = (int64_t)seq, .done = write_forward};
     enum err err = stream->lifecycle->has_hook
                        ? broker_hook_sync(broker_partition_at(stream->topic, 0), &write->sync)
                        : ERR_OK;
     if (err != ERR_AGAIN)
         write_forward(&write->sync, err);
+}
+
+/* Whether a failed write has lost any message up to seq. A sync would not wait for those. */
+static bool has_lost(const struct jetstream_stream *stream, uint64_t seq)
+{
+    return stream->lifecycle->has_hook &&
+           (uint64_t)broker_hook_end(broker_partition_at(stream->topic, 0)) < seq;
+}
+
+/* The record of a consumer that was closed meanwhile could overwrite a later one. */
+static void removals_are_stored(void *arg, enum err err)
+{
+    struct jetstream_state_write *write = arg;
+    struct jetstream *js = write->js;
+    if (!err && (!write->dispatcher || has_lost(write->dispatcher->stream, write->needed_seq)))
+        err = ERR_CANCELLED;
+    if (err) {
+        write_begin(write);
+        write_forward(&write->sync, err);
+    } else {
+        write_send(write->dispatcher->stream, write, write->needed_seq);
+    }
+    jetstream_drain_release(js);
+}
+
+/* The record follows the causes of the removals that its consumer has passed: invariant 21. */
+static void write_after_removals(struct jetstream_state_write *write)
+{
+    struct jetstream_stream *stream = write->dispatcher->stream;
+    const struct jetstream_consumer *consumer = write->dispatcher->consumer;
+    struct jetstream_undo_mark needed = jetstream_undo_needed(consumer);
+    uint64_t next_seq = MIN(jetstream_consumer_next_seq(consumer), stream->next_seq);
+    write->needed_seq = MAX(needed.seq, next_seq - 1);
+    jetstream_drain_hold(write->js);
+    if (needed.request <= stream->limits->undoable.stored.request)
+        removals_are_stored(write, ERR_OK);
+    else if (stream->stage == JETSTREAM_STAGE_OPEN)
+        jetstream_limits_flush(stream, removals_are_stored, write);
+    else
+        removals_are_stored(write, ERR_CANCELLED);
 }
 
 /* Writes the current state, for all callbacks that are waiting. */
@@ -217,7 +263,7 @@ static void write_start(struct jetstream_dispatcher *dispatcher)
         key_to_changes(&write->key);
     list_splice_back(&write->waits, &dispatcher->acked);
     dispatcher->write = write;
-    write_send(dispatcher->stream, write, jetstream_consumer_next_seq(dispatcher->consumer) - 1);
+    write_after_removals(write);
 }
 
 static void write_now(struct core *core, struct core_task *task)
@@ -253,6 +299,7 @@ static void write_timer(struct core *core, struct core_timer *timer)
 void jetstream_state_topic_schedule(struct jetstream_dispatcher *dispatcher)
 {
     struct core *core = dispatcher->stream->js->core;
+    jetstream_undo_trim(dispatcher->consumer);
     if (dispatcher->write || core_timer_is_set(&dispatcher->write_timer) ||
         !jetstream_dispatcher_record_is_outdated(dispatcher))
         return;
@@ -276,6 +323,7 @@ void jetstream_state_topic_erase(struct jetstream_dispatcher *dispatcher)
 
 void jetstream_state_topic_init(struct jetstream_dispatcher *dispatcher)
 {
+    jetstream_undo_attach(dispatcher->consumer, &dispatcher->stream->limits->undoable);
     list_init(&dispatcher->acked);
     core_task_init(&dispatcher->write_task, write_now);
     core_timer_init(&dispatcher->write_timer, write_timer);

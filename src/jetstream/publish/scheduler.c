@@ -31,7 +31,7 @@ static void purge(struct jetstream_stream *stream, struct slice scheduler, uint6
     while (subject_is_literal(scheduler) &&
            jetstream_index_subject(stream->index, scheduler, &subject) &&
            subject.first_seq < before)
-        if (jetstream_limits_remove(stream, subject.first_seq) == 0)
+        if (jetstream_limits_remove_undoable(stream, subject.first_seq) == 0)
             return;
 }
 

@@ -36,6 +36,9 @@ static void flush_end(struct jetstream_flush *flush, enum err err)
             return;
         if (err || stream->limits->deletes.newest == flush)
             stream->limits->deletes.newest = NULL;
+        struct jetstream_undo_mark *stored = &stream->limits->undoable.stored;
+        if (!err)
+            stored->request = MAX(stored->request, flush->request);
         if (flush->done)
             flush->done(flush->arg, err);
         free(flush->offsets);

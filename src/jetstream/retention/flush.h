@@ -14,6 +14,7 @@ struct jetstream_flush {
     int64_t *offsets; /* of the holes */
     size_t count;
     uint64_t last_seq; /* of the stream, when the removals were taken */
+    uint64_t request;  /* it completes the deletions and purges up to this one: undo.h */
     bool has_work;     /* there are holes, or a new log start */
     unsigned left;     /* parts that have not ended */
     enum err err;

@@ -94,6 +94,42 @@ uint64_t jetstream_limits_remove(struct jetstream_stream *stream, uint64_t seq)
     return 1;
 }
 
+/* An async stream learns only from its flushes which messages are on disk. */
+static void forget_stored(struct jetstream_stream *stream)
+{
+    struct jetstream_undo_removals *undoable = &stream->limits->undoable;
+    if (stream->config->persist != JETSTREAM_PERSIST_ASYNC)
+        undoable->stored.seq = MAX(undoable->stored.seq, stream->durable_seq);
+    if (jetstream_undo_covers(undoable->stored, undoable->latest)) {
+        undoable->first_seq = UINT64_MAX;
+        undoable->end_seq = 0;
+    }
+}
+
+void jetstream_limits_request(struct jetstream_stream *stream)
+{
+    forget_stored(stream);
+    stream->limits->undoable.latest.request++;
+}
+
+void jetstream_limits_mark_undoable(struct jetstream_stream *stream, uint64_t first_seq,
+                                    uint64_t end_seq)
+{
+    struct jetstream_undo_removals *undoable = &stream->limits->undoable;
+    struct jetstream_index_state state;
+    jetstream_index_state(stream->index, &state);
+    forget_stored(stream);
+    undoable->latest.seq = state.last_seq;
+    undoable->first_seq = MIN(undoable->first_seq, first_seq);
+    undoable->end_seq = MAX(undoable->end_seq, end_seq);
+}
+
+uint64_t jetstream_limits_remove_undoable(struct jetstream_stream *stream, uint64_t seq)
+{
+    jetstream_limits_mark_undoable(stream, seq, seq + 1);
+    return jetstream_limits_remove(stream, seq);
+}
+
 /* Expiry trims a few messages at a time, which must not cost a walk of all schedules. */
 static void trim_schedules(struct jetstream_stream *stream, uint64_t before)
 {
@@ -141,7 +177,7 @@ static void apply_to_subject(struct jetstream_stream *stream, struct slice name)
     if (max <= 0)
         return;
     while (jetstream_index_subject(stream->index, name, &subject) && subject.count > (uint64_t)max)
-        if (jetstream_limits_remove(stream, subject.first_seq) == 0)
+        if (jetstream_limits_remove_undoable(stream, subject.first_seq) == 0)
             return;
 }
 
@@ -155,7 +191,8 @@ bool jetstream_limits_remove_first(struct jetstream_stream *stream)
     jetstream_index_state(stream->index, &state);
     bool is_over = (config->max_msgs > 0 && state.messages > (uint64_t)config->max_msgs) ||
                    (config->max_bytes > 0 && state.bytes > (uint64_t)config->max_bytes);
-    return is_over && state.messages > 0 && jetstream_limits_remove(stream, state.first_seq) > 0;
+    return is_over && state.messages > 0 &&
+           jetstream_limits_remove_undoable(stream, state.first_seq) > 0;
 }
 
 void jetstream_limits_apply(struct jetstream_stream *stream, struct slice subject)

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "jetstream/consumer/undo.h"
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/index/ttl.h"
 
@@ -35,8 +36,9 @@ struct jetstream_ttl_scan {
 struct jetstream_limits {
     struct jetstream_stream *stream;
     struct jetstream_pending_deletes deletes;
-    int64_t applied;                 /* max_msgs_per_subject already enforced */
-    struct budget_overhead overhead; /* jetstream_limits_count_overhead() */
+    struct jetstream_undo_removals undoable; /* only the consumers of a local stream use them */
+    int64_t applied;                         /* max_msgs_per_subject already enforced */
+    struct budget_overhead overhead;         /* jetstream_limits_count_overhead() */
     struct jetstream_retention_scan scan;
     struct list prunes; /* pending removal jobs: prune.h */
     struct core_task prune_task;
@@ -67,6 +69,13 @@ void jetstream_limits_queue_delete(struct jetstream_stream *stream, uint64_t seq
  * of messages removed. */
 uint64_t jetstream_limits_remove(struct jetstream_stream *stream, uint64_t seq);
 uint64_t jetstream_limits_trim(struct jetstream_stream *stream, uint64_t seq);
+/* Call it before each turn of a deletion or purge that a client has requested. */
+void jetstream_limits_request(struct jetstream_stream *stream);
+/* Call it before a request or a newer message removes messages in [first_seq, end_seq). */
+void jetstream_limits_mark_undoable(struct jetstream_stream *stream, uint64_t first_seq,
+                                    uint64_t end_seq);
+/* Marks one message in that way, and removes it. */
+uint64_t jetstream_limits_remove_undoable(struct jetstream_stream *stream, uint64_t seq);
 /* Drops an unreadable message from the index alone, as rebuilding the index would. */
 void jetstream_limits_drop_unreadable(struct jetstream_stream *stream, uint64_t seq);
 /* Like jetstream_limits_trim(), for a purge that a client requested. */

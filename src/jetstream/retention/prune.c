@@ -42,7 +42,7 @@ static bool prune_subject(struct jetstream_stream *stream, struct slice name,
     struct jetstream_subject subject;
     while (jetstream_index_subject(stream->index, name, &subject) &&
            subject.first_seq < prune->before && subject.count > prune->keep) {
-        prune->count += jetstream_limits_remove(stream, subject.first_seq);
+        prune->count += jetstream_limits_remove_undoable(stream, subject.first_seq);
         if (should_yield(stream, steps))
             return false;
     }
@@ -85,6 +85,7 @@ static bool trim_parts(struct jetstream_stream *stream, uint64_t seq, uint64_t *
 
 bool jetstream_prune_below(struct jetstream_stream *stream, uint64_t seq, uint64_t *count)
 {
+    jetstream_limits_mark_undoable(stream, 1, seq);
     if (!trim_parts(stream, seq, count))
         return false;
     *count += jetstream_limits_purge(stream, seq);

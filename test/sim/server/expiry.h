@@ -80,7 +80,7 @@ struct slice expiry_payload(const struct expiry_model *model, uint32_t id);
 bool expiry_has_key(const struct expiry_model *model, uint64_t seq, unsigned keys);
 /* Returns the time by which a known message must expire, or UINT64_MAX if not in this history. */
 uint64_t expiry_due_ns(const struct expiry_model *model, uint64_t seq);
-/* Whether a single server may have undone the expiry or the unconfirmed deletion of a message. */
+/* Whether a single server may have undone the expiry of a message, with an earlier clock. */
 bool expiry_may_return(const struct expiry_model *model, uint64_t seq);
 
 /* These record and check what a response shows. Its request was sent at asked_ns. */

@@ -103,7 +103,7 @@ bool expiry_may_return(const struct expiry_model *model, uint64_t seq)
     struct expiry_slot slot = model->slots[seq];
     slot.absent_ns = MIN(model->sim->site.members[1].loss_ns, sim_now_ns(model->sim));
     return model->sim->hub_count == 1 && slot.message->sent_ns < slot.absent_ns &&
-           (is_doomed(&slot) || may_have_expired(model, &slot));
+           may_have_expired(model, &slot);
 }
 
 /* A single server shows a removal before it is durable. After a crash, it repeats the removals
