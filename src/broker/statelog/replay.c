@@ -135,11 +135,13 @@ static enum err replay_take(struct statelog_partition *partition)
 static void replay_done(struct broker_call *call)
 {
     struct statelog_partition *partition = CONTAINER_OF(call, struct statelog_partition, read.call);
+    struct core *core = partition->statelog->core;
     enum err err = replay_take(partition);
     if (err == ERR_OK)
         replay_read(partition);
     else
         partition->read_done(partition, err == ERR_NOT_FOUND ? ERR_OK : err);
+    broker_release(core);
 }
 
 static void replay_read(struct statelog_partition *partition)
@@ -153,6 +155,8 @@ static void replay_read(struct statelog_partition *partition)
                              .replica = partition->topic ? &broker_cluster_self : NULL,
                              .want_one = true,
                              .want_memory = true};
+    /* A drain that ended between two reads would close the log during the second. */
+    broker_hold(partition->statelog->core);
     broker_read(partition->statelog->core,
                 broker_partition_at(statelog_topic(partition), (int32_t)partition->index),
                 &partition->read);

@@ -6,6 +6,7 @@
 
 #include "jetstream/checkpoint/checkpoint.h"
 #include "jetstream/lifecycle/lifecycle.h"
+#include "jetstream/stream/drain.h"
 #include "jetstream/stream/record_iter.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/shrinkable.h"
@@ -86,7 +87,8 @@ static void load_take(struct core *core, struct core_task *task)
 static void load_done(struct broker_call *call)
 {
     struct jetstream_load *load = CONTAINER_OF(call, struct jetstream_load, read.call);
-    struct core *core = load->stream->js->core;
+    struct jetstream *js = load->stream->js;
+    struct core *core = js->core;
     struct broker_read *read = &load->read;
     enum err err = call->err;
     bool is_end = !err && read->store.size == 0 && read->store.offset_next <= read->offset;
@@ -112,6 +114,7 @@ static void load_done(struct broker_call *call)
     } else {
         core_task_post_long(core, &load->task);
     }
+    jetstream_drain_release(js);
 }
 
 size_t jetstream_load_read_share(const struct jetstream_stream *stream)
@@ -130,6 +133,13 @@ static void load_read(struct jetstream_load *load)
         load_end(load, partition ? ERR_OK : ERR_MOVED);
         return;
     }
+    /* A read that began during the drain could outlive the broker. The close ends this wait. */
+    if (stream->js->is_draining) {
+        struct core *core = stream->js->core;
+        core_timer_set(core, &load->timer, core_now_ns(core) + LOAD_RETRY_NS);
+        return;
+    }
+    jetstream_drain_hold(stream->js);
     load->read = (struct broker_read){
         .call.done = load_done,
         .offset = load->read.offset,
