@@ -109,6 +109,9 @@ bool jetstream_consumer_trimmed(struct jetstream_consumer *consumer, uint64_t se
 /* Reports that STREAM.PURGE removed all messages below `seq`. The positions advance without
  * advisories. */
 void jetstream_consumer_purged(struct jetstream_consumer *consumer, uint64_t seq);
+/* Drops the pending messages that the stream no longer has, without advisories. A restored state
+ * may be older than their removal, and they would count towards max_ack_pending. */
+void jetstream_consumer_forget_removed(struct jetstream_consumer *consumer);
 /* Reports that a failed write has lost the messages after kept_seq up to last_seq, whose sequences
  * will be used again. Afterwards the consumer can only be encoded and freed. */
 void jetstream_consumer_truncated(struct jetstream_consumer *consumer, uint64_t kept_seq,

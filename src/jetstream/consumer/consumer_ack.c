@@ -348,6 +348,29 @@ bool jetstream_consumer_removed(struct jetstream_consumer *consumer, uint64_t se
     return message != NULL;
 }
 
+static bool is_removed(const struct jetstream_consumer *consumer, uint64_t seq)
+{
+    struct jetstream_message message;
+    return !jetstream_index_get(consumer->index, seq, &message);
+}
+
+void jetstream_consumer_forget_removed(struct jetstream_consumer *consumer)
+{
+    struct jetstream_unacked_message *message = jetstream_unacked_first(&consumer->unacked);
+    while (message) {
+        struct jetstream_unacked_message *next =
+            jetstream_unacked_next(&consumer->unacked, message);
+        if (is_removed(consumer, message->seq))
+            settle(consumer, message);
+        message = next;
+    }
+    for (struct tree_node *node = tree_first(&consumer->exhausted), *next; node; node = next) {
+        next = tree_next(node);
+        if (is_removed(consumer, exhausted_of(node)->seq))
+            exhausted_free(consumer, exhausted_of(node));
+    }
+}
+
 static uint64_t exhausted_seq(const struct tree_node *node)
 {
     return CONTAINER_OF(node, struct jetstream_exhausted, node)->seq;

@@ -231,6 +231,7 @@ static enum err restore_one(struct jetstream_stream *stream,
         jetstream_consumer_free(consumer);
         return err;
     }
+    jetstream_consumer_forget_removed(consumer);
     jetstream_consumer_shift(consumer, now_ns - then_ns);
     struct jetstream_dispatcher *dispatcher =
         jetstream_dispatcher_new(stream, consumer, stored.value.created_ns);
