@@ -97,8 +97,8 @@ void jetstream_copy_info_write(struct json_writer *w, const struct jetstream_str
 struct jetstream_stream *jetstream_copy_find_mirror(const struct jetstream_account *account,
                                                     struct slice name)
 {
-    struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
-    for (; stream; stream = jetstream_stream_after(account, stream->name)) {
+    for (struct tree_node *at = tree_first(&account->streams); at; at = tree_next(at)) {
+        struct jetstream_stream *stream = CONTAINER_OF(at, struct jetstream_stream, node);
         const struct jetstream_stream_config *config = stream->config;
         struct list *node = list_first(&stream->sources->own);
         if (config->mirror_direct && config->mirror_count > 0 && node &&

@@ -53,7 +53,9 @@ enum {
 /* Entries that are scanned before the first attempt to list the matches. */
 #define LIST_AFTER_ENTRIES SHRINKABLE("jetstream/index: scan before a list", 1024U, 1)
 /* A list is built in one call, so this bounds the time for which it holds the core. */
-#define LIST_LOOKUPS_MAX SHRINKABLE("jetstream/index: lookups of a list", 32768U, 4)
+#define LIST_LOOKUPS_MAX   SHRINKABLE("jetstream/index: lookups of a list", 32768U, 4)
+#define SEARCH_ENTRIES_MAX SHRINKABLE("jetstream/index: entries of a search", 81920U, 1)
+#define CANDIDATE_LOOKUPS  SHRINKABLE("jetstream/index: lookups of a candidate", 64U, 1)
 
 struct verdicts {
     uint64_t *words;
@@ -273,6 +275,22 @@ static bool row_matches(struct jetstream_filter *filter, const struct jetstream_
     return matches(filter, subject_of(block, entry));
 }
 
+/* Counts the messages of a literal filter in rows [from, to). A rare subject needs no scan. */
+static uint64_t count_literal(const struct jetstream_filter *filter,
+                              const struct jetstream_block *block, size_t from, size_t to)
+{
+    size_t entry = filter->subject ? jetstream_index_entry(filter->index, block, filter->subject)
+                                   : block->entries;
+    if (entry == block->entries)
+        return 0;
+    size_t first = (size_t)jetstream_block_get(block, JETSTREAM_BLOCK_FIRST, entry);
+    uint64_t most = jetstream_block_get(block, JETSTREAM_BLOCK_COUNT, entry), count = 0;
+    most -= most > 0 && first < from && jetstream_block_entry(block, first) == entry;
+    for (size_t row = MAX(from, first); row < to && count < most; row++)
+        count += jetstream_block_entry(block, row) == entry;
+    return count;
+}
+
 /* Counts the matching messages in rows [from, to). */
 static uint64_t count_rows(struct jetstream_filter *filter, const struct jetstream_block *block,
                            size_t from, size_t to)
@@ -280,6 +298,8 @@ static uint64_t count_rows(struct jetstream_filter *filter, const struct jetstre
     uint64_t count = 0;
     if (filter->count == 0 && block->live == block->rows && from < to)
         return to - from;
+    if (filter->is_literal && to > from + ROWS_BEFORE_LOOKUP)
+        return count_literal(filter, block, from, to);
     for (size_t row = from; row < to; row++) {
         if (row - from == ROWS_WITHOUT_MASK && filter->count > 0 && !filter->is_literal)
             make_mask(filter, block);
@@ -347,6 +367,16 @@ uint64_t jetstream_filter_scanned(const struct jetstream_filter *filter)
     return filter->scanned;
 }
 
+struct slice jetstream_filter_candidate_after(const struct jetstream_index *index,
+                                              struct slice pattern, struct slice after)
+{
+    const struct jetstream_subjects *subjects = &index->subjects;
+    size_t lookups = CANDIDATE_LOOKUPS;
+    uint32_t subject = jetstream_subjects_search(subjects, pattern, after, &lookups);
+    return subject ? jetstream_subjects_name(subjects, jetstream_subjects_at(subjects, subject))
+                   : SLICE_NULL;
+}
+
 bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;
@@ -384,8 +414,9 @@ static uint64_t search_block(struct jetstream_filter *filter, const struct jetst
     return 0;
 }
 
-/* Returns the first matching message at or after `seq`, or 0 if there is none. */
-static uint64_t search(struct jetstream_filter *filter, uint64_t seq)
+/* Returns the first matching message at or after `seq`, or 0 if there is none. With out_stop, a
+ * long scan ends early, and stores there where it has to continue. */
+static uint64_t search(struct jetstream_filter *filter, uint64_t seq, uint64_t *out_stop)
 {
     const struct jetstream_index *index = filter->index;
     uint64_t rows = seq < index->next_seq ? index->next_seq - seq : 0;
@@ -397,8 +428,12 @@ static uint64_t search(struct jetstream_filter *filter, uint64_t seq)
         return nearby;
     if (is_narrow(filter, rows, &narrow))
         return jetstream_narrow_next(index, &narrow, seq);
-    uint64_t found = 0, start = seq;
+    uint64_t found = 0, start = seq, scanned = filter->scanned;
     while (!found && (seq = jetstream_skips_pass(&filter->skips, seq)) < index->next_seq) {
+        if (out_stop && filter->scanned - scanned >= SEARCH_ENTRIES_MAX) {
+            *out_stop = seq;
+            break;
+        }
         if (is_listed(filter, seq, index->next_seq - seq)) {
             found = jetstream_narrow_list_next(index, &filter->list, seq);
             seq = filter->list.end;
@@ -432,10 +467,19 @@ uint64_t jetstream_filter_next(struct jetstream_filter *filter, uint64_t seq)
                    : 0;
     }
     bool is_known = seq >= filter->empty_from && seq < filter->empty_to;
-    uint64_t found = search(filter, is_known ? filter->empty_to : seq);
+    uint64_t found = search(filter, is_known ? filter->empty_to : seq, NULL);
     filter->empty_from = is_known ? filter->empty_from : seq;
     filter->empty_to = found ? found : MAX(filter->index->next_seq, seq);
     return found;
+}
+
+bool jetstream_filter_next_some(struct jetstream_filter *filter, uint64_t *seq)
+{
+    uint64_t stop = 0;
+    bool may_scan = filter->count > 0 && !filter->is_literal;
+    uint64_t found = may_scan ? search(filter, *seq, &stop) : jetstream_filter_next(filter, *seq);
+    *seq = stop > 0 ? stop : found;
+    return stop == 0;
 }
 
 uint64_t jetstream_filter_last(struct jetstream_filter *filter, uint64_t seq)

@@ -24,6 +24,14 @@ bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq);
 /* Return the first match at or after `seq`, or the last at or before it; 0 if there is none. */
 uint64_t jetstream_filter_next(struct jetstream_filter *filter, uint64_t seq);
 uint64_t jetstream_filter_last(struct jetstream_filter *filter, uint64_t seq);
+/* Replaces *seq with the result of jetstream_filter_next(). Returns false if that needs a long
+ * scan; *seq is then the sequence from which another call continues. */
+bool jetstream_filter_next_some(struct jetstream_filter *filter, uint64_t *seq);
+/* Returns the next subject after `after` that matches the pattern, or null at the end. A long
+ * search returns the subject that it has reached instead. Either may have no messages. Null
+ * arguments are as for jetstream_index_subject_after(). */
+struct slice jetstream_filter_candidate_after(const struct jetstream_index *index,
+                                              struct slice pattern, struct slice after);
 /* Returns the number of matching messages from `seq` on. For repeated calls with the same or a
  * higher `seq`, the cost depends on the changes since, not on the length of the stream. */
 uint64_t jetstream_filter_count(struct jetstream_filter *filter, uint64_t seq);

@@ -314,6 +314,26 @@ static void a_search_skips_what_the_count_has_scanned(void **state)
     assert_in_range(longest, 0, EVENTS / 5);
 }
 
+static void long_searches_pause(void **state)
+{
+    const struct slice pattern = SLICE_LITERAL("e.*.*.*.none");
+    struct jetstream_index *index = make_events();
+    struct jetstream_message last = {.seq = EVENTS + 1, .subject = SLICE_LITERAL("e.z.z.z.none")};
+    assert_int_equal(jetstream_index_add(index, &last), ERR_OK);
+    struct jetstream_filter *filter = jetstream_filter_new(index, &pattern, 1);
+    uint64_t seq = 1, calls = 0;
+    assert_false(jetstream_filter_next_some(filter, &seq));
+    assert_true(jetstream_filter_next_some(filter, &seq));
+    assert_int_equal(seq, last.seq);
+    for (struct slice name = SLICE_NULL; !name.data || !slice_equal(name, last.subject); calls++) {
+        name = jetstream_filter_candidate_after(index, pattern, name);
+        assert_non_null(name.data);
+    }
+    assert_in_range(calls, EVENTS / 1000, EVENTS / 10);
+    jetstream_filter_free(filter);
+    jetstream_index_free(index);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -327,6 +347,7 @@ int main(void)
         cmocka_unit_test(a_wildcard_before_the_id_does_not_scan),
         cmocka_unit_test(hundreds_of_subjects_are_listed),
         cmocka_unit_test(a_search_skips_what_the_count_has_scanned),
+        cmocka_unit_test(long_searches_pause),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,6 +9,15 @@
 
 #define LOOKUPS_PER_MESSAGE 4 /* the cost of a subject's next message, which may scan a block */
 
+/* Like jetstream_block_next(), but does not scan beyond the only message of an entry. */
+static size_t next_row(const struct jetstream_block *block, size_t entry, size_t row)
+{
+    size_t first = (size_t)jetstream_block_get(block, JETSTREAM_BLOCK_FIRST, entry);
+    bool is_passed = first < row && jetstream_block_get(block, JETSTREAM_BLOCK_COUNT, entry) == 1 &&
+                     jetstream_block_entry(block, first) == entry;
+    return is_passed ? block->rows : jetstream_block_next(block, entry, MAX(row, first));
+}
+
 uint64_t jetstream_narrow_follow(const struct jetstream_index *index, uint32_t subject,
                                  uint64_t seq)
 {
@@ -24,9 +33,7 @@ uint64_t jetstream_narrow_follow(const struct jetstream_index *index, uint32_t s
             place++;
             continue;
         }
-        size_t row = MAX(jetstream_block_row(block, seq),
-                         (size_t)jetstream_block_get(block, JETSTREAM_BLOCK_FIRST, entry));
-        row = jetstream_block_next(block, entry, row);
+        size_t row = next_row(block, entry, jetstream_block_row(block, seq));
         if (row < block->rows)
             return jetstream_block_seq(block, row);
         place = jetstream_index_numbered(

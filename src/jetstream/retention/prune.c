@@ -52,17 +52,18 @@ static bool prune_subject(struct jetstream_stream *stream, struct slice name,
 bool jetstream_prune_some(struct jetstream_stream *stream, struct slice filter,
                           struct jetstream_prune *prune)
 {
-    struct jetstream_subject subject;
     unsigned steps = 0;
     do {
         struct slice name = prune->has_name ? slice_make(prune->name, prune->size) : SLICE_NULL;
-        if (prune->has_name && !prune_subject(stream, name, prune, &steps))
+        bool is_match = prune->has_name && (!filter.data || subject_matches(name, filter));
+        if (is_match && !prune_subject(stream, name, prune, &steps))
             return false;
-        if (!jetstream_index_subject_after(stream->index, filter, name, &subject))
+        name = jetstream_filter_candidate_after(stream->index, filter, name);
+        if (!name.data)
             return true;
         prune->has_name = true;
-        prune->size = subject.name.size;
-        memcpy(prune->name, subject.name.data, subject.name.size);
+        prune->size = name.size;
+        memcpy(prune->name, name.data, name.size);
     } while (!should_yield(stream, &steps));
     return false;
 }

@@ -63,17 +63,24 @@ uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice
     return last;
 }
 
-static enum err find_next(struct jetstream_stream *stream, struct slice filter, uint64_t *seq)
+/* Returns ERR_BUSY if the search has to continue in a later turn. */
+static enum err find_next(struct jetstream_request *request, struct jetstream_stream *stream,
+                          struct slice filter, uint64_t *seq)
 {
     struct jetstream_filter *next = jetstream_filter_new(stream->index, &filter, 1);
     if (!next)
         return ERR_NO_MEMORY;
-    *seq = jetstream_filter_next(next, MAX(*seq, UINT64_C(1)));
+    *seq = MAX(*seq, request->omitted_seq + 1);
+    bool is_over = jetstream_filter_next_some(next, seq);
     jetstream_filter_free(next);
+    if (!is_over) {
+        request->omitted_seq = *seq - 1;
+        return ERR_BUSY;
+    }
     return *seq > 0 ? ERR_OK : ERR_NOT_FOUND;
 }
 
-static enum err find_first(struct jetstream_stream *stream,
+static enum err find_first(struct jetstream_request *request, struct jetstream_stream *stream,
                            const struct jetstream_request_get *params, uint64_t *out_seq)
 {
     struct jetstream_message message;
@@ -84,22 +91,18 @@ static enum err find_first(struct jetstream_stream *stream,
     if (params->has_start_time && *out_seq == 0)
         return ERR_NOT_FOUND;
     if (params->next_by_subject.size > 0)
-        return find_next(stream, params->next_by_subject, out_seq);
+        return find_next(request, stream, params->next_by_subject, out_seq);
     if (*out_seq > 0)
         return jetstream_index_get(stream->index, *out_seq, &message) ? ERR_OK : ERR_NOT_FOUND;
     *out_seq = jetstream_find_last(stream, params->last_by_subject);
     return *out_seq > 0 ? ERR_OK : ERR_NOT_FOUND;
 }
 
-enum err jetstream_find_read(struct jetstream_request *request, struct jetstream_stream *stream,
-                             const struct jetstream_request_get *params, uint64_t *out_seq,
-                             struct jetstream_read_result *out)
+static enum err find_and_read(struct jetstream_request *request, struct jetstream_stream *stream,
+                              const struct jetstream_request_get *params, uint64_t *out_seq,
+                              struct jetstream_read_result *out)
 {
-    enum err err = find_first(stream, params, out_seq);
-    if (!err && *out_seq <= request->omitted_seq) {
-        *out_seq = request->omitted_seq + 1;
-        err = find_next(stream, params->next_by_subject, out_seq);
-    }
+    enum err err = find_first(request, stream, params, out_seq);
     if (err)
         return err;
     struct jetstream_wait *wait = jetstream_find_wait(request);
@@ -111,12 +114,12 @@ enum err jetstream_find_read(struct jetstream_request *request, struct jetstream
         err = jetstream_read_masked(stream, &options, wait, out);
         if (err == ERR_ACCESS && params->next_by_subject.size > 0) {
             request->omitted_seq = (*out_seq)++;
-            err = find_next(stream, params->next_by_subject, out_seq);
+            err = find_next(request, stream, params->next_by_subject, out_seq);
         } else if (err == ERR_NOT_FOUND) {
             /* The message is damaged, so drop it from the index. Otherwise a publisher's expected
              * last sequence would have to name a message that it cannot read. */
             stream->store->unreadable(stream, *out_seq);
-            err = find_first(stream, params, out_seq);
+            err = find_first(request, stream, params, out_seq);
         } else {
             break;
         }
@@ -124,4 +127,15 @@ enum err jetstream_find_read(struct jetstream_request *request, struct jetstream
     if (err != ERR_AGAIN)
         jetstream_find_wait_free(wait);
     return err == ERR_ACCESS ? ERR_NOT_FOUND : err;
+}
+
+enum err jetstream_find_read(struct jetstream_request *request, struct jetstream_stream *stream,
+                             const struct jetstream_request_get *params, uint64_t *out_seq,
+                             struct jetstream_read_result *out)
+{
+    enum err err = find_and_read(request, stream, params, out_seq, out);
+    if (err != ERR_BUSY)
+        return err;
+    jetstream_stream_request_retry(request);
+    return ERR_AGAIN;
 }
