@@ -52,6 +52,42 @@ class Backlog(unittest.TestCase):
                               for i in range(consumer_count)], batch)
 
 
+class Requests(Backlog):
+    def fill(self, count):
+        for first in range(0, count, 1000):
+            self.talk.send(b"".join(self.talk.encode(f"b.{first + i}.usual") for i in range(999)))
+            self.assertEqual(self.talk.request("b.last.usual").json()["seq"], first + 1000)
+
+    def test_a_get_and_a_purge_continue_their_search_in_later_turns(self):
+        self.fill(90000)
+        self.talk.request("b.z.rare")
+        wanted = {"seq": 1, "next_by_subj": "b.*.rare"}
+        self.assertEqual(self.talk.must("STREAM.MSG.GET.B", wanted)["message"]["seq"], 90001)
+        self.assertEqual(self.talk.must("STREAM.PURGE.B", {"filter": "b.*.rare"})["purged"], 1)
+        self.assertEqual(self.talk.request("$JS.API.DIRECT.GET.B", json.dumps(wanted)).status,
+                         "404 Message Not Found")
+
+    def test_concurrent_deletions_share_their_writes(self):
+        self.fill(12000)
+        self.restart()  # With a checkpoint, a single server also stores a record of each flush.
+        for response in self.exchange([("$JS.API.STREAM.MSG.DELETE.B", json.dumps({"seq": seq}))
+                                       for seq in range(2, 12001, 2)]):
+            self.assertTrue(response.json()["success"])
+        journals = (path for node in self.nodes for path in node.data.glob("journal/*"))
+        self.assertLess(sum(path.read_bytes().count(b"*removed") for path in journals), 3000)
+        self.restart(kill=True)
+        self.assertEqual(self.talk.must("STREAM.INFO.B")["state"]["messages"], 6000)
+
+    def test_deleted_messages_are_not_pending_after_a_crash(self):
+        self.exchange([("b.a", "")] * 4)
+        self.consumers([{"ack_policy": "explicit", "ack_wait": HOUR_NS}])
+        self.talk.request(self.fetch(1, 4)[0].reply, "+ACK")
+        self.talk.must("STREAM.MSG.DELETE.B", {"seq": 2})
+        self.restart(kill=True)
+        info = self.talk.must("CONSUMER.INFO.B.c0")
+        self.assertEqual((info["num_ack_pending"], info["ack_floor"]["stream_seq"]), (2, 2))
+
+
 class Reads(Backlog):
     COUNT = 6000
     READERS = 300

@@ -26,6 +26,7 @@
 #include "jetstream/source/source_position.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/damage.h"
+#include "jetstream/stream/drain.h"
 #include "jetstream/stream/reserved.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
@@ -235,7 +236,7 @@ static uint64_t last_early_removal(const struct jetstream_stream *stream)
     return seq > stream->durable_seq ? seq : 0;
 }
 
-static void flush_all(struct jetstream_stream *stream, jetstream_state_done_fn done, void *arg)
+static void flush_now(struct jetstream_stream *stream, jetstream_state_done_fn done, void *arg)
 {
     uint64_t seq = done ? last_early_removal(stream) : 0;
     if (seq == 0) {
@@ -255,6 +256,45 @@ static void flush_all(struct jetstream_stream *stream, jetstream_state_done_fn d
                                   .arg = arg};
     list_init(&early->wait.node);
     early_flush_ready(&early->wait);
+}
+
+struct deferred_flush {
+    struct core_task task;
+    struct jetstream_stream *stream; /* a reference */
+    jetstream_state_done_fn done;
+    void *arg;
+};
+
+static void deferred_flush_run(struct core *core, struct core_task *task)
+{
+    struct deferred_flush *deferred = CONTAINER_OF(task, struct deferred_flush, task);
+    struct jetstream_stream *stream = deferred->stream;
+    struct jetstream *js = stream->js;
+    if (stream->stage == JETSTREAM_STAGE_OPEN)
+        flush_now(stream, deferred->done, deferred->arg);
+    else
+        deferred->done(deferred->arg, ERR_CANCELLED);
+    free(deferred);
+    jetstream_stream_unref(stream);
+    jetstream_drain_release(js);
+}
+
+/* While a flush is in flight, the next ones begin after the other requests of this turn. The first
+ * of them then takes the removals of all, which share one record and one write of holes. */
+static void flush_all(struct jetstream_stream *stream, jetstream_state_done_fn done, void *arg)
+{
+    bool may_share =
+        done && stream->stage == JETSTREAM_STAGE_OPEN && stream->limits->deletes.flushes > 0;
+    struct deferred_flush *deferred = may_share ? malloc(sizeof(*deferred)) : NULL;
+    if (!deferred) {
+        flush_now(stream, done, arg);
+        return;
+    }
+    *deferred =
+        (struct deferred_flush){.stream = jetstream_stream_ref(stream), .done = done, .arg = arg};
+    jetstream_drain_hold(stream->js);
+    core_task_init(&deferred->task, deferred_flush_run);
+    core_task_post(stream->js->core, &deferred->task);
 }
 
 /* Only the log makes a removal durable, and the next start deletes a stream with memory storage. */
