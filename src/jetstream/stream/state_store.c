@@ -15,6 +15,7 @@
 struct jetstream_state_records {
     uint8_t topic[16];
     struct map records; /* struct jetstream_state_entry, by name */
+    struct budget_overhead overhead;
 };
 
 bool jetstream_state_store_persists(const struct jetstream_stream *stream,
@@ -90,6 +91,7 @@ static struct jetstream_state_records *loaded_stream_of(struct jetstream *js, co
     if (!stream)
         return NULL;
     memcpy(stream->topic, topic, sizeof(stream->topic));
+    stream->overhead.budget = js->budget;
     map_init(&stream->records, core_random(js->core));
     if (map_put(&js->loaded, slice_make(stream->topic, sizeof(stream->topic)), stream, NULL))
         return stream;
@@ -104,7 +106,21 @@ static void loaded_stream_free(struct jetstream_state_records *stream)
     while ((loaded = map_next(&stream->records, &position)) != NULL)
         free(loaded);
     map_deinit(&stream->records);
+    budget_overhead_set(&stream->overhead, 0);
     free(stream);
+}
+
+static size_t entry_size(const struct jetstream_state_entry *entry)
+{
+    return sizeof(*entry) + entry->name.size + entry->value.size + BUDGET_MALLOC_SIZE;
+}
+
+static void entry_remove(struct jetstream_state_records *records, struct slice name)
+{
+    struct jetstream_state_entry *entry = map_remove(&records->records, name);
+    if (entry)
+        budget_overhead_set(&records->overhead, records->overhead.size - entry_size(entry));
+    free(entry);
 }
 
 enum err jetstream_state_store_remember_for(struct jetstream *js, const uint8_t *topic,
@@ -114,7 +130,7 @@ enum err jetstream_state_store_remember_for(struct jetstream *js, const uint8_t 
     struct jetstream_state_records *stream = loaded_stream_of(js, topic);
     if (!stream)
         return ERR_NO_MEMORY;
-    free(map_remove(&stream->records, name));
+    entry_remove(stream, name);
     if (!value.data)
         return ERR_OK;
     struct jetstream_state_entry *loaded = malloc(sizeof(*loaded) + name.size + value.size);
@@ -125,10 +141,12 @@ enum err jetstream_state_store_remember_for(struct jetstream *js, const uint8_t 
     loaded->written_ms = written_ms;
     loaded->name = slice_make(loaded->bytes, name.size);
     loaded->value = slice_make(loaded->bytes + name.size, value.size);
-    if (map_put(&stream->records, loaded->name, loaded, NULL))
-        return ERR_OK;
-    free(loaded);
-    return ERR_NO_MEMORY;
+    if (!map_put(&stream->records, loaded->name, loaded, NULL)) {
+        free(loaded);
+        return ERR_NO_MEMORY;
+    }
+    budget_overhead_set(&stream->overhead, stream->overhead.size + entry_size(loaded));
+    return ERR_OK;
 }
 
 enum err jetstream_state_store_remember(const struct jetstream_stream *stream, struct slice name,
@@ -179,7 +197,7 @@ void jetstream_state_store_drop(struct jetstream_stream *stream,
         if (!is_spent(stream, loaded->name))
             continue;
         freed_size += loaded->value.size;
-        free(map_remove(&records->records, loaded->name));
+        entry_remove(records, loaded->name);
     }
     if (freed_size >= TRIM_SIZE) /* free() would keep these small blocks resident */
         (void)malloc_trim(0);
@@ -192,7 +210,7 @@ void jetstream_state_store_drop_one(const struct jetstream_stream *stream, struc
     struct jetstream_state_records *records = map_get(&stream->js->loaded, topic_key(stream));
     if (!records)
         return;
-    free(map_remove(&records->records, name));
+    entry_remove(records, name);
     if (records->records.count == 0)
         jetstream_state_store_forget(stream);
 }
