@@ -6,9 +6,11 @@
 #include "jetstream/delivery/acks.h"
 #include "jetstream/lifecycle/accounts.h"
 #include "jetstream/replica/replica.h"
+#include "lib/base/shrinkable.h"
 
-#define BATCH_COUNT    128
-#define OUT_COUNT_FULL 64 /* publishers pause while a core has more batches */
+#define BATCH_COUNT 128
+/* publishers pause while a core has more batches */
+#define OUT_COUNT_FULL SHRINKABLE("jetstream/address: batches for a core", 64U, 1)
 
 struct entry {
     enum jetstream_handoff_action action;
@@ -227,7 +229,8 @@ bool jetstream_handoff_add(struct jetstream_address *address, enum jetstream_han
     unsigned core = core_for(address, action, item);
     struct jetstream_handoff *handoff = &address->handoffs[core];
     struct jetstream_handoff_batch *batch = handoff->open;
-    if (!batch || batch->count == BATCH_COUNT) {
+    if (!batch ||
+        batch->count == SHRINKABLE("jetstream/address: batch", (unsigned)BATCH_COUNT, 1)) {
         batch = handoff->spare ? handoff->spare : malloc(sizeof(*batch));
         if (!batch)
             return false;

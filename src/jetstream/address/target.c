@@ -38,10 +38,12 @@
 #include "broker/registry/registry.h"
 #include "jetstream/address/hop.h"
 #include "jetstream/address/state.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 
-#define HELD_SIZE_MAX  ((size_t)64 << 20)
-#define HELD_FULL_SIZE ((size_t)8 << 20) /* publishers pause above it */
+#define HELD_SIZE_MAX ((size_t)64 << 20)
+/* publishers pause above it */
+#define HELD_FULL_SIZE SHRINKABLE("jetstream/address: held messages", (size_t)8 << 20, 1)
 #define MIRROR_WAIT_MS 500
 #define HUB_WAIT_MS    500
 #define HUB_PAUSE_NS   (10 * NS_PER_S)

@@ -9,6 +9,7 @@
 #include "jetstream/address/hop.h"
 #include "jetstream/address/state.h"
 #include "jetstream/config/request.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
 #include "lib/base/units.h"
@@ -16,7 +17,7 @@
 #include "lib/bus/refusal.h"
 
 #define MS              NS_PER_MS
-#define COUNT_MAX       131072
+#define COUNT_MAX       SHRINKABLE("jetstream/address: tracked requests", 131072U, 1)
 #define SWEEP_NS        (250 * MS)
 #define GRACE_NS        (1000 * MS)  /* for a former leader to respond */
 #define SILENCE_NS      (1000 * MS)  /* before a ping */

@@ -16,10 +16,12 @@
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/digits.h"
+#include "lib/base/shrinkable.h"
 #include "lib/bus/receipt.h"
 
-#define ITEMS_MIN      16
-#define BUILD_SIZE_MAX ((size_t)1 << 20) /* largest buffer that is kept for the next batch */
+#define ITEMS_MIN SHRINKABLE("jetstream/publish: first items of a batch", 16U, 1)
+/* largest buffer that is kept for the next batch */
+#define BUILD_SIZE_MAX SHRINKABLE("jetstream/publish: kept buffer", (size_t)1 << 20, 1)
 
 static struct jetstream_batch *batch_of(const struct broker_append *append)
 {

@@ -2,7 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/publish/batch.h"
 
-#define REWRITES_SIZE ((size_t)4000) /* shared buffer for rewritten messages */
+#include "lib/base/shrinkable.h"
+
+/* shared buffer for rewritten messages */
+#define REWRITES_SIZE SHRINKABLE("jetstream/publish: rewrites", (size_t)4000, 64)
 
 struct buf_range jetstream_batch_rewrites_get(struct jetstream_rewrites *rewrites, size_t size)
 {

@@ -17,13 +17,16 @@
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/point.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 #include "lib/base/units.h"
 
 #define IDS_WAIT_NS_MIN UINT64_C(1000000000)
 #define DENIED          "the publisher may not write to the stream"
-#define REFUSALS_MAX    1024 /* rejections that wait for one batch */
-#define RECORD_MORE     256  /* bytes that a record and its batch need beyond the message */
+/* rejections that wait for one batch */
+#define REFUSALS_MAX SHRINKABLE("jetstream/publish: rejections of a batch", 1024U, 1)
+#define BATCH_SIZE   SHRINKABLE("jetstream/publish: batch", (size_t)JETSTREAM_PUBLISH_BATCH_SIZE, 1)
+#define RECORD_MORE  256 /* bytes that a record and its batch need beyond the message */
 
 static bool is_ready(const struct jetstream_stream *stream)
 {
@@ -172,7 +175,7 @@ static bool has_room(const struct jetstream_batch *batch, const struct jetstream
 {
     size_t size = batch->build.records.size + item->header_size + item->payload_size;
     return batch->stored < JETSTREAM_PUBLISH_BATCH_COUNT && batch->refusal_count < REFUSALS_MAX &&
-           size <= JETSTREAM_PUBLISH_BATCH_SIZE &&
+           size <= BATCH_SIZE &&
            size + item->subject.size + RECORD_MORE <= batch->build.records.size_max &&
            !FAULT_POINT("jetstream: a batch ends early");
 }

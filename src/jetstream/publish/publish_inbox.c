@@ -20,6 +20,8 @@
 #include "lib/bus/receipt.h"
 #include "lib/wire/nats_headers.h"
 
+#define FULL_SIZE                                                                                  \
+    SHRINKABLE("jetstream/publish: bytes in flight", (size_t)JETSTREAM_PUBLISH_FULL_SIZE, 256)
 #define INBOX_MIN   SHRINKABLE("jetstream/publish: first inbox", 64, 1)
 #define INBOX_LARGE SHRINKABLE("jetstream/publish: large inbox", 2048U, 1)
 
@@ -228,7 +230,7 @@ bool jetstream_publish_take(struct jetstream_stream *stream, struct bus_message 
         !broker_run_as_may_receive(stream->js->core, stream->config->run_as, stream->account->name,
                                    &message->origin->topic))
         return false;
-    message->is_full = size > JETSTREAM_PUBLISH_FULL_SIZE;
+    message->is_full = size > FULL_SIZE;
     if (size > JETSTREAM_PUBLISH_SIZE_MAX || !inbox_reserve(stream)) {
         metric_add(&stream->js->dropped, 1);
         return false;

@@ -7,12 +7,13 @@
 #include "jetstream/remote/remote_request.h"
 #include "jetstream/remote/state.h"
 #include "jetstream/stream/stream.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 #include "lib/wire/nats_headers.h"
 
 /* Twice the largest flow control window of nats-server and Leat. */
 #define BUFFER_SIZE_MAX   ((size_t)64 << 20)
-#define BUFFER_SIZE_SMALL ((size_t)256 << 10)
+#define BUFFER_SIZE_SMALL SHRINKABLE("jetstream/remote: small buffer", (size_t)256 << 10, 1)
 #define STALLED_REPEATS   3
 #define STATUS_CONTROL    100
 
