@@ -35,7 +35,7 @@ def received(client: jetstream.Client) -> list[bytes]:
 
 
 def answer_late(rig: Rig, service: jetstream.Client, size: int) -> None:
-    """The service reads all requests, and then answers those that every table still has."""
+    """The service reads all requests, and then answers the newest 65,536."""
     rig.nats.subscribe("reply.*")
     numbers, requests = rig.shuffled(size), []
     with rig.measure(size + TABLE_SIZE):
