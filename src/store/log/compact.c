@@ -23,7 +23,6 @@
 #include "store/log/read.h"
 #include "store/log/segment_job.h"
 
-#define COMPACT_BUFFERS_SIZE ((size_t)4 << 20) /* of a run, besides the keys */
 /* grows for a larger batch */
 #define COMPACT_WINDOW_SIZE SHRINKABLE("store: compaction window", 256u << 10, 64)
 #define COMPACT_STUCK_SHARE 16 /* stuck logs get this part of the runs while others wait */

@@ -8,7 +8,8 @@
 #include "store/log/log.h"
 #include "store/log/read_file.h"
 
-#define COMPACT_URGENCY_WHOLE 1000u /* of a log that is dirty as a whole */
+#define COMPACT_URGENCY_WHOLE 1000u             /* of a log that is dirty as a whole */
+#define COMPACT_BUFFERS_SIZE  ((size_t)4 << 20) /* of a run, besides the keys */
 
 /* A sealed segment that is an input of the run. */
 struct compact_input {

@@ -4,12 +4,12 @@
 #include "sim/server/nats_client.h"
 #include "sim/server/sql_client.h"
 #include "store/journal/journal_state.h"
-#include "store/log/log.h"
+#include "store/log/compact_run.h"
 
 #define STREAM       "CHURN"
 #define KEY_COUNT    100
 #define BURST_COUNT  1000 /* of the messages that share one acknowledgement */
-#define UPDATE_COUNT 70000
+#define UPDATE_COUNT (sizes_are_usual() ? 70000u : 3000u)
 #define JOB_COUNT    40
 #define JOB_MS       500
 #define INPUT_SIZE   200000
@@ -19,8 +19,8 @@
 #define REPEAT_MS    5000
 #define IDLE_MS      65000 /* after which every log has had a checkpoint */
 
-/* In bytes. It excludes the caches, the journals and the catalogue's changes, which have limits of
- * their own. */
+/* In bytes. It excludes the caches, the journals, the cleaner and the catalogue's changes, which
+ * have limits of their own. */
 struct usage {
     int64_t memory;
     int64_t disk;
@@ -59,6 +59,17 @@ static void entry_add(void *arg, const char *name, bool is_directory)
     parent->size += entry.size;
 }
 
+/* With reduced sizes, only these logs are measured. A table of four keys needs hours for the other
+ * logs, and the file of a stream's index has a whole block for each of its tiny pieces. */
+static void keyless_logs_add(struct walk *root, const struct log_core *home)
+{
+    list_for_each (node, &home->all) {
+        const struct store_log *log = LIST_ENTRY(node, struct store_log, all_node);
+        if (!log->config->compact)
+            entry_add(root, FORMAT("data/logs/%s", log_name(&log->key).text), true);
+    }
+}
+
 static struct usage usage_of(struct member *member)
 {
     struct walk root = {&member->host, "", 0};
@@ -70,13 +81,18 @@ static struct usage usage_of(struct member *member)
         buf_pool_reclaim(core_buffers(reactor_core(member->host.reactor, i % member->core_count)),
                          budget->size_max);
     host_wake(&member->host);
-    entry_add(&root, "data", true);
-    struct usage usage = {(int64_t)budget_total(budget), root.size};
+    if (sizes_are_usual())
+        entry_add(&root, "data", true);
+    size_t memory = budget_total(budget);
     for (unsigned i = 0; i < member->core_count; i++) {
-        const struct buf *buffer = member->server->store->cores[i].journal->commit.buffer;
-        usage.memory -= buffer ? buffer->capacity : 0;
+        const struct log_core *home = &member->server->store->cores[i];
+        const struct buf *buffer = home->journal->commit.buffer;
+        memory -= buffer ? buffer->capacity : 0;
+        memory -= home->compact ? COMPACT_BUFFERS_SIZE + home->compact->keys.charged_bytes : 0;
+        if (!sizes_are_usual())
+            keyless_logs_add(&root, home);
     }
-    return usage;
+    return (struct usage){(int64_t)memory, root.size};
 }
 
 static const char *usage_lack(struct sim *unused, void *arg)
@@ -182,7 +198,8 @@ static void stream_create(int count_per_key)
 static void churn_run(void)
 {
     struct usage allowed = {768 << 10, 3 << 20};
-    sim_run_for(sim, sim->hub_count == 1 ? IDLE_MS : 1000); /* an idle cluster is not cheap */
+    bool is_idling_cheap = sim->hub_count == 1 && sizes_are_usual();
+    sim_run_for(sim, is_idling_cheap ? IDLE_MS : 1000);
     for (int32_t id = 1; id <= sim->hub_count; id++)
         baselines[id] = usage_of(&sim->site.members[id]);
     stream_create(1);
@@ -215,16 +232,22 @@ static void flood_run(void)
     nats_insist(sim, NULL, "STREAM.DELETE." STREAM, "");
 }
 
-/* The bucket's workload watches its servers until the end, and needs its clients for that. With
- * reduced sizes, the cleaner may need hours for its work. */
+/* A local stream deletes nothing unless all records of a flush fit into the append queue. */
+static bool removals_may_stall(void)
+{
+    return sim->hub_count == 1 && shrinkable_choose("jetstream/checkpoint: removals in a record",
+                                                    UINT32_MAX, 1) < UINT32_MAX;
+}
+
+/* The bucket's workload watches its servers until the end, and needs its clients for that. */
 static void check(struct sim *checked)
 {
     sim = checked;
-    if (sim->archive || !sizes_are_usual())
+    if (sim->archive || removals_may_stall())
         return;
     sim_await(sim, sim_whole_lack, NULL);
     sim_clients_end(sim);
-    if (sim->is_short_of_memory && sim->hub_count == 1)
+    if (sim->is_short_of_memory && sim->hub_count == 1 && sizes_are_usual())
         flood_run();
     else
         churn_run();
