@@ -87,7 +87,7 @@ def indexed_batches(rig: Rig, size: int) -> None:
         check_batches(rig, [(each % 32, each // 32) for each in rig.draws(size // 4, 3000)], data)
 
 
-def verified_spans(rig: Rig, size: int) -> None:
+def small_file_reads(rig: Rig, size: int) -> None:
     """Batches of 1 KB in files, with as many reads of one batch."""
     create(rig, 64)
     data = batch_of([(None, b"x" * 1000)])
@@ -163,7 +163,7 @@ ROWS = (
     Row(wide_requests, 64),
     Row(fetch_sessions, 500, "max.incremental.fetch.session.cache.slots: 500"),
     Row(indexed_batches, 131_072),
-    Row(verified_spans, 8192),
+    Row(small_file_reads, 8192),
     Row(segment_files, 100, prepare=limit_descriptors),
     Row(large_checkpoints, 100),
     Row(deleted_topics, 8192),

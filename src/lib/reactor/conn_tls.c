@@ -157,7 +157,7 @@ void conn_tls_free(struct conn *conn)
     conn->tls = NULL;
 }
 
-/* Clients that pause would otherwise take the spare part of the budget, and nobody could connect.
+/* Clients that pause would otherwise take the spare part of the budget from new connections.
  */
 static bool are_handshakes_at_limit(const struct core *core)
 {

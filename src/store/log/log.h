@@ -141,7 +141,7 @@ struct log_core {
     struct list removals;    /* folders of deleted logs */
     bool is_removing;        /* one of them is on a helper */
     struct list checkpoints; /* logs that wait for theirs */
-    struct list deferred;    /* those that found no memory at their cut; they go first */
+    struct list deferred;    /* logs whose checkpoint waits for memory; they go first */
     size_t checkpoint_bytes; /* of the encoded checkpoints in progress */
     unsigned checkpoint_count;
     struct checkpoint_group group;

@@ -300,7 +300,7 @@ void tail_cache_age(struct log_core *home)
     home->era_bytes = 0;
 }
 
-/* What waits for its segment can leave once it is there. A turn may be refused many buffers, and
+/* A batch can be evicted only once it is in its segment. A turn may be refused many buffers, and
  * visits the logs only for the first. */
 static void unwritten_start(struct log_core *home)
 {
