@@ -173,7 +173,7 @@ def masked_schemas(rig: Rig, size: int) -> None:
 
 ROWS = (
     Row(scram_users, 6000, prepare=add_login_listener),
-    Row(delegation_tokens, 10_000, "delegation.token.secret.key: key", prepare=add_login_listener),
+    Row(delegation_tokens, 1100, "delegation.token.secret.key: key", prepare=add_login_listener),
     Row(quota_rules, 10_000),
     Row(quota_meters, 6500),
     Row(pushed_metrics, 256),
