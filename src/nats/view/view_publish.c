@@ -215,8 +215,9 @@ static void append_end(struct nats_view_append *append, enum err err, const char
     }
     conn->append_size_out -= append->size;
     append_free(append);
-    if (conn->append_size_out <= NATS_VIEW_OUT_SIZE_MAX / 2 &&
-        conn->appends_out <= NATS_VIEW_OUT_MAX / 2)
+    bool is_last = conn->append_size_out == 0; /* appends_out also counts other work */
+    if (is_last || (conn->append_size_out <= NATS_VIEW_OUT_SIZE_MAX / 2 &&
+                    conn->appends_out <= NATS_VIEW_OUT_MAX / 2))
         nats_conn_resume(conn, NATS_WAIT_LOG);
     conn_release_for(conn);
 }
