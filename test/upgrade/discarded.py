@@ -44,11 +44,16 @@ class TrashTest(resumed.Sample, unittest.TestCase):
         log.check(0)
 
     def test_the_trash_is_emptied_when_it_has_aged(self):
+        def left():
+            """A killed server repeats the deletion. After the purge, that adds an empty marker."""
+            markers = [key for key in self.keys("/trash/") if self.store.objects.get(key)]
+            return self.keys(".v2") + markers
+
         def check():
             self.assertTrue(self.keys(".v2"))
+            self.assertEqual(len(left()), len(self.keys(".v2")) + 1)
             self.server.start()  # the objects of a sample date from 1970
-            case.eventually_equal(lambda: self.keys(".v2") + self.keys("/trash/"), [],
-                                  tiered.WAIT_S)
+            case.eventually_equal(left, [], tiered.WAIT_S)
         self.for_each(self.kind, check)
 
 
