@@ -164,6 +164,19 @@ static void verdicts_done(struct sharer *sharer, int16_t code)
 
 /* --- deliveries ------------------------------------------------------------------------------- */
 
+/* A leader that is cut off does not know what the group has done under its successor. */
+static bool is_from_former_leader(const struct sharer *sharer)
+{
+    const struct caller *caller = &sharer->caller;
+    const struct controller *c = &caller->sim->site.controller;
+    int32_t at = partition_named(c, slice_text(sharer->topic->reader.log->name), 0);
+    if (at < 0)
+        return false;
+    int32_t id = c->partitions[at].leader;
+    return id <= 0 || strcmp(caller->routes[caller->call.route].address.host,
+                             FORMAT("10.0.0.%u", caller->sim->site.members[id].host.address)) != 0;
+}
+
 static void delivery_check(struct sharer *sharer, const struct lock *lock)
 {
     struct shared_topic *topic = sharer->topic;
@@ -172,15 +185,18 @@ static void delivery_check(struct sharer *sharer, const struct lock *lock)
           lock->offset, lock->count);
     SHARER_REQUIRE(sharer, lock->verdict != VERDICT_GAP || !topic->reader.log->ids[lock->offset],
                    "acquires offset %" PRId64 " without its record", lock->offset);
-    SHARER_REQUIRE(sharer, !state->finished_at || state->finished_at > sharer->sent_at,
+    bool is_stale = is_from_former_leader(sharer);
+    SHARER_REQUIRE(sharer, is_stale || !state->finished_at || state->finished_at > sharer->sent_at,
                    "gets the finished offset %" PRId64 " again", lock->offset);
-    int count_min = 1 + (state->released_at < sharer->sent_at ? state->released_count : 0);
+    bool knows_release = !is_stale && state->released_at < sharer->sent_at;
+    int count_min = 1 + (knows_release ? state->released_count : 0);
     SHARER_REQUIRE(sharer, lock->count >= count_min && lock->count <= topic->count_limit,
                    "gets offset %" PRId64 " with the delivery count %d", lock->offset, lock->count);
     state->delivery_count++;
     state->count_max = MAX(state->count_max, lock->count);
     state->delivered_at = topic->sim->ledger.clock;
-    state->fetched_at = MAX(state->fetched_at, sharer->sent_at);
+    if (!is_stale)
+        state->fetched_at = MAX(state->fetched_at, sharer->sent_at);
 }
 
 static void records_take(struct sharer *sharer, struct slice bytes)
