@@ -12,6 +12,7 @@ from lib import batch
 from lib import raw
 
 NOT_LEADER, NOT_CONTROLLER, STALE_BROKER_EPOCH, DUPLICATE = 6, 41, 77, 101
+LOST_DIRECTORY = bytes(15) + b"\x02"
 
 
 def ask(node, name, version=None, **fields):
@@ -88,6 +89,21 @@ class ElectionsTest(unittest.TestCase):
         self.assertEqual(cluster.partition("t").leader, -1)
         cluster.ask("ElectLeaders", election_type=1,
                     topic_partitions=[{"topic": "t", "partitions": [0]}])
+        self.assert_has_all(cluster[1])
+
+    def test_a_last_leader_that_had_given_up_its_directory_is_elected(self):
+        cluster, controller = self.cluster, self.cluster.controller
+        self.write()
+        for node in (3, 2, 1):
+            cluster.kill(node)
+        with controller.changed:
+            partition = controller.find("t", 0)
+            controller.change(partition, unclean=(1, 2, 3),
+                              directories={**partition.directories, 1: LOST_DIRECTORY})
+            controller.commit()
+        for node in (3, 2, 1):
+            cluster.start_node(node)
+        self.assertEqual(cluster.leader("t").id, 1)
         self.assert_has_all(cluster[1])
 
     def test_an_emptied_follower_is_in_sync_only_when_it_can_be_elected(self):
