@@ -22,14 +22,23 @@
 #define RECORDS_DUE SHRINKABLE("jetstream/checkpoint: records of removals", 1024U, 2)
 #define SPAN_MAX    (1u << 20) /* after a gap, a later number belongs to another checkpoint */
 
+/* The removals of one record. */
+struct part {
+    struct recording *recording;
+    size_t start; /* index of its first offset */
+    uint32_t number;
+};
+
 struct recording {
     struct jetstream_stream *stream; /* the caller keeps it alive */
-    uint32_t first;                  /* the number of its first record */
-    uint32_t count;
+    size_t count;
+    uint32_t number_end;
     size_t left;
-    enum err err;
-    jetstream_state_done_fn done;
+    const struct part *failed; /* the first part with an error, or NULL */
+    enum err err;              /* that error */
+    jetstream_removals_done_fn done;
     void *arg;
+    struct part parts[];
 };
 
 struct name {
@@ -54,25 +63,38 @@ static bool number_of(struct slice name, uint32_t *out)
     return true;
 }
 
-static void record_done(void *arg, enum err err)
+/* The records before a failed one stay in effect. Otherwise a flush whose records exceed the append
+ * queue or the free memory would be repeated forever. */
+static void recording_release(struct recording *recording)
 {
-    struct recording *recording = arg;
+    const struct part *failed = recording->failed;
     struct name name;
-    if (err && !recording->err)
-        recording->err = err;
     if (--recording->left > 0)
         return;
-    /* The next flush records the same removals again. */
-    for (uint32_t i = 0; recording->err && i < recording->count; i++)
-        jetstream_state_store_drop_one(recording->stream, name_of(recording->first + i, &name));
-    recording->done(recording->arg, recording->err);
+    /* The next flush records the other removals again. */
+    if (failed)
+        for (uint32_t number = failed->number; number != recording->number_end; number++)
+            jetstream_state_store_drop_one(recording->stream, name_of(number, &name));
+    recording->done(recording->arg, failed ? failed->start : recording->count, recording->err);
     free(recording);
+}
+
+static void record_done(void *arg, enum err err)
+{
+    const struct part *part = arg;
+    struct recording *recording = part->recording;
+    if (err && (!recording->failed || part < recording->failed)) {
+        recording->failed = part;
+        recording->err = err;
+    }
+    recording_release(recording);
 }
 
 /* Writes the next record. Offsets that the checkpoint does not cover are omitted. */
 static void write_record(struct jetstream_stream *stream, const int64_t *offsets, size_t count,
-                         struct recording *recording)
+                         struct part *part)
 {
+    struct recording *recording = part->recording;
     struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     uint64_t end = MAX(checkpoint->seq, checkpoint->is_busy ? checkpoint->cut_seq : 0);
     struct text state;
@@ -92,38 +114,42 @@ static void write_record(struct jetstream_stream *stream, const int64_t *offsets
                                             .is_for_opening = true};
     recording->left++;
     if (state.failed) {
-        record_done(recording, ERR_NO_MEMORY);
+        record_done(part, ERR_NO_MEMORY);
     } else if (state.size == 0) {
-        record_done(recording, ERR_OK);
+        record_done(part, ERR_OK);
     } else {
         checkpoint->removals_next++;
-        recording->count++;
         if (FAULT_POINT("jetstream: a record of removals is refused"))
-            record_done(recording, ERR_NO_MEMORY);
+            record_done(part, ERR_NO_MEMORY);
         else
-            jetstream_state_store_put(stream, &record, record_done, recording);
+            jetstream_state_store_put(stream, &record, record_done, part);
     }
     text_deinit(&state);
 }
 
 void jetstream_removals_record(struct jetstream_stream *stream, const int64_t *offsets,
-                               size_t count, jetstream_state_done_fn done, void *arg)
+                               size_t count, jetstream_removals_done_fn done, void *arg)
 {
     const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     if (count == 0 || !checkpoint || (checkpoint->seq == 0 && !checkpoint->is_busy)) {
-        done(arg, ERR_OK);
+        done(arg, count, ERR_OK);
         return;
     }
-    struct recording *recording = calloc(1, sizeof(*recording));
+    size_t part_count = (count + AT_ONCE - 1) / AT_ONCE;
+    struct recording *recording = malloc(sizeof(*recording) + part_count * sizeof(struct part));
     if (!recording) {
-        done(arg, ERR_NO_MEMORY);
+        done(arg, 0, ERR_NO_MEMORY);
         return;
     }
-    *recording = (struct recording){
-        .stream = stream, .first = checkpoint->removals_next, .left = 1, .done = done, .arg = arg};
-    for (size_t at = 0; at < count; at += AT_ONCE)
-        write_record(stream, offsets + at, MIN(count - at, AT_ONCE), recording);
-    record_done(recording, ERR_OK);
+    *recording =
+        (struct recording){.stream = stream, .count = count, .left = 1, .done = done, .arg = arg};
+    for (size_t i = 0; i < part_count && !recording->failed; i++) {
+        struct part *part = &recording->parts[i];
+        *part = (struct part){recording, i * AT_ONCE, checkpoint->removals_next};
+        write_record(stream, offsets + part->start, MIN(count - part->start, AT_ONCE), part);
+    }
+    recording->number_end = checkpoint->removals_next;
+    recording_release(recording);
 }
 
 bool jetstream_removals_are_many(const struct jetstream_stream *stream)

@@ -4,11 +4,14 @@
 
 #include "jetstream/stream/state.h"
 
-/* Records removals before they are applied to the log. done is called when they are durable,
- * possibly synchronously; offsets must stay valid until then. After an error, the removals
- * must not be applied to the log. */
+/* The first `count` removals are durable. These are all of them, unless there is an error. */
+typedef void (*jetstream_removals_done_fn)(void *arg, size_t count, enum err err);
+
+/* Records removals before they are applied to the log. done is called after the writes,
+ * possibly synchronously; offsets must stay valid until then. Only the durable removals may
+ * be applied to the log. */
 void jetstream_removals_record(struct jetstream_stream *stream, const int64_t *offsets,
-                               size_t count, jetstream_state_done_fn done, void *arg);
+                               size_t count, jetstream_removals_done_fn done, void *arg);
 /* Whether a new checkpoint should replace the records, which take memory. */
 bool jetstream_removals_are_many(const struct jetstream_stream *stream);
 /* Applies the recorded removals to an index that was loaded from the checkpoint. */

@@ -37,10 +37,12 @@
 
 /* --- removals --------------------------------------------------------------------------------- */
 
-/* The holes are recorded for the next start, so they can now be applied to the log. */
-static void holes_are_recorded(void *arg, enum err err)
+/* The first `count` holes are recorded for the next start, so they can be applied to the log. */
+static void holes_are_recorded(void *arg, size_t count, enum err err)
 {
-    jetstream_flush_punch(arg, err);
+    if (err)
+        jetstream_flush_postpone(arg, count, err);
+    jetstream_flush_punch(arg, count > 0 ? ERR_OK : err);
 }
 
 static void flush_apply(struct jetstream_flush *flush, enum err err)

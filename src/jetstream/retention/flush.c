@@ -65,12 +65,20 @@ static void trim_done(struct broker_call *call)
     trim_end(CONTAINER_OF(call, struct jetstream_flush, trim.call), call->err);
 }
 
-/* After an error, the holes are queued for the next flush. */
-static void holes_end(struct jetstream_flush *flush, enum err err)
+void jetstream_flush_postpone(struct jetstream_flush *flush, size_t start, enum err err)
 {
     struct jetstream_stream *stream = flush->stream;
-    for (size_t i = 0; err && i < flush->count && stream->stage != JETSTREAM_STAGE_CLOSED; i++)
+    CHECK(err && start <= flush->count);
+    for (size_t i = start; i < flush->count && stream->stage != JETSTREAM_STAGE_CLOSED; i++)
         jetstream_limits_queue_delete(stream, (uint64_t)flush->offsets[i] + 1);
+    flush->count = flush->punch.count = start;
+    flush->err = flush->err ? flush->err : err;
+}
+
+static void holes_end(struct jetstream_flush *flush, enum err err)
+{
+    if (err)
+        jetstream_flush_postpone(flush, 0, err);
     flush_end(flush, err);
 }
 

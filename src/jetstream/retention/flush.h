@@ -33,6 +33,8 @@ struct jetstream_flush *jetstream_flush_new(struct jetstream_stream *stream, siz
 void jetstream_flush_trim(struct jetstream_flush *flush, enum err err);
 /* Call once if the flush has holes. With an error, they are queued for the next flush instead. */
 void jetstream_flush_punch(struct jetstream_flush *flush, enum err err);
+/* Queues the holes from index `start` on for the next flush. This flush will end with err. */
+void jetstream_flush_postpone(struct jetstream_flush *flush, size_t start, enum err err);
 /* Call once, after any jetstream_flush_trim(). The flush is freed when its work has ended. */
 void jetstream_flush_release(struct jetstream_flush *flush);
 /* Asks the store for a flush after a short delay, so that removals are deleted together. */

@@ -95,6 +95,12 @@ static struct usage usage_of(struct member *member)
     return (struct usage){(int64_t)memory, root.size};
 }
 
+/* Each move of a log cancels its compaction, which reduced sizes make longer than a rotation. */
+static bool can_compact(const struct member *member)
+{
+    return sizes_are_usual() || !strstr(member->config.data, "core_placement: rotate");
+}
+
 static const char *usage_lack(struct sim *unused, void *arg)
 {
     static char text[512];
@@ -109,7 +115,8 @@ static const char *usage_lack(struct sim *unused, void *arg)
                           id, memory, disk);
         TRACE(&sim->clients, "%s", text);
         int64_t kept = (int64_t)CORE_SIZE * sim->site.members[id].core_count;
-        if (memory > allowed->memory + kept || disk > allowed->disk)
+        if (memory > allowed->memory + kept ||
+            (disk > allowed->disk && can_compact(&sim->site.members[id])))
             return text;
     }
     return NULL;
@@ -232,18 +239,11 @@ static void flood_run(void)
     nats_insist(sim, NULL, "STREAM.DELETE." STREAM, "");
 }
 
-/* A local stream deletes nothing unless all records of a flush fit into the append queue. */
-static bool removals_may_stall(void)
-{
-    return sim->hub_count == 1 && shrinkable_choose("jetstream/checkpoint: removals in a record",
-                                                    UINT32_MAX, 1) < UINT32_MAX;
-}
-
 /* The bucket's workload watches its servers until the end, and needs its clients for that. */
 static void check(struct sim *checked)
 {
     sim = checked;
-    if (sim->archive || removals_may_stall())
+    if (sim->archive)
         return;
     sim_await(sim, sim_whole_lack, NULL);
     sim_clients_end(sim);
