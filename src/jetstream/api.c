@@ -21,11 +21,18 @@
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/stream.h"
 #include "jetstream/transfer.h"
+#include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
+#include "lib/base/units.h"
 
 #define PREFIX         "$JS.API."
 #define ARENA_SIZE_MAX ((size_t)256 << 20)
-#define REQUESTS_MAX   10000 /* as in nats-server; further requests are dropped */
+#define REQUESTS_MAX   10000 /* as in nats-server; further requests are refused */
+/* pending requests at which their senders are paused */
+#define REQUESTS_MANY SHRINKABLE("jetstream: requests before a pause", 5000U, 16)
+/* Refusals are queued too, because a service must not publish while it receives. */
+#define REFUSALS_MAX 10000
+#define WARNING_NS   (10 * NS_PER_S) /* between two warnings */
 
 struct api {
     const char *name;
@@ -42,13 +49,31 @@ static const struct api apis[] = {
 #undef JETSTREAM_API
 };
 
-/* Returns NULL if the request is dropped. */
+static void warn_of_excess(struct jetstream_instance *instance)
+{
+    struct core *core = instance->js.core;
+    if (core_now_ns(core) < instance->warning_ns)
+        return;
+    instance->warning_ns = core_now_ns(core) + WARNING_NS;
+    log_warn(core_logger(core), "jetstream",
+             "too many API requests are pending, so new ones are refused limit=%d", REQUESTS_MAX);
+}
+
+static bool is_congested(const struct jetstream *js)
+{
+    return jetstream_state_instance(js)->waiting_count >= REQUESTS_MANY;
+}
+
+/* Returns NULL if there is no room even for a refusal. */
 static struct jetstream_request *enqueue(struct jetstream_account *account,
                                          const struct bus_message *message)
 {
     struct jetstream *js = account->js;
     struct jetstream_instance *instance = jetstream_state_instance(js);
-    if (instance->waiting_count >= REQUESTS_MAX)
+    bool is_excess = instance->waiting_count >= REQUESTS_MAX;
+    if (is_excess)
+        warn_of_excess(instance);
+    if (instance->waiting_count >= REQUESTS_MAX + REFUSALS_MAX)
         return NULL;
     struct jetstream_request *request = calloc(1, sizeof(*request));
     if (!request)
@@ -66,11 +91,15 @@ static struct jetstream_request *enqueue(struct jetstream_account *account,
     request->client = message->client;
     request->run_as = message->run_as;
     request->is_silent = message->is_forwarded;
+    request->is_unavailable = is_excess;
     text_init(&request->out);
     arena_init(&request->arena, ARENA_SIZE_MAX);
     instance->waiting_count++;
     list_push_back(&js->unanswered, &request->unanswered);
-    list_push_back(&js->requests, &request->node);
+    if (is_excess)
+        list_push_front(&js->requests, &request->node);
+    else
+        list_push_back(&js->requests, &request->node);
     core_task_post(js->core, &js->request_task);
     return request;
 }
@@ -80,18 +109,20 @@ bool jetstream_api_receive(struct bus_service *service, struct bus_message *mess
     struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, api);
     if (jetstream_account_declines(account, message))
         return false;
-    (void)enqueue(account, message);
-    return true;
+    message->is_full |= is_congested(account->js);
+    return enqueue(account, message) != NULL;
 }
 
-void jetstream_api_enqueue(struct jetstream_account *account, const struct bus_message *message,
+bool jetstream_api_enqueue(struct jetstream_account *account, struct bus_message *message,
                            bool is_unavailable)
 {
+    message->is_full |= is_congested(account->js);
     struct jetstream_request *request = enqueue(account, message);
     if (!request)
-        return;
+        return false;
     request->is_cluster = true;
-    request->is_unavailable = is_unavailable;
+    request->is_unavailable |= is_unavailable;
+    return true;
 }
 
 void jetstream_api_restored(struct jetstream_account *account, const struct bus_message *message)
@@ -378,7 +409,7 @@ bool jetstream_api_is_from_system(const struct jetstream_request *request)
     return system.size > 0 && slice_equal(request->account->name, system);
 }
 
-/* Answers a request that has found no leader, with the reason if this node knows it. */
+/* Answers a request that has found no leader or no room, with the reason if this node knows it. */
 static void refuse_unavailable(struct jetstream_request *request, const struct api *api)
 {
     const struct jetstream *js = request->js;

@@ -14,8 +14,9 @@ typedef void (*jetstream_api_fn)(struct jetstream_request *request, struct slice
 
 /* The bus_service.receive callback for $JS.API.>. */
 bool jetstream_api_receive(struct bus_service *service, struct bus_message *message);
-/* Queues a request for the cluster. With is_unavailable, it only gets error 10008 or status 503. */
-void jetstream_api_enqueue(struct jetstream_account *account, const struct bus_message *message,
+/* Queues a request for the cluster. With is_unavailable, it only gets error 10008 or status 503.
+ * Returns false if there is no room, so that it gets no response. Sets message->is_full. */
+bool jetstream_api_enqueue(struct jetstream_account *account, struct bus_message *message,
                            bool is_unavailable);
 /* Queues the STREAM.CREATE whose response ends a restore. */
 void jetstream_api_restored(struct jetstream_account *account, const struct bus_message *message);

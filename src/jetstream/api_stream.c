@@ -9,6 +9,7 @@
 #include "broker/topic_name.h"
 #include "jetstream/admit.h"
 #include "jetstream/api.h"
+#include "jetstream/checkpoint/checkpoint.h"
 #include "jetstream/config/request.h"
 #include "jetstream/guests.h"
 #include "jetstream/index/filter.h"
@@ -556,6 +557,11 @@ void jetstream_api_stream_purge(struct jetstream_request *request, struct slice 
         jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_PURGE_FAILED,
                                    "stream purge not permitted");
         jetstream_api_refuse(request, &api_error);
+        return;
+    }
+    /* The first step never waits, so that short purges keep their order and their speed. */
+    if (request->purge && jetstream_checkpoint_delays_purge(stream)) {
+        list_push_back(&stream->waiting, &request->node);
         return;
     }
     enum err err = jetstream_purge(stream, request, &params, &count);

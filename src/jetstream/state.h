@@ -9,6 +9,7 @@
 struct jetstream_instance {
     struct jetstream js;
     size_t waiting_count;       /* requests without a response yet */
+    uint64_t warning_ns;        /* earliest time for the next warning about their number */
     struct list restores;       /* restore.c */
     struct list snapshots;      /* snapshot.c */
     void (*drained)(void *arg); /* jetstream_drain() */

@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import random
+import threading
 import unittest
 
 from lib import jetstream
@@ -10,6 +11,7 @@ from lib import leatd
 
 BATCH = 10  # messages of 1 KB that are published together
 HOUR_NS = 3600 * 10**9
+UNAVAILABLE = 10008
 
 
 class Backlog(unittest.TestCase):
@@ -77,6 +79,19 @@ class Requests(Backlog):
         self.assertLess(sum(path.read_bytes().count(b"*removed") for path in journals), 3000)
         self.restart(kill=True)
         self.assertEqual(self.talk.must("STREAM.INFO.B")["state"]["messages"], 6000)
+
+    def test_every_pipelined_request_is_answered(self):
+        self.fill(1000)
+        count = 40_000
+        requests = b"".join(self.talk.encode(
+            "$JS.API.STREAM.PURGE.B", json.dumps({"filter": f"b.{i % 999}.usual"}), reply="inbox")
+            for i in range(count))
+        sender = threading.Thread(target=self.talk.send, args=(requests,))
+        sender.start()
+        self.addCleanup(sender.join)
+        codes = {self.talk.next(self.inbox).json().get("error", {}).get("err_code")
+                 for _ in range(count)}
+        self.assertLessEqual(codes, {None, UNAVAILABLE})
 
     def test_deleted_messages_are_not_pending_after_a_crash(self):
         self.exchange([("b.a", "")] * 4)

@@ -66,10 +66,8 @@ static bool deliver(struct jetstream *home, struct jetstream_stream *stream,
         stream ? stream->account : jetstream_accounts_numbered(home, item->message.account);
     if (!account || account->number != item->message.account)
         return false;
-    if (item->frame.kind == JETSTREAM_FRAME_API) {
-        home->upcalls->api_enqueue(account, &item->message, !stream);
-        return true;
-    }
+    if (item->frame.kind == JETSTREAM_FRAME_API)
+        return home->upcalls->api_enqueue(account, &item->message, !stream);
     struct bus_service *service =
         item->frame.kind == JETSTREAM_FRAME_ACK ? &account->acks : &account->flow;
     return service->receive(service, &item->message);

@@ -85,12 +85,12 @@ static void submit(struct jetstream_checkpoint *checkpoint, void (*run)(struct c
 }
 
 /* Resubmits the job after a pause as long as its last run, which leaves half of the disk time to
- * other work. There is no pause during shutdown. */
+ * other work. There is no pause during shutdown, or while clients wait. */
 static void resubmit(struct jetstream_checkpoint *checkpoint)
 {
     struct core *core = checkpoint->js->core;
     uint64_t now_ns = core_os(core)->ops->mono_ns(core_os(core));
-    if (checkpoint->js->is_draining)
+    if (checkpoint->js->is_draining || checkpoint->delay_end_ns > 0)
         submit(checkpoint, checkpoint->work.run, checkpoint->work.done);
     else
         core_timer_set(core, &checkpoint->pause, now_ns * 2 - checkpoint->began_ns);
@@ -205,6 +205,8 @@ static void written(struct jetstream_checkpoint *checkpoint, enum err err)
         checkpoint->seq = 0;
     }
     file->is_chained = !err;
+    checkpoint->has_failed = err != ERR_OK;
+    checkpoint->delay_end_ns = 0;
     checkpoint->must_write_all_ttls |= err != ERR_OK;
     checkpoint->next_ns = core_now_ns(js->core) + (err ? RETRY_NS : PAUSE_NS);
     stream->checkpoint_at = checkpoint->seq + JETSTREAM_CHECKPOINT_FIRST;
@@ -351,7 +353,7 @@ static bool checkpoint_start(struct jetstream_checkpoint *checkpoint, bool is_id
     struct jetstream_index *index = checkpoint->stream->index;
     struct jetstream_checkpoint_file *file = &checkpoint->file;
     bool is_good = collect_changes(checkpoint);
-    file->wants_map = needs_new_mapping(checkpoint->stream);
+    file->wants_map = checkpoint->delay_end_ns > 0 || needs_new_mapping(checkpoint->stream);
     if (is_good && wants_pieces(checkpoint, is_idle)) {
         is_good = jetstream_index_image(index, &file->capture) || file->is_chained;
         file->deltas_from = file->deltas_next;
@@ -361,6 +363,7 @@ static bool checkpoint_start(struct jetstream_checkpoint *checkpoint, bool is_id
     if (!is_good) {
         jetstream_ttl_image_deinit(&checkpoint->file.ttls);
         checkpoint->must_write_all_ttls = true;
+        checkpoint->has_failed = true;
         checkpoint->next_ns = core_now_ns(checkpoint->js->core) + RETRY_NS;
         return false;
     }
@@ -469,6 +472,12 @@ static void idle_check(struct core *core, struct core_timer *timer)
         core_timer_set(core, timer, core_now_ns(core) + IDLE_NS);
 }
 
+void jetstream_checkpoint_evict(struct jetstream_checkpoint *checkpoint)
+{
+    if (!checkpoint->is_busy && jetstream_limits_are_settled(checkpoint->stream))
+        (void)checkpoint_start(checkpoint, false);
+}
+
 static struct jetstream_checkpoint *checkpoint_new(struct jetstream_stream *stream)
 {
     struct jetstream_checkpoint *checkpoint = calloc(1, sizeof(*checkpoint));
@@ -483,6 +492,7 @@ static struct jetstream_checkpoint *checkpoint_new(struct jetstream_stream *stre
     core_timer_init(&checkpoint->timer, idle_check);
     core_timer_init(&checkpoint->pause, pause_over);
     core_timer_init(&checkpoint->check, check_some);
+    core_timer_init(&checkpoint->delay, jetstream_checkpoint_delay_run);
     jetstream_ttl_init(&checkpoint->ttl, js->budget);
     /* Removal records start at a random number, so that they do not collide with those of an
      * earlier checkpoint. */
@@ -644,6 +654,7 @@ void jetstream_checkpoint_timers(struct jetstream_stream *stream, jetstream_time
     CHECK(!checkpoint->is_busy); /* so its task and its pause are not in use */
     each(arg, &checkpoint->timer);
     each(arg, &checkpoint->check);
+    each(arg, &checkpoint->delay);
 }
 
 void jetstream_checkpoint_moved(struct jetstream_stream *stream)
@@ -659,6 +670,7 @@ void jetstream_checkpoint_close(struct jetstream_stream *stream)
         return;
     core_timer_cancel(stream->js->core, &checkpoint->timer);
     core_timer_cancel(stream->js->core, &checkpoint->check);
+    core_timer_cancel(stream->js->core, &checkpoint->delay);
     if (stream->is_deleted)
         jetstream_removals_erase_before(stream, checkpoint->removals_next);
     if (checkpoint->is_waiting) {

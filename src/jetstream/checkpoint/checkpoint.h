@@ -42,6 +42,11 @@ bool jetstream_checkpoint_matches_log(struct jetstream_stream *stream);
 /* Whether the changes of the index hold so much memory that a checkpoint is due even without new
  * messages, which a full server refuses. */
 bool jetstream_checkpoint_frees_memory(const struct jetstream_stream *stream);
+/* Whether publishes should wait, because the memory is full and a checkpoint will soon free some.
+ * If so, the inbox is resumed later. */
+bool jetstream_checkpoint_delays_publishes(struct jetstream_stream *stream);
+/* The same for the next step of a purge, whose request must then join stream->waiting. */
+bool jetstream_checkpoint_delays_purge(struct jetstream_stream *stream);
 /* Starts a checkpoint if one is due. Called when the stream's durable sequence advances. */
 void jetstream_checkpoint_start_if_due(struct jetstream_stream *stream);
 static inline void jetstream_checkpoint_poll(struct jetstream_stream *stream)

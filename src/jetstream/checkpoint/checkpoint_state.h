@@ -13,6 +13,9 @@ struct jetstream_checkpoint {
     struct core_timer timer;
     struct core_timer pause;
     struct core_timer check;
+    struct core_timer delay; /* resumes the work that waits for memory */
+    uint64_t delay_end_ns;   /* when that work stops waiting; 0 if none has waited */
+    bool has_failed;         /* the last checkpoint was not written */
     struct jetstream_checkpoint_file file;
     bool is_busy;    /* a worker job is running or due; holds a stream reference */
     bool is_waiting; /* waiting for the covered messages to be durable */
@@ -46,6 +49,11 @@ NODISCARD bool jetstream_checkpoint_write_extra(struct jetstream_checkpoint *che
  * or memory runs out. */
 NODISCARD bool jetstream_checkpoint_read_extra(struct jetstream_checkpoint *checkpoint,
                                                const void *mapped);
+
+/* Starts a checkpoint that moves the modified pieces to the file, unless one cannot begin now. */
+void jetstream_checkpoint_evict(struct jetstream_checkpoint *checkpoint);
+/* The callback of checkpoint->delay (checkpoint_delay.c). */
+void jetstream_checkpoint_delay_run(struct core *core, struct core_timer *timer);
 
 /* --- checkpoint_load.c ------------------------------------------------------------------------ */
 

@@ -134,9 +134,10 @@ static void count_dirty(const struct jetstream_index *index, struct jetstream_in
         image->head.unused_count += is_unused(index, i);
 }
 
+/* A full server needs an image most, because the written pieces leave the memory. */
 static void *allocate(const struct jetstream_index_image *image, size_t count, size_t size)
 {
-    return jetstream_memory_resize(image->budget, NULL, 0, MAX(count, (size_t)1) * size);
+    return jetstream_memory_grow_always(image->budget, NULL, 0, MAX(count, (size_t)1) * size);
 }
 
 static void drop(const struct jetstream_index_image *image, void *memory, size_t count, size_t size)

@@ -309,6 +309,7 @@ static const struct jetstream_event_ops events = {
     .copying = jetstream_source_consumer_run,
     .last_expired = jetstream_publish_marker,
     .pruned = pruned,
+    .lacks_memory = jetstream_checkpoint_delays_publishes,
 };
 
 /* Returns a stream whose rooms have zeroed state, or NULL if out of memory. */

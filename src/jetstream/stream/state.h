@@ -66,8 +66,8 @@ struct jetstream_stream;
 /* The calls from streams up to the API and to restores. jetstream_open() sets them. */
 struct jetstream_upcall_ops {
     bool (*api_receive)(struct bus_service *service, struct bus_message *message);
-    /* Queues a request for the cluster. With is_unavailable, it only gets error 10008. */
-    void (*api_enqueue)(struct jetstream_account *account, const struct bus_message *message,
+    /* Queues a request for the cluster; see jetstream_api_enqueue(). */
+    bool (*api_enqueue)(struct jetstream_account *account, struct bus_message *message,
                         bool is_unavailable);
     /* A front calls this instead of subscribing to the account's API. */
     enum err (*account_enable)(struct jetstream_account *account);
@@ -267,6 +267,8 @@ struct jetstream_event_ops {
     /* The subject's last message is about to expire, and needs a delete marker. */
     void (*last_expired)(struct jetstream_stream *stream, struct slice subject);
     void (*pruned)(struct jetstream_stream *stream); /* a long removal has ended */
+    /* The memory is full. Returns true if the inbox should wait; it is then resumed. */
+    bool (*lacks_memory)(struct jetstream_stream *stream);
 };
 
 /* The state that all rooms of a stream share. Each room declares the struct with the rest of its
