@@ -77,6 +77,18 @@ static enum err truncate_at(struct log_fixture *f, int64_t offset)
     return wait_done(f);
 }
 
+static void gaps_do_not_change_the_age_of_a_segment(void **state)
+{
+    struct log_fixture *f = opened();
+    f->config.segment_ms = 100;
+    put_at(f, 10, 3);
+    put_at(f, 20, 3);
+    assert_int_equal(f->logs[0]->next.segment_base, 0);
+    put_at(f, 200, 3);
+    assert_int_equal(f->logs[0]->next.segment_base, 200);
+    log_fixture_free(f);
+}
+
 static void batches_keep_offset_epoch_and_time(void **state)
 {
     struct log_fixture *f = opened();
@@ -334,6 +346,7 @@ int main(void)
         cmocka_unit_test(appends_wait_for_a_truncation),
         cmocka_unit_test(epochs_go_back),
         cmocka_unit_test(transactions_are_open_again),
+        cmocka_unit_test(gaps_do_not_change_the_age_of_a_segment),
         cmocka_unit_test(a_log_begins_anywhere),
         cmocka_unit_test(a_log_without_a_directory_begins_anywhere),
         cmocka_unit_test(old_batches_in_the_wrong_place),

@@ -119,6 +119,8 @@ static bool must_roll(const struct store_log *log, const struct batch_header *he
         return true;
     if (log->end + header->last_offset_delta - place->segment_base > INT32_MAX)
         return true;
+    if (header->record_count == 0) /* a copied gap of a compacted log has no timestamp */
+        return false;
     return log->config->segment_ms > 0 && place->first_ms > 0 &&
            batch_ms(log, header) - place->first_ms > log->config->segment_ms - jitter_ms(log);
 }
@@ -134,7 +136,7 @@ static enum err place_take(struct store_log *log, const struct batch_header *hea
         log->next = (struct log_place){log->end, 0, -1};
         log->is_cut_back = false;
     }
-    if (log->next.size == 0)
+    if (log->next.size <= BATCH_HEADER_SIZE) /* the segment has no record yet */
         log->next.first_ms = batch_ms(log, header);
     return ERR_OK;
 }
