@@ -312,6 +312,10 @@ static void fetch(struct client *client)
 static void search_check(const struct client *client, int64_t found, int64_t found_ms)
 {
     const struct cleanup_partition *partition = client->partition;
+    /* As in Kafka, nothing is found if a marker above the high watermark has the greatest time. */
+    if (found == NO_OFFSET && client->asked == MAX_TIMESTAMP &&
+        partition->topic->has_transactions && cleanup_replicas(partition))
+        return;
     if (found != NO_OFFSET) {
         const struct cleanup_record *record = &partition->records[found];
         bool is_marker = partition->topic->has_transactions && record->state == CLEANUP_MARKER;

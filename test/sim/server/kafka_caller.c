@@ -98,6 +98,7 @@ static bool is_retriable(int16_t code)
         KAFKA_CONCURRENT_TRANSACTIONS,
         KAFKA_UNSTABLE_OFFSET_COMMIT,
         KAFKA_NOT_CONTROLLER,
+        KAFKA_SHARE_SESSION_LIMIT_REACHED,
     };
     for (size_t i = 0; i < COUNT_OF(codes); i++)
         if (codes[i] == code)
