@@ -331,11 +331,11 @@ class ExactTest(case.ServerCase):
 
     def test_a_description_of_several_turns_keeps_its_order(self):
         topic = self.make_topic()
-        keys = [["segment.ms"], ["retention.ms"], ["cleanup.policy"]] * 200
-        with api.Client(self.server.port) as client:
+        keys = [["segment.ms"], ["retention.ms"], ["cleanup.policy"], *[[]] * 12] * 40
+        with api.Client(self.server.port) as client:  # a cluster limits the repetitions of a name
             results = client.ask("DescribeConfigs", resources=[
-                {"resource_type": 2, "resource_name": topic, "configuration_keys": each}
-                for each in keys])["results"]
+                {"resource_type": 2, "resource_name": topic if each else f"absent-{index}",
+                 "configuration_keys": each} for index, each in enumerate(keys)])["results"]
         self.assertEqual([[one["name"] for one in each["configs"]] for each in results], keys)
 
     def test_settings_are_described_as_by_kafka(self):
