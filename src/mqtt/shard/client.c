@@ -388,6 +388,19 @@ static struct mqtt_client *take_over(struct mqtt_shard *shard, struct mqtt_clien
     return NULL;
 }
 
+/* known is the session with the request's client identifier, or NULL. */
+static bool admits_connection(struct mqtt_shard *shard, const struct mqtt_client *known,
+                              const struct mqtt_item *request)
+{
+    bool is_persistent = request->expiry_s > 0, has_will = request->payload.size > 0;
+    /* A known client may always return, because only that empties its queue. */
+    if (known && (known->expiry_s > 0 || !is_persistent))
+        return true;
+    /* A connection that leaves nothing behind may use the margin of a full budget. */
+    return is_persistent || has_will ? mqtt_shard_admits(shard)
+                                     : mqtt_shard_admits_entries(shard, 1);
+}
+
 static struct mqtt_client *connection_begin(struct mqtt_shard *shard,
                                             const struct mqtt_item *request,
                                             enum wire_mqtt_reason *out_refusal)
@@ -404,8 +417,7 @@ static struct mqtt_client *connection_begin(struct mqtt_shard *shard,
         }
         client = NULL;
     }
-    /* A known client may always return, because only that empties its queue. */
-    if (!account || (!client && !mqtt_shard_admits(shard)))
+    if (!account || !admits_connection(shard, client, request))
         return NULL;
     if (client)
         client = take_over(shard, client, request);

@@ -6,6 +6,8 @@
 #define FILTERS_SIZE_MAX ((size_t)16 << 20)
 #define COPIES_MAX       1000000
 #define FILTER_OVERHEAD  24
+/* A session that ends with its connection may have these filters in the margin of a full budget. */
+#define FILTERS_SIZE_AT_MEMORY_LIMIT 1024
 
 #define SHARE_PREFIX "$share/"
 
@@ -217,8 +219,12 @@ static bool admits_subscription(struct mqtt_shard *shard, const struct mqtt_clie
         shard->stats.refused++;
         return false;
     }
-    return (!is_new && copy_count == 0) ||
-           (mqtt_shard_admits(shard) && mqtt_shard_admits_entries(shard, copy_count));
+    if (!is_new && copy_count == 0)
+        return true;
+    bool may_use_margin =
+        client->expiry_s == 0 && client->filter_size + filter.size <= FILTERS_SIZE_AT_MEMORY_LIMIT;
+    return (may_use_margin || mqtt_shard_admits(shard)) &&
+           mqtt_shard_admits_entries(shard, copy_count);
 }
 
 enum wire_mqtt_reason mqtt_match_subscribe(struct mqtt_shard *shard, struct mqtt_client *client,

@@ -13,6 +13,8 @@
 #define FRONT_OWED_SIZE_MAX ((size_t)4 << 20)
 #define SENDS_PER_TURN      SHRINKABLE("mqtt: sends in the turn of one session", 64u, 1)
 #define STEPS_PER_RUN       SHRINKABLE("mqtt: steps in a run", 8192u, 2)
+/* A cursor lists the entries in flight. With more than these, it is too large for every write. */
+#define SHORT_CURSOR_COUNT_MAX 128
 
 /* --- entries ---------------------------------------------------------------------------------- */
 
@@ -175,6 +177,8 @@ void mqtt_queue_add(struct mqtt_shard *shard, struct mqtt_client *client, struct
             entry_remove(shard, client, queue->sent_count);
         drop_report(shard, client);
         entry_remove(shard, client, queue->sent_count);
+        /* Without the cursor, a load would find both the new entry and the dropped one. */
+        cursor_changed(shard, client, queue->sent_count <= SHORT_CURSOR_COUNT_MAX);
     }
     ready_add(shard, client);
     if (entry.message->expires_ms || client->is_dropping)

@@ -290,6 +290,37 @@ static void test_lack_of_room_refuses_messages_and_keeps_the_queues(void **state
     fixture_deinit(&f);
 }
 
+static void test_a_full_budget_admits_only_sessions_that_end_with_their_connection(void **state)
+{
+    struct fixture f;
+    fixture_init(&f, LARGE, LARGE);
+    publish(&f, "t", 1 | MQTT_ITEM_RETAIN, "x");
+    f.budget.spare_size = f.budget.size_max;
+    JOIN(&f, 1, .expiry_s = 0);
+    subscribe(&f, 1, "t", 1);
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 1, NULL), 1);
+    JOIN(&f, 11, .expiry_s = NEVER);
+    assert_int_equal(take(&f, MQTT_ITEM_ENDED, 11, NULL), 1);
+    f.budget.spare_size = f.budget.size_max = 1; /* the margin is used up */
+    JOIN(&f, 2, .expiry_s = 0);
+    assert_int_equal(take(&f, MQTT_ITEM_ENDED, 2, NULL), 1);
+    fixture_deinit(&f);
+}
+
+static void test_dropped_messages_do_not_return_after_a_crash(void **state)
+{
+    struct fixture f;
+    fixture_init(&f, LARGE, LARGE);
+    JOIN(&f, 1, .expiry_s = NEVER, .queued_max = 2);
+    subscribe(&f, 1, "t", 1);
+    leave(&f, 1);
+    for (int i = 0; i < 5; i++)
+        publish(&f, "t", 1, "x");
+    fixture_load(&f);
+    assert_int_equal(mqtt_shard_stats(f.shard)->queued, 2);
+    fixture_deinit(&f);
+}
+
 static uint64_t publish_once(struct fixture *f, uint64_t token, uint64_t tag)
 {
     ASK(f, .kind = MQTT_ITEM_PUBLISH, .token = token, .tag = tag, .id = tag, .flags = 2,
@@ -585,6 +616,8 @@ int main(void)
         cmocka_unit_test(test_an_identifier_in_flight_is_not_used_again),
         cmocka_unit_test(test_lack_of_room_refuses_messages_and_keeps_the_queues),
         cmocka_unit_test(test_a_refused_message_stays_refused_behind_an_accepted_one),
+        cmocka_unit_test(test_a_full_budget_admits_only_sessions_that_end_with_their_connection),
+        cmocka_unit_test(test_dropped_messages_do_not_return_after_a_crash),
         cmocka_unit_test(test_all_queues_together_stay_within_the_budget),
         cmocka_unit_test(test_an_unwanted_message_is_written_only_without_the_lease),
         cmocka_unit_test(test_a_group_waits_for_members_and_takes_messages_back),
