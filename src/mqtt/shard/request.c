@@ -8,6 +8,8 @@
 #include "mqtt/shard/state.h"
 
 #define LIST_SIZE ((size_t)256 << 10)
+/* A step is a request, or a session, message or entry that it adds. */
+#define STEPS_PER_RUN SHRINKABLE("mqtt: steps of requests in a run", 32768u, 8)
 
 /* --- publishing ------------------------------------------------------------------------------- */
 
@@ -221,18 +223,69 @@ static void serve(struct mqtt_shard *shard, struct mqtt_front *front,
         mqtt_chunk_event(shard, front, &result);
 }
 
-void mqtt_request_input(struct mqtt_shard *shard, uint64_t id, struct slice requests,
-                        int64_t now_ms)
+/* --- the backlog ------------------------------------------------------------------------------ */
+
+struct deferred {
+    struct list node; /* in shard.backlog */
+    struct mqtt_front *front;
+    struct slice rest; /* of bytes */
+    size_t size;
+    uint8_t bytes[];
+};
+
+/* Returns the requests for which this run has no steps left. */
+static struct slice serve_some(struct mqtt_shard *shard, struct mqtt_front *front,
+                               struct slice requests)
 {
-    struct mqtt_front *front = mqtt_shard_front(shard, id);
     struct mqtt_item request;
-    CHECK(shard->is_started && id != MQTT_SHARD_FRONT_HOST);
-    shard->now_ms = now_ms;
-    for (size_t left = requests.size; !shard->has_failed && !mqtt_item_read(&requests, &request);
-         left = requests.size) {
+    while (shard->request_steps < STEPS_PER_RUN) {
+        size_t left = requests.size;
+        uint64_t counter = shard->counter;
+        if (shard->has_failed || !shard->is_started || mqtt_item_read(&requests, &request))
+            return SLICE_NULL;
         serve(shard, front, &request, left - requests.size);
+        shard->request_steps += 1 + shard->counter - counter;
         front->done_size += left - requests.size;
         mqtt_chunk_touch(shard, front);
         mqtt_chunk_boundary(shard);
     }
+    return requests;
+}
+
+bool mqtt_request_run(struct mqtt_shard *shard)
+{
+    list_for_each_safe (node, following, &shard->backlog) {
+        struct deferred *deferred = LIST_ENTRY(node, struct deferred, node);
+        deferred->rest = serve_some(shard, deferred->front, deferred->rest);
+        if (deferred->rest.size > 0)
+            break;
+        list_remove(node);
+        mqtt_shard_release(shard, deferred, sizeof(*deferred) + deferred->size);
+    }
+    shard->request_steps = 0;
+    return !list_empty(&shard->backlog);
+}
+
+void mqtt_request_drain(struct mqtt_shard *shard)
+{
+    while (mqtt_request_run(shard))
+        continue;
+}
+
+/* The backlog is bounded, because each front limits its unanswered requests. */
+void mqtt_request_input(struct mqtt_shard *shard, uint64_t id, struct slice requests,
+                        int64_t now_ms)
+{
+    struct mqtt_front *front = mqtt_shard_front(shard, id);
+    CHECK(shard->is_started && id != MQTT_SHARD_FRONT_HOST);
+    shard->now_ms = now_ms;
+    struct slice rest = list_empty(&shard->backlog) ? serve_some(shard, front, requests) : requests;
+    struct deferred *deferred =
+        rest.size > 0 ? mqtt_shard_allocate(shard, sizeof(*deferred) + rest.size) : NULL;
+    if (!deferred)
+        return;
+    deferred->front = front;
+    deferred->size = rest.size;
+    deferred->rest = slice_make(memcpy(deferred->bytes, rest.data, rest.size), rest.size);
+    list_push_back(&shard->backlog, &deferred->node);
 }

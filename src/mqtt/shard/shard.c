@@ -94,6 +94,7 @@ struct mqtt_front *mqtt_shard_front(struct mqtt_shard *shard, uint64_t id)
 
 void mqtt_shard_detach(struct mqtt_shard *shard, uint64_t id, int64_t now_ms)
 {
+    mqtt_request_drain(shard); /* the backlog refers to the front */
     struct mqtt_front *front = map_remove_u64(&shard->fronts, id);
     struct list *node;
     if (!front)
@@ -325,6 +326,7 @@ static void timers_run(struct mqtt_shard *shard)
 
 void mqtt_shard_hurry(struct mqtt_shard *shard)
 {
+    mqtt_request_drain(shard);
     shard->lazy_ms = 0;
 }
 
@@ -334,8 +336,11 @@ enum err mqtt_shard_run(struct mqtt_shard *shard, int64_t now_ms, int64_t *out_n
     if (shard->has_failed)
         return ERR_NO_MEMORY;
     shard->now_ms = now_ms;
+    bool has_more = mqtt_request_run(shard);
+    if (shard->has_failed)
+        return ERR_NO_MEMORY;
     timers_run(shard);
-    bool has_more = mqtt_queue_run(shard);
+    has_more |= mqtt_queue_run(shard);
     mqtt_body_evict(shard);
     mqtt_chunk_flush(shard);
     shard->stats.connected = shard->by_token.count;
@@ -386,6 +391,7 @@ struct mqtt_shard *mqtt_shard_new(const struct mqtt_shard_options *options)
         list_init(lists[i]);
     list_init(&shard->dirty_fronts);
     list_init(&shard->released);
+    list_init(&shard->backlog);
     heap_init(&shard->timers);
     heap_init(&shard->retained_timers);
     mqtt_chunk_init(&shard->open);
@@ -407,6 +413,7 @@ void mqtt_shard_free(struct mqtt_shard *take_shard)
         return;
     struct map *maps[] = MAPS(shard);
     shard->is_started = false;
+    mqtt_request_drain(shard);
     for (size_t position = 0; (value = map_next(&shard->fronts, &position));)
         mqtt_shard_detach(shard, ((struct mqtt_front *)value)->id, 0);
     list_splice_back(&shard->clients, &shard->stale_clients);

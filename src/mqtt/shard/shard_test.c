@@ -321,6 +321,43 @@ static void test_dropped_messages_do_not_return_after_a_crash(void **state)
     fixture_deinit(&f);
 }
 
+enum { RECEIVER_COUNT = 9, BURST_COUNT = 8000, BURST_ENTRIES = RECEIVER_COUNT * BURST_COUNT };
+
+static void burst_begin(struct fixture *f)
+{
+    struct text bytes = {0};
+    uint64_t before = mqtt_shard_stats(f->shard)->queued;
+    for (int i = 0; i < BURST_COUNT; i++)
+        mqtt_item_write(&bytes, &(struct mqtt_item){.kind = MQTT_ITEM_PUBLISH,
+                                                    .flags = 1 | MQTT_ITEM_IS_ANONYMOUS,
+                                                    .topic = SLICE_LITERAL("t")});
+    mqtt_request_input(f->shard, f->front, text_slice(&bytes), f->now_ms);
+    text_deinit(&bytes);
+    assert_in_range(mqtt_shard_stats(f->shard)->queued - before, 1, BURST_ENTRIES / 2);
+}
+
+static void test_a_burst_of_broadcasts_takes_several_runs_and_keeps_its_order(void **state)
+{
+    struct fixture f;
+    int64_t next_ms;
+    fixture_init(&f, LARGE, LARGE);
+    for (uint64_t token = 1; token <= RECEIVER_COUNT; token++) {
+        JOIN(&f, token, .expiry_s = NEVER, .window = 1);
+        subscribe(&f, token, "t", 1);
+    }
+    burst_begin(&f);
+    assert_int_equal(mqtt_shard_run(f.shard, f.now_ms, &next_ms), ERR_OK);
+    assert_int_equal(next_ms, f.now_ms);
+    ASK(&f, .kind = MQTT_ITEM_UNSUBSCRIBE, .token = 1, .topic = SLICE_LITERAL("t"));
+    assert_int_equal(mqtt_shard_stats(f.shard)->queued, BURST_ENTRIES);
+    subscribe(&f, 1, "t", 1);
+    burst_begin(&f);
+    mqtt_shard_detach(f.shard, f.front++, f.now_ms);
+    assert_int_equal(mqtt_shard_stats(f.shard)->queued, 2 * BURST_ENTRIES);
+    burst_begin(&f); /* the shard is freed with a backlog */
+    fixture_deinit(&f);
+}
+
 static uint64_t publish_once(struct fixture *f, uint64_t token, uint64_t tag)
 {
     ASK(f, .kind = MQTT_ITEM_PUBLISH, .token = token, .tag = tag, .id = tag, .flags = 2,
@@ -618,6 +655,7 @@ int main(void)
         cmocka_unit_test(test_a_refused_message_stays_refused_behind_an_accepted_one),
         cmocka_unit_test(test_a_full_budget_admits_only_sessions_that_end_with_their_connection),
         cmocka_unit_test(test_dropped_messages_do_not_return_after_a_crash),
+        cmocka_unit_test(test_a_burst_of_broadcasts_takes_several_runs_and_keeps_its_order),
         cmocka_unit_test(test_all_queues_together_stay_within_the_budget),
         cmocka_unit_test(test_an_unwanted_message_is_written_only_without_the_lease),
         cmocka_unit_test(test_a_group_waits_for_members_and_takes_messages_back),

@@ -185,6 +185,9 @@ struct mqtt_shard {
     struct list cache;
     size_t cache_size;
     struct list released; /* messages that have lost their references in the chunk being loaded */
+    /* requests */
+    struct list backlog;    /* requests that wait for a later run, in the order of their arrival */
+    uint64_t request_steps; /* since the last run */
     /* delivery */
     struct list busy;   /* fronts with sessions that may be able to send */
     struct list groups; /* that may be able to pass messages to members */
@@ -220,6 +223,12 @@ struct mqtt_front *mqtt_shard_front(struct mqtt_shard *shard, uint64_t id);
 bool mqtt_shard_admits(struct mqtt_shard *shard);
 /* Whether one request may add this many entries to queues. Counts a refusal. */
 bool mqtt_shard_admits_entries(struct mqtt_shard *shard, size_t count);
+
+/* --- request.c --- */
+/* Executes a bounded part of the backlog. Returns whether some is left. */
+bool mqtt_request_run(struct mqtt_shard *shard);
+/* Executes the whole backlog, or discards it if the shard has failed or is being freed. */
+void mqtt_request_drain(struct mqtt_shard *shard);
 
 /* --- chunk.c --- */
 void mqtt_chunk_init(struct mqtt_chunk *chunk);
