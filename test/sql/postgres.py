@@ -418,6 +418,17 @@ class PsqlTest(Case):
         case.eventually(is_logged, postgres.TIMEOUT_S)
 
 
+class MemoryTest(Case):
+    def test_a_session_takes_at_most_a_quarter_of_the_memory(self):
+        client, text = self.client(), f"SELECT 1 /* {'x' * 300_000} */"
+        for number in range(self.metric("leat_memory_limit_bytes") // 4 // len(text) + 1):
+            found = client.ask(parse(text, str(number)), SYNC)
+            if found != ["1", "Z:I"]:
+                break
+        self.assertEqual(found[0], "E:54000")
+        self.assertEqual(self.client().ask(parse(text), SYNC), ["1", "Z:I"])
+
+
 class DialectTest(PsqlTest):
     """The catalog and the arrays are translated into SQL that both dialects accept."""
 

@@ -11,6 +11,7 @@
 #define FRAME_MS        10000
 #define FRAME_RATE_MIN  4096 /* bytes a second of a long message */
 #define OUTPUT_SIZE_MAX ((size_t)1 << 20)
+#define SESSION_SHARE   4 /* one session may take this fraction of the budget */
 #define SECOND_NS       UINT64_C(1000000000)
 #define LOGIN_S         10
 #define STALL_S         600 /* for a client that holds a running query, but reads no rows */
@@ -20,11 +21,14 @@
 
 bool postgres_charge(struct postgres_session *session, size_t size, struct postgres_error *error)
 {
-    if (size > POSTGRES_SESSION_SIZE_MAX - session->charged)
+    struct budget *budget = reactor_budget(session->postgres->options.reactor);
+    size_t size_max = MIN((size_t)POSTGRES_SESSION_SIZE_MAX, budget->size_max / SESSION_SHARE);
+    if (size > size_max - session->charged)
         return postgres_command_fail(error, "54000",
                                      "The statements, cursors and unsent rows of the connection "
-                                     "would exceed 64 MiB.");
-    if (!budget_charge_passing(reactor_budget(session->postgres->options.reactor), size))
+                                     "would exceed %zu MiB.",
+                                     size_max >> 20);
+    if (!budget_charge_passing(budget, size))
         return postgres_command_fail(error, "53200", "%s", err_text(ERR_NO_MEMORY));
     session->charged += size;
     return true;
