@@ -329,8 +329,7 @@ enum err admin_open(const struct admin_options *options, struct admin **out)
     admin->options = *options;
     list_init(&admin->conns);
     list_init(&admin->uploads.list);
-    list_init(&admin->session_list);
-    map_init(&admin->sessions, core_random(reactor_core(options->reactor, 0)));
+    admin_session_open(admin);
     *out = admin;
     return ERR_OK;
 }

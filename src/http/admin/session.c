@@ -13,6 +13,8 @@
 
 struct session {
     struct list node; /* in admin->session_list, oldest first */
+    struct tree_node by_user;
+    uint64_t number; /* of its login, from 1 */
     const struct security_principal *principal;
     uint64_t stamp;
     int64_t expires_ms;
@@ -29,10 +31,28 @@ static struct slice token_of(const struct session *session)
     return slice_make(session->token, ADMIN_SESSION_TOKEN_SIZE);
 }
 
+static int session_compare(const struct tree_node *left, const struct tree_node *right)
+{
+    const struct session *a = CONTAINER_OF(left, const struct session, by_user);
+    const struct session *b = CONTAINER_OF(right, const struct session, by_user);
+    int order = slice_compare(a->principal->name, b->principal->name);
+    if (order == 0)
+        order = slice_compare(a->principal->account, b->principal->account);
+    return order != 0 ? order : (a->number > b->number) - (a->number < b->number);
+}
+
+void admin_session_open(struct admin *admin)
+{
+    list_init(&admin->session_list);
+    map_init(&admin->sessions, core_random(core_of(admin)));
+    tree_init(&admin->user_sessions, session_compare);
+}
+
 static void session_free(struct admin *admin, struct session *session)
 {
     map_remove(&admin->sessions, token_of(session));
     list_remove(&session->node);
+    tree_remove(&admin->user_sessions, &session->by_user);
     security_principal_unref(session->principal);
     explicit_bzero(session, sizeof(*session));
     free(session);
@@ -50,8 +70,10 @@ static bool session_renew(struct admin *admin, struct session *session)
         session_free(admin, session);
         return false;
     }
+    tree_remove(&admin->user_sessions, &session->by_user); /* the principal is part of the key */
     security_principal_unref(session->principal);
     session->principal = principal;
+    CHECK(!tree_insert(&admin->user_sessions, &session->by_user));
     return true;
 }
 
@@ -79,16 +101,30 @@ void admin_session_set_stamp(struct admin_call *call, uint64_t stamp)
     call->stamp = stamp;
 }
 
-static void make_room(struct admin *admin, const struct security_principal *principal)
+/* All sessions have the same lifetime, so the oldest expire first. */
+static void free_expired(struct admin *admin)
 {
     int64_t now_ms = core_wall_ms(core_of(admin));
-    struct session *oldest = NULL;
-    size_t count = 0;
     list_for_each_safe (node, following, &admin->session_list) {
         struct session *session = LIST_ENTRY(node, struct session, node);
-        if (session->expires_ms <= now_ms)
-            session_free(admin, session);
-        else if (security_principal_is_same(session->principal, principal) && count++ == 0)
+        if (session->expires_ms > now_ms)
+            break;
+        session_free(admin, session);
+    }
+}
+
+static void make_room(struct admin *admin, const struct security_principal *principal)
+{
+    const struct session key = {.principal = principal, .number = 0};
+    struct session *oldest = NULL;
+    size_t count = 0;
+    free_expired(admin);
+    for (struct tree_node *node = tree_at_least(&admin->user_sessions, &key.by_user); node;
+         node = tree_next(node)) {
+        struct session *session = CONTAINER_OF(node, struct session, by_user);
+        if (!security_principal_is_same(session->principal, principal))
+            break;
+        if (count++ == 0)
             oldest = session;
     }
     if (count >= USER_SESSIONS_MAX)
@@ -117,6 +153,8 @@ enum err admin_session_start(struct admin_call *call, uint8_t out_token[ADMIN_SE
     session->principal = security_principal_ref(call->principal);
     session->stamp = call->stamp;
     session->expires_ms = core_wall_ms(core_of(admin)) + admin->options.session_ms;
+    session->number = ++admin->login_count;
+    CHECK(!tree_insert(&admin->user_sessions, &session->by_user));
     list_push_back(&admin->session_list, &session->node);
     memcpy(out_token, session->token, ADMIN_SESSION_TOKEN_SIZE);
     return ERR_OK;

@@ -6,6 +6,7 @@
 #include "http/admin/chunks.h"
 #include "http/admin/upload.h"
 #include "lib/base/map.h"
+#include "lib/base/tree.h"
 
 struct admin {
     struct admin_options options;
@@ -13,6 +14,8 @@ struct admin {
     struct list conns;
     struct map sessions; /* by token */
     struct list session_list;
+    struct tree user_sessions; /* by user, and then oldest first */
+    uint64_t login_count;
     struct admin_uploads uploads;
     struct security_tls *tls; /* NULL without TLS */
     const char *refusal;      /* see admin_refuse_all(); NULL before it */
@@ -84,6 +87,7 @@ void admin_session_watch(struct admin_call *call);
 void admin_session_recheck(struct core *core, struct core_timer *timer);
 /* Ends the sessions of users who were removed or changed. */
 void admin_session_review(struct admin *admin);
+void admin_session_open(struct admin *admin);
 void admin_session_close(struct admin *admin);
 
 /* Returns false for a browser's cross-origin request, which must not change anything. */
