@@ -471,6 +471,12 @@ static void check_access(struct checkup *c)
         cli_doctor_access(c->cli, report_warning, c);
 }
 
+static void check_memory(struct checkup *c)
+{
+    if (!c->lacks_http && cli_profiles_address(c->cli, CLI_FLAG_HTTP, "LEAT_HTTP"))
+        cli_doctor_memory(c->cli, report_warning, c);
+}
+
 /* A server without a bucket does not have the route. */
 static void check_bucket(struct checkup *c)
 {
@@ -685,6 +691,7 @@ enum cli_exit cli_doctor_run(struct cli *cli)
     check_partitions(&c);
     for (size_t i = 0; i < cli->cluster->node_count; i++)
         check_disks(&c, cli->cluster->nodes[i].id);
+    check_memory(&c);
     check_transactions(&c);
     check_masks(&c);
     check_access(&c);

@@ -10,6 +10,8 @@ enum cli_exit cli_doctor_run(struct cli *cli);
 typedef void (*cli_doctor_warn_fn)(void *arg, const char *what, const char *fix);
 /* Asks the HTTP port about the access in the user's account that may not be intended. */
 void cli_doctor_access(struct cli *cli, cli_doctor_warn_fn warn, void *arg);
+/* Asks the HTTP port whether its server has reached the memory limit. */
+void cli_doctor_memory(struct cli *cli, cli_doctor_warn_fn warn, void *arg);
 
 struct cli_doc;
 /* Prints the rows of the list, which have a result, a finding and a remedy, and then the counts. */

@@ -76,16 +76,16 @@ class Case(unittest.TestCase):
                 cls.leat(admin, "acl", "allow", user, "all", "--prefix", "t", "KV_t", "OBJ_t")
 
     @classmethod
-    def leat(cls, user, *args, stdin=None):
+    def leat(cls, user, *args, stdin=None, is_refused=False):
         ports = next(cls.nodes)
         is_doctor = args[0] == "doctor"
         places = [f"--http=127.0.0.1:{ports.http}", f"--nats=127.0.0.1:{ports.nats}"]
         done = command.run(f"127.0.0.1:{ports.kafka}", "-Xsecurity.protocol=sasl_plaintext",
                            "-Xsasl.mechanism=PLAIN", f"-Xsasl.username={user}", "-Xsasl.password=p",
                            *args, *(places if is_doctor else ()), stdin=stdin)
-        assert done.code == command.OK or is_doctor, done.err
+        assert done.code == command.OK or is_doctor or is_refused, done.err
         cls.settle()
-        return done.out
+        return done.err if is_refused else done.out
 
     def ask(self, user, name, **fields):
         with api.Client(next(self.nodes).kafka, TIMEOUT_S) as client:
@@ -133,6 +133,10 @@ class Case(unittest.TestCase):
 
 
 class DefaultTest(Case):
+    def test_the_command_names_a_remedy_that_works(self):
+        self.assertIn("use subjects within the topic's name", self.leat(
+            "team", "topic", "create", new_name(), "-c", "nats.subjects=rpc.>", is_refused=True))
+
     def test_a_new_topic(self):
         for user, subjects, code in (
                 ("team", "rpc.{}.>", DENIED), ("team", "{0},{0}.>", 0), ("team", "{}x.>", DENIED),

@@ -236,8 +236,21 @@ class Full(client.Case):
 
     def takes_device(self):
         with contextlib.suppress(AssertionError):  # The login or the subscription is refused.
-            return self.connect().subscribe("new", 1).publish("other") < client.UNSPECIFIED
+            session = self.connect("new", session_expiry=1)
+            return session.subscribe("new", 1).publish("other") < client.UNSPECIFIED
         return False
+
+    def test_the_doctor_reports_it_and_a_device_can_read(self):
+        self.connect().publish("state", b"on", retain=True)
+        self.assertNotIn("memory limit", self.leat("doctor"))
+        for number in range(MEMORY_BYTES // 60000):
+            session = persistent(self, f"d{number}", will=("gone", bytes(60000), 3600))
+            session.close()
+            if session.connack.reason and "memory limit is reached" in self.leat("doctor"):
+                break
+        else:
+            self.fail("the doctor does not report the full memory")
+        self.assertEqual(self.connect().subscribe("state", 1).expect(device.PUBLISH).payload, b"on")
 
     @kind(delete_sessions)
     def test_mqtt_sessions_and_wills(self):

@@ -21,13 +21,22 @@ const struct cli_error *cli_error_of(int16_t code)
     return &unknown_row;
 }
 
+/* A refused binding has the code of a missing topic ACL, but no such ACL allows it. */
+static const char *fix_of(const struct cli_error *row, const char *message)
+{
+    if (row->code == KAFKA_TOPIC_AUTHORIZATION_FAILED && strstr(message, "(leat.nats.bindings)"))
+        return "use subjects within the topic's name, such as TOPIC.>, or ask an administrator to "
+               "set nats.subjects";
+    return row->fix;
+}
+
 enum cli_exit cli_error_say(struct cli *cli, const char *subject, int16_t code,
                             struct slice message)
 {
     const struct cli_error *row = cli_error_of(code);
     const char *name = row->name ? row->name : cli_words(cli, "error %d", code);
     if (message.size > 0)
-        return cli_fail(cli, row->exit, row->fix, "%s: %.*s [%s]", subject, (int)message.size,
-                        (const char *)message.data, name);
+        return cli_fail(cli, row->exit, fix_of(row, cli_string(cli, message)), "%s: %.*s [%s]",
+                        subject, (int)message.size, (const char *)message.data, name);
     return cli_fail(cli, row->exit, row->fix, "%s: %s [%s]", subject, row->what, name);
 }
