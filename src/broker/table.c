@@ -449,13 +449,18 @@ static void change_store(struct core *core, struct core_work *work)
         writes_send(change);
 }
 
-/* Copying and compiling take microseconds for each entry. Only the compiler of ACLs is written to
- * run on a worker thread. */
+/* Only the compilers of these tables are written to run on a worker thread. */
+static bool compiles_on_worker(enum broker_table_id id)
+{
+    return id == BROKER_TABLE_ACL || id == BROKER_TABLE_TOKEN || id == BROKER_TABLE_MAKER;
+}
+
+/* Copying and compiling take microseconds for each entry. */
 static bool change_is_for_worker(const struct broker_table_change *change)
 {
     return table_count(change->table) >= BASE_COUNT_MIN &&
            !table_keeps_base(change->table, &change->dropped) &&
-           (!change->kind->compile || change->kind == &broker_authorizer_table);
+           (!change->kind->compile || compiles_on_worker(change->kind->id));
 }
 
 void broker_table_serve(struct core *core, struct broker_call *call,

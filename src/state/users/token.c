@@ -4,6 +4,7 @@
 
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
+#include <stdlib.h>
 
 #include "broker/account.h"
 #include "broker/settings.h"
@@ -72,6 +73,26 @@ struct table_entry *users_token_entry_adopt(struct core *core, struct slice reco
     return entry;
 }
 
+static int64_t end_ms(const struct users_token *token)
+{
+    return MIN(token->expires_ms, token->max_ms);
+}
+
+/* The compiled form of the table is the time of its first expiry. Runs on any thread. */
+static enum err table_compile(struct core *core, const struct map *entries, const void *base,
+                              void **out)
+{
+    const struct token_entry *entry;
+    int64_t *first_ms = malloc(sizeof(*first_ms));
+    if (!first_ms)
+        return ERR_NO_MEMORY;
+    *first_ms = base ? *(const int64_t *)base : INT64_MAX;
+    for (size_t position = 0; (entry = map_next(entries, &position));)
+        *first_ms = MIN(*first_ms, end_ms(&entry->token));
+    *out = first_ms;
+    return ERR_OK;
+}
+
 const struct broker_table_kind users_token_table = {
     .id = BROKER_TABLE_TOKEN,
     .prefix = "delegation-token/",
@@ -79,6 +100,8 @@ const struct broker_table_kind users_token_table = {
     .count_max = USERS_TOKEN_COUNT_MAX,
     .decode = entry_decode,
     .encode = entry_encode,
+    .compile = table_compile,
+    .release = free,
     .is_shared = entry_is_shared,
     .keeps_local = true,
 };
@@ -87,7 +110,7 @@ const struct broker_table_kind users_token_table = {
 
 static bool has_expired(const struct users_token *token, int64_t now_ms)
 {
-    return MIN(token->expires_ms, token->max_ms) <= now_ms;
+    return end_ms(token) <= now_ms;
 }
 
 bool users_token_is_on(const struct core *core)
@@ -130,11 +153,14 @@ bool users_token_belongs(const struct users_token *token, struct slice user)
 /* Removes expired tokens. They are already invisible, and every change prunes them. */
 static enum err prune(struct broker_table_change *change, int64_t now_ms)
 {
+    const struct core *core = broker_table_change_core(change);
+    const int64_t *first_ms = broker_table_now(core, BROKER_TABLE_TOKEN)->compiled;
+    if (now_ms < *first_ms)
+        return ERR_OK;
     const struct token_entry *entry;
     size_t position = 0;
     enum err err = ERR_OK;
-    while (!err && (entry = broker_table_next(broker_table_change_core(change), BROKER_TABLE_TOKEN,
-                                              &position)))
+    while (!err && (entry = broker_table_next(core, BROKER_TABLE_TOKEN, &position)))
         if (has_expired(&entry->token, now_ms))
             err = broker_table_change_remove(change, entry->entry.key);
     return err;
