@@ -39,9 +39,9 @@ class Token(jetstream.Client):
 
 
 class MakersTest(unittest.TestCase):
-    def start(self, config):
+    def start(self, config, **options):
         self.port = leatd.free_port()
-        server = leatd.Server(listens=False, config=self.complete(config))
+        server = leatd.Server(listens=False, config=self.complete(config), **options)
         self.addCleanup(server.close)
         return server.start()
 
@@ -212,6 +212,29 @@ class MakersTest(unittest.TestCase):
                        for path in (server.data / "catalogue").iterdir())
         case.eventually(lambda: is_stored(tokens[1]), TIMEOUT_S)
         self.assertFalse(is_stored(tokens[0]))
+
+    def test_tokens_leave_memory_for_others(self):
+        server = self.start("jetstream: enabled, max_control_line: 65536\n"
+                            + configuration(ACCOUNT=account(ACCOUNT, **UNLIMITED)), memory="32mib")
+        with Token(self.port, user(USER, iat=int(time.time()) - 100), USER) as maker:
+            self.make_work(maker)
+        for number in range(400):  # two copies of each token would exceed the memory
+            key = nkey.Key("U", 0, number.to_bytes(32, "big"))
+            with Token(self.port, user(key, claims={"tags": ["x" * 40_000]}), key) as maker:
+                maker.must("CONSUMER.CREATE.timed.brief", {
+                    "stream_name": "timed", "config": {"deliver_subject": "brief"}})
+                maker.must("CONSUMER.DELETE.timed.brief")
+        case.eventually(lambda: "need a larger 'memory'" in server.tail(), TIMEOUT_S)
+        server.restart()
+        reader = self.enterContext(Token(self.port, user(key), key))
+        reader.must("STREAM.CREATE.more", {"name": "more"})
+        self.listen(reader)
+        self.works(reader, True)
+        # The full table still takes the newer token of a known creator.
+        with Token(self.port, user(USER, iat=int(time.time()),
+                                   claims={"pub": {"deny": ["$JS.API.>"]}}), USER) as maker:
+            maker.flush()
+        self.works(reader, False)
 
     def test_an_account_on_a_web_server(self):
         """After a restart the server fetches the account for background work, without a login."""

@@ -24,6 +24,10 @@
 #define CREATORS_MAX    100000
 #define EXPIRY_GRACE_MS 60000
 #define TOKEN_ARENA_MAX ((size_t)16 << 20)
+/* The table takes new creators up to this fraction of the budget. The catalogue or the registry
+ * holds as much again. No token is deleted, because any message on any node may be a schedule that
+ * needs it. */
+#define MEMORY_SHARE 4
 
 struct creator {
     struct table_entry entry;
@@ -79,6 +83,27 @@ static bool entry_is_shared(struct core *core, const struct table_entry *entry)
                              SLICE_LITERAL(BROKER_QUERY_NAMES_REGISTRY)) != NULL;
 }
 
+/* The compiled form of the table is the size of its entries. Runs on any thread. */
+static enum err table_compile(struct core *core, const struct map *entries, const void *base,
+                              void **out)
+{
+    const struct table_entry *entry;
+    size_t *size = malloc(sizeof(*size));
+    if (!size)
+        return ERR_NO_MEMORY;
+    *size = base ? *(const size_t *)base : 0;
+    for (size_t position = 0; (entry = map_next(entries, &position));)
+        *size += entry->size_bytes;
+    *out = size;
+    return ERR_OK;
+}
+
+static bool table_is_full(struct core *core)
+{
+    const size_t *size = broker_table_now(core, BROKER_TABLE_MAKER)->compiled;
+    return *size >= reactor_budget(core_reactor(core))->size_max / MEMORY_SHARE;
+}
+
 /* The creator may have logged in at another node with fewer permissions. */
 static void table_adopted(struct core *core)
 {
@@ -100,6 +125,8 @@ static const struct broker_table_kind table = {
     .count_max = CREATORS_MAX,
     .decode = entry_decode,
     .encode = entry_encode,
+    .compile = table_compile,
+    .release = free,
     .is_shared = entry_is_shared,
     .adopted = table_adopted,
     .replaced = table_replaced,
@@ -148,9 +175,12 @@ static int64_t issued_s(struct slice value)
 static enum err save_prepare(struct broker_table_change *change, struct broker_call *call)
 {
     const struct pending *pending = CONTAINER_OF(call, struct pending, call);
+    struct core *core = broker_table_change_core(change);
     struct table_entry *entry;
-    enum err err =
-        entry_new(broker_table_change_core(change), pending->key, pending->value, &entry);
+    /* A known creator's newer token is always stored, because it may grant less. */
+    if (table_is_full(core) && !broker_table_change_find(change, pending->key))
+        return ERR_NO_MEMORY;
+    enum err err = entry_new(core, pending->key, pending->value, &entry);
     return err ? err : broker_table_change_put(change, entry);
 }
 
@@ -163,13 +193,16 @@ static void save_serve(struct core *core, struct broker_call *call)
 static void save_done(struct broker_call *call)
 {
     struct pending *pending = CONTAINER_OF(call, struct pending, call);
-    if (call->err && pending->nats)
+    list_remove(&pending->node);
+    if (call->err && pending->nats) {
         log_error(pending->nats->options.logger, "nats",
                   "cannot store the creator's token; their background work stops: %s",
-                  err_text(call->err));
+                  call->err == ERR_NO_MEMORY ? "the tokens of creators need a larger 'memory'"
+                                             : err_text(call->err));
+        nats_bus_accounts_changed(&pending->nats->cores[0]); /* it has used the pending token */
+    }
     if (pending->nats)
         nats_bus_accounts_changed_elsewhere(&pending->nats->cores[0]);
-    list_remove(&pending->node);
     free(pending);
 }
 
