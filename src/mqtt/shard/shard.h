@@ -87,8 +87,8 @@ NODISCARD enum err mqtt_shard_load(struct mqtt_shard *shard, int64_t offset, str
 /* Ends the loading. The functions below may be called only after this one. */
 void mqtt_shard_start(struct mqtt_shard *shard, int64_t now_ms);
 
-/* Executes the requests of a front, which is the part of one core that has connections. Those
- * that would take too long are copied, and executed by later runs. */
+/* Executes the requests of a front, which is the part of one core that has connections. Once
+ * a run has no steps left, the remaining requests are copied and wait for later runs. */
 void mqtt_request_input(struct mqtt_shard *shard, uint64_t front, struct slice requests,
                         int64_t now_ms);
 /* Forgets a front. Its connections end unless they are attached again in time. */
