@@ -1,17 +1,25 @@
 #!/usr/bin/env python3
 """Lagging readers read little, and an acknowledgement beside many pending ones writes little."""
 # SPDX-License-Identifier: Apache-2.0
+import hashlib
 import json
+import pathlib
 import random
+import re
 import threading
 import unittest
 
+from lib import case
 from lib import jetstream
 from lib import leatd
 
 BATCH = 10  # messages of 1 KB that are published together
 HOUR_NS = 3600 * 10**9
 UNAVAILABLE = 10008
+MEMORY_BYTES = 32 << 20
+SUBJECT_COUNT = 100_000  # of 200 bytes
+AT_ONCE = 500
+SAMPLE_S = 0.005
 
 
 class Backlog(unittest.TestCase):
@@ -214,6 +222,53 @@ class Acknowledgements(Backlog):
         self.acknowledge(1)
         self.restart(kill=True)
         self.assertEqual(self.pending_count(), len(self.pending))
+
+
+class Subjects(unittest.TestCase):
+    """The subjects of the stream exceed the memory."""
+
+    def setUp(self):
+        self.server = jetstream.server(memory=str(MEMORY_BYTES), cores=1)
+        self.addCleanup(self.server.close)
+        self.server.start()
+        self.connect()
+        self.talk.must("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]})
+
+    def connect(self):
+        self.talk = jetstream.Client(self.server.nats_port, timeout_s=60 * case.SLOWER)
+        self.addCleanup(self.talk.close)
+
+    def fill(self):
+        for first in range(0, SUBJECT_COUNT, AT_ONCE):
+            self.talk.send(b"".join(
+                self.talk.encode("s.long." + hashlib.shake_128(b"%d" % i).hexdigest(100))
+                for i in range(first, first + AT_ONCE - 1)))
+            self.assertEqual(self.talk.request("s.kept").json(),
+                             {"stream": "S", "seq": first + AT_ONCE})
+
+    def sample(self, sizes, over):
+        """The kernel's peak would include the clean pages of the mapped checkpoint."""
+        while not over.wait(SAMPLE_S):
+            for node in getattr(self.server, "cluster", [self.server]):
+                status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text("ascii")
+                sizes.append(int(re.search(r"RssAnon:\s+(\d+) kB", status)[1]) * 1024)
+
+    def test_publishes_and_a_purge_wait_for_checkpoints(self):
+        self.fill()
+        sizes, over = [], threading.Event()
+        sampler = threading.Thread(target=self.sample, args=(sizes, over))
+        sampler.start()
+        try:
+            self.talk.must("STREAM.PURGE.S", {"filter": "s.long.*"})
+        finally:
+            over.set()
+            sampler.join()
+        if not leatd.SANITIZER:
+            self.assertLess(max(sizes), MEMORY_BYTES * 1.5)
+        self.server.restart(kill=True)
+        self.connect()
+        self.assertEqual(self.talk.must("STREAM.INFO.S")["state"]["messages"],
+                         SUBJECT_COUNT // AT_ONCE)
 
 
 if __name__ == "__main__":
