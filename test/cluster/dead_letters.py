@@ -58,6 +58,14 @@ class DeadLettersTest(unittest.TestCase):
         return [(each["first_offset"], each["delivery_state"])
                 for each in answer["results"][0]["partitions"][0]["state_batches"]]
 
+    def test_the_stored_start_passes_records_that_are_never_delivered(self):
+        coordinator, leader = self.client(2), self.client(1)
+        self.group.acknowledge((0, 1, REJECT))
+        produce(leader, "jobs", [b"c"])
+        self.assertEqual(leader.delete_records("jobs", 0, 3), (3, 0))
+        case.eventually_equal(lambda: (self.group.poll(), self.group.start(coordinator)), ([], 3),
+                              TIMEOUT_S)
+
     def test_the_next_leader_resumes_the_write(self):
         self.cluster.create_topic("dlq.jobs", [[3]], ENABLED)
         self.enable()

@@ -281,6 +281,9 @@ static void part_done(struct broker_call *read_call)
     call->next += is_again ? 0 : 1;
     if (part->err)
         call->is_over = true;
+    /* A cluster reports the stored start, and no acknowledgement follows skipped records. */
+    if (shares_of(call)->is_member && cursor->cursor.start > start && !part->is_read)
+        share_cursor_write(cursor, NULL);
     share_cursor_settle(cursor);
     bool is_missed = cursor->is_missed || cursor->cursor.start > start;
     cursor->is_missed = false;
