@@ -119,7 +119,8 @@ provide_nats_tool() {
 run_cluster_test() {
     provide_cluster cluster-test
     [ $# -gt 0 ] || set -- cluster replicas rolling shares subjects joined moves continuous \
-        repaired founded configured agreed upgraded finalized procedures credentials near versions
+        repaired founded configured agreed upgraded finalized procedures recovery credentials \
+        near versions
     # upgraded.SamplesTest needs no release.
     case " $* " in *" upgraded "* | *" upgraded."[!S]* | *" finalized"* | *" versions"*)
         previous=${LEAT_PREVIOUS_COMMIT:-1ba827e1}
