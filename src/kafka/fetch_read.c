@@ -118,6 +118,18 @@ static bool part_is_emptied(const struct fetch *fetch, const struct fetch_part *
     return rest.size == 0;
 }
 
+/* The same for a single empty batch, which stands for compacted records or for the gap of an undone
+ * trim. The first is passed even if the time is up. */
+static bool part_is_gap(const struct fetch *fetch, const struct fetch_part *part)
+{
+    const struct store_read *read = &part->read.store;
+    if (read->size != BATCH_HEADER_SIZE || fetch->replica || part->read.mask ||
+        read->offset_next >= part_limit(fetch, part))
+        return false;
+    return part->read.offset == part->want.offset ||
+           core_now_ns(fetch->request->core) < fetch->deadline_ns;
+}
+
 static void part_done(struct broker_call *call)
 {
     struct fetch_part *part = CONTAINER_OF(call, struct fetch_part, read.call);
@@ -129,7 +141,7 @@ static void part_done(struct broker_call *call)
                      part->read.want_one);
         return;
     }
-    if (!call->err && part_is_emptied(fetch, part)) {
+    if (!call->err && (part_is_emptied(fetch, part) || part_is_gap(fetch, part))) {
         int64_t offset = part->read.store.offset_next;
         broker_read_release(&part->read);
         part_read_at(fetch, part, offset, part->read.size_max, part->read.want_one);
