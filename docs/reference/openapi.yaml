@@ -361,7 +361,8 @@ paths:
               schema:
                 type: object
                 required: [url]
-                properties: {url: *string, problem: *string, conditional_write: *boolean}
+                properties:
+                  {url: *string, problem: *string, conditional_write: *boolean, warning: *string}
         default: *failure
 
   /api/v1/bucket/check:
@@ -392,6 +393,35 @@ paths:
                    size_bytes: *integer, retained_start: *integer, expired_bytes: *integer,
                    trash_bytes: *integer, problems: *integer, problem: *string, held: *boolean,
                    overtaken: *boolean}
+        default: *failure
+
+  /api/v1/bucket/trash:
+    post:
+      operationId: listObjectStorageTrash
+      tags: [server]
+      summary: Describe the next deleted topic in the trash
+      description: >-
+        Needs Alter on the cluster. Send an empty object first, and then the `id` of each
+        response. The last response is empty.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties: {id: *string}
+            example: {id: q1Sh-9_ISia_zwGINzRvyQ}
+      responses:
+        '200':
+          description: With `problem`, the topic's name, partitions and cluster are unknown.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  {id: *string, topic: *string, partitions: *integer, cluster: *string,
+                   size_bytes: *integer, deleted_ms: *integer, expires_ms: *integer,
+                   problem: *string}
         default: *failure
 
   /api/v1/bucket/release:

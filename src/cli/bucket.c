@@ -1,8 +1,9 @@
-// Checks the objects of tiered topics, and ends the hold that follows a restore.
+// Checks the objects of tiered topics, lists the trash, and ends the hold that follows a restore.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/bucket.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "cli/mask.h"
 #include "cli/term/doc.h"
@@ -28,7 +29,7 @@ static enum cli_exit call(struct cli *cli, const char *request, struct slice bod
         return result;
     if (http.status == 404)
         return cli_fail(cli, CLI_NOT_FOUND, "see docs/object-storage.md",
-                        "the server has no bucket, or is older than 0.5");
+                        "the server has no bucket, or is too old for this command");
     if (http.status != 200 || json_parse(response, JSON_TREE_UNIQUE, &cli->arena, out))
         return cli_mask_fail(&http, response);
     return CLI_OK;
@@ -95,6 +96,54 @@ enum cli_exit cli_bucket_check(struct cli *cli)
     return cli_fail(cli, CLI_FAILED, "see docs/object-storage.md#failures",
                     "the bucket has %" PRId64 " problem%s", survey.problem_count,
                     survey.problem_count == 1 ? "" : "s");
+}
+
+static void deleted_add(struct cli *cli, struct cli_doc *rows, const struct json_node *found)
+{
+    struct cli_doc *row = cli_doc_row(cli, rows);
+    struct slice id = json_get_string(found, "id"), problem = json_get_string(found, "problem");
+    cli_doc_add_text(cli, row, "topic", slice_or_empty(json_get_string(found, "topic")));
+    cli_doc_add_text(cli, row, "id", id);
+    cli_doc_add(cli, row, "partitions", CLI_DOC_NUMBER, json_get_int(found, "partitions"));
+    cli_doc_add(cli, row, "size_bytes", CLI_DOC_BYTES, json_get_int(found, "size_bytes"));
+    cli_doc_add(cli, row, "deleted", CLI_DOC_TIME, json_get_int(found, "deleted_ms"));
+    cli_doc_add(cli, row, "expires", CLI_DOC_TIME, json_get_int(found, "expires_ms"));
+    cli_doc_add_text(cli, row, "cluster", slice_or_empty(json_get_string(found, "cluster")))->wide =
+        true;
+    if (problem.data)
+        cli_note(cli, "%s: %s", cli_string(cli, id), cli_string(cli, problem));
+}
+
+static int deleted_compare(const void *left, const void *right)
+{
+    int64_t one = json_get_int(left, "deleted_ms"), other = json_get_int(right, "deleted_ms");
+    return (one > other) - (one < other);
+}
+
+/* Each response describes the topic whose id follows the one in the request. */
+enum cli_exit cli_bucket_trash(struct cli *cli)
+{
+    struct cli_doc *rows = cli_doc_list(cli);
+    struct text responses = {0};
+    struct json_node *found = NULL;
+    const char *body = "{}";
+    enum cli_exit result;
+    while (!(result = call(cli, "POST /api/v1/bucket/trash", slice_text(body), &found)) &&
+           json_get_string(found, "id").data) {
+        text_add(&responses, slice_make(found, sizeof(*found)));
+        body = cli_words(cli, "{\"id\":\"%s\"}", cli_string(cli, json_get_string(found, "id")));
+    }
+    if (responses.failed)
+        cli_out_of_memory();
+    struct json_node *topics = (void *)responses.data;
+    size_t count = responses.size / sizeof(*topics);
+    if (count > 1)
+        qsort(topics, count, sizeof(*topics), deleted_compare);
+    for (size_t i = 0; i < count; i++)
+        deleted_add(cli, rows, &topics[i]);
+    text_deinit(&responses);
+    rows->no_rows = "The trash has no topic.";
+    return result ? result : cli_doc_print(cli, rows);
 }
 
 enum cli_exit cli_bucket_release(struct cli *cli)

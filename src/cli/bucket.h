@@ -5,4 +5,5 @@
 #include "cli/term/cli.h"
 
 enum cli_exit cli_bucket_check(struct cli *cli);
+enum cli_exit cli_bucket_trash(struct cli *cli);
 enum cli_exit cli_bucket_release(struct cli *cli);

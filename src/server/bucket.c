@@ -15,6 +15,8 @@ enum err server_bucket_open(struct server *server, struct diag *diag)
                                      .previous_secret = settings->bucket.previous_key,
                                      .restores = settings->bucket.recovers,
                                      .before_ms = settings->bucket.before_ms,
+                                     .topics = settings->bucket.topics,
+                                     .topic_count = settings->bucket.topic_count,
                                      .from = settings->bucket.from,
                                      .writer = settings->bucket.writer,
                                      .accepts_key = settings->bucket.accepts_key,

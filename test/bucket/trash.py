@@ -16,7 +16,7 @@ HOUR_S = 3600
 LONG_AGO = "2020-01-01T00:00:00Z"
 
 
-class TrashTest(faults.Case):
+class Case(faults.Case):
     trash = '"1h"'
 
     def leat(self, server, *args):
@@ -56,6 +56,8 @@ class TrashTest(faults.Case):
     def first_offsets(self):
         return [int(key.split("/")[-1].split("-")[1]) for key in self.objects()]
 
+
+class TrashTest(Case):
     def test_each_trim_waits_for_its_own_time(self):
         server, log, _ = self.tiered_log(4)
         _, second, third, *rest = self.first_offsets()

@@ -59,7 +59,7 @@ EXEMPT_COMMANDS = (
         user list, token list, acl list, acl why, mqtt list, mqtt groups, mask list, mask why,
         mask test, mask scan, quota list, profile list, profile show, cert show, key status,
         cluster info, cluster status, cluster apis, doctor, generate dashboard, generate alerts,
-        bucket check, completion, help, version"""))
+        bucket check, bucket trash, completion, help, version"""))
 # Below /api/v1/, unless they begin with a slash.
 ROUTES = names("""topics/create, topics/delete, publish, publish/nats, groups/offsets,
     connections/disconnect, buckets/create, objects, kafka/alter, jetstream/alter, sql,
@@ -72,7 +72,8 @@ EXEMPT_ROUTES = (
     | names("login, logout")
     | names("""console, cluster/leaves, cluster/join, cluster/repair, acls/why, groups/why,
         kafka/describe, jetstream/describe, subscribe, events, events/nats, masks, masks/why,
-        acls/review, masks/test, mqtt/sessions, bucket/test, bucket/check, /iceberg/v1"""))
+        acls/review, masks/test, mqtt/sessions, bucket/test, bucket/check, bucket/trash,
+        /iceberg/v1"""))
 
 
 def found(pattern, files):

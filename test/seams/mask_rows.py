@@ -58,7 +58,7 @@ ROUTES = {
     "cluster/join": ("", ""), "cluster/join/announce": ("", ""), "cluster/join/move": ("", ""),
     "cluster/join/stream": ("", ""), "cluster/repair": ("", ""), "cluster/balance": ("", ""),
     "cluster/leaves": ("?node=1", ""), "bucket/test": ("", ""),
-    "bucket/check": ("", "{{}}"), "bucket/release": ("", ""),
+    "bucket/check": ("", "{{}}"), "bucket/trash": ("", "{{}}"), "bucket/release": ("", ""),
     "mqtt/sessions": ("", ""), "mqtt/sessions/delete": ("?client={name}", ""),
     "masks": ("", ""),
     "masks/why": ("", '{{"user": "somebody", "topic": "{name}"}}'),

@@ -57,7 +57,8 @@ static enum err conflict_explain(const struct tier_branch *one, const struct tie
 {
     char first[DATE_TEXT_SIZE], second[DATE_TEXT_SIZE];
     diag_set(diag,
-             "it has two histories; choose one with --ledger ID: %" PRIu64 " (written at %s), "
+             "it has two histories; keep one, and give up the other, with --ledger ID: %" PRIu64
+             " (written at %s), "
              "%" PRIu64 " (written at %s)",
              one->stamp.writer, date_format_ms(one->modified_ms, first), other->stamp.writer,
              date_format_ms(other->modified_ms, second));
@@ -94,7 +95,8 @@ static enum err latest_find(const struct bucket *bucket, const struct tier_branc
         !tier_ledger_relate(&(*out)->ledger, &ledger->names).is_ahead)
         return ERR_OK;
     diag_set(diag, "its history and that of this data have both continued; restore into an empty "
-                   "data directory, or keep this history with leat bucket release");
+                   "data directory, which gets only the tiered topics, or give up the bucket's "
+                   "later records: start without the option, and run leat bucket release");
     return ERR_CONCURRENT;
 }
 

@@ -119,6 +119,7 @@ void bucket_close(struct bucket *bucket)
     bucket_ledger_close(bucket);
     bucket_topics_close(bucket);
     bucket_restore_close(bucket);
+    text_deinit(&bucket->routes.deleted.description);
     s3_transport_unload(bucket->libcurl);
     free(bucket);
 }
@@ -173,7 +174,7 @@ void bucket_report_warning(const struct bucket *bucket, struct text *out)
     if (bucket_trash_is_held(bucket)) {
         text_add_format(out,
                         "%sthe bucket is held after a restore, so tiered topics have no "
-                        "retention; run leat bucket release",
+                        "retention; run leat bucket release, which first shows what would expire",
                         separator);
         separator = "; ";
     }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "http/admin/admin.h"
+#include "lib/base/uuid.h"
 #include "lib/s3/s3.h"
 
 struct bucket;
@@ -20,6 +21,9 @@ struct bucket_options {
     bool accepts_key;     /* although the objects have another one */
     bool maps;            /* the topics are a cluster's, whose controller chooses their ids */
     struct s3_options s3; /* checked; bucket_open() sets os, and loads a missing transport */
+    /* If there are any, the restore takes these deleted topics instead of those since before_ms. */
+    const struct uuid *topics;
+    size_t topic_count;
 };
 
 /* Starts the threads. It makes no request. Call before the store has a log. */

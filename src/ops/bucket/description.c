@@ -55,6 +55,20 @@ enum err bucket_description_read(struct bucket *bucket, struct s3_client *client
     return ERR_CORRUPT;
 }
 
+enum err bucket_description_find(struct s3_client *client, struct bucket_description *description)
+{
+    struct text bytes = {0};
+    enum err err = ERR_NOT_FOUND;
+    for (int is_sealed = 1; is_sealed >= 0 && err == ERR_NOT_FOUND; is_sealed--) {
+        description->is_sealed = is_sealed;
+        err = bucket_description_get(client, *description, &bytes);
+        if (!err && bytes.size == 0)
+            err = ERR_NOT_FOUND;
+    }
+    text_deinit(&bytes);
+    return err;
+}
+
 void bucket_description_stamp_add(struct text *description, struct tier_stamp stamp)
 {
     if (description->size == 0 || stamp.number == 0)

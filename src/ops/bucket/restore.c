@@ -34,8 +34,7 @@ struct bucket_restore {
     void (*done)(void *arg, const char *problem);
     void *arg;
     struct tier_job job;
-    struct text found; /* of struct bucket_description */
-    struct tier_ledger seen;
+    struct bucket_choice choice;
     size_t next;
     struct diag problem;
     bool has_changed; /* a log has continued after the bucket */
@@ -46,6 +45,7 @@ struct bucket_restore {
     struct core_timer timer;
     unsigned failures;
     /* the current topic */
+    const struct bucket_chosen *chosen;
     struct bucket_description topic;
     struct uuid id; /* on this server or cluster; zero if it does not exist */
     bool is_new;    /* this restore creates it */
@@ -114,14 +114,12 @@ static void topic_fail(struct bucket_restore *restore, const char *why)
 static void name_refuse(struct bucket_restore *restore)
 {
     const struct slice name = restore->create.name;
-    if (!restore->topic.is_trashed) {
-        topic_fail(restore, "another topic has its name; delete that topic, or move the unwanted "
-                            "description away");
+    if (restore->chosen->deleted_ms == 0) {
+        topic_fail(restore, bucket_advice_name_taken(restore->bucket, name).text);
         return;
     }
-    log_error(core_logger(restore->bucket->core), "bucket",
-              "the deleted topic %.*s stays in the trash, because another topic has its name",
-              (int)name.size, (const char *)name.data);
+    log_error(core_logger(restore->bucket->core), "bucket", "%s",
+              bucket_advice_stays_deleted(restore->chosen, name).text);
     topic_next(restore);
 }
 
@@ -134,6 +132,11 @@ static void partition_report(struct bucket_restore *restore, const struct slot *
     const struct slice name = restore->create.name;
     struct diag subject;
     diag_set(&subject, "%.*s partition %u", (int)name.size, (const char *)name.data, slot->index);
+    if (result->call.err == ERR_EXISTS && !restore->cluster_id) {
+        diag_set(&restore->problem, "%s: %s; %s", subject.text, result->call.diag.text,
+                 bucket_advice_diverged(restore->chosen).text);
+        return;
+    }
     if (result->call.err) {
         diag_set(&restore->problem, "%s: %s", subject.text,
                  result->call.diag.text[0] ? result->call.diag.text : err_text(result->call.err));
@@ -149,7 +152,8 @@ static void partition_report(struct bucket_restore *restore, const struct slot *
     if (result->store.gap_count > 0)
         log_error(logger, "bucket",
                   "the bucket lacks %" PRIu64 " range%s of %s: offsets %s; readers wait there "
-                  "until the objects are back, or the partition is trimmed",
+                  "until the objects are back, or you give them up "
+                  "(docs/object-storage.md#missing-objects)",
                   result->store.gap_count, result->store.gap_count == 1 ? "" : "s", subject.text,
                   result->store.gaps.text);
     restore->has_changed |= result->store.is_changed;
@@ -428,6 +432,8 @@ static enum err description_read(struct tier_job *job, struct s3_client *client)
 {
     struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
     struct bucket *bucket = restore->bucket;
+    if (restore->chosen->is_undescribed)
+        return ERR_OK;
     enum err err =
         bucket_description_read(bucket, client, restore->topic, &restore->description, &job->diag);
     restore->is_abandoned =
@@ -442,12 +448,37 @@ static enum err description_read(struct tier_job *job, struct s3_client *client)
     return restore->is_abandoned ? ERR_OK : err;
 }
 
+/* The topic keeps its settings and partitions. */
+static void undescribed_start(struct bucket_restore *restore)
+{
+    const struct broker_topic *topic =
+        broker_topic_find_id(restore->bucket->core, BROKER_SCOPE_LOCAL, &restore->topic.id);
+    if (!topic) {
+        topic_next(restore);
+        return;
+    }
+    arena_reset(&restore->arena);
+    restore->id = topic->id;
+    restore->is_new = false;
+    restore->create =
+        (struct broker_topic_create){.name = arena_copy(&restore->arena, topic->name),
+                                     .partition_count = (int32_t)topic->partition_count};
+    if (restore->create.name.data)
+        partitions_start(restore, NULL);
+    else
+        fail(restore, err_text(ERR_NO_MEMORY));
+}
+
 static void description_done(struct tier_job *job)
 {
     struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
     struct core *core = restore->bucket->core;
     if (is_stopped(restore))
         return;
+    if (!job->err && restore->chosen->is_undescribed) {
+        undescribed_start(restore);
+        return;
+    }
     if (job->err || !description_parse(restore)) {
         topic_fail(restore, job->err ? job->diag.text : "it is damaged, or from a later release");
         return;
@@ -546,12 +577,10 @@ static void producer_ids_stored(struct broker_call *call)
 static void topic_next(struct bucket_restore *restore)
 {
     struct bucket *bucket = restore->bucket;
-    while (restore->next < restore->found.size / sizeof(struct bucket_description)) {
-        memcpy(&restore->topic,
-               restore->found.data + restore->next++ * sizeof(struct bucket_description),
-               sizeof(struct bucket_description));
-        if (!bucket->options.before_ms && bucket_topics_is_deleted(bucket, &restore->topic.id))
-            continue;
+    const struct bucket_chosen *topics = (const void *)restore->choice.topics.data;
+    if (restore->next < restore->choice.topics.size / sizeof(*topics)) {
+        restore->chosen = &topics[restore->next++];
+        restore->topic = restore->chosen->description;
         restore->job = (struct tier_job){.run = description_read, .done = description_done};
         tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_READ, &restore->job);
         return;
@@ -570,7 +599,7 @@ static void topic_next(struct bucket_restore *restore)
 static enum err list_run(struct tier_job *job, struct s3_client *client)
 {
     struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
-    return bucket_choice_make(restore->bucket, client, &restore->found, &restore->seen, &job->diag);
+    return bucket_choice_make(restore->bucket, client, &restore->choice, &job->diag);
 }
 
 static void adopted(struct tier_job *job)
@@ -595,16 +624,17 @@ static void list_done(struct tier_job *job)
         fail(restore, job->diag.text);
         return;
     }
+    bucket_choice_order(restore->bucket, &restore->choice);
     *job = (struct tier_job){.done = adopted, .core = restore->bucket->core};
-    restore->bucket->ledger.seen = &restore->seen;
+    restore->bucket->ledger.seen = &restore->choice.seen;
     bucket_ledger_submit(restore->bucket, job, BUCKET_ADOPT);
 }
 
 static void attempt(struct bucket_restore *restore)
 {
     struct bucket *bucket = restore->bucket;
-    text_clear(&restore->found);
-    tier_ledger_deinit(&restore->seen);
+    bucket_choice_deinit(&restore->choice);
+    bucket_choice_init(bucket, &restore->choice);
     restore->next = restore->topic_count = restore->gap_count = 0;
     restore->problem.text[0] = 0;
     restore->job = (struct tier_job){.run = list_run, .done = list_done};
@@ -659,8 +689,7 @@ void bucket_restore_close(struct bucket *bucket)
 {
     struct bucket_restore *restore = bucket->restore;
     if (restore) {
-        text_deinit(&restore->found);
-        tier_ledger_deinit(&restore->seen);
+        bucket_choice_deinit(&restore->choice);
         text_deinit(&restore->description);
         arena_deinit(&restore->arena);
     }

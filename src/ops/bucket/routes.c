@@ -1,4 +1,4 @@
-// The routes with which an operator tests the bucket, checks its objects and ends its hold.
+// The routes with which an operator tests the bucket, examines its objects and ends its hold.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/authorizer.h"
 #include "broker/tenant.h"
@@ -16,10 +16,11 @@ static bool admit(struct bucket *bucket, struct admin_call *call, enum security_
     struct broker_caller caller;
     broker_authorizer_caller(admin_principal(call), peer ? peer : &nowhere, &caller);
     if (caller.principal->permissions || !broker_tenant_allows_server(bucket->core, &caller, right))
-        admin_refuse(call, 403,
-                     right == SECURITY_ACL_DESCRIBE
-                         ? "Your user needs Describe on the cluster to test the bucket."
-                         : "Your user needs Alter on the cluster to check or release the bucket.");
+        admin_refuse(
+            call, 403,
+            right == SECURITY_ACL_DESCRIBE
+                ? "Your user needs Describe on the cluster to test the bucket."
+                : "Your user needs Alter on the cluster to examine or release the bucket.");
     else if (bucket->routes.call)
         admin_refuse(call, 503, "Another test of the bucket is in progress.");
     else
@@ -89,6 +90,11 @@ static void test_done(struct tier_job *job)
         json_text(w, "problem", job->diag.text);
     else
         json_bool(w, "conditional_write", bucket->routes.probe.has_conditional_write);
+    struct text warning = {0};
+    bucket_report_warning(bucket, &warning);
+    json_string_nonempty(w, "warning", text_slice(&warning));
+    text.failed |= warning.failed;
+    text_deinit(&warning);
     answer(call, w, &text);
 }
 
@@ -185,6 +191,48 @@ static void check_page(void *arg, struct slice query, struct admin_call *call)
            name.data && topic ? 0 : BUCKET_CHECK);
 }
 
+/* --- the trash -------------------------------------------------------------------------------- */
+
+static enum err trash_run(struct tier_job *job, struct s3_client *client)
+{
+    return bucket_deleted_find(bucket_of(job), client, &bucket_of(job)->routes.deleted);
+}
+
+static void trash_done(struct tier_job *job)
+{
+    const struct bucket *bucket = bucket_of(job);
+    struct admin_call *call = call_take(job, true);
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
+    if (!call)
+        return;
+    json_object(w, NULL);
+    bucket_deleted_write(bucket, &bucket->routes.deleted, w);
+    answer(call, w, &text);
+}
+
+/* Like the check, it shows the names of the topics of all accounts. */
+static void trash_page(void *arg, struct slice query, struct admin_call *call)
+{
+    struct bucket *bucket = arg;
+    struct json_node *root = NULL;
+    struct uuid after = {0};
+    struct arena arena;
+    if (!admit(bucket, call, SECURITY_ACL_ALTER))
+        return;
+    arena_init(&arena, 0);
+    bool is_valid = json_parse(admin_body(call), JSON_TREE_UNIQUE, &arena, &root) == ERR_OK &&
+                    json_is(root, JSON_OBJECT) &&
+                    (!json_get(root, "id") || uuid_from_text(json_get_string(root, "id"), &after));
+    arena_deinit(&arena);
+    if (!is_valid) {
+        admin_refuse(call, 400, "The body must be a JSON object, empty or with a topic's id.");
+        return;
+    }
+    bucket->routes.deleted.id = after;
+    submit(bucket, call, (struct tier_job){.run = trash_run, .done = trash_done}, 0);
+}
+
 /* --- the release ------------------------------------------------------------------------------ */
 
 static enum err release_run(struct tier_job *job, struct s3_client *client)
@@ -216,6 +264,7 @@ void bucket_routes_init(struct bucket *bucket)
     const struct admin_page pages[COUNT_OF(bucket->routes.page)] = {
         {"/api/v1/bucket/test", .fn = test_page, .methods.on_post = AUDIT_EXEMPT_READ},
         {"/api/v1/bucket/check", .fn = check_page, .methods.on_post = AUDIT_EXEMPT_READ},
+        {"/api/v1/bucket/trash", .fn = trash_page, .methods.on_post = AUDIT_EXEMPT_READ},
         {"/api/v1/bucket/release", .fn = release_page, .methods.on_post = AUDIT_STORAGE_RELEASE,
          .act = {.operation = "release", .resource = "bucket"}},
     };

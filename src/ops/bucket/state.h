@@ -9,13 +9,24 @@
 #include "store/tier/tier.h"
 #include "store/tier/tier_branch.h"
 
+struct json_writer;
+
+/* A topic in the trash. */
+struct bucket_deleted {
+    struct uuid id; /* zero before the first, and after the last */
+    int64_t deleted_ms;
+    struct tier_extent extent;
+    struct text description; /* empty if it cannot be decrypted */
+};
+
 /* One request of an operator runs at a time. */
 struct bucket_routes {
     struct tier_job job;
     struct admin_call *call; /* NULL if none runs */
     struct s3_probe probe;
     struct tier_review review;
-    struct admin_page page[3];
+    struct bucket_deleted deleted;
+    struct admin_page page[4];
     struct admin_pages pages;
 };
 
@@ -49,8 +60,9 @@ struct bucket_trash {
 
 #define BUCKET_OVERTAKEN                                                                           \
     "the bucket has a later history than this data, so nothing is copied or deleted there; to "    \
-    "continue after it, start the backup with --recover bucket; to give it up, run leat bucket "   \
-    "release"
+    "continue after it, put the backup back, which discards the writes since, and start every "    \
+    "node with --recover bucket; to give up its later records, run leat bucket release; if "       \
+    "another server has replaced this one, stop this one"
 
 /* The work of the ledger that must precede a job. */
 enum bucket_need {
@@ -162,6 +174,9 @@ NODISCARD enum err bucket_description_get(struct s3_client *client,
 NODISCARD enum err bucket_description_read(struct bucket *bucket, struct s3_client *client,
                                            struct bucket_description description, struct text *out,
                                            struct diag *diag);
+/* Sets is_sealed. Returns ERR_NOT_FOUND if the directory has no description of the id. */
+NODISCARD enum err bucket_description_find(struct s3_client *client,
+                                           struct bucket_description *description);
 /* Moves the description into the trash or out of it. */
 NODISCARD enum err bucket_description_move(struct s3_client *client,
                                            struct bucket_description from);
@@ -197,6 +212,14 @@ void bucket_trash_wake(struct bucket *bucket);
 void bucket_trash_note(struct bucket *bucket);
 bool bucket_trash_is_held(const struct bucket *bucket);
 
+/* --- deleted.c --- */
+/* For a job: advances to the next topic in the trash. */
+NODISCARD enum err bucket_deleted_find(struct bucket *bucket, struct s3_client *client,
+                                       struct bucket_deleted *deleted);
+/* Adds the members of its JSON object, or none after the last topic. */
+void bucket_deleted_write(const struct bucket *bucket, const struct bucket_deleted *deleted,
+                          struct json_writer *w);
+
 /* --- key.c --- */
 void bucket_key_load(struct bucket *bucket);
 NODISCARD enum err bucket_key_check(const struct bucket *bucket, struct diag *diag);
@@ -206,12 +229,33 @@ bool bucket_key_settle(struct bucket *bucket);
 void bucket_key_record(void *arg);
 
 /* --- choice.c --- */
-/* For a job: appends a struct bucket_description for each topic that a restore takes, and fills
- * `seen` as for the ledger. It fails, with a message in diag, if there is none or the operator must
- * choose. */
+/* A topic that a restore takes. */
+struct bucket_chosen {
+    struct bucket_description description;
+    bool is_undescribed; /* only the data directory has it */
+    int64_t deleted_ms;  /* 0 unless it is deleted, here and in the bucket */
+    int64_t oldest_ms;   /* of a deleted topic, as in struct tier_extent */
+};
+struct bucket_choice {
+    struct text own;         /* of struct uuid: the tiered topics of a standalone server */
+    struct text topics;      /* of struct bucket_chosen */
+    struct tier_ledger seen; /* as in struct bucket_ledger */
+};
+/* Call these three in order, the second in a job. That fails, with a message in diag, if there is
+ * nothing to restore or the operator must choose. Afterwards, the first topic with a name is the
+ * one that should get it. */
+void bucket_choice_init(const struct bucket *bucket, struct bucket_choice *out);
 NODISCARD enum err bucket_choice_make(struct bucket *bucket, struct s3_client *client,
-                                      struct text *out, struct tier_ledger *seen,
-                                      struct diag *diag);
+                                      struct bucket_choice *result, struct diag *diag);
+void bucket_choice_order(const struct bucket *bucket, struct bucket_choice *result);
+void bucket_choice_deinit(struct bucket_choice *result);
+
+/* --- advice.c --- */
+/* Another topic has the name of a topic that is not deleted, or of a deleted one. */
+struct diag bucket_advice_name_taken(const struct bucket *bucket, struct slice name);
+struct diag bucket_advice_stays_deleted(const struct bucket_chosen *topic, struct slice name);
+/* A log of a standalone server cannot continue after its objects. */
+struct diag bucket_advice_diverged(const struct bucket_chosen *topic);
 
 /* --- restore.c --- */
 NODISCARD enum err bucket_restore_open(struct bucket *bucket);

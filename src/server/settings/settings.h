@@ -187,11 +187,13 @@ struct server_settings {
     } encryption;
     struct {
         bool is_on;
-        bool recovers;     /* --recover bucket */
-        bool accepts_key;  /* --recover bucket-key */
-        int64_t before_ms; /* --before; 0 without it */
-        const char *from;  /* --from; NULL without it */
-        uint64_t writer;   /* --ledger; 0 without it */
+        bool recovers;             /* --recover bucket */
+        bool accepts_key;          /* --recover bucket-key */
+        int64_t before_ms;         /* --before; 0 without it */
+        const char *from;          /* --from; NULL without it */
+        uint64_t writer;           /* --ledger; 0 without it */
+        const struct uuid *topics; /* one for each --topic */
+        size_t topic_count;
         struct conf_place place;
         struct s3_options s3; /* without os and transport */
         const char *key_file; /* NULL: objects are stored in clear */

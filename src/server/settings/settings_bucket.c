@@ -205,9 +205,10 @@ enum err server_settings_bucket_finish(struct server_settings *settings,
                        "cluster that Leat has founded");
         return ERR_INVALID;
     }
-    if ((settings->bucket.before_ms || settings->bucket.from || settings->bucket.writer) &&
+    if ((settings->bucket.before_ms || settings->bucket.from || settings->bucket.writer ||
+         settings->bucket.topics) &&
         !settings->bucket.recovers) {
-        diag_set(diag, "--before, --from and --ledger need --recover bucket");
+        diag_set(diag, "--topic, --before, --from and --ledger need --recover bucket");
         return ERR_INVALID;
     }
     if (!settings->bucket.is_on)

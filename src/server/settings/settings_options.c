@@ -150,6 +150,22 @@ static enum err set_ledger(struct server_settings_load *load, struct slice value
     return ERR_OK;
 }
 
+static enum err add_topic(struct server_settings_load *load, struct slice value)
+{
+    struct server_settings *settings = load->settings;
+    size_t count = settings->bucket.topic_count;
+    struct uuid *ids = arena_alloc_array(&settings->arena, count + 1, sizeof(*ids));
+    if (!ids)
+        return ERR_NO_MEMORY;
+    if (!uuid_from_text(value, &ids[count]))
+        return complain(load, "the value must be an id that leat bucket trash lists");
+    if (count > 0)
+        memcpy(ids, settings->bucket.topics, count * sizeof(*ids));
+    settings->bucket.topics = ids;
+    settings->bucket.topic_count++;
+    return ERR_OK;
+}
+
 static enum err set_decrypt(struct server_settings_load *load, struct slice value)
 {
     load->settings->act = SERVER_ACT_DECRYPT;
@@ -224,6 +240,7 @@ static const struct option options[] = {
     {"--log-level", NULL, VALUE_NEEDED, .apply = set_log_level, .setting = "log_level"},
     {"--recover", NULL, VALUE_NEEDED, .apply = set_recover},
     {"--before", NULL, VALUE_NEEDED, .apply = set_before},
+    {"--topic", NULL, VALUE_NEEDED, .apply = add_topic},
     {"--from", NULL, VALUE_NEEDED, .apply = set_from},
     {"--ledger", NULL, VALUE_NEEDED, .apply = set_ledger},
     {"--decrypt", NULL, VALUE_NONE, .apply = set_decrypt},
@@ -344,6 +361,7 @@ static const struct option nats_options[] = {
     {"--memory", NULL, VALUE_NEEDED, .apply = set_memory, .setting = "memory"},
     {"--recover", NULL, VALUE_NEEDED, .apply = set_recover},
     {"--before", NULL, VALUE_NEEDED, .apply = set_before},
+    {"--topic", NULL, VALUE_NEEDED, .apply = add_topic},
     {"--from", NULL, VALUE_NEEDED, .apply = set_from},
     {"--ledger", NULL, VALUE_NEEDED, .apply = set_ledger},
     {"--decrypt", NULL, VALUE_NONE, .apply = set_decrypt},
@@ -420,7 +438,8 @@ const char *server_settings_help(void)
            "another node's cluster metadata\n                     bucket: restores the tiered "
            "topics from the bucket\n                     bucket-key: accepts another "
            "bucket.key_file\n      --before TIME  with --recover bucket: undo the deletions since "
-           "TIME\n      --from ID      with --recover bucket: restore the topics of this cluster\n "
+           "TIME\n      --topic ID     with --recover bucket: take only this topic from the trash\n"
+           "      --from ID      with --recover bucket: restore the topics of this cluster\n "
            "     --ledger ID    with --recover bucket: continue the history of this ledger\n "
            "     --decrypt      convert the encrypted data "
            "directory to a plain one, and exit\n  -v, --version      print the version and "

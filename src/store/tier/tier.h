@@ -71,6 +71,13 @@ NODISCARD enum err tier_topic_check(const struct tier *tier, struct s3_client *c
 /* Adds the stamps of all the topic's objects to `seen`. */
 NODISCARD enum err tier_topic_stamps(struct s3_client *client, const struct uuid *stored,
                                      struct tier_ledger *seen);
+/* Of all the topic's objects with records. */
+struct tier_extent {
+    uint64_t size_bytes;
+    int64_t oldest_ms; /* when the first was written; INT64_MAX if there is none */
+};
+NODISCARD enum err tier_topic_measure(struct s3_client *client, const struct uuid *stored,
+                                      struct tier_extent *out);
 /* Returns ERR_NOT_FOUND if the ledger names no object of the topic. */
 NODISCARD enum err tier_topic_find_named(struct tier_ledger *ledger, struct s3_client *client,
                                          const struct uuid *stored);

@@ -102,7 +102,8 @@ static void probe_take(struct compare *compare)
         compare->to = sample.first;
         diag_set(&job->diag,
                  "the object %s has other records than the disk, which therefore keeps them; if "
-                 "the cluster comes from a backup, move that object out of the bucket",
+                 "the cluster comes from a backup, move that object out of the bucket, which gives "
+                 "up its records",
                  tier_object_name(compare->work.scope.dir, &sample.object).text);
     }
     store_read_release(read);

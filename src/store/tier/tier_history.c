@@ -4,15 +4,31 @@
 
 #include <inttypes.h>
 
-#include "store/tier/tier_mapping.h"
+#include "store/tier/state.h"
+#include "store/tier/tier_fill.h"
 
 #define GAPS_NAMED_MAX 8
 
+/* The trims that a restore undoes. */
+struct undo {
+    const struct tier_scope *scope;
+    int64_t before_ms;
+    int64_t oldest;            /* the first offset that an object has; -1: nothing is undone */
+    struct tier_start highest; /* of the undone starts; its offset is 0 if there is none */
+};
+
 struct search {
+    struct undo *undo;
     struct tier_history *history;
     struct tier_object newest;
     struct tier_start start;
 };
+
+/* A start whose objects are gone stays, because it may be the only evidence of the log's end. */
+static bool is_undone(const struct undo *undo, struct tier_start start)
+{
+    return undo->oldest >= 0 && start.offset > undo->oldest && start.modified_ms >= undo->before_ms;
+}
 
 static enum err newest_found(void *arg, const struct tier_piece *whole)
 {
@@ -27,7 +43,9 @@ static enum err start_found(void *arg, struct tier_start start)
     struct search *search = arg;
     int64_t first, next;
     tier_walk_epoch(&search->history->epochs, start.epoch, &first, &next);
-    if (start.epoch >= search->newest.epoch || (first < next && start.offset <= next))
+    if (is_undone(search->undo, start))
+        search->undo->highest = start;
+    else if (start.epoch >= search->newest.epoch || (first < next && start.offset <= next))
         search->start = start;
     return ERR_OK;
 }
@@ -75,9 +93,9 @@ static enum err epochs_extend(const struct tier_scope *scope, struct tier_histor
     return err;
 }
 
-enum err tier_history_find(const struct tier_scope *scope, struct tier_history *out)
+static enum err find(const struct tier_scope *scope, struct undo *undo, struct tier_history *out)
 {
-    struct search search = {.history = out, .newest.epoch = -1, .start.epoch = -1};
+    struct search search = {.undo = undo, .history = out, .newest.epoch = -1, .start.epoch = -1};
     struct tier_object *newest = &search.newest;
     const struct tier_mapping *mapping = tier_mapping_shift(scope) > 0 ? scope->mapping : NULL;
     if (mapping) /* late copies by the earlier owner do not count */
@@ -104,17 +122,17 @@ enum err tier_history_find(const struct tier_scope *scope, struct tier_history *
     return err;
 }
 
-struct undo {
-    const struct tier_scope *scope;
-    int64_t before_ms;
-};
+enum err tier_history_find(const struct tier_scope *scope, struct tier_history *out)
+{
+    return find(scope, &(struct undo){.oldest = -1}, out);
+}
 
 static enum err start_cancel(void *arg, struct tier_start start)
 {
     const struct undo *undo = arg;
-    return start.modified_ms < undo->before_ms
-               ? ERR_OK
-               : s3_delete(undo->scope->client, tier_walk_start_name(undo->scope->dir, start).text);
+    return is_undone(undo, start)
+               ? s3_delete(undo->scope->client, tier_walk_start_name(undo->scope->dir, start).text)
+               : ERR_OK;
 }
 
 static enum err oldest_found(void *arg, const struct tier_piece *whole)
@@ -123,18 +141,20 @@ static enum err oldest_found(void *arg, const struct tier_piece *whole)
     return TIER_WALK_STOP;
 }
 
-/* A start whose objects are gone stays, because it may be the only evidence of the log's end. */
-enum err tier_history_restore(const struct tier_scope *scope, int64_t before_ms,
+/* The starts are deleted last, because only they show a repetition which gaps were trimmed. */
+enum err tier_history_restore(const struct tier *tier, const struct tier_scope *scope,
                               struct tier_history *out)
 {
-    int64_t oldest = -1;
-    enum err err = before_ms > 0 ? tier_walk_objects(scope, 0, oldest_found, &oldest) : ERR_OK;
-    if (!err && oldest >= 0)
-        err = tier_walk_starts(scope, oldest + 1, start_cancel, &(struct undo){scope, before_ms});
+    struct undo undo = {.scope = scope, .before_ms = tier->before_ms, .oldest = -1};
+    enum err err =
+        undo.before_ms > 0 ? tier_walk_objects(scope, 0, oldest_found, &undo.oldest) : ERR_OK;
     if (!err)
-        err = tier_history_find(scope, out);
-    out->first = MAX(out->first, MIN(oldest, out->end));
-    return err;
+        err = find(scope, &undo, out);
+    out->first = MAX(out->first, MIN(undo.oldest, out->end));
+    if (err || undo.highest.offset == 0)
+        return err;
+    err = tier_fill(tier, scope, out, undo.highest);
+    return err ? err : tier_walk_starts(scope, undo.oldest + 1, start_cancel, &undo);
 }
 
 enum err tier_history_gaps(const struct tier_scope *scope, const struct tier_history *history,

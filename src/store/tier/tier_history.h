@@ -4,6 +4,8 @@
 
 #include "store/tier/tier_walk.h"
 
+struct tier;
+
 /* The records [first, end), according to the last leader that wrote to the bucket. */
 struct tier_history {
     int64_t first;
@@ -12,9 +14,9 @@ struct tier_history {
     struct epochs epochs; /* the caller frees them, also after an error */
 };
 NODISCARD enum err tier_history_find(const struct tier_scope *scope, struct tier_history *out);
-/* The same, after it has cancelled the starts that were recorded since before_ms, if that is
- * positive. */
-NODISCARD enum err tier_history_restore(const struct tier_scope *scope, int64_t before_ms,
+/* The same, after it has cancelled the starts that were recorded since the option before_ms, if
+ * that is positive, and has filled the gaps below them. */
+NODISCARD enum err tier_history_restore(const struct tier *tier, const struct tier_scope *scope,
                                         struct tier_history *out);
 
 /* Counts the ranges of the history that no object has, and names the first of them. */

@@ -144,12 +144,12 @@ enum err tier_mapping_to_log(const struct tier_mapping *mapping, const struct ep
 
 /* --- restoring -------------------------------------------------------------------------------- */
 
-static enum err mapping_make(const struct tier_scope *scope, int64_t before_ms,
+static enum err mapping_make(const struct tier *tier, const struct tier_scope *scope,
                              struct tier_map *map, struct tier_mapping *out)
 {
     struct tier_history history = {0};
     struct tier_owner owner = {0};
-    enum err err = tier_history_restore(scope, before_ms, &history);
+    enum err err = tier_history_restore(tier, scope, &history);
     if (!err)
         err = tier_history_gaps(scope, &history, &map->gap_count, &map->gaps);
     if (!err)
@@ -176,7 +176,7 @@ enum err tier_map(const struct tier *tier, struct s3_client *client, struct tier
     tier_mapping_dir(&scope, &map->stored, map->key.partition);
     enum err err = mapping_get(&scope, &map->key, &mapping);
     if (err == ERR_NOT_FOUND)
-        err = mapping_make(&scope, tier->before_ms, map, &mapping);
+        err = mapping_make(tier, &scope, map, &mapping);
     epochs_deinit(&mapping.epochs);
     if (!err && !uuid_equal(&mapping.stored, &map->stored)) {
         diag_set(diag, "it continues another topic of the same name");

@@ -110,7 +110,8 @@ void tier_outdated_explain(const struct tier_outdated *outdated, const struct ti
              "the object %s has records that compaction has removed, so no segment leaves the "
              "disk; %s",
              tier_object_name(scope->dir, &outdated->object).text,
-             !leads       ? "the partition's leader reports the remedy"
-             : is_on_disk ? "move that object out of the bucket"
-                          : "trim the partition to the end of that object");
+             !leads ? "the partition's leader reports the remedy"
+             : is_on_disk
+                 ? "move that object out of the bucket"
+                 : "trim the partition to that object's end, which discards all older records");
 }

@@ -242,7 +242,7 @@ static enum err local_check(struct restore *restore, const struct tier_scope *wh
         return err;
     diag_set(scope->diag,
              "its records on disk, up to offset %" PRId64 ", cannot be confirmed as the same as "
-             "those in the bucket; restore into an empty data directory",
+             "those in the bucket",
              end - 1);
     return ERR_EXISTS;
 }
@@ -254,9 +254,7 @@ static enum err forgotten_found(void *arg, const struct tier_piece *whole)
     const struct tier_scope *scope = arg;
     if (whole->next > scope->first)
         return TIER_WALK_STOP;
-    diag_set(scope->diag,
-             "this data directory has lost track of the objects below offset %" PRId64
-             "; restore into an empty data directory",
+    diag_set(scope->diag, "this data directory has lost track of the objects below offset %" PRId64,
              scope->first);
     return ERR_EXISTS;
 }
@@ -268,7 +266,7 @@ static enum err history_find(struct restore *restore)
     const struct tier_scope *scope = &restore->work.scope;
     struct tier_history *history = &restore->history;
     int64_t first, next;
-    enum err err = tier_history_restore(scope, restore->work.tier->before_ms, history);
+    enum err err = tier_history_restore(restore->work.tier, scope, history);
     tier_walk_epoch(&scope->epochs, history->epoch, &first, &next);
     if (history->epoch >= 0 && next < MIN(scope->end, history->end)) {
         history->end = next;

@@ -63,12 +63,16 @@ enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
     return err;
 }
 
+static struct slice name_of(const struct s3_entry *entry)
+{
+    const uint8_t *slash = memrchr(entry->key.data, '/', entry->key.size);
+    return slice_make(slash + 1, (size_t)(entry->key.data + entry->key.size - slash - 1));
+}
+
 /* Returns false if the entry is neither an object with records nor a start. */
 static bool stamp_parse(const struct s3_entry *entry, struct tier_stamp *out)
 {
-    const uint8_t *slash = memrchr(entry->key.data, '/', entry->key.size);
-    const struct slice name =
-        slice_make(slash + 1, (size_t)(entry->key.data + entry->key.size - slash - 1));
+    const struct slice name = name_of(entry);
     struct tier_object object;
     struct tier_start start;
     bool is_object = tier_object_parse(name, &object);
@@ -110,6 +114,26 @@ enum err tier_topic_stamps(struct s3_client *client, const struct uuid *stored,
     const struct tier_name prefix = prefix_of(stored);
     return s3_list(client,
                    &(struct s3_listing){.prefix = prefix.text, .each = stamp_found, .arg = seen});
+}
+
+static enum err object_measure(void *arg, const struct s3_entry *entry)
+{
+    struct tier_extent *extent = arg;
+    struct tier_object object;
+    if (tier_object_parse(name_of(entry), &object)) {
+        extent->size_bytes += object.data_size;
+        extent->oldest_ms = MIN(extent->oldest_ms, entry->modified_ms);
+    }
+    return ERR_OK;
+}
+
+enum err tier_topic_measure(struct s3_client *client, const struct uuid *stored,
+                            struct tier_extent *out)
+{
+    const struct tier_name prefix = prefix_of(stored);
+    *out = (struct tier_extent){.oldest_ms = INT64_MAX};
+    return s3_list(client,
+                   &(struct s3_listing){.prefix = prefix.text, .each = object_measure, .arg = out});
 }
 
 struct purge {

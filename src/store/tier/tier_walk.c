@@ -35,7 +35,7 @@ static bool is_listed(const struct tier_scope *scope, const struct s3_entry *ent
     if (*out_err)
         diag_set(scope->diag,
                  "the ledger does not name the object %.*s; if this data comes from a backup, "
-                 "start leatd once with --recover bucket",
+                 "put that back, which discards the writes since, and start with --recover bucket",
                  (int)entry->key.size, (const char *)entry->key.data);
     return standing == TIER_NAMED || (standing == TIER_DISREGARDED && scope->has_disregarded);
 }
@@ -142,8 +142,9 @@ enum err tier_walk_gap(const struct tier_walk *walk)
     else
         diag_set(walk->scope->diag,
                  "the bucket has no complete object for the offsets %" PRId64 " to %" PRId64
-                 "; put it back, or trim the partition",
-                 walk->cursor, walk->gap_end - 1);
+                 "; put it back, or trim the partition, which discards all records before offset "
+                 "%" PRId64,
+                 walk->cursor, walk->gap_end - 1, walk->gap_end);
     return ERR_NOT_FOUND;
 }
 
@@ -196,8 +197,12 @@ static bool is_repeated(const struct tier_scope *scope, const struct tier_object
         return false;
     if (++*attempts < 2)
         return true;
-    diag_set(scope->diag, "the object %s is damaged; replace it, or trim the partition",
-             tier_object_name(scope->dir, object).text);
+    /* A log that is about to continue after the bucket is not served, so it cannot be trimmed. */
+    diag_set(scope->diag, "the object %s is damaged; replace it, or %s",
+             tier_object_name(scope->dir, object).text,
+             scope->needs_all
+                 ? "move it out of the bucket, which gives up its records"
+                 : "trim the partition, which discards its records and all older ones");
     return false;
 }
 
