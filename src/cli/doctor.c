@@ -508,6 +508,8 @@ static void check_bucket(struct checkup *c)
         report(c, CLI_ADVICE_OK,
                cli_words(cli, "the bucket %s serves writes, reads, listings and deletions", url),
                NULL);
+    if (!problem.data && json_get(node, "warning"))
+        report_warning(c, cli_string(cli, json_get_string(node, "warning")), NULL);
 }
 
 static void check_routes(struct checkup *c)

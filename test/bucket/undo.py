@@ -113,6 +113,8 @@ class DeletionTest(Case):
         self.assertNotIn("p/hold", self.bucket.objects)
         server.args = [*RECOVER, "--topic", newer["id"]]
         server.start()
+        self.wait_warning(server, "the bucket is held")
+        self.assertIn("the bucket is held", self.leat(server, "doctor").out)
         self.check_works(server, second, 3)
         self.assertEqual(self.listed(server), [older, damaged])
 
