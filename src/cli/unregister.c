@@ -50,6 +50,13 @@ enum cli_exit cli_unregister_run(struct cli *cli)
         return result;
     if (response.error_code == KAFKA_BROKER_ID_NOT_REGISTERED)
         return cli_fail(cli, CLI_NOT_FOUND, NULL, "%s is not registered", name);
+    if (response.error_code == KAFKA_UNKNOWN_SERVER_ERROR)
+        return cli_fail(
+            cli, CLI_FAILED,
+            "try again in two minutes, in which a founded cluster restarts its controllers from "
+            "new snapshots (docs/reference/cluster-recovery.md)",
+            "the active controller failed with an internal error, and %s is still registered",
+            name);
     if (response.error_code)
         return cli_error_say(cli, name, response.error_code, response.error_message);
     cli_note(cli, "Unregistered %s.", name);

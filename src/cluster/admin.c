@@ -6,6 +6,7 @@
 
 #include "cluster/metadata/image.h"
 #include "cluster/state.h"
+#include "cluster/voters.h"
 #include "lib/wire/kafka_alter_partition_reassignments.h"
 #include "lib/wire/kafka_create_topics.h"
 #include "lib/wire/kafka_elect_leaders.h"
@@ -186,6 +187,8 @@ static void response_take(struct cluster_admin *admin, const void *response)
 {
     struct outcome outcome = kinds[admin->kind].outcome(response);
     struct slice text = slice_or_empty(outcome.text);
+    if (admin->kind == CLUSTER_ADMIN_UNREGISTER)
+        cluster_voters_note_unregistration(admin->rpc.cluster->voters, outcome.code);
     admin->err = cluster_rpc_err(errors, outcome.code);
     if (admin->err)
         diag_set(&admin->error, "the controller responded to %s with error %d%s%.*s",

@@ -3,7 +3,9 @@
 #include "cluster/call.h"
 
 #include "cluster/state.h"
+#include "cluster/voters.h"
 #include "lib/wire/kafka_apis.h"
+#include "lib/wire/kafka_unregister_broker.h"
 
 static void call_return(struct core *core, struct core_message *message)
 {
@@ -66,6 +68,15 @@ struct cluster_requester cluster_call_requester(const struct cluster_call *call)
     return (struct cluster_requester){call->user, call->has_token, call->address, call->client_id};
 }
 
+static void unregistration_note(const struct cluster_call *call,
+                                const struct kafka_envelope_response *envelope)
+{
+    const struct kafka_unregister_broker_response *response = cluster_call_unwrap(
+        envelope, &kafka_unregister_broker_response_codec, call->version, call->arena);
+    if (response)
+        cluster_voters_note_unregistration(call->cluster->voters, response->error_code);
+}
+
 static void forwarded(struct cluster_rpc *rpc, const void *message)
 {
     struct cluster_call *call = CONTAINER_OF(rpc, struct cluster_call, rpc);
@@ -74,6 +85,8 @@ static void forwarded(struct cluster_rpc *rpc, const void *message)
         call_fail(call);
         return;
     }
+    if (call->request->key == KAFKA_API_UNREGISTER_BROKER)
+        unregistration_note(call, response);
     call->output = SLICE_NULL;
     enum err err = ERR_OK;
     if (response->error_code == KAFKA_NONE && response->response_data.size > 0) {

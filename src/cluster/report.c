@@ -235,7 +235,9 @@ static void report_write(const struct cluster *cluster, struct slice replicas, s
     json_object(w, NULL);
     json_text(w, "state", state_name(cluster));
     const char *halt = cluster_verdict_halt(cluster);
-    json_text(w, "why", halt ? halt : cluster->why.text[0] ? cluster->why.text : why);
+    const char *waiting = cluster_verdict_waiting(cluster);
+    why = cluster->why.text[0] ? cluster->why.text : why;
+    json_text(w, "why", halt ? halt : waiting ? waiting : why);
     json_bool(w, "halted", halt != NULL);
     json_text(w, "cluster_id", cluster->identity.cluster_id);
     json_int(w, "node_id", cluster->options.node_id);

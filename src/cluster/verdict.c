@@ -34,6 +34,8 @@ enum cluster_verdict cluster_verdict_stop(const struct cluster *cluster,
 
 const char *cluster_verdict_waiting(const struct cluster *cluster)
 {
+    if (cluster->voters && cluster->voters->moved.text[0] && !cluster_state_image(cluster))
+        return cluster->voters->moved.text;
     return cluster->why.text[0] && !cluster_state_image(cluster) ? cluster->why.text : NULL;
 }
 

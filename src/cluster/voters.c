@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/control/lifecycle_fault.h"
 #include "cluster/state.h"
 #include "lib/base/units.h"
 #include "lib/wire/kafka_controller_registration.h"
@@ -11,9 +12,10 @@
 #include "lib/wire/kafka_remove_raft_voter.h"
 #include "lib/wire/kafka_unregister_controller.h"
 
-#define DESCRIBE_VERSION 2  /* the first with directories and addresses */
-#define UNREGISTER_LEVEL 33 /* of metadata.version */
-#define REPORT_SESSIONS  2  /* a report older than this many sessions is outdated */
+#define DESCRIBE_VERSION 2      /* the first with directories and addresses */
+#define UNREGISTER_LEVEL 33     /* of metadata.version */
+#define FAULT_MS         300000 /* failed unregistrations within this time count as one fault */
+#define REPORT_SESSIONS  2      /* a report older than this many sessions is outdated */
 
 static int voter_compare(const void *a, const void *b)
 {
@@ -284,6 +286,21 @@ void cluster_voters_doubt(struct cluster_voters *voters, bool is_doubtful)
 {
     if (voters->cluster->lifecycle)
         cluster_lifecycle_doubt_quorum(voters->cluster->lifecycle, is_doubtful);
+}
+
+void cluster_voters_note_unregistration(struct cluster_voters *voters, int16_t error_code)
+{
+    if (voters && error_code == KAFKA_NONE)
+        voters->fault_until_ns = 0;
+    else if (voters && error_code == KAFKA_UNKNOWN_SERVER_ERROR)
+        voters->fault_until_ns = core_now_ns(voters->cluster->core) + FAULT_MS * NS_PER_MS;
+}
+
+bool cluster_voters_have_fault(const struct cluster_voters *voters)
+{
+    const struct cluster *cluster = voters->cluster;
+    return core_now_ns(cluster->core) < voters->fault_until_ns ||
+           (cluster->lifecycle && cluster_lifecycle_has_fault(cluster->lifecycle));
 }
 
 enum cluster_voters_broker cluster_voters_broker_state(const struct cluster_voters *voters,

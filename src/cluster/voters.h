@@ -29,10 +29,11 @@ struct cluster_voter {
     uint64_t behind_ms; /* how long this node has seen it not being current */
 };
 
-/* The owner sets `described`, and may read the list. All functions run on core 0. */
+/* The owner sets `described` and `moved`, and may read the list. All functions run on core 0. */
 struct cluster_voters {
     /* Called when the active controller has reported the voters. */
     void (*described)(struct cluster_voters *voters);
+    struct diag moved; /* says that the node's address has changed, while no voters report */
     struct cluster_voter list[CLUSTER_VOTERS_MAX]; /* in the order of their ids */
     size_t count;                                  /* 0 until the first report */
     /* private */
@@ -41,6 +42,7 @@ struct cluster_voters {
     bool is_asking;
     struct cluster_rpc rpc;
     int32_t removed_id;
+    uint64_t fault_until_ns; /* after a failed unregistration */
 };
 
 /* Includes the voters in the cluster's report. They must outlive the cluster. */
@@ -56,6 +58,11 @@ void cluster_voters_remove(struct cluster_voters *voters, const struct cluster_v
 void cluster_voters_forget(struct cluster_voters *voters, bool runs_controller);
 /* Sets whether most voters are on nodes that this one cannot reach, which shortens its shutdown. */
 void cluster_voters_doubt(struct cluster_voters *voters, bool is_doubtful);
+/* Notes the controller's response to an UnregisterBroker. voters may be NULL. */
+void cluster_voters_note_unregistration(struct cluster_voters *voters, int16_t error_code);
+/* Returns true if the active controller fails with an exception when this node registers, or has
+ * recently done so when this node asked it to unregister one. */
+bool cluster_voters_have_fault(const struct cluster_voters *voters);
 
 enum cluster_voters_broker {
     CLUSTER_VOTERS_BROKER_UNKNOWN, /* the metadata is older than this process */

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/control/lifecycle_fault.h"
 #include "cluster/metadata/buckets.h"
 #include "lib/base/text.h"
 #include "lib/base/units.h"
@@ -24,8 +25,9 @@
 #define TIMEOUT_MS_MAX   4500
 #define RETRY_MS         100 /* retry interval until the active controller is known */
 #define RETRY_REFUSED_MS 2000
-#define HEARTBEAT_MS     2000 /* default of broker.heartbeat.interval.ms */
-#define START_MS         50   /* heartbeat interval until the metadata is complete */
+#define RETRY_FAULT_MS   10000 /* each attempt makes the active controller resign */
+#define HEARTBEAT_MS     2000  /* default of broker.heartbeat.interval.ms */
+#define START_MS         50    /* heartbeat interval until the metadata is complete */
 #define LEAVE_MS         5000
 #define LEAVE_DOUBT_MS   500
 #define CORDON_SINCE     2 /* version of BrokerHeartbeat; Kafka 4.3 */
@@ -55,6 +57,7 @@ struct cluster_lifecycle {
         struct slice key;
         struct kafka_describe_configs_request_resource resource;
     } session;
+    bool has_fault;
     bool is_caught_up;
     bool must_fence;
     bool is_quorum_doubtful;
@@ -140,6 +143,14 @@ static void refusal_explain(struct cluster_lifecycle *lifecycle, int16_t code)
             "the controller rejected the registration as invalid; see its log. If the data "
             "directory is a copy, it has the id of the original: remove its cluster.properties");
         break;
+    case KAFKA_UNKNOWN_SERVER_ERROR:
+        diag_set(why,
+                 "the active controller fails with an internal error when this node registers; "
+                 "wait two minutes, in which a founded cluster restarts its controllers from new "
+                 "snapshots, and otherwise "
+                 "see \"A node that the controllers cannot register\" in "
+                 "docs/reference/cluster-recovery.md");
+        break;
     default:
         diag_set(why, "the controller returned error %d", code);
     }
@@ -157,7 +168,8 @@ static void refused(struct cluster_lifecycle *lifecycle, int16_t code)
                  lifecycle->options.node_id, lifecycle->why.text);
     lifecycle->refusal = code;
     lifecycle->state = CLUSTER_STATE_REFUSED;
-    send_in(lifecycle, RETRY_REFUSED_MS);
+    lifecycle->has_fault |= code == KAFKA_UNKNOWN_SERVER_ERROR;
+    send_in(lifecycle, code == KAFKA_UNKNOWN_SERVER_ERROR ? RETRY_FAULT_MS : RETRY_REFUSED_MS);
 }
 
 static void response_report(const struct cluster_lifecycle *lifecycle)
@@ -178,6 +190,7 @@ static void registered(void *arg, const void *message, const char *why)
     } else {
         lifecycle->epoch = response->broker_epoch;
         lifecycle->refusal = KAFKA_NONE;
+        lifecycle->has_fault = false;
         lifecycle->why.text[0] = 0;
         if (lifecycle->options.epoch_ops)
             (void)lifecycle->options.epoch_ops->store(lifecycle->options.epoch_arg,
@@ -600,6 +613,11 @@ uint64_t cluster_lifecycle_session_ms(const struct cluster_lifecycle *lifecycle)
 int64_t cluster_lifecycle_epoch(const struct cluster_lifecycle *lifecycle)
 {
     return lifecycle->epoch;
+}
+
+bool cluster_lifecycle_has_fault(const struct cluster_lifecycle *lifecycle)
+{
+    return lifecycle->has_fault;
 }
 
 const char *cluster_lifecycle_why(const struct cluster_lifecycle *lifecycle)

@@ -234,6 +234,14 @@ static int identity_retire(struct os *os, const char *dir)
     return error == -ENOENT ? 0 : error;
 }
 
+/* This start fulfils a request to restart, because it reads the node's files afterwards. */
+static int restart_accept(struct os *os, const char *dir)
+{
+    char path[PATH_SIZE];
+    int error = os->ops->unlink(os, path_of(dir, SERVER_FILES_RESTART, path));
+    return error == -ENOENT ? 0 : error;
+}
+
 /* Java continues on deleted files, and would count as a voter that has the metadata. */
 static int guard_start(const char *dir)
 {
@@ -242,9 +250,7 @@ static int guard_start(const char *dir)
     const char *used[] = {path_of(dir, SERVER_FILES_LOCK, lock),
                           path_of(dir, SERVER_FILES_METADATA, metadata),
                           path_of(dir, SERVER_FILES_LOG, log), NULL};
-    int error = os_posix()->ops->unlink(os_posix(), path_of(dir, SERVER_FILES_RESTART, restart));
-    if (error < 0 && error != -ENOENT)
-        return error;
+    path_of(dir, SERVER_FILES_RESTART, restart);
     return os_command_guard(path_of(dir, SERVER_FILES_PROPERTIES, wanted), restart, used);
 }
 
@@ -272,6 +278,10 @@ void server_controller_run(const struct conf_source *source, const char *data_di
         if (err)
             return;
     }
+    struct server_files files = {.os = os, .data_dir = data_dir};
+    error = error ? error : restart_accept(os, dir);
+    if (!error && server_files_relocate(&files, diag) != ERR_OK)
+        return;
     const char *plain[] = {JAVA(&programs), "kafka.Kafka", SERVER_FILES_PROPERTIES, NULL};
     /* Only with this option does Java return the memory that its compiler has freed. */
     const char *trimming[] = {JAVA(&programs),

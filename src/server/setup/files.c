@@ -5,17 +5,20 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "lib/base/data_format.h"
 #include "lib/conf/conf_file.h"
 #include "lib/os/entry.h"
 #include "server/setup/properties.h"
+#include "server/setup/relocate.h"
 #include "server/setup/secrets.h"
 #include "store/disk/sync_dir.h"
 #include "store/disk/write_all.h"
 
 #define PATH_SIZE        (PATH_MAX + 128) /* the data directory and a name in it */
 #define IN_CONTROLLER(x) SERVER_FILES_CONTROLLER "/" x
+#define SNAPSHOT_SETTING "metadata.log.max.snapshot.interval.ms=2000\n"
 #define VOTE_FILE        IN_CONTROLLER(SERVER_FILES_LOG "/quorum-state")
 
 static const char *path_of(const struct server_files *files, const char *name, char out[PATH_SIZE])
@@ -178,12 +181,50 @@ static enum err secrets_remove(const struct server_files *files, struct diag *di
     return err;
 }
 
-enum err server_files_restart(const struct server_files *files, struct diag *diag)
+/* Creates or removes a file whose content has no meaning. */
+static enum err flag_store(const struct server_files *files, const char *name, bool value,
+                           struct diag *diag)
 {
     struct text text;
+    enum err err = value ? directory_make(files, diag) : file_remove(files, name, diag);
+    if (err || !value)
+        return err;
     text_init(&text);
     text_add_text(&text, "\n");
-    return file_replace(files, IN_CONTROLLER(SERVER_FILES_RESTART), &text, diag);
+    return file_replace(files, name, &text, diag);
+}
+
+enum err server_files_restart(const struct server_files *files, struct diag *diag)
+{
+    return flag_store(files, IN_CONTROLLER(SERVER_FILES_RESTART), true, diag);
+}
+
+enum err server_files_store_flags(const struct server_files *files, bool value, struct diag *diag)
+{
+    enum err err = ERR_OK;
+    if (files->has_moved == value)
+        err = flag_store(files, IN_CONTROLLER(SERVER_FILES_MOVED), value, diag);
+    if (!err && files->takes_snapshots == value)
+        err = flag_store(files, IN_CONTROLLER(SERVER_FILES_REFRESH), value, diag);
+    return err;
+}
+
+/* A complete snapshot has the name OFFSET-EPOCH.checkpoint. */
+static void snapshot_found(void *arg, const char *name, bool is_directory)
+{
+    int64_t *newest = arg, offset = strtoll(name, NULL, 10);
+    const char *suffix = strrchr(name, '.');
+    if (suffix && strcmp(suffix, ".checkpoint") == 0)
+        *newest = MAX(*newest, offset);
+}
+
+int64_t server_files_snapshot_offset(const struct server_files *files)
+{
+    char path[PATH_SIZE];
+    int64_t newest = 0;
+    path_of(files, IN_CONTROLLER(SERVER_FILES_LOG), path);
+    (void)files->os->ops->list(files->os, path, snapshot_found, &newest);
+    return newest;
 }
 
 enum err server_files_configure(const struct server_files *files, const struct server_node *node,
@@ -209,6 +250,8 @@ enum err server_files_configure(const struct server_files *files, const struct s
     if (err)
         return err;
     server_properties_controller(files->settings, node, files->subjects, &text);
+    if (files->takes_snapshots)
+        text_add_text(&text, SNAPSHOT_SETTING);
     return file_replace(files, IN_CONTROLLER(SERVER_FILES_PROPERTIES), &text, diag);
 }
 
@@ -230,6 +273,17 @@ static enum err node_read(const struct server_files *files, struct server_node *
                  path);
     arena_deinit(&arena);
     return err;
+}
+
+enum err server_files_relocate(const struct server_files *files, struct diag *diag)
+{
+    char path[PATH_SIZE];
+    struct server_node node;
+    if (!exists(files, IN_CONTROLLER(SERVER_FILES_MOVED)))
+        return ERR_OK;
+    enum err err = node_read(files, &node, diag);
+    path_of(files, IN_CONTROLLER(SERVER_FILES_LOG), path);
+    return err ? err : server_relocate_log(files->os, path, &node, diag);
 }
 
 /* A controller that was formatted after a loss has a directory id that no voter has. Its log is
@@ -297,7 +351,7 @@ static enum err owner_check(const struct server_files *files, const struct serve
     return ERR_INVALID;
 }
 
-enum err server_files_open(const struct server_files *files, const char *required,
+enum err server_files_open(struct server_files *files, const char *required,
                            struct server_node *out, struct diag *diag)
 {
     const struct server_settings *settings = files->settings;
@@ -307,6 +361,8 @@ enum err server_files_open(const struct server_files *files, const char *require
     enum err err = settings->cluster.controller_tls ? stores_write(files, false, diag) : ERR_OK;
     if (server_subjects_apply(settings))
         subjects_read(files);
+    files->has_moved = exists(files, IN_CONTROLLER(SERVER_FILES_MOVED));
+    files->takes_snapshots = exists(files, IN_CONTROLLER(SERVER_FILES_REFRESH));
     if (!err && !is_new)
         err = node_read(files, &node, diag);
     if (is_new) {

@@ -80,6 +80,7 @@ void server_node_print(const struct server_node *node, const struct server_node 
     json_end(w);
     if (peers) {
         json_int(w, "choice", node->choice);
+        json_flag(w, "fault", node->has_fault);
         hosts_print(w, peers, peer_count);
     }
     json_end(w);
@@ -126,6 +127,7 @@ static bool node_parse(const struct json_node *root, int32_t reader_id, struct s
     (void)server_node_host_set(out->lists_us, json_get_string(json_get(root, "hosts"), id));
     if (!id_parse(root, "choice", CLUSTER_VOTERS_ID_BASE - 1, &out->choice))
         out->choice = 0;
+    out->has_fault = json_is(json_get(root, "fault"), JSON_TRUE);
     out->was_member = json_is(json_get(root, "was_member"), JSON_TRUE);
     return json_get_int(root, "version") == VERSION &&
            id_parse(root, "node", CLUSTER_VOTERS_ID_BASE - 1, &out->id) && out->id > 0 &&

@@ -2,15 +2,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/setup/setup.h"
 
-#include <arpa/inet.h>
 #include <stdlib.h>
 
 #include "cluster/control/identity.h"
 #include "lib/base/units.h"
 #include "lib/reactor/conn.h"
+#include "server/setup/address.h"
 #include "server/setup/child.h"
 #include "server/setup/files.h"
 #include "server/setup/founding.h"
+#include "server/setup/refresh.h"
 #include "server/setup/secrets.h"
 #include "server/setup/succession.h"
 
@@ -18,6 +19,7 @@
 /* Nodes that are not in the routes get this part of a tick to connect. They dial every 1.1 s. */
 #define SETTLE_PERCENT  125
 #define WARN_TICKS      5
+#define NAME_WAIT_MS    3000 /* for the routes, one of which may give this node a new name */
 #define SILENT_TICKS    10
 #define STEP_TICKS      10    /* longer than a controller takes to replace its own entry */
 #define RESTART_MS      15000 /* between the restarts of two voters' controllers */
@@ -30,7 +32,7 @@ struct change {
     struct server_node before;
     struct server_node after;
     bool is_voter;
-    bool restarts; /* the controller */
+    const char *restart; /* the purpose of a restart of the controller, or NULL */
     enum err err;
     struct diag diag;
 };
@@ -55,6 +57,8 @@ struct server_setup {
     struct server_child child;
     struct server_subjects subjects;
     struct server_secrets secrets;
+    struct server_refresh refresh;
+    const char *restart; /* for the next change */
     uint64_t started_ns;
     uint64_t outdated_ns; /* since when the controller has lacked a subject, or 0 */
     struct change change;
@@ -134,44 +138,34 @@ static void announce(struct server_setup *setup, const struct server_founding_vi
     text_deinit(&text);
 }
 
-static bool is_name(const char *host)
-{
-    struct in_addr address;
-    return host[0] && !strchr(host, ':') && inet_pton(AF_INET, host, &address) != 1;
-}
-
-/* Finds the host at which other nodes reach this one. A name survives a change of address and
- * matches a certificate, so it is preferred and kept. Returns false if the host is not known. */
+/* Returns false while the node's host is not known. */
 static bool host_update(struct server_setup *setup, const struct server_founding_view *view)
 {
-    struct bus_peers *bus = setup->peers;
-    char *host = setup->node.address.host;
-    if (server_node_host_set(host, slice_text(setup->options.settings->cluster.own.host)) ||
-        server_node_host_set(host, bus->ops->self(bus)->route_host) || is_name(host))
-        return true;
-    for (size_t i = 0; i < view->peer_count; i++)
-        if (server_node_host_set(host, slice_text(view->peers[i].lists_us)))
-            return true;
-    size_t position = 0;
-    for (const struct bus_peer *peer; (peer = bus->ops->next(bus, &position));)
-        if (server_node_host_set(host, peer->local_host))
-            return true;
-    return false;
+    const struct server_settings *settings = setup->options.settings;
+    struct server_node *node = &setup->node;
+    struct cluster_address before = node->address;
+    if (!server_address_update(node, settings, setup->peers, view))
+        return false;
+    /* A controller's service may have started with the stored host. */
+    if (setup->was_voter && strcmp(before.host, node->address.host) != 0)
+        setup->restart = "to advertise its new address";
+    return view->missing_count == 0 || !server_address_is_doubtful(node, settings) ||
+           core_now_ns(setup->options.core) - setup->started_ns >= NAME_WAIT_MS * NS_PER_MS;
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
 static enum err change_write(const struct server_files *files, struct change *change)
 {
-    enum err err = ERR_OK;
-    if (change->step == SERVER_FOUNDING_CONFIRM)
+    enum err err = server_files_store_flags(files, true, &change->diag);
+    if (!err && change->step == SERVER_FOUNDING_CONFIRM)
         err = server_files_confirm(files, &change->before, &change->diag);
     err = err ? err : server_files_store(files, &change->after, &change->diag);
     if (!err && change->step == SERVER_FOUNDING_WAIT)
         err = server_files_configure(files, &change->after, change->is_voter, &change->diag);
-    if (!err && change->restarts)
+    if (!err && change->restart)
         err = server_files_restart(files, &change->diag);
-    return err;
+    return err ? err : server_files_store_flags(files, false, &change->diag);
 }
 
 static void change_run(struct core_work *work)
@@ -192,6 +186,8 @@ static void run(struct server_setup *setup)
         log_info(logger_of(setup), "setup", "node %d at %s belongs to the cluster %s, as a %s",
                  node->id, setup->host, setup->cluster_id,
                  setup->is_voter ? "broker and voter" : "broker only");
+    if (!setup->is_running)
+        server_address_explain(node, &setup->voters.moved);
     setup->is_running = true;
     cluster_set_controllers(setup->cluster, setup->cluster_id, setup->controllers,
                             node->voter_count);
@@ -214,8 +210,9 @@ static void change_done(struct core *core, struct core_work *work)
     setup->has_failed = change->err != ERR_OK;
     if (!setup->peers)
         return;
-    if (change->restarts && !change->err) {
-        log_info(logger_of(setup), "setup", "the controller restarts to accept a new certificate");
+    if (change->restart && !change->err) {
+        log_info(logger_of(setup), "setup", "the controller restarts %s", change->restart);
+        setup->restart = NULL;
         setup->outdated_ns = 0;
         setup->child.is_restarting = true;
     }
@@ -253,12 +250,17 @@ static bool is_restart_due(const struct server_setup *setup)
 static void change_start(struct server_setup *setup, enum server_founding_step step,
                          const struct server_node *after, bool is_voter)
 {
-    setup->change = (struct change){.work = {.run = change_run, .done = change_done},
-                                    .step = step,
-                                    .before = setup->node,
-                                    .after = *after,
-                                    .is_voter = is_voter,
-                                    .restarts = is_restart_due(setup)};
+    if (step == SERVER_FOUNDING_WAIT && !is_voter)
+        setup->restart = NULL;
+    else if (!setup->restart && is_restart_due(setup))
+        setup->restart = "to accept a new certificate";
+    setup->change =
+        (struct change){.work = {.run = change_run, .done = change_done},
+                        .step = step,
+                        .before = setup->node,
+                        .after = *after,
+                        .is_voter = is_voter,
+                        .restart = step == SERVER_FOUNDING_WAIT ? setup->restart : NULL};
     setup->is_changing = true;
     core_work_submit(setup->options.core, CORE_LANE_BULK, &setup->change.work);
 }
@@ -350,6 +352,7 @@ static void task_run(struct core *core, struct core_task *task)
         return;
     if (!setup->is_running && !setup->is_changing && !setup->has_failed)
         advance(setup, &view);
+    setup->node.has_fault = cluster_voters_have_fault(&setup->voters);
     announce(setup, &view);
     free((void *)view.peers);
 }
@@ -467,6 +470,7 @@ static void voters_described(struct cluster_voters *voters)
     struct server_setup *setup = CONTAINER_OF(voters, struct server_setup, voters);
     struct server_node next = setup->node;
     setup->silent_ticks = 0;
+    voters->moved.text[0] = 0;
     if (!setup->peers || setup->is_changing)
         return;
     bool is_same = next.voter_count == voters->count;
@@ -475,6 +479,10 @@ static void voters_described(struct cluster_voters *voters)
         next.voters[i] = voters->list[i];
     }
     next.voter_count = voters->count;
+    /* The node may find the active controller before its own has started with the new addresses. */
+    const struct cluster_voter *own = server_node_voter(next.id, next.voters, next.voter_count);
+    if (setup->files.has_moved && (!own || own->is_current))
+        setup->files.has_moved = is_same = false;
     bool is_voter = succession_apply(setup, is_listed(&next));
     cluster_voters_forget(voters, is_voter || setup->is_voter);
     if (!is_same || is_voter != setup->is_voter || setup->has_failed)
@@ -486,12 +494,51 @@ static void voters_described(struct cluster_voters *voters)
 static void silence_check(struct server_setup *setup)
 {
     setup->silent_ticks = MIN(setup->silent_ticks + 1, (unsigned)SILENT_TICKS);
+    if (setup->silent_ticks == WARN_TICKS && setup->voters.moved.text[0])
+        log_warn(logger_of(setup), "setup", "%s", setup->voters.moved.text);
     if (setup->silent_ticks < SILENT_TICKS || setup->is_voter || !setup->was_voter ||
         setup->is_changing)
         return;
     log_info(logger_of(setup), "setup", "no controller is active, so this node runs its own again");
     setup->step_ticks = 0;
     change_start(setup, SERVER_FOUNDING_WAIT, &setup->node, true);
+}
+
+static const char *refresh_tick(struct server_setup *setup,
+                                const struct server_founding_view *nodes)
+{
+    const struct server_node *node = &setup->node;
+    const struct cluster_voter *own = server_node_voter(node->id, node->voters, node->voter_count);
+    struct cluster_quorum_state quorum;
+    cluster_report_quorum(setup->cluster, &quorum);
+    struct server_refresh_view view = {.is_asked = node->has_fault,
+                                       .rank = own ? (size_t)(own - node->voters) : 0,
+                                       .offset = quorum.offset};
+    for (size_t i = 0; i < nodes->peer_count; i++)
+        view.is_asked |=
+            nodes->peers[i].has_fault && uuid_equal(&nodes->peers[i].cluster, &node->cluster);
+    return server_refresh_tick(&setup->refresh, &view);
+}
+
+/* Ends the two states that Kafka's controllers cannot leave by themselves. While one of them is
+ * active, it records new addresses itself. */
+static void controller_repair(struct server_setup *setup)
+{
+    struct server_founding_view view;
+    struct server_node next = setup->node;
+    if (setup->is_changing || !view_take(setup, &view))
+        return;
+    bool has_moved = setup->silent_ticks == SILENT_TICKS && view.is_settled &&
+                     server_address_follow(&next, &view);
+    if (has_moved && setup->is_voter) {
+        setup->files.has_moved = true;
+        setup->restart = "to use the new addresses of other voters";
+    }
+    if (!setup->restart && setup->is_voter)
+        setup->restart = refresh_tick(setup, &view);
+    if (has_moved || setup->restart)
+        change_start(setup, SERVER_FOUNDING_WAIT, &next, setup->is_voter);
+    free((void *)view.peers);
 }
 
 /* --- the lifecycle ---------------------------------------------------------------------------- */
@@ -507,6 +554,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     server_secrets_offer(&setup->secrets, core);
     if (setup->is_running) {
         silence_check(setup);
+        controller_repair(setup);
         cluster_voters_describe(&setup->voters);
     }
     core_task_post(core, &setup->task);
@@ -522,8 +570,11 @@ enum err server_setup_open(const struct server_setup_options *options, struct se
         return ERR_NO_MEMORY;
     }
     setup->options = *options;
-    setup->files = (struct server_files){core_os(options->core), options->data_dir,
-                                         options->settings, &setup->subjects};
+    setup->files = (struct server_files){.os = core_os(options->core),
+                                         .data_dir = options->data_dir,
+                                         .settings = options->settings,
+                                         .subjects = &setup->subjects};
+    setup->refresh = (struct server_refresh){.core = options->core, .files = &setup->files};
     setup->secrets.files = &setup->files;
     enum err err =
         cluster_identity_read(setup->files.os, options->data_dir, &setup->identity, diag);
