@@ -23,6 +23,8 @@ READS = re.compile(rf"(?:conf_key_equal\([\w>.-]*key|conf_get\([^,]+)((?:,\s*{NA
 EXPLAINED = re.compile(rf'\{{({NAME}),\s*((?:"[^"]* [^"]*"\s*)+)\}}')
 # Words that READS finds although they are values.
 NO_SETTINGS = {"catalogue", "journal", "logs"}
+# Limits that the broker's table does not have.
+REMARKS = {"node.id": " A [founded cluster](cluster.md#implied-settings) needs 1 to 999,999."}
 INTRODUCTION = """# Settings
 
 [configuration.md](../configuration.md) describes the files, variables and options that set these
@@ -64,7 +66,8 @@ def key_sections():
 
 
 def broker_section(broker):
-    lines = [[*typed(name, kind, default, low, high, meaning), "yes" if dynamic == "true" else ""]
+    lines = [[*typed(name, kind, default, low, high, meaning + REMARKS.get(name, "")),
+              "yes" if dynamic == "true" else ""]
              for kind, name, default, low, high, dynamic, meaning in broker.values()]
     for macro, name, *rest in rows(f"{ROOM}/kafka_settings.def"):
         if macro == "KAFKA_FIXED":
