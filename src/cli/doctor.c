@@ -588,7 +588,8 @@ static void check_voters(struct checkup *c)
     if (c->lacks_http || json_parse(body, JSON_TREE_UNIQUE, &cli->arena, &node))
         return;
     c->is_member = json_get(node, "node_id") != NULL;
-    if (json_is(json_get(node, "halted"), JSON_TRUE)) {
+    if (json_is(json_get(node, "halted"), JSON_TRUE) ||
+        slice_equal_text(json_get_string(node, "state"), "refused")) {
         const char *why = cli_string(cli, json_get_string(node, "why")), *fix = strrchr(why, ';');
         report(c, CLI_ADVICE_PROBLEM, fix ? cli_words(cli, "%.*s", (int)(fix - why), why) : why,
                fix ? fix + 1 + (fix[1] == ' ') : NULL);
