@@ -98,6 +98,27 @@ class Restart(jetstream.StreamCase):
         self.assertEqual(client.must("STREAM.INFO.sparse")["state"]["messages"], MESSAGES - 1097)
         client.must("STREAM.DELETE.sparse")
 
+    def test_deletions_wait_for_the_removal_of_an_unusable_checkpoint(self):
+        folder = self.server.data / "indexes"
+        self.fill(self.client(), "stuck")
+        self.server.stop()
+        # A directory under a checkpoint's name can be neither read nor unlinked.
+        obstacles = [folder / f"{path.name[:32]}----" for path in folder.iterdir()]
+        for path in obstacles:
+            path.mkdir()
+        self.server.start()
+        client = self.client()
+        answer = client.api("STREAM.MSG.DELETE.stuck", {"seq": 5, "no_erase": True})
+        for path in obstacles:
+            path.rmdir()
+        self.assertIn("error", answer)
+        client.must("STREAM.MSG.DELETE.stuck", {"seq": 7, "no_erase": True})
+        self.server.restart(kill=True)
+        client = self.client()
+        state = client.must("STREAM.INFO.stuck", {"deleted_details": True})["state"]
+        self.assertEqual(state["deleted"], [5, 7])
+        client.must("STREAM.DELETE.stuck")
+
     def bytes_read(self):
         """Returns the bytes that the server has read through system calls since it started."""
         with open(f"/proc/{self.server.process.pid}/io", encoding="ascii") as file:

@@ -347,9 +347,13 @@ static bool wants_pieces(const struct jetstream_checkpoint *checkpoint, bool is_
            jetstream_index_image_is_cheap(checkpoint->stream->index);
 }
 
-/* Starts a checkpoint. Returns false if out of memory. */
+/* Starts a checkpoint. Returns false if out of memory, or if an old file is in the way. */
 static bool checkpoint_start(struct jetstream_checkpoint *checkpoint, bool is_idle)
 {
+    if (!jetstream_checkpoint_finish_discard(checkpoint->stream)) {
+        checkpoint->next_ns = core_now_ns(checkpoint->js->core) + RETRY_NS;
+        return false;
+    }
     struct jetstream_index *index = checkpoint->stream->index;
     struct jetstream_checkpoint_file *file = &checkpoint->file;
     bool is_good = collect_changes(checkpoint);
@@ -435,7 +439,7 @@ static void check_some(struct core *core, struct core_timer *timer)
 {
     struct jetstream_checkpoint *checkpoint =
         CONTAINER_OF(timer, struct jetstream_checkpoint, check);
-    if (checkpoint->js->is_draining)
+    if (checkpoint->js->is_draining || (!checkpoint->is_busy && checkpoint->file.may_return))
         return;
     if (checkpoint->is_busy || checkpoint->stream->is_leaving) {
         core_timer_set(core, timer, core_now_ns(core) + PAUSE_NS);

@@ -39,6 +39,9 @@ NODISCARD enum err jetstream_checkpoint_verify_record(struct jetstream_stream *s
 /* Call after the log is read. Returns false if the log does not match the checkpoint; the stream
  * then has no index. */
 bool jetstream_checkpoint_matches_log(struct jetstream_stream *stream);
+/* Repeats the removal of a discarded file, if that has failed. Returns false while a later start
+ * could still find the file. */
+NODISCARD bool jetstream_checkpoint_finish_discard(struct jetstream_stream *stream);
 /* Whether the changes of the index hold so much memory that a checkpoint is due even without new
  * messages, which a full server refuses. */
 bool jetstream_checkpoint_frees_memory(const struct jetstream_stream *stream);

@@ -75,6 +75,21 @@ void jetstream_checkpoint_discard(struct jetstream_checkpoint *checkpoint)
     checkpoint->must_write_all_ttls = true;
 }
 
+bool jetstream_checkpoint_finish_discard(struct jetstream_stream *stream)
+{
+    struct jetstream_checkpoint *checkpoint = stream->checkpoint;
+    /* No job begins before the removal has succeeded. */
+    if (!checkpoint || checkpoint->is_busy || !checkpoint->file.may_return)
+        return true;
+    jetstream_checkpoint_file_remove(&checkpoint->file);
+    if (checkpoint->file.may_return)
+        log_warn(core_logger(checkpoint->js->core), "jetstream",
+                 "cannot remove an outdated checkpoint, so deletions wait stream=%.*s file=%s",
+                 (int)stream->name.size, (const char *)stream->name.data,
+                 checkpoint->file.names[0].data);
+    return !checkpoint->file.may_return;
+}
+
 /* The copy of an encrypted file can be freed only as a whole, so the index takes its pieces out of
  * it. If they would leave less than a quarter of the budget, it keeps the copy, which counts as
  * overhead: clients can then still connect, read and delete. */

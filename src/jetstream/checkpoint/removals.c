@@ -214,6 +214,8 @@ bool jetstream_removals_keep_or_erase(struct jetstream_stream *stream, struct sl
     if (checkpoint && number - checkpoint->removals_first <
                           checkpoint->removals_next - checkpoint->removals_first)
         return true;
+    if (checkpoint && !checkpoint->is_busy && checkpoint->file.may_return)
+        return true;
     erase(stream, name);
     return false;
 }

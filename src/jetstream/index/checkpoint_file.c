@@ -17,6 +17,7 @@
 // it, so that a corrupt file cannot crash the server indefinitely.
 #include "jetstream/index/checkpoint_file.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #include "lib/base/hex.h"
@@ -466,6 +467,8 @@ static enum err create_file(struct jetstream_checkpoint_file *file)
         return err_from_errno(-error);
     jetstream_checkpoint_file_remove(file);
     file->run_count = 0;
+    if (file->may_return)
+        return ERR_IO;
     return jetstream_shadow_file_open(&file->shadow, os, file->names[0].data, &directory);
 }
 
@@ -541,7 +544,7 @@ void jetstream_checkpoint_file_write(struct jetstream_checkpoint_file *file)
     }
 }
 
-static void directory_sync(struct jetstream_checkpoint_file *file)
+static bool directory_sync(struct jetstream_checkpoint_file *file)
 {
     struct os *os = file->os;
     char *end = strrchr(file->names[0].data, '/');
@@ -549,20 +552,36 @@ static void directory_sync(struct jetstream_checkpoint_file *file)
     int fd = os->ops->open(os, file->names[0].data, OS_OPEN_READ | OS_OPEN_DIRECTORY);
     *end = '/';
     if (fd < 0)
-        return;
-    (void)os->ops->fsync(os, fd);
+        return fd == -ENOENT; /* an operator has removed the directory */
+    int error = os->ops->fsync(os, fd);
     os->ops->close(os, fd);
+    return error == 0;
+}
+
+/* The stream's next opening finds this file unusable, and therefore repeats the removal. */
+static void leave_empty_file(struct jetstream_checkpoint_file *file)
+{
+    struct os *os = file->os;
+    int fd = os->ops->open(os, file->names[0].data, OS_OPEN_READ | OS_OPEN_WRITE | OS_OPEN_CREATE);
+    if (fd >= 0)
+        os->ops->close(os, fd);
 }
 
 void jetstream_checkpoint_file_remove(struct jetstream_checkpoint_file *file)
 {
-    bool has_existed = false;
-    for (size_t i = 0; i < JETSTREAM_CHECKPOINT_FILE_NAMES; i++)
-        has_existed |= file->os->ops->unlink(file->os, file->names[i].data) == 0;
+    bool has_existed = file->may_return;
+    file->may_return = false;
+    for (size_t i = 0; i < JETSTREAM_CHECKPOINT_FILE_NAMES; i++) {
+        int error = file->os->ops->unlink(file->os, file->names[i].data);
+        has_existed |= error == 0;
+        file->may_return |= error < 0 && error != -ENOENT && error != -ENOTDIR;
+    }
     file->name = 0;
     /* Removals are no longer recorded for this file, so a power failure must not bring it back. */
-    if (has_existed)
-        directory_sync(file);
+    if (has_existed && !directory_sync(file)) {
+        file->may_return = true;
+        leave_empty_file(file);
+    }
 }
 
 /* --- on the core ------------------------------------------------------------------------------ */

@@ -74,6 +74,7 @@ struct jetstream_checkpoint_file {
     bool is_unmapped;            /* the index has copied its pieces instead */
     bool must_verify;            /* the file must be verified before use */
     bool is_last;                /* the last checkpoint before shutdown */
+    bool may_return;             /* its removal has failed, or is not durable */
     /* the path with 0 to 4 dashes appended: see checkpoint_file.c */
     struct text names[JETSTREAM_CHECKPOINT_FILE_NAMES];
     size_t name;
@@ -98,6 +99,7 @@ void jetstream_checkpoint_file_write(struct jetstream_checkpoint_file *file);
 /* Verifies a batch of the pieces mapped at startup; all are valid once unchecked_count is 0.
  * Returns ERR_CORRUPT for a damaged piece. */
 enum err jetstream_checkpoint_file_check(struct jetstream_checkpoint_file *file);
+/* Removes the file durably, or sets may_return. */
 void jetstream_checkpoint_file_remove(struct jetstream_checkpoint_file *file);
 
 /* --- on the core --- */

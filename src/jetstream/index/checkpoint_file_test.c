@@ -1,4 +1,4 @@
-// Tests that a checkpoint of several steps fails if any of its syncs fails.
+// Tests that writing or removing a checkpoint fails if any of its syncs fails.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/index/checkpoint_file.h"
 
@@ -55,10 +55,36 @@ static void a_failed_sync_discards_the_file(void **state)
         assert_int_equal(checkpoint_write(skip), ERR_IO);
 }
 
+static void a_removal_counts_only_after_its_sync(void **state)
+{
+    struct os_fake *fake = os_fake_new(1);
+    struct os *os = os_fake_os(fake);
+    struct jetstream_checkpoint_file file, reopened;
+    assert_int_equal(os->ops->mkdir(os, "/data"), 0);
+    assert_true(jetstream_checkpoint_file_init(&file, os, "/data", &(struct uuid){0}));
+    assert_true(jetstream_checkpoint_file_init(&reopened, os, "/data", &(struct uuid){0}));
+    jetstream_checkpoint_file_write(&file);
+    assert_int_equal(file.err, ERR_OK);
+
+    struct os_fake_fault fault = {.kind = OS_FAKE_SYNC, .count = 2, .error = EIO};
+    os_fake_fault_add(fake, &fault);
+    jetstream_checkpoint_file_discard(&file);
+    assert_true(file.may_return);
+    jetstream_checkpoint_file_read(&reopened);
+    assert_true(reopened.err && reopened.may_return);
+    jetstream_checkpoint_file_remove(&reopened);
+    assert_false(reopened.may_return || jetstream_checkpoint_file_exists(&reopened));
+
+    jetstream_checkpoint_file_free(&file);
+    jetstream_checkpoint_file_free(&reopened);
+    os_fake_free(fake);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_failed_sync_discards_the_file),
+        cmocka_unit_test(a_removal_counts_only_after_its_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -48,6 +48,8 @@ static void holes_are_recorded(void *arg, size_t count, enum err err)
 static void flush_apply(struct jetstream_flush *flush, enum err err)
 {
     jetstream_flush_trim(flush, err);
+    if (flush->count > 0 && !err && !jetstream_checkpoint_finish_discard(flush->stream))
+        err = ERR_IO; /* the old checkpoint would bring the messages back */
     if (flush->count > 0 && err)
         jetstream_flush_punch(flush, err);
     else if (flush->count > 0)
