@@ -339,7 +339,7 @@ class FailoverTest(QueryCase):
                          [{"_offset": 1}])
         finds("kept", "new")
 
-    def test_a_view_has_its_latest_rows_while_the_definitions_cannot_be_read(self):
+    def test_a_view_is_not_read_without_its_definition(self):
         first, second = self.run_members(self.member(7), self.member(8))
         self.rows(first, f"CREATE MATERIALIZED VIEW sums AS {SUMS}")
         for _ in range(2):
@@ -351,8 +351,12 @@ class FailoverTest(QueryCase):
         self.assertEqual(second.stop(), 0)
         first.kill()
         second.start()
-        answer = self.until(lambda: self.ask(second, "SELECT sum(n) AS n FROM sums"),
-                            lambda answer: not answer.error)
+        select = "SELECT sum(n) AS n FROM sums"
+        answer = self.until(lambda: self.ask(second, select),
+                            lambda answer: not answer.error or "__queries" in answer.text)
+        self.assertEqual(answer.status, 500, answer.rows)
+        first.start()
+        answer = self.until(lambda: self.ask(second, select), lambda answer: not answer.error)
         self.assertEqual(answer.rows, [{"n": self.count}])
 
     def test_a_source_is_not_read_without_its_definition(self):

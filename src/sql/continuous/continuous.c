@@ -110,11 +110,12 @@ void continuous_describe(const struct continuous *continuous, const struct broke
                         continuous_settle_is_marked(topic))) {
         /* The plan or the definitions are not loaded, but a view that changes rows is compacted. */
         out->is_changing = strcmp(topic->config->cleanup_policy, "compact") == 0;
-        out->is_pending |= view && !view->problem.text[0];
-    } else {
-        /* Without its envelope, a source would return replaced and deleted rows. */
-        out->is_required = out->is_pending;
+        out->is_pending |=
+            view ? !view->problem.text[0] : continuous_shared_topic(continuous->shared) != NULL;
     }
+    /* Without its envelope, a source would return replaced and deleted rows. Without its plan, a
+     * view would have the columns and types that its records suggest. */
+    out->is_required = out->is_pending && !out->fields;
 }
 
 /* --- loading ---------------------------------------------------------------------------------- */

@@ -214,8 +214,8 @@ enum query_source_status query_topic_open(struct query_engine *engine, struct sl
                 (int)name.size, (const char *)name.data);
         else if (err == ERR_LOADING)
             diag_set(&engine->meter->diag,
-                     "This node has not been able to read the definitions of sources from the "
-                     "topic __queries yet. Try again later.");
+                     "This node has not been able to read the definitions of sources and views "
+                     "from the topic __queries yet. Try again later.");
         else
             diag_set(&engine->meter->diag, "The topic cannot be opened: %s.", err_text(err));
         query_topic_close(topic);
