@@ -82,6 +82,18 @@ class DeadLettersTest(unittest.TestCase):
         self.assertEqual(read(self.client(3), "dlq.jobs"),
                          [self.group.letter(0, b"a"), self.group.letter(1, b"b")])
 
+    def test_a_refused_timestamp_loses_no_letter(self):
+        """A letter that takes a millisecond to arrive looks like one from a wrong clock."""
+        self.cluster.create_topic("dlq.jobs", [[3]],
+                                  {**ENABLED, "message.timestamp.before.max.ms": 0})
+        self.enable()
+        self.cluster.freeze(3, fence=False)
+        self.group.acknowledge((0, 0, REJECT))
+        self.assertEqual(self.stored_states()[0], (0, 3))
+        self.cluster.thaw(3)
+        self.group.wait_start(1, self.client(2))
+        self.assertEqual(read(self.client(3), "dlq.jobs"), [self.group.letter(0, b"a")])
+
     def test_level_2_is_needed(self):
         self.set_level(1)
         code, message = configure(self.client(3), "g", {TOPIC: "dlq.jobs"})

@@ -17,6 +17,7 @@
 #include "lib/base/units.h"
 #include "state/share/share_state.h"
 
+#define NO_TIMESTAMP  (-1)
 #define ATTEMPTS_MAX  5
 #define PAUSE_MS      1000 /* doubles with each failed attempt */
 #define READ_SIZE_MAX SHRINKABLE("share: read of dead letters", (size_t)1 << 20, 128)
@@ -28,6 +29,7 @@ struct share_letters {
     struct core_timer timer;
     unsigned failure_count;
     unsigned read_failure_count;
+    bool is_undated;                   /* the topic has refused this node's time */
     struct arena arena;                /* for the names of one attempt */
     const struct broker_topic *target; /* a reference; may be NULL */
     union {
@@ -182,7 +184,13 @@ static void append_done(struct broker_call *call)
 {
     struct share_letters *letters = CONTAINER_OF(call, struct share_letters, append.call);
     free(letters->append.faults);
-    if (call->err == ERR_RECORD_INVALID || call->err == ERR_TIMESTAMP || call->err == ERR_ACCESS) {
+    if (call->err == ERR_TIMESTAMP && !letters->is_undated) {
+        letters_warn(letters, "writing dead letters without a timestamp",
+                     "the topic refuses the time of this node's clock", letters->batch.next);
+        letters->is_undated = true;
+        attempt_start(letters);
+    } else if (call->err == ERR_RECORD_INVALID || call->err == ERR_TIMESTAMP ||
+               call->err == ERR_ACCESS) {
         letters_drop(letters, call->diag.text[0] ? call->diag.text : err_text(call->err));
     } else if (call->err) {
         attempt_fail(letters, call->err, call->diag.text);
@@ -240,7 +248,8 @@ static void build_start(struct share_letters *letters, const struct store_read *
 {
     letters->batch.records = records;
     letters->batch.limit = limit;
-    letters->batch.timestamp_ms = core_wall_ms(core_of(letters));
+    letters->batch.timestamp_ms =
+        letters->is_undated ? NO_TIMESTAMP : core_wall_ms(core_of(letters));
     letters->batch.size_max = (size_t)letters->target->config->max_message_bytes;
     letters->batch.needs_key = strstr(letters->target->config->cleanup_policy, "compact") != NULL;
     letters->work = (struct core_work){.run = build_run, .done = build_done};
