@@ -16,7 +16,7 @@ static int16_t dir_validate(const struct kafka_request *request, struct slice pa
     const struct broker_topic *found = kafka_topic_find(request, topic);
     return found && index >= 0 && (uint32_t)index < found->partition_count
                ? KAFKA_NONE
-               : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+               : kafka_topic_absence(request, found, index, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
 }
 
 static bool dir_fill(struct kafka_request *request, struct slice path,

@@ -1,5 +1,7 @@
 """Startup with a broker.properties file: member or standalone, and the requirements to join."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
+import http.client
 import ssl
 import tempfile
 import unittest
@@ -7,6 +9,7 @@ import uuid
 
 from member import Member
 
+from lib import api
 from lib import case
 from lib import controller
 from lib import flex
@@ -15,7 +18,7 @@ from lib import leatd
 from lib import nats
 from lib import pki
 
-NOT_COORDINATOR = 16
+NOT_LEADER, NOT_COORDINATOR = 6, 16
 ONE_COPY = "offsets.topic.replication.factor=1\n"
 
 
@@ -71,6 +74,30 @@ class StartTest(unittest.TestCase):
         with flex.Client(member.port) as client:
             self.assertEqual(client.commit("g", "", -1, uuid.uuid4(), 0, 1), NOT_COORDINATOR)
             self.assertEqual(client.committed("g", "", -1, uuid.uuid4(), 0)[1], NOT_COORDINATOR)
+        with api.Client(member.port) as client:
+            answer = client.ask("ShareFetch", 2, group_id="g", member_id="m", max_records=1,
+                                topics=[{"topic_id": uuid.uuid4().bytes, "partitions": [{}]}])
+            self.assertEqual(answer["responses"][0]["partitions"][0]["error_code"], NOT_LEADER)
+            answer = client.ask("AlterReplicaLogDirs", dirs=[
+                {"path": str(member.data), "topics": [{"name": "t", "partitions": [0]}]}])
+            self.assertEqual(answer["results"][0]["partitions"][0]["error_code"], NOT_LEADER)
+
+    def test_http_clients_are_told_to_wait_for_the_metadata(self):
+        member = self.member(f"127.0.0.1:{leatd.free_port()}", member="broker").start()
+
+        def ask(path, body=None):
+            with contextlib.closing(http.client.HTTPConnection(
+                    "127.0.0.1", member.http_port, timeout=20 * leatd.SLOWER)) as connection:
+                connection.request("GET" if body is None else "POST", "/api/v1/" + path, body,
+                                   {"Content-Type": "application/json"})
+                response = connection.getresponse()
+                return response.status, response.read().decode()
+        for request in (("publish?topic=t", "x"), ("groups/offsets?group=g&topic=t", "0 0"),
+                        ("topics/delete?topic=t", ""), ("groups/why?group=g",), ("masks",)):
+            with self.subTest(request[0]):
+                self.assertEqual(ask(*request)[0], 503)
+        self.assertIn("rows may be missing",
+                      ask("sql", '{"sql": "SELECT * FROM sys.topics", "stats": true}')[1])
 
     def test_the_folder_of_a_standalone_server_stays_standalone(self):
         member = self.member(member="broker").start()

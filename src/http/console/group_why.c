@@ -5,6 +5,8 @@
 // 3000). With type=jetstream the group is STREAM/CONSUMER, and JetStream's reply is returned.
 #include <stdlib.h>
 
+#include "broker/cluster.h"
+#include "http/admin/not_yet.h"
 #include "http/console/group_state.h"
 #include "http/console/request.h"
 #include "http/console/state.h"
@@ -196,6 +198,8 @@ void console_group_why(void *arg, struct slice query, struct admin_call *call)
     const char *error = err ? NULL : authorize(reason, console, is_consumer);
     if (error) {
         admin_refuse(call, 403, error);
+    } else if (!err && !is_consumer && !broker_cluster_is_known(reason->info.core)) {
+        admin_refuse(call, 503, ADMIN_NOT_YET);
     } else if (!err && !is_consumer) {
         console_group_state_collect(&reason->info);
         return;

@@ -2,9 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/cluster.h"
 #include "broker/mask.h"
 #include "broker/routed.h"
 #include "cluster/commits.h"
+#include "http/admin/not_yet.h"
 #include "http/console/state.h"
 #include "state/group/group.h"
 
@@ -147,6 +149,8 @@ static void start(struct core *core, struct commit *commit)
     if (!may)
         admin_refuse(commit->call, 403,
                      "You are not authorized to reset this group's offsets for this topic.");
+    else if (!topic && !broker_cluster_is_known(core))
+        admin_refuse(commit->call, 503, ADMIN_NOT_YET);
     else if (!topic)
         admin_refuse(commit->call, 404, "The topic does not exist.");
     else

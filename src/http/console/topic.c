@@ -2,8 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/cluster.h"
 #include "broker/routed.h"
 #include "broker/topic_name.h"
+#include "http/admin/not_yet.h"
 #include "http/console/state.h"
 
 struct change {
@@ -146,7 +148,10 @@ void console_topic_delete(void *arg, struct slice query, struct admin_call *call
         return;
     const struct broker_topic *topic = broker_topic_find(core, BROKER_SCOPE_BOTH, change->stored);
     if (!topic || !broker_tenant_has_topic(admin_principal(call), change->stored)) {
-        admin_refuse(call, 404, "The topic does not exist.");
+        if (broker_cluster_is_known(core))
+            admin_refuse(call, 404, "The topic does not exist.");
+        else
+            admin_refuse(call, 503, ADMIN_NOT_YET);
         change_free(change);
         return;
     }

@@ -8,9 +8,11 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
+#include "broker/cluster.h"
 #include "broker/settings.h"
 #include "broker/subject.h"
 #include "broker/tenant.h"
+#include "http/admin/not_yet.h"
 #include "lib/base/hash.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
@@ -106,6 +108,8 @@ bool produce_writer_open(struct produce_writer *writer, struct slice name)
         return produce_writer_refuse(writer, 403, "You are not authorized to write to this topic.");
     const struct broker_topic *topic =
         stored.data ? broker_topic_find(core, BROKER_SCOPE_BOTH, stored) : NULL;
+    if (!topic && !broker_cluster_is_known(core))
+        return produce_writer_refuse(writer, 503, ADMIN_NOT_YET);
     if (!topic)
         return produce_writer_refuse(writer, 404, "The topic does not exist.");
     writer->topic = broker_topic_ref(topic);

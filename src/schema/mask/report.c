@@ -48,7 +48,7 @@ static int name_compare(const void *a, const void *b)
 
 void mask_report_list(void *arg, struct slice query, struct admin_call *call)
 {
-    struct mask_request *request = mask_request_new(arg, call);
+    struct mask_request *request = mask_request_new_read(arg, call);
     if (!request || !mask_request_is_allowed(request, SECURITY_ACL_DESCRIBE))
         return;
     struct core *core = request->masks->core;
@@ -130,7 +130,7 @@ static void why_respond(struct mask_request *request, const struct broker_caller
 
 void mask_report_why(void *arg, struct slice query, struct admin_call *call)
 {
-    struct mask_request *request = mask_request_new(arg, call);
+    struct mask_request *request = mask_request_new_read(arg, call);
     if (!request)
         return;
     struct slice name = json_get_string(request->body, "user");

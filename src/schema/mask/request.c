@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/cluster.h"
 #include "broker/tenant.h"
 #include "schema/mask/state.h"
 
@@ -58,6 +59,14 @@ struct mask_request *mask_request_new(struct masks *masks, struct admin_call *ca
     if (!err)
         return request;
     mask_request_fail(request, err);
+    return NULL;
+}
+
+struct mask_request *mask_request_new_read(struct masks *masks, struct admin_call *call)
+{
+    if (broker_cluster_is_known(masks->core) && broker_table_has_shared(masks->core))
+        return mask_request_new(masks, call);
+    admin_refuse(call, 503, "This node has not loaded the masks of its cluster yet.");
     return NULL;
 }
 

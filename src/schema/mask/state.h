@@ -97,6 +97,8 @@ struct mask_request {
 };
 /* Parses the request. Returns NULL after responding with an error. */
 struct mask_request *mask_request_new(struct masks *masks, struct admin_call *call);
+/* The same for a request that only reads, and is refused until the masks are loaded. */
+struct mask_request *mask_request_new_read(struct masks *masks, struct admin_call *call);
 /* Whether the caller has this right on the cluster. If not, the request has been ended. */
 bool mask_request_is_allowed(struct mask_request *request, enum security_acl_operation operation);
 /* Responds with the error and the message in request->diag, and frees the request. */

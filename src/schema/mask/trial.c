@@ -203,7 +203,7 @@ static enum err trial_init(struct mask_request *request, struct trial *trial)
 
 void mask_trial_start(void *arg, struct slice query, struct admin_call *call)
 {
-    struct mask_request *request = mask_request_new(arg, call);
+    struct mask_request *request = mask_request_new_read(arg, call);
     if (!request || !mask_request_is_allowed(request, SECURITY_ACL_ALTER))
         return;
     struct trial *trial = arena_alloc(&request->arena, sizeof(*trial));

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "broker/cluster.h"
 #include "broker/tenant.h"
 #include "lib/base/arena.h"
 
@@ -175,6 +176,10 @@ void query_rows_end(struct query_rows *rows)
 static void rows_run(struct core *core, struct query_core_call *core_call)
 {
     struct query_rows *rows = CONTAINER_OF(core_call, struct query_rows, core_call);
+    /* The tables still answer, because they help to find out why a node does not start. */
+    if (!broker_cluster_is_known(core))
+        query_rows_note(rows, SLICE_LITERAL("This node does not have the metadata of its cluster "
+                                            "now, so rows may be missing."));
     rows->table->fill(rows->table->arg, core, rows);
 }
 

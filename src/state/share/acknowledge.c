@@ -61,7 +61,7 @@ void share_acknowledge_apply(struct share_call *call, struct share_group *group,
     if (!wait)
         part->ack_err = ERR_NO_MEMORY;
     else if (!topic || !broker_partition_at(topic, part->index))
-        part->ack_err = share_coordinator_absence(topic, part->index);
+        part->ack_err = share_coordinator_absence(shares->core, topic, part->index);
     else if (!part->cursor || !part->cursor->is_ready)
         part->ack_err = ERR_ACCESS;
     else

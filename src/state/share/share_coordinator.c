@@ -186,10 +186,11 @@ const struct group_settings *share_coordinator_settings(struct share_group *grou
     return &group->settings;
 }
 
-enum err share_coordinator_absence(const struct broker_topic *topic, int32_t index)
+enum err share_coordinator_absence(const struct core *core, const struct broker_topic *topic,
+                                   int32_t index)
 {
     bool is_led_elsewhere = topic && index >= 0 && (uint32_t)index < topic->partition_count;
-    return is_led_elsewhere ? ERR_MOVED : ERR_NOT_FOUND;
+    return is_led_elsewhere || !broker_cluster_is_known(core) ? ERR_MOVED : ERR_NOT_FOUND;
 }
 
 /* --- topics that go --- */

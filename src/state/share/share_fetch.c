@@ -299,7 +299,7 @@ static bool part_resolve(struct share_call *call, struct share_group *group,
 {
     const struct broker_topic *topic = share_coordinator_topic(shares_of(call), &part->topic_id);
     if (!topic || !broker_partition_at(topic, part->index)) {
-        part->err = share_coordinator_absence(topic, part->index);
+        part->err = share_coordinator_absence(shares_of(call)->core, topic, part->index);
         call->is_over = true;
         return false;
     }

@@ -164,7 +164,8 @@ const struct group_settings *share_coordinator_settings(struct share_group *grou
 const struct broker_topic *share_coordinator_topic(const struct shares *shares,
                                                    const struct uuid *id);
 /* Returns why the topic (may be NULL) has no such partition here: ERR_MOVED or ERR_NOT_FOUND. */
-enum err share_coordinator_absence(const struct broker_topic *topic, int32_t index);
+enum err share_coordinator_absence(const struct core *core, const struct broker_topic *topic,
+                                   int32_t index);
 /* Schedules the release of unused memory for this turn or the next. Never runs inside the call. */
 void share_coordinator_tidy(struct share_group *group);
 int64_t share_coordinator_now_ms(const struct shares *shares);
