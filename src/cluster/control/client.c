@@ -9,6 +9,7 @@
 #define BROKER_TIMEOUT_MS 5000
 /* The same timeout as Kafka's brokers use; Kafka's clients wait longer. */
 #define CONTROLLER_TIMEOUT_MS 30000
+#define URGENT_ATTEMPT_MS     3000
 #define RETRY_MS              50
 #define CHECK_MS              200 /* interval for detecting a controller change during a request */
 /* A controller closes the connection at a request that it cannot parse, which would block the queue
@@ -160,6 +161,16 @@ static void target_check(struct queue *queue)
         schedule(queue, CHECK_MS);
 }
 
+/* Writes wait for the urgent requests, which are safe to repeat, so a silent connection must not
+ * cost their whole timeout. Later attempts get longer, in case the controller is just slow. */
+static unsigned attempt_timeout_ms(const struct queue *queue, uint64_t left_ns)
+{
+    int left_ms = (int)(left_ns / NS_PER_MS + 1);
+    int attempt_ms = MAX(CONTROLLER_TIMEOUT_MS - left_ms, URGENT_ATTEMPT_MS);
+    bool is_urgent = queue == queue->client->controller[QUEUE_URGENT];
+    return (unsigned)(is_urgent ? MIN(left_ms, attempt_ms) : left_ms);
+}
+
 /* Requests expire in queue order, so only the first deadline is checked. */
 static void controller_run(struct core *core, struct core_timer *timer)
 {
@@ -180,8 +191,8 @@ static void controller_run(struct core *core, struct core_timer *timer)
     } else {
         queue->target = *cluster_quorum_target(client->quorum);
         queue->target_epoch = client->quorum->epoch;
-        request_send(queue, &queue->target,
-                     (unsigned)((request->until_ns - now_ns) / NS_PER_MS + 1), controller_done);
+        request_send(queue, &queue->target, attempt_timeout_ms(queue, request->until_ns - now_ns),
+                     controller_done);
         schedule(queue, CHECK_MS);
     }
 }

@@ -375,6 +375,21 @@ static void test_a_request_that_the_controller_drops_does_not_block_the_queue(vo
     assert_string_equal(broken.why.text, "the connection was closed");
 }
 
+static void test_an_isr_change_is_repeated_if_its_response_is_lost(void **state)
+{
+    struct world *world = *state;
+    struct job job;
+    cluster_client_send_urgent(world->client, &job_init(&job, world, SILENT)->pending);
+    run(world, 50);
+    job.message.broker_id = 2;
+    run(world, 3500);
+    assert_true(world->requests == 2 && job.result == 2);
+    cluster_client_send_urgent(world->client, &job_init(&job, world, SILENT)->pending);
+    run(world, 29900);
+    assert_true(world->requests == 2 + 5 && job.order == 0); /* after 0, 3, 6, 12 and 24 s */
+    cluster_client_end(world->client);
+}
+
 static void test_an_isr_change_does_not_wait_for_administrative_requests(void **state)
 {
     struct world *world = *state;
@@ -419,6 +434,7 @@ int main(void)
         TEST(test_fencing_fails_only_the_requests_that_were_sent_before),
         TEST(test_a_controller_request_is_retried_until_its_deadline),
         TEST(test_a_request_that_the_controller_drops_does_not_block_the_queue),
+        TEST(test_an_isr_change_is_repeated_if_its_response_is_lost),
         TEST(test_an_isr_change_does_not_wait_for_administrative_requests),
         TEST(test_leaving_fails_everything_once),
     };

@@ -4,8 +4,7 @@
 
 #include <inttypes.h>
 
-#define WATCH_MS  50
-#define MARKER_MS 30000 /* for which a coordinator waits for a silent leader */
+#define WATCH_MS 50
 
 static struct cleanup_topic retained, compacted;
 
@@ -256,7 +255,6 @@ static void compaction_configure(struct sim *sim)
     if (!compacted.has_transactions)
         return;
     callers_coordinators_configure(sim);
-    sim->stall_ms = MAX(sim->stall_ms, MARKER_MS);
 }
 
 /* Without the policy delete, the retention must have no effect. */

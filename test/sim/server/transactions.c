@@ -457,8 +457,6 @@ static void start(struct sim *sim)
         consumers[i].caller = (struct caller){sim, consumers[i].reader.name, .act = consumer_act};
         caller_start(&consumers[i].caller);
     }
-    /* As in Kafka, a coordinator waits this long for a silent leader to write a marker. */
-    sim->stall_ms = 30000;
     identity_count = 1 + (unsigned)sim_dice(sim, IDS_MAX);
     for (unsigned i = 0; i < identity_count; i++)
         identity_start(sim, i);
