@@ -243,8 +243,10 @@ static bool topic_publish(struct core *core, const struct broker_topic *take_top
     spread->remove = remove;
     spread->done = topic_spread;
     broker_owner_spread(core, spread);
-    if (remove) /* the spread holds the topic until a later turn */
+    if (remove) { /* the spread holds the topic until a later turn */
         broker_cluster_append_forget(core, take_topic);
+        broker_topic_name_deleted(core, take_topic->name);
+    }
     return true;
 }
 

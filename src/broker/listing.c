@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/listing.h"
 
+#include "broker/owner.h"
 #include "broker/query_names.h"
 #include "cluster/cluster.h"
 #include "cluster/describe.h"
@@ -213,6 +214,11 @@ bool broker_listing_after(const struct broker_listing *listing, struct slice nam
         return local_topic(broker_topic_after(listing->core, BROKER_SCOPE_LOCAL, name), out);
     return cluster_image_topic_after(listing->image, name, &name, &id) &&
            cluster_topic(listing, name, &id, out);
+}
+
+bool broker_listing_is_back(const struct broker_listing *listing, struct slice name)
+{
+    return broker_topic_name_is_back(listing->core, name);
 }
 
 size_t broker_listing_topic_count(const struct broker_listing *listing)

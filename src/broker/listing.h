@@ -85,6 +85,8 @@ bool broker_listing_name(const struct broker_listing *listing, const struct uuid
 bool broker_listing_after(const struct broker_listing *listing, struct slice name,
                           struct broker_listing_topic *out);
 size_t broker_listing_topic_count(const struct broker_listing *listing);
+/* Returns true once for a name whose topic was deleted less than a minute ago. Core 0 only. */
+bool broker_listing_is_back(const struct broker_listing *listing, struct slice name);
 
 struct broker_listing_ids {
     int32_t *ids; /* not NULL, even if count is 0 */

@@ -23,6 +23,67 @@ struct background {
     uint8_t name[];
 };
 
+/* --- topics that are expected in the metadata ------------------------------------------------- */
+
+struct expected {
+    struct list node;
+    uint64_t until_ns;
+    size_t name_size;
+    uint8_t name[];
+};
+
+static void expected_free(struct expected *expected)
+{
+    list_remove(&expected->node);
+    free(expected);
+}
+
+static void expected_expire(struct cluster *cluster, uint64_t now_ns)
+{
+    list_for_each_safe (node, following, &cluster->expected) {
+        struct expected *expected = LIST_ENTRY(node, struct expected, node);
+        if (expected->until_ns > now_ns)
+            return;
+        expected_free(expected);
+    }
+}
+
+static struct expected *expected_find(struct cluster *cluster, struct slice name)
+{
+    expected_expire(cluster, core_now_ns(cluster->core));
+    list_for_each (node, &cluster->expected) {
+        struct expected *expected = LIST_ENTRY(node, struct expected, node);
+        if (slice_equal(slice_make(expected->name, expected->name_size), name))
+            return expected;
+    }
+    return NULL;
+}
+
+static void expected_remove(struct cluster *cluster, struct slice name)
+{
+    struct expected *expected = expected_find(cluster, name);
+    if (expected)
+        expected_free(expected);
+}
+
+/* Without memory, the clients do not wait for the topic. */
+static void expected_add(struct cluster *cluster, struct slice name)
+{
+    expected_remove(cluster, name);
+    struct expected *expected = malloc(sizeof(*expected) + name.size);
+    if (!expected)
+        return;
+    expected->until_ns = core_now_ns(cluster->core) + CLUSTER_CREATE_WAIT_NS;
+    expected->name_size = name.size;
+    (void)slice_put(expected->name, name);
+    list_push_back(&cluster->expected, &expected->node);
+}
+
+bool cluster_create_is_expected(struct cluster *cluster, struct slice name)
+{
+    return expected_find(cluster, name) != NULL;
+}
+
 /* --- completion ------------------------------------------------------------------------------- */
 
 static void result_take(struct cluster_create_request *wanted,
@@ -61,6 +122,8 @@ static void created(struct cluster_rpc *rpc, const void *response)
     else
         wanted->error_text =
             SLICE_LITERAL("The topic is already being created, or the server is out of memory.");
+    if (wanted->is_refused)
+        expected_remove(rpc->cluster, wanted->name);
     wanted->done(wanted);
 }
 
@@ -72,6 +135,7 @@ static void background_free(struct cluster_create_request *wanted)
 void cluster_create_close(struct cluster *cluster)
 {
     struct list *node;
+    expected_expire(cluster, UINT64_MAX);
     while ((node = list_pop_front(&cluster->creations))) {
         struct cluster_create_request *wanted =
             LIST_ENTRY(node, struct cluster_create_request, node);
@@ -230,6 +294,7 @@ void cluster_create_for_client(struct cluster_call *call, struct slice name)
                                                       .num_partitions = AS_THE_CLUSTER,
                                                       .replication_factor = AS_THE_CLUSTER};
     defaults_apply(call->cluster, &topic);
+    expected_add(call->cluster, name);
     creation_send(&made->wanted, &requester, &topic);
 }
 

@@ -20,8 +20,11 @@ void cluster_create_defaults(struct cluster *cluster, cluster_create_partitions_
                              int16_t replication_factor);
 
 /* Starts creating a topic that a client has named, unless its creation is already pending. The call
- * does not wait for the topic, since clients retry. */
+ * does not wait for the topic. */
 void cluster_create_for_client(struct cluster_call *call, struct slice name);
+#define CLUSTER_CREATE_WAIT_NS UINT64_C(2000000000)
+/* Whether such a creation began within CLUSTER_CREATE_WAIT_NS and has not failed. Core 0 only. */
+bool cluster_create_is_expected(struct cluster *cluster, struct slice name);
 /* As a replication factor: the topic is placed on the brokers of cluster/query_nodes.h. Its
  * min.insync.replicas is 2 if it gets three replicas, and 1 otherwise. */
 #define CLUSTER_CREATE_ON_QUERY_NODES INT16_MIN

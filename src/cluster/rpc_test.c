@@ -275,6 +275,7 @@ static int setup(void **state)
                                 .can_lead = true};
     list_init(&cluster->rpcs);
     list_init(&cluster->creations);
+    list_init(&cluster->expected);
     list_init(&cluster->producer_ids.waiting);
     cluster_quorum_init(&cluster->quorum, &world->controller, 1);
     cluster_quorum_learn(&cluster->quorum, 1, 100, SLICE_LITERAL(HOST), PORT);

@@ -46,6 +46,7 @@ struct cluster {
     uint64_t default_changes; /* likewise for the cluster-wide settings, plus 1 */
     struct list listeners;    /* struct cluster_listener */
     struct list creations;    /* cluster/create.c: topic creations in progress */
+    struct list expected;     /* cluster/create.c: recent automatic creations, oldest first */
     struct list descriptions; /* cluster/configs.c: calls that wait for their timer */
     uint64_t features;        /* their levels, as the broker last saw them */
     cluster_create_holder_fn creation_holder;         /* may be NULL */

@@ -8,6 +8,7 @@
 #include "kafka/handlers.h"
 #include "kafka/listing.h"
 #include "kafka/routing.h"
+#include "kafka/routing_creation.h"
 #include "kafka/topic.h"
 #include "lib/base/map.h"
 #include "lib/base/shrinkable.h"
@@ -37,6 +38,9 @@ struct metadata {
     bool by_id;
     bool creates;               /* missing topics are created, if the client may do so */
     struct metadata_made *made; /* for each topic asked for */
+    struct metadata_create *creations;
+    struct kafka_new_topic *awaited; /* in a cluster, one for each creation */
+    size_t creation_count;
 };
 
 /* --- the listing ------------------------------------------------------------------------------ */
@@ -191,9 +195,23 @@ static void metadata_created(struct broker_call *call)
     kafka_request_call_end(made->request);
 }
 
+static void metadata_awaited(struct kafka_request *request)
+{
+    struct metadata *state = request->state;
+    for (size_t i = 0; i < state->creation_count; i++)
+        state->made[state->creations[i].index].is_back = state->awaited[i].is_back;
+    metadata_list(request);
+}
+
 static void metadata_started(struct kafka_request *request, void *response)
 {
-    metadata_list(request);
+    struct metadata *state = request->state;
+    state->awaited = kafka_request_alloc(request, state->creation_count, sizeof(*state->awaited));
+    if (!state->awaited)
+        return;
+    for (size_t i = 0; i < state->creation_count; i++)
+        state->awaited[i].name = state->asked.topics[state->creations[i].index].name;
+    kafka_routing_creation_await(request, state->awaited, state->creation_count, metadata_awaited);
 }
 
 static bool may_create(const struct kafka_request *request,
@@ -221,6 +239,8 @@ static void metadata_create(struct kafka_request *request, size_t count)
         names[at++] = response->topics[i].name;
     }
     state->listing.done = metadata_answer;
+    state->creations = creates;
+    state->creation_count = count;
     if (kafka_routing_create(request, names, count, metadata_started))
         return;
     for (size_t i = 0; i < count; i++) {

@@ -20,6 +20,7 @@
 #include "kafka/error.h"
 #include "kafka/routing_answers.h"
 #include "kafka/routing_cost.h"
+#include "kafka/routing_creation.h"
 #include "kafka/routing_deletion.h"
 #include "kafka/routing_settings.h"
 #include "kafka/routing_streams.h"
@@ -255,7 +256,7 @@ static void answered(struct cluster_call *call)
     }
     kafka_routing_answers_finish(route->request, call);
     if (refused_add(route, call->answer))
-        kafka_request_answer(route->request, call->response, call->answer);
+        kafka_routing_creation_answer(route->request, call, call->answer);
 }
 
 /* The response is decoded, so that it is audited and counted like one of a single server. */
@@ -280,7 +281,7 @@ static void forwarded_answer(struct route *route)
     else if (route->subjects)
         kafka_routing_subjects_answer(route->subjects, response);
     else
-        kafka_request_answer(request, codec, response);
+        kafka_routing_creation_answer(request, &route->call, response);
 }
 
 /* If the controller does not support the version, the connection is closed, which makes the client

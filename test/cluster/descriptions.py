@@ -10,6 +10,7 @@ import trio
 from lib import api
 
 TOPIC, GROUP, OWN, DEFAULT = 2, 32, 1, 5
+UNKNOWN_TOPIC = 3
 # Kafka's code of the type, the default, and the function that normalizes a value.
 SETTINGS = {"retention.ms": (5, "604800000", int), "segment.ms": (5, "604800000", int),
             "min.cleanable.dirty.ratio": (6, "0.5", float), "preallocate": (1, "false", str.lower),
@@ -118,6 +119,28 @@ class DescriptionsTest(unittest.TestCase):
         self.addCleanup(self.controller.hear, 2)
         self.change("77")
         self.assertEqual(self.read(), "77")
+
+    def test_a_node_knows_the_topics_that_it_has_created(self):
+        self.need_mock()
+        client = self.enterContext(api.Client(self.cluster[2].port, trio.WAIT_S))
+        self.addCleanup(self.controller.hear, 2)
+
+        def explicit(name):
+            self.assertEqual(client.create_topic(name)[0], 0)
+            return client.metadata([name])
+
+        def automatic(name):
+            return client.metadata([name], create=True)
+        for create in explicit, automatic:
+            name = create.__name__
+            with self.subTest(name), concurrent.futures.ThreadPoolExecutor() as pool:
+                self.controller.deafen(2)
+                answer = pool.submit(create, name)
+                self.cluster.partition(name)
+                self.controller.hear(2)
+                self.assertEqual(answer.result(), {name: (0, {0: 0})})
+        self.controller.deafen(2)
+        self.assertEqual(explicit("late"), {"late": (UNKNOWN_TOPIC, {})})
 
     def test_the_controller_describes_only_enough_topics_to_show_the_defaults(self):
         self.need_mock()
