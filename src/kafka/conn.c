@@ -16,6 +16,7 @@
 #include "kafka/state.h"
 #include "lib/base/endian.h"
 #include "lib/base/shrinkable.h"
+#include "lib/reactor/conn_half_close.h"
 #include "lib/security/certificate.h"
 
 /* key, version, correlation id: less cannot be a request */
@@ -119,7 +120,14 @@ uint64_t kafka_conn_began_ns(const struct kafka_conn *conn)
     return conn->began_ns;
 }
 
-static void kafka_conn_close(struct kafka_conn *conn)
+uint64_t kafka_conn_oldest_ns(const struct kafka_conn *conn)
+{
+    if (conn->closing || list_empty(&conn->requests))
+        return UINT64_MAX;
+    return LIST_ENTRY(conn->requests.next, struct kafka_request, node)->arrived_ns;
+}
+
+void kafka_conn_close(struct kafka_conn *conn)
 {
     if (conn->closing)
         return;
@@ -190,11 +198,25 @@ bool kafka_conn_is_internal(const struct kafka_conn *conn)
     return conn->is_internal;
 }
 
+/* Only a request that is alone on its connection waits for other clients. One that just waits for
+ * its turn still gets its response. */
+static void kafka_conn_input_ended(struct conn *conn)
+{
+    const struct kafka_conn *state = conn_state(conn);
+    CHECK(!list_empty(&state->requests));
+    struct kafka_request *request = LIST_ENTRY(state->requests.next, struct kafka_request, node);
+    if (!request->cancel || request->cancelled || request->go_on)
+        return;
+    request->cancelled = true;
+    request->cancel(request);
+}
+
 static void kafka_conn_open(struct conn *conn, void *arg)
 {
     struct kafka_conn *state = kafka_conn_new(conn, arg);
     if (!state)
         return;
+    conn_half_close_allow(conn, kafka_conn_input_ended);
     if (state->listener->tls) {
         state->tls = security_tls_ref(state->listener->tls);
         conn_secure(conn, security_tls_context(state->tls), KAFKA_TLS_TIMEOUT_MS);

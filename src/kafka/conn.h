@@ -19,6 +19,10 @@ extern const struct conn_ops kafka_conn_ops; /* listener arg: struct kafka_liste
 
 /* Sends what is answered at the head of the line, then lets input go on. */
 void kafka_conn_advance(struct kafka_conn *conn);
+/* Closes the connection in a later turn. Its outstanding requests get no response. */
+void kafka_conn_close(struct kafka_conn *conn);
+/* Returns the arrival of the oldest request that is yet to get its response, or UINT64_MAX. */
+uint64_t kafka_conn_oldest_ns(const struct kafka_conn *conn);
 /* Moves the connection to this core between two requests, and keeps it there unless that is core 0.
  */
 void kafka_conn_place(struct kafka_conn *conn, unsigned core_id);

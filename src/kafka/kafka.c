@@ -55,6 +55,7 @@ enum err kafka_open(const struct kafka_options *options, struct kafka **out)
             core_random(core));
         cores[i].cluster_topics.changed = cluster_topic_changed;
         broker_cluster_listen(core, &cores[i].cluster_topics);
+        kafka_stall_open(&cores[i].stall, core);
         list_init(&cores[i].free_requests);
         list_init(&cores[i].usages);
         map_init(&cores[i].gates, core_random(core));
@@ -82,6 +83,7 @@ void kafka_close(struct kafka *kafka)
     unsigned count = reactor_core_count(kafka->options.reactor);
     for (unsigned i = 0; i < count; i++) {
         list_remove(&kafka->cores[i].cluster_topics.node);
+        kafka_stall_close(&kafka->cores[i].stall);
         kafka_session_cache_deinit(&kafka->cores[i].sessions);
         kafka_gate_close(&kafka->cores[i].gates);
         security_throttle_deinit(&kafka->cores[i].logins.throttle);

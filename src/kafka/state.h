@@ -8,6 +8,7 @@
 #include "kafka/report.h"
 #include "kafka/sasl.h"
 #include "kafka/session.h"
+#include "kafka/stall.h"
 #include "kafka/users.h"
 
 #define KAFKA_FREE_REQUESTS_MAX 256
@@ -60,6 +61,7 @@ struct kafka_core {
     uint64_t usage_last;
     struct kafka_sessions sessions;
     struct broker_topic_listener cluster_topics;
+    struct kafka_stall stall;
     struct kafka_sasl_core logins;
     struct map gates; /* gate.c: of producers with transactional batches under way */
     struct kafka_api_counters apis[KAFKA_API_KEYS_MAX];

@@ -14,9 +14,12 @@ from unittest import mock
 import placed
 import trio
 
+from lib import api
 from lib import command
+from lib import dead_letters
 from lib import jetstream
 from lib import leatd
+from lib import raw
 from mqtt import device
 
 SETTINGS = "replica.lag.time.max.ms=600000"  # so that only the node itself can leave the ISR
@@ -75,16 +78,20 @@ class StallTest(placed.Case):
 
     def test_a_leader_hands_over_and_returns(self):
         self.start(cores=2, settings=SETTINGS, config=USERS)
+        self.cluster.controller.report_no_authorizer()  # for leat doctor
         node = self.cluster[3]
         stall = self.switch(node, lambda: self.cluster.restart(node))
         client = self.client(1)
         self.assertNotIn("error", client.create("S", num_replicas=3))
         self.cluster.create_topic("idle", [[3, 1, 2]])
+        self.cluster.create_topic("busy", [[3, 1, 2]])
         self.cluster.wait_in_sync()
         self.cluster.lead(node, "S")
         self.assertEqual(client.store("S", b"before"), 1)
         stall.touch()
         client.publish("S", b"in doubt", reply="nobody")
+        with api.Client(node.port, trio.WAIT_S) as producer, self.assertRaises(raw.Closed):
+            dead_letters.produce(producer, "busy", [b"in doubt"])
         self.assert_reported(node, node.http_port)
         trio.until(lambda: all(self.cluster.partition(name).leader in (1, 2)
                                for name in ("S", "idle")), self.cluster.logs)

@@ -3,12 +3,15 @@
 import collections
 import hashlib
 import random
+import socket
 import unittest
 
 import confluent_kafka
 import kafka
 
+from lib import batch
 from lib import case
+from lib import raw
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 DEADLINE_S = 60 * case.SLOWER
@@ -43,6 +46,22 @@ def read(address, partitions, count):
 class RecordsTest(case.ServerCase):
 
     memory = "256m"
+
+    def test_a_half_closed_connection_gets_its_responses(self):
+        name, count = self.make_topic(), 200
+        data = batch.build([(None, b"x")], int(case.time.time() * 1000))
+        with raw.Client(self.server.port, DEADLINE_S) as client:
+            for _ in range(count):
+                client.send(raw.PRODUCE, 7, client.produce_body(name, 0, data))
+            client.socket.shutdown(socket.SHUT_WR)
+            answers = [client.produce_answer(client.receive()[1])[:2] for _ in range(count)]
+            self.assertEqual(answers, [(0, offset) for offset in range(count)])
+            self.assertRaises(raw.Closed, client.receive)
+        with raw.Client(self.server.port, DEADLINE_S) as client:
+            client.send(raw.FETCH, 4, client.fetch_body(name, 0, count, wait_ms=case.NEVER_MS))
+            client.socket.shutdown(socket.SHUT_WR)
+            self.assertEqual(client.fetch_answer(client.receive()[1])[0], 0)
+            self.assertRaises(raw.Closed, client.receive)
 
     def send(self, producer, topic, records):
         """Sends (key, value, headers) to partition 0 and returns the offsets given."""

@@ -345,7 +345,8 @@ static uint64_t conn_deadline(const struct conn *conn, enum conn_close_reason *o
         {conn_output_deadline(conn), CONN_CLOSED_SLOW},
         {conn_idle_deadline(conn), CONN_CLOSED_IDLE},
         {conn->tls ? conn->tls->deadline_ns : UINT64_MAX, CONN_CLOSED_TLS},
-        {conn->phase == CONN_CLOSING ? conn->linger_ns : UINT64_MAX, conn->reason},
+        {conn->phase == CONN_CLOSING || conn->is_ending ? conn->linger_ns : UINT64_MAX,
+         conn->reason},
     };
     unsigned first = 0;
     for (unsigned i = 1; i < COUNT_OF(all); i++)
@@ -444,6 +445,8 @@ void conn_release(struct conn *conn)
     CHECK(conn->held > 0);
     if (--conn->held == 0)
         conn->active_ns = conn->core->now_ns;
+    if (conn->held == 0 && conn->is_ending)
+        conn_close_with(conn, CONN_CLOSED_BY_PEER);
 }
 
 void conn_close_with(struct conn *conn, enum conn_close_reason reason)

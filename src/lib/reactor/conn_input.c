@@ -7,7 +7,11 @@
 // small buffer. Bytes that somebody references are never written again.
 #include <errno.h>
 
+#include "lib/base/units.h"
+#include "lib/reactor/conn_half_close.h"
 #include "lib/reactor/conn_tls.h"
+
+#define HALF_CLOSED_NS_MAX (30 * NS_PER_S)
 
 static uint32_t conn_input_size(const struct conn *conn)
 {
@@ -309,9 +313,36 @@ static void input_stash(struct conn *conn)
     conn->in_end = size;
 }
 
+void conn_half_close_allow(struct conn *conn, void (*on_input_end)(struct conn *conn))
+{
+    conn->on_input_end = on_input_end;
+}
+
+static void input_end(struct conn *conn)
+{
+    /* A connection that was just resumed may have whole frames left. If they pause it again, a
+     * later read finds the end once more. */
+    conn_input_process(conn);
+    if (!conn_input_is_running(conn))
+        return;
+    if (conn->held == 0) {
+        conn_close_with(conn, CONN_CLOSED_BY_PEER);
+        return;
+    }
+    conn_input_free(conn);
+    conn_pause(conn);
+    conn->is_ending = true;
+    conn->reason = CONN_CLOSED_BY_PEER;
+    conn->linger_ns = conn->core->now_ns + HALF_CLOSED_NS_MAX;
+    conn_arm_timer(conn);
+    conn->on_input_end(conn);
+}
+
 static void input_failed(struct conn *conn, ssize_t result)
 {
-    if (result == 0 || result == -ECONNRESET || result == -EPIPE)
+    if (result == 0 && conn->on_input_end)
+        input_end(conn);
+    else if (result == 0 || result == -ECONNRESET || result == -EPIPE)
         conn_close_with(conn, CONN_CLOSED_BY_PEER);
     else if (result == -EPROTO)
         conn_close_with(conn, CONN_CLOSED_TLS);

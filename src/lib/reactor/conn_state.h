@@ -92,6 +92,7 @@ struct conn {
     struct listener *listener; /* NULL: an outgoing connection */
     const struct conn_limits *limits;
     const struct conn_ops *ops;
+    void (*on_input_end)(struct conn *conn); /* conn_half_close.h; may be NULL */
     void *state;
     struct list node;       /* of core->conns.all */
     struct list flush_node; /* of core->conns.flush or .flush_later */
@@ -114,6 +115,7 @@ struct conn {
     bool is_starved;  /* no memory to read into */
     bool is_blocked;  /* the kernel accepts no output now */
     bool is_drained;  /* on_shutdown was called */
+    bool is_ending;   /* the input has ended, but requests are in flight */
     bool was_full;    /* on_drain is pending */
     unsigned wish;    /* core to move to plus one; 0: none */
     unsigned bound;   /* core of conn_bind() plus one; 0: not bound */
@@ -137,7 +139,7 @@ struct conn {
     uint64_t active_ns;  /* last byte in either direction */
     uint64_t frame_ns;   /* first byte of the incomplete frame; 0: none */
     uint64_t output_ns;  /* last progress of blocked output */
-    uint64_t linger_ns;  /* deadline of a closing connection */
+    uint64_t linger_ns;  /* deadline of a closing or ending connection */
     uint64_t starved_ns; /* start of the wait for memory; 0: none */
 
     uint64_t progress_ns;   /* when conn_stall_check() last saw the frame grow; 0: never */
