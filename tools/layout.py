@@ -95,6 +95,7 @@ PREFIXES_ALLOWED = {
     ("src/lib/os/fake_torture", "__wrap"): "the linker's --wrap demands it",
     ("src/cluster/control/client_test", "__wrap"): "the linker's --wrap demands it",
     ("src/cluster/rpc_test", "__wrap"): "the linker's --wrap demands it",
+    ("src/server/in_sync_test", "__wrap"): "the linker's --wrap demands it",
     ("src/sql/continuous/power_test", "os"): "replaces the queues of threads",
     ("src/lib/record/batch", "record"): "a batch's file walks its records too",
     ("src/broker/store_fixture", "store"): "stands in for the room below",
