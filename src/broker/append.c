@@ -3,6 +3,7 @@
 #include "broker/cluster.h"
 #include "broker/hook.h"
 #include "broker/leader_state.h"
+#include "broker/refusals.h"
 #include "broker/state.h"
 #include "broker/topic_name.h"
 #include "lib/base/shrinkable.h"
@@ -240,9 +241,26 @@ static void append_done(struct store_append *store)
         err = ERR_MOVED; /* not a refusal, because the next leader may have the batch */
     bool is_held =
         !err && append->acks_all && replication && replication->ops->hold(replication, append);
-    if (!is_held)
-        broker_call_finish(core, &append->call, err);
+    if (err)
+        broker_refusals_finish(core, append, err);
+    else if (!is_held)
+        broker_call_finish(core, &append->call, ERR_OK);
     broker_partition_pending_done(core, partition);
+}
+
+/* A batch neither overtakes a refused one, nor is blamed for the gap; see refusals.h. */
+static enum err append_in_sequence(struct core *core, struct broker_partition *partition,
+                                   struct broker_append *append)
+{
+    struct store_append *store = &append->store;
+    bool follows_refusal = broker_refusals_precede(core, partition->index, &store->header);
+    store->must_be_known |= follows_refusal;
+    enum err err = store_log_append(partition->log, store);
+    if (!follows_refusal || (err != ERR_SEQUENCE && !store->lacks_room))
+        return err;
+    broker_refusals_consume(core, partition->index, &store->header);
+    diag_set(&append->call.diag, "the producer's previous batch was refused; send both again");
+    return ERR_AGAIN;
 }
 
 /* ERR_BUSY: to be tried again; anything else is settled. */
@@ -268,7 +286,7 @@ static enum err append_try(struct core *core, struct broker_partition *partition
         err = hook->ops->admit(hook, append);
     if (!err)
         err = rules_of(append)->keeps_offsets ? store_log_append_at(partition->log, &append->store)
-                                              : store_log_append(partition->log, &append->store);
+                                              : append_in_sequence(core, partition, append);
     if (err == ERR_SEQUENCE && partition->leader && !broker_leader_has_lease(partition->leader))
         err = ERR_MOVED; /* another leader may have what seems to be missing */
     if (!err && replication)
@@ -304,7 +322,7 @@ static void append_serve(struct core *core, struct broker_call *call)
     struct broker_partition *partition = call->partition;
     broker_placement_count(core, partition, call->origin);
     if (broker_partition_is_gone(partition)) {
-        broker_call_finish(core, call, broker_partition_absence(partition));
+        broker_refusals_finish(core, append, broker_partition_absence(partition));
         return;
     }
     append->deadline_ns = core_now_ns(core) + APPEND_WAIT_NS_MAX;
@@ -317,7 +335,7 @@ static void append_serve(struct core *core, struct broker_call *call)
     partition->usage.appends++;
     if (err && !(err == ERR_BUSY && has_room)) {
         partition->usage.appends_failed++;
-        broker_call_finish(core, call, err);
+        broker_refusals_finish(core, append, err);
         return;
     }
     partition->usage.bytes_in += append->store.batch.size;
@@ -366,7 +384,7 @@ static void append_queue_try(struct core *core, struct broker_partition *partiti
             append_wait(core, partition, append);
             continue;
         }
-        broker_call_finish(core, &append->call, err);
+        broker_refusals_finish(core, append, err);
         broker_partition_pending_done(core, partition);
     }
 }
@@ -409,7 +427,7 @@ void broker_append_abandon(struct core *core, struct broker_partition *partition
     while ((append = append_queue_pop(partition, &partition->newcomers)) ||
            (append = append_queue_pop(partition, &partition->queue))) {
         partition->pending--;
-        broker_call_finish(core, &append->call, err);
+        broker_refusals_finish(core, append, err);
     }
     /* Invariant 7: the limit counts exactly the queued batches. */
     DCHECK(partition->queue_size_bytes == 0);

@@ -9,6 +9,7 @@
 #include "broker/ignored_config.h"
 #include "broker/leader_state.h"
 #include "broker/owner.h"
+#include "broker/refusals.h"
 #include "broker/table.h"
 #include "lib/base/text.h"
 
@@ -316,6 +317,9 @@ static enum err open_memory(const struct broker_options *options, struct broker 
             return ERR_NO_MEMORY;
         broker->view_prefix = slice_make(bytes, options->view_prefix.size);
     }
+    broker->refusals = broker_refusals_new();
+    if (!broker->refusals)
+        return ERR_NO_MEMORY;
     if (!options->data_dir)
         return ERR_OK;
     broker->data_dir = strdup(options->data_dir);
@@ -417,6 +421,7 @@ void broker_close(struct broker *broker)
     }
     broker_owner_close(broker);
     free(broker->cores);
+    free(broker->refusals);
     free(broker->data_dir);
     free((void *)(uintptr_t)broker->view_prefix.data);
     free(broker);

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/refusals.h"
 #include "broker/state.h"
 #include "lib/base/shrinkable.h"
 
@@ -210,7 +211,7 @@ static void recode_done(struct core *core, struct core_work *work)
     recode_free(recode);
     if (err) {
         list_remove(&append->call.node);
-        broker_call_finish(core, &append->call, err);
+        broker_refusals_finish(core, append, err);
     }
     queue_advance(core, queue);
     recode_start(core);
@@ -282,7 +283,7 @@ bool broker_recode_take(struct core *core, struct broker_append *append)
         if (append->recode)
             recode_free(append->recode);
         append->recode = NULL;
-        broker_call_finish(core, &append->call, ERR_NO_MEMORY);
+        broker_refusals_finish(core, append, ERR_NO_MEMORY);
         return true;
     }
     list_push_back(&queue->appends, &append->call.node);

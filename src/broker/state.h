@@ -436,6 +436,7 @@ struct broker {
     struct slice token_secret;
     struct slice mask_key;
     struct broker_masker *masker; /* mask.h; may be NULL */
+    struct broker_refusals *refusals;
     struct broker_damage *damage; /* core 0: damage.c */
     struct cluster *cluster;      /* cluster.c; NULL: no partitions of a cluster are here */
     const struct cluster_ops *cluster_ops;

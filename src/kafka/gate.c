@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "broker/refusals.h"
 #include "cluster/coordinators.h"
 #include "kafka/error.h"
 #include "kafka/state.h"
@@ -144,6 +145,9 @@ static void gate_answer(struct kafka_gate *gate, enum err err, int16_t epoch)
         struct kafka_gate_append *append = LIST_ENTRY(node, struct kafka_gate_append, node);
         bool is_asked = append->is_judged && append->epoch == epoch;
         if (is_asked && err) {
+            if (err_is_passing(err) || err == ERR_CONCURRENT || err == ERR_LOADING)
+                broker_refusals_add(gate->core, (uint32_t)append->partition,
+                                    buf_range_slice(append->append.batch));
             append->append.call.err = err;
             gate_end(append);
         } else {

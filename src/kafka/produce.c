@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/prefetch.h"
+#include "broker/refusals.h"
 #include "cluster/proof.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
@@ -307,6 +308,17 @@ static bool is_proven_node(const struct kafka_request *request)
             slice_equal(kafka->node_user, request->caller.principal->name));
 }
 
+/* This node may lead the partition when the producer's next batch arrives. */
+static int16_t absence_judge(struct kafka_request *request, const struct broker_topic *topic,
+                             const struct kafka_produce_request_partition *asked)
+{
+    bool is_by_id = !topic && request->version >= 13;
+    broker_refusals_add(request->core, (uint32_t)asked->index, asked->records);
+    return kafka_topic_absence(request, topic, asked->index,
+                               is_by_id ? KAFKA_UNKNOWN_TOPIC_ID
+                                        : KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+}
+
 static void part_start(struct kafka_request *request, const struct broker_topic *topic,
                        const struct kafka_produce_request_partition *asked,
                        struct produce_part *part)
@@ -315,12 +327,8 @@ static void part_start(struct kafka_request *request, const struct broker_topic 
     const char *words = NULL;
     struct batch_header header = {0};
     int16_t code = request_judge(&state->asked, &words);
-    if (!code && !topic)
-        code = kafka_topic_absence(request, topic, asked->index,
-                                   request->version >= 13 ? KAFKA_UNKNOWN_TOPIC_ID
-                                                          : KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
-    else if (!code && !broker_partition_at(topic, asked->index))
-        code = kafka_topic_absence(request, topic, asked->index, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    if (!code && (!topic || !broker_partition_at(topic, asked->index)))
+        code = absence_judge(request, topic, asked);
     else if (!code)
         code = records_judge(request, asked->records, &header, &words);
     if (code) {
