@@ -437,6 +437,30 @@ static void a_batch_waits_for_a_checkpoint_that_fits_into_the_reserve(void **sta
     log_fixture_free(f);
 }
 
+/* No time passes, so the periodic measurement does not run. */
+static void a_burst_stops_at_the_reserve(void **state)
+{
+    const uint64_t reserve = 4 << 20;
+    struct log_fixture *f = log_fixture_new(1);
+    struct log_fixture_batch batch = {.count = 1, .size = 30000, .seed = 1};
+    struct os_space space;
+    enum err err = ERR_OK;
+    f->options.free_space_min_bytes = reserve;
+    f->config.segment_size_bytes = 64 << 20;
+    os_fake_capacity_set(f->fake, 3 * reserve);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    while (!err) {
+        struct log_fixture_append *a = log_fixture_append(f, 0, &batch, &err);
+        log_fixture_turns(f, 10);
+        assert_true(!a || (a->is_done && a->err == ERR_OK));
+        free(a);
+    }
+    assert_int_equal(err, ERR_DISK_FULL);
+    assert_int_equal(f->os->ops->space(f->os, "/data", &space), 0);
+    assert_in_range(space.free_bytes, reserve / 16 * 15, reserve / 4 * 5);
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -449,6 +473,7 @@ int main(void)
         cmocka_unit_test(space_ahead),
         cmocka_unit_test(a_sealed_segment_survives_its_cut),
         cmocka_unit_test(space_for_what_waits),
+        cmocka_unit_test(a_burst_stops_at_the_reserve),
         cmocka_unit_test(nothing_to_cut_while_the_journal_is_full),
         cmocka_unit_test(a_stop_does_not_wait_for_room_in_the_journal),
         cmocka_unit_test(a_batch_does_not_wait_for_the_journal_on_a_full_disk),

@@ -25,41 +25,6 @@ static void store_rest_check(struct log_core *home);
 
 /* --- a full or stalled disk --- */
 
-struct space_work {
-    struct core_work work;
-    struct store *store;
-    bool is_full;
-    bool in_flight;
-};
-
-static void space_run(struct core_work *work)
-{
-    struct space_work *space = CONTAINER_OF(work, struct space_work, work);
-    struct store *store = space->store;
-    struct os_space found;
-    int error = store->os->ops->space(store->os, store->dir, &found);
-    /* what only the journal holds so far needs room in the segments */
-    uint64_t needed = store->options.free_space_min_bytes;
-    for (unsigned i = 0; i < store->core_count; i++)
-        needed += atomic_load_explicit(&store->cores[i].unwritten_bytes, memory_order_relaxed);
-    if (error == 0)
-        space->is_full = found.free_bytes < needed;
-}
-
-static void space_done(struct core *core, struct core_work *work)
-{
-    struct space_work *space = CONTAINER_OF(work, struct space_work, work);
-    struct store *store = space->store;
-    space->in_flight = false;
-    if (space->is_full != atomic_load(&store->is_full))
-        log_warn(store->logger, "store", "%s",
-                 space->is_full ? "the disk is full: appends are refused"
-                                : "the disk has space again: appends are accepted");
-    atomic_store(&store->is_full, space->is_full);
-    backup_pieces_forget(store->backup);
-    store_rest_check(&store->cores[0]);
-}
-
 /* It counts its own calls instead of time, so that a pause of the process is not a stall. */
 static void stall_check(struct store *store)
 {
@@ -91,12 +56,10 @@ static void space_tick(struct core *core, struct core_timer *timer)
     struct store *store = CONTAINER_OF(timer, struct store, space_timer);
     core_timer_set(core, timer, core_now_ns(core) + LOG_SPACE_CHECK_NS);
     stall_check(store);
-    if (store->space->in_flight || store->is_closing)
+    if (store->is_closing)
         return;
-    store->space->in_flight = true;
-    store->space->work.run = space_run;
-    store->space->work.done = space_done;
-    core_work_submit(core, CORE_LANE_BULK, &store->space->work);
+    backup_pieces_forget(store->backup);
+    log_space_measure(&store->cores[0]);
 }
 
 void store_commit_times(const struct store *store, struct histogram *into)
@@ -245,7 +208,7 @@ static struct store *store_make(const struct store_options *options)
     list_init(&store->removals.syncing);
     store->dir = strdup(options->data_dir);
     store->cores = calloc(store->core_count, sizeof(*store->cores));
-    store->space = calloc(1, sizeof(*store->space));
+    log_space_init(&store->space);
     store->backup = store->dir && store->cores ? backup_new(store) : NULL;
     for (unsigned i = 0; store->cores && i < store->core_count; i++)
         home_init(store, i);
@@ -308,7 +271,6 @@ static void store_free(struct store *store)
     map_deinit(&store->claimed);
     data_dir_deinit(store->folder);
     free(store->folder);
-    free(store->space);
     free(store->cores);
     free(store->dir);
     free(store);
@@ -319,7 +281,6 @@ static enum err store_fill(struct store *store, struct diag *diag)
     char path[LOG_PATH_SIZE];
     struct journal_replay_result replay;
     core_timer_init(&store->space_timer, space_tick);
-    store->space->store = store;
     enum err err = data_dir_open(store, diag);
     (void)snprintf(path, sizeof(path), "%s/catalogue", store->dir);
     if (err == ERR_OK)
@@ -360,7 +321,7 @@ enum err store_open(const struct store_options *options, struct store **out, str
     struct store *store = store_make(options);
     if (!store)
         return ERR_NO_MEMORY;
-    bool is_made = store->dir && store->cores && store->space && store->backup;
+    bool is_made = store->dir && store->cores && store->backup;
     enum err err = is_made ? store_fill(store, diag) : ERR_NO_MEMORY;
     if (err == ERR_OK)
         *out = store;
@@ -608,7 +569,7 @@ static bool is_all_at_rest(const struct store *store)
         if (!core_is_idle(&store->cores[i]))
             return false;
     }
-    return !store->space->in_flight;
+    return !atomic_load(&((struct store *)store)->space.is_measuring);
 }
 
 static void store_rest_check(struct log_core *home)

@@ -21,6 +21,7 @@
 #include "store/log/log_pieces.h"
 #include "store/log/log_retain.h"
 #include "store/log/log_siblings.h"
+#include "store/log/log_space.h"
 #include "store/log/log_tier.h"
 #include "store/log/log_wake.h"
 #include "store/log/options.h"
@@ -164,6 +165,7 @@ struct log_core {
     struct list entries_free; /* log_entry */
     unsigned entries_free_count;
     uint64_t queue_bytes;
+    struct log_space_use space;
     uint64_t cached_bytes;
     uint64_t cached_bytes_max;
     _Atomic uint64_t unwritten_bytes; /* in the journal, to be in segments: core 0 looks too */
@@ -227,7 +229,7 @@ struct store {
     const struct log_tier_ops *tier_ops; /* NULL without a bucket */
     struct tier *tier;
     struct core_timer space_timer;
-    struct space_work *space;
+    struct log_space space;
     _Atomic bool is_full;
     _Atomic uint32_t stalled_s;     /* see store_stalled_s() */
     _Atomic unsigned short_count;   /* segments that lack bytes */

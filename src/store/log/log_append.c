@@ -12,6 +12,7 @@
 /* A log whose start is in its active segment rolls at this size. The segments of a small stream or
  * queue thus stay small, and are removed without a rewrite. */
 #define TRIMMED_SEGMENT_SIZE SHRINKABLE("store: trimmed segment", 4u << 20, 1024)
+#define HUGE_BATCH_SIZE      (2u << 20) /* one such batch could take much of the disk's reserve */
 
 static enum err admit(const struct store_log *log, const struct store_append *append)
 {
@@ -35,11 +36,19 @@ bool log_append_is_control(const struct store_append *append)
     return append->may_use_reserve && append->batch.size <= LOG_CONTROL_SIZE_MAX;
 }
 
+static bool has_space(const struct store_log *log, const struct store_append *append)
+{
+    bool is_full = log_disk_is_full(log->store) || journal_is_full(log->home->journal);
+    if (log_append_is_control(append) || (!is_full && append->batch.size < HUGE_BATCH_SIZE))
+        return true;
+    /* A replica cannot choose the size of its batches. */
+    return (!is_full || (append->may_use_reserve && append->is_placed)) &&
+           log_space_leaves(log->store, append->batch.size, LOG_SPACE_KEPT_FROM_RECORDS);
+}
+
 static enum err admit_new(const struct store_log *log, const struct store_append *append)
 {
-    /* The journal would refuse the batch when it has its offsets, and the log would go back. */
-    if ((log_disk_is_full(log->store) || journal_is_full(log->home->journal)) &&
-        !log_append_is_control(append))
+    if (!has_space(log, append))
         return ERR_DISK_FULL;
     if (log->home->queue_bytes + append->batch.size >
             SHRINKABLE("store: append queue", LOG_QUEUE_BYTES_MAX, 16 << 10) &&
@@ -313,6 +322,7 @@ void log_entry_queue(struct store_log *log, struct log_entry *entry)
     list_push_back(&log->commit.queue, &entry->node);
     log->commit.queue_bytes += entry->size;
     log->home->queue_bytes += entry->size;
+    log_space_charge(log->home, entry->size);
     if (entry->kind == LOG_ENTRY_DATA)
         log_delay_or_flush(log);
     else
@@ -440,6 +450,8 @@ enum err store_log_append(struct store_log *log, struct store_append *append)
         log_mark_finished(log);
         return ERR_OK;
     }
+    if (err == ERR_SEQUENCE && !has_space(log, append)) /* so the missing batch was refused too */
+        return ERR_DISK_FULL;
     if (err == ERR_BUSY) /* The budget is full, perhaps only with batches that can be dropped. */
         tail_cache_pressure(log->home, 0);
     if (err == ERR_OK)

@@ -292,7 +292,7 @@ static void entries_failed(struct store_log *log, enum err err)
 
 static bool may_use_reserve(const struct log_entry *entry)
 {
-    if (entry->kind != LOG_ENTRY_DATA)
+    if (entry->kind != LOG_ENTRY_DATA || log_space_covers_queue(entry->log->home))
         return true;
     return !list_empty(&entry->appends) &&
            log_append_is_control(LIST_ENTRY(entry->appends.next, struct store_append, node));
@@ -410,6 +410,7 @@ void log_flush_task(struct core *core, struct core_task *task)
         return; /* comes again when the group is done */
     if (log_siblings_wait(home))
         return;
+    log_space_settle(home);
     gathers_run(home);
     log_delay_end(home);
     struct list dirty;
@@ -707,6 +708,7 @@ void log_finish_task(struct core *core, struct core_task *task)
         log->commit.is_finished = false;
         finish_log(log);
     }
+    log_space_settle(home);
     if (!list_empty(&home->dirty) || !list_empty(&home->gathers))
         core_task_post_end(core, &home->flush_task, 0);
     home->store->on_rest(home);

@@ -248,6 +248,8 @@ struct segment_space segment_reserve(const struct store_log *log, struct segment
     uint32_t limit = MAX(log->config->segment_size_bytes, end);
     /* as much again as there is: many small logs do not take the disk */
     uint64_t target = (uint64_t)end + MIN(end, LOG_RESERVE_SIZE_MAX);
+    if (!log_space_preallocate(log->home, MIN(target, limit) - from))
+        return (struct segment_space){0, 0};
     segment->reserved = (uint32_t)MIN(target, limit);
     return (struct segment_space){from, segment->reserved - from};
 }
