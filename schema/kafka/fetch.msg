@@ -33,6 +33,8 @@ request
     topic_id                uuid  13+
     partitions              []int32
   rack_id                   string  11+
+  # Leat's own, for a follower: see cluster/replication/reserve.c.
+  is_disk_full              bool  12+  tag=10000
 
 response
   throttle_time_ms            int32

@@ -357,6 +357,7 @@ struct broker_span {
 struct broker_replica {
     int32_t id;
     int64_t epoch; /* of the broker */
+    bool is_disk_full;
 };
 
 /* Reads visible records. */

@@ -7,6 +7,7 @@
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
 #include "cluster/replication/offer.h"
+#include "cluster/replication/reserve.h"
 #include "store/log/store_remote.h"
 
 /* Interval for rechecking a trim: it also completes if a lagging follower is fenced. */
@@ -143,6 +144,10 @@ static enum err replication_admit(struct broker_replication *replication,
         return ERR_MOVED;
     if (replica->partner && !partition->hook && !rules->skips_hook)
         return ERR_BUSY; /* a stream's rules apply to every batch */
+    if (!cluster_reserve_admits(replica, &append->store)) {
+        diag_set(&append->call.diag, "the disks of too many replicas are full");
+        return ERR_DISK_FULL;
+    }
     if (rules->keeps_offsets)
         placed_stamp(replica, &append->store);
     append->acks_all |= rules->always_replicates;
@@ -216,8 +221,8 @@ static enum err replication_fetched(struct broker_replication *replication,
     struct broker_leader *leader = leader_of(replication);
     const struct cluster_isr *state = leader->replica->isr;
     struct cluster_span has = {read->replica_start, read->offset};
-    enum err err =
-        cluster_leaders_fetched(leader->replica, read->replica->id, read->replica->epoch, has);
+    enum err err = cluster_leaders_fetched(leader->replica, read->replica->id, read->replica->epoch,
+                                           has, read->replica->is_disk_full);
     if (err)
         return err;
     trims_complete(leader);

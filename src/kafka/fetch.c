@@ -628,6 +628,7 @@ static void replica_take(struct fetch *fetch)
     bool has_state = fetch->request->version >= 15;
     fetch->sender.id = has_state ? asked->replica_state.replica_id : asked->replica_id;
     fetch->sender.epoch = has_state ? asked->replica_state.replica_epoch : -1;
+    fetch->sender.is_disk_full = asked->is_disk_full;
     fetch->replica = fetch->sender.id >= 0 ? &fetch->sender : NULL;
 }
 

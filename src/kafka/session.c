@@ -257,7 +257,7 @@ struct kafka_session *kafka_session_cache_new(struct kafka_sessions *sessions, s
     *session = (struct kafka_session){.sessions = sessions,
                                       .id = id,
                                       .epoch = 1,
-                                      .replica = {-1, -1},
+                                      .replica = {.id = -1, .epoch = -1},
                                       .refs = 2,
                                       .charged = sizeof(*session),
                                       .created_ns = now_ns,

@@ -10,6 +10,7 @@ import placed
 import trio
 from member import Member
 
+from lib import api
 from lib import case
 from lib import controller
 from lib import disk
@@ -30,6 +31,8 @@ class FullTest(unittest.TestCase):
         self.addCleanup(disk.unmount, folder)
         control = controller.Controller()
         self.addCleanup(control.close)
+        control.add(controller.record(4, "config", 0, resource_type=4, resource_name="",
+                                      name="min.insync.replicas", value="1"))
         member = Member(f"127.0.0.1:{control.port}", member="broker", folder=folder)
         self.addCleanup(member.close)
         self.addCleanup(lambda: case.has_failed(self) and print(member.tail()))
@@ -75,7 +78,13 @@ class FullTest(unittest.TestCase):
         disk.fill(folder)
         self.assertTrue(case.eventually(lambda: member.report()["disk_full"], 20 * leatd.SLOWER))
         control.assign(7, 1, isr=[7, 1], epoch=1)
-        control.wait(lambda c: c.folder == LOST)  # only once another replica can lead
+        control.add_broker(leatd.free_port())
+        with api.Client(member.port) as follower:  # It must show that its own disk has space.
+            case.eventually(lambda: follower.ask(
+                "Fetch", 15, replica_state={"replica_id": 1}, max_wait_ms=50, min_bytes=1, topics=[{
+                    "topic_id": controller.ASSIGNED,
+                    "partitions": [{"current_leader_epoch": 1, "log_start_offset": 0}]}])
+                and control.folder == LOST, 20 * leatd.SLOWER)
         disk.free(folder)
         control.wait(lambda c: c.folder == control.registrations[0]["log_dirs"][0])
         self.assertFalse(member.report()["disk_full"])
@@ -99,8 +108,13 @@ class StreamTest(placed.Case):
         client.store("S")
         disk.fill(folder)
         trio.until(lambda: b'"seq":0' in client.request("S", bytes(500_000)).data)
-        self.assert_error(jetstream.Client.api(client, "STREAM.INFO.S"), placed.UNAVAILABLE)
+        client.must("STREAM.INFO.S")
         disk.free(folder)
+        client.store("S")
+        self.cluster.freeze(2, fence=False)
+        self.assertIn(b'"seq":0', client.request("S", b"x").data)
+        self.assert_error(jetstream.Client.api(client, "STREAM.INFO.S"), placed.UNAVAILABLE)
+        self.cluster.thaw(2)
         client.store("S")
 
 

@@ -22,6 +22,7 @@
 #include <stdlib.h>
 
 #include "cluster/replication/fetcher_state.h"
+#include "cluster/replication/reserve.h"
 #include "cluster/replication/throttle.h"
 #include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
@@ -32,7 +33,7 @@
 #define FETCH_SIZE_MAX SHRINKABLE("cluster: bytes of a replica's fetch", 10 << 20, 1024)
 /* A lagging replica syncs once per this many bytes. */
 #define PARTITION_SIZE_MAX SHRINKABLE("cluster: fetched bytes of a partition", 4 << 20, 256)
-#define FULL_SIZE_MAX      (64 << 10) /* of a stream while the disk is full */
+#define FULL_SIZE_MAX      (64 << 10) /* of a partition while the disk is full */
 /* Fetching pauses above this many unsynced bytes. */
 #define AHEAD_SIZE_MAX     SHRINKABLE("cluster: unsynced bytes of a fetcher", 8u << 20, 256)
 #define REQUEST_TIMEOUT_MS 30000
@@ -181,11 +182,10 @@ static bool is_ready(const struct cluster_fetch_session *session,
     return false;
 }
 
-/* Sets the partition's fetch position. Without disk space the replica fetches below its log end,
- * only to learn the log start offset; at its log end it would count as caught up, and the leader
- * would wait for it to replicate the next record. A probe sends no log start offset, so that the
- * leader does not take the probe's offset as the replica's log end. A stream stays in sync on a
- * full disk for as long as no message comes, because a purge needs a commit in its side log. */
+/* Sets the partition's fetch position. Without disk space, a replica that is not needed fetches
+ * below its log end, only to learn the log start offset; at its log end it would count as caught
+ * up. A probe sends no log start offset, so that the leader does not take the probe's offset as the
+ * replica's log end. A stream always follows, because its side log has the removals. */
 static void part_aim(const struct cluster_fetch_session *session, struct fetch_partition *part,
                      const struct cluster_replica *replica)
 {
@@ -206,7 +206,7 @@ static void part_aim(const struct cluster_fetch_session *session, struct fetch_p
         return;
     }
     sent->log_start_offset = store_log_start(replica->log);
-    if (session->lacks_space && !replica->partner) {
+    if (session->lacks_space && !replica->partner && !cluster_reserve_follows(replica)) {
         part->purpose = FETCH_LOG_START;
         /* The leader may move its high watermark to this offset, which could be inside a batch. */
         int64_t below = MIN(part->end - 1, replica->mark.high_watermark);
@@ -374,6 +374,7 @@ static bool fetch_request(struct cluster_fetch_session *session, size_t count,
         wait_ms = MIN(wait_ms, (retry_ns - MIN(retry_ns, now_ns)) / NS_PER_MS + 1);
     /* The leader sends consumers here as soon as it has the request. */
     request->max_wait_ms = session->is_urgent ? 0 : (int32_t)wait_ms;
+    request->is_disk_full = session->lacks_space;
     request->min_bytes = 1;
     request->max_bytes = fetch_size(options->home->core);
     outgoing->request = &kafka_fetch_request_codec;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/replication/fetcher_state.h"
+#include "cluster/replication/reserve.h"
 #include "cluster/replication/tails.h"
 #include "cluster/replication/throttle.h"
 #include "lib/base/backoff.h"
@@ -214,10 +215,11 @@ static enum err batch_append(struct cluster_fetch_session *session, struct clust
         return ERR_NO_MEMORY;
     step->replica = replica;
     step->size = header->size;
-    step->append = (struct store_append){.batch = range,
-                                         .header = *header,
-                                         .may_use_reserve = cluster_replicas_is_side(replica),
-                                         .done = append_done};
+    step->append =
+        (struct store_append){.batch = range,
+                              .header = *header,
+                              .may_use_reserve = cluster_reserve_may_copy(replica, header),
+                              .done = append_done};
     step_begin(session, replica);
     enum err err = store_log_append_at(replica->log, &step->append);
     if (err) {

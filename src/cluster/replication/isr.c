@@ -236,6 +236,43 @@ bool cluster_isr_lacks_replicas(const struct cluster_isr *isr)
     return count < wanted;
 }
 
+/* Counts the in-sync followers that have stated in this leader epoch that they have disk space. */
+static int32_t count_with_space(const struct cluster_isr *isr)
+{
+    int32_t count = 0;
+    for (size_t i = 0; i < isr->follower_count; i++) {
+        const struct cluster_follower_state *follower = &isr->followers[i];
+        count += follower->is_in_sync && follower->end >= 0 && !follower->is_full;
+    }
+    return count;
+}
+
+/* Whether the follower's disk is full, and the partition can take records without it. */
+static bool is_spared(const struct cluster_isr *isr, const struct cluster_follower_state *follower)
+{
+    return follower->is_full && count_with_space(isr) + !isr->is_full >= isr->in_sync_min;
+}
+
+/* The leader counts as having space, because its store refuses the records otherwise. */
+bool cluster_isr_needs_full_follower(const struct cluster_isr *isr)
+{
+    for (size_t i = 0; i < isr->follower_count; i++)
+        if (isr->followers[i].is_in_sync && isr->followers[i].is_full)
+            return count_with_space(isr) + 1 < isr->in_sync_min;
+    return false;
+}
+
+bool cluster_isr_can_spare_leader(const struct cluster_isr *isr)
+{
+    return count_with_space(isr) >= isr->in_sync_min;
+}
+
+/* A follower with a full disk copies records outside the ISR only while that is too small. */
+static bool is_welcome(const struct cluster_isr *isr, const struct cluster_follower_state *member)
+{
+    return member->may_join && (!member->is_full || cluster_isr_lacks_replicas(isr));
+}
+
 /* Whether every replica that the controllers may elect has the records below the offset. */
 static bool is_replicated(const struct cluster_isr *isr, int64_t offset)
 {
@@ -262,7 +299,7 @@ bool cluster_isr_advance(struct cluster_isr *isr, struct cluster_moment at)
     for (size_t i = 0; i < isr->follower_count; i++) {
         const struct cluster_follower_state *member = &main->followers[i];
         if (is_counted(main, member) ||
-            (member->may_join && holds_in_all_logs(isr, i, keeps_up, at.now_ns)))
+            (is_welcome(main, member) && holds_in_all_logs(isr, i, keeps_up, at.now_ns)))
             high_watermark = MIN(high_watermark, isr->followers[i].end);
     }
     if (high_watermark <= isr->high_watermark)
@@ -328,7 +365,7 @@ static bool is_ready(const struct cluster_isr *isr, const struct cluster_followe
 {
     /* A position in the side log may be that of an earlier process, whose disk is gone. */
     const struct cluster_follower_state *member = cluster_isr_follower(main_of(isr), follower->id);
-    return member->may_join && member->broker_epoch == follower->broker_epoch &&
+    return is_welcome(isr, member) && member->broker_epoch == follower->broker_epoch &&
            follower->end >= isr->high_watermark && has_reached(isr, follower, isr->epoch_start) &&
            keeps_up(isr, follower, now_ns);
 }
@@ -360,6 +397,7 @@ bool cluster_isr_propose(struct cluster_isr *isr, struct cluster_moment at)
     for (size_t i = 0; i < isr->follower_count; i++) {
         struct cluster_follower_state *follower = &isr->followers[i];
         follower->is_proposed =
+            !is_spared(isr, follower) &&
             holds_in_all_logs(isr, i, follower->is_in_sync ? stays : is_ready, at.now_ns);
         /* Invariants 10 and 16: a replica joins only with the committed records of both logs. */
         CHECK(follower->is_in_sync || !follower->is_proposed ||

@@ -27,6 +27,7 @@ struct cluster_follower_state {
     bool is_idle;           /* its fetch session omits the partition until the log grows */
     bool is_proposed;       /* in the proposed ISR */
     bool may_join;          /* its broker is live, and fetches with its current epoch */
+    bool is_full;           /* its last Fetch has stated that its disk is full */
 };
 
 struct cluster_isr {
@@ -41,6 +42,7 @@ struct cluster_isr {
     int32_t in_sync_min;
     uint64_t lag_ns;   /* a follower that lags for longer leaves the ISR */
     uint64_t stall_ns; /* so does one without progress for so long, if it is not needed; 0: never */
+    bool is_full;      /* the leader's disk is; set it before cluster_isr_propose() */
     bool is_pending;   /* an ISR change is pending, or its outcome is unknown */
     bool is_sent;      /* the change has been sent to the controller */
     struct cluster_follower_state *followers;
@@ -75,6 +77,10 @@ void cluster_isr_fetched(struct cluster_isr *isr, struct cluster_follower_state 
 bool cluster_isr_advance(struct cluster_isr *isr, struct cluster_moment at);
 /* Whether the ISR is smaller than min.insync.replicas. */
 bool cluster_isr_lacks_replicas(const struct cluster_isr *isr);
+/* Whether a follower with a full disk stays in the ISR, because too few members have space. */
+bool cluster_isr_needs_full_follower(const struct cluster_isr *isr);
+/* Whether min.insync.replicas in-sync followers are known to have disk space. */
+bool cluster_isr_can_spare_leader(const struct cluster_isr *isr);
 /* Begins the next read round of a side log. */
 void cluster_isr_round_begin(struct cluster_isr *side, uint64_t now_ns);
 /* Whether every replica that could be the next leader has confirmed the newest read round. */

@@ -224,6 +224,7 @@ static void send_run(struct core *core, struct core_timer *timer)
 static void isr_check(struct cluster_leaders *leaders, struct cluster_replica *replica)
 {
     struct cluster_replica *main = main_of(replica);
+    main->isr->is_full = cluster_replicas_lack_space(main->set);
     if (cluster_isr_propose(main->isr, moment_of(leaders, main)) && !leaders->is_pending)
         wake_in(leaders, &leaders->send_timer, 0);
 }
@@ -303,7 +304,7 @@ static int64_t broker_epoch_of(const struct cluster_image *image, int32_t id)
 }
 
 enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id, int64_t broker_epoch,
-                                 struct cluster_span has)
+                                 struct cluster_span has, bool is_disk_full)
 {
     struct cluster_leaders *leaders = replica->leaders;
     const struct cluster_image *image = leaders->options.home->image;
@@ -322,10 +323,11 @@ enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id, in
     if (!follower->may_join)
         follower->may_join = may_join(image, replica, follower);
     follower->start = has.first;
+    follower->is_full = is_disk_full;
     cluster_isr_fetched(replica->isr, follower, has.next, at);
     if (cluster_isr_advance(replica->isr, at))
         moved(leaders, replica);
-    if (!cluster_isr_has(replica->isr, id))
+    if (!cluster_isr_has(replica->isr, id) || is_disk_full)
         isr_check(leaders, replica);
     return ERR_OK;
 }

@@ -53,7 +53,8 @@ int32_t cluster_leaders_in_sync_min(const struct cluster_image *image, struct sl
  * follower sent no log start offset. Errors: ERR_EPOCH_UNKNOWN (the local metadata does not list
  * the follower as a replica), ERR_MOVED (its broker epoch is stale, or the log has gone back). */
 NODISCARD enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id,
-                                           int64_t broker_epoch, struct cluster_span has);
+                                           int64_t broker_epoch, struct cluster_span has,
+                                           bool is_disk_full);
 /* Returns the low watermark: the lowest log start offset on live brokers, or -1 if unknown. */
 int64_t cluster_leaders_low_watermark(const struct cluster_replica *replica);
 /* Whether a consumer or a follower may skip damaged records. Skipping is not allowed while another

@@ -3,7 +3,8 @@
 //
 // A replica in the LOST directory can neither lead nor be in sync, but its broker stays live:
 // reads, deletions and retention continue, and partitions that no other replica can lead stay here.
-// A disk that does not respond is treated like a full one.
+// A full disk also keeps the replicas that min.insync.replicas needs (reserve.c), whereas a disk
+// that does not respond keeps none that it can give up.
 // The same request corrects assignments to a directory that this node had before its disk was
 // replaced. A damaged replica is reported as LOST while repairs.c works on it, and so is a leader
 // that hands over.
@@ -11,7 +12,9 @@
 
 #include <stdlib.h>
 
+#include "cluster/replication/isr.h"
 #include "cluster/replication/replication.h"
+#include "cluster/replication/reserve.h"
 #include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "lib/wire/kafka_assign_replicas_to_dirs.h"
@@ -35,6 +38,7 @@ struct cluster_log_dirs {
     uint64_t out_changes;     /* cluster_marks.out_changes at the last check */
     size_t yielding;          /* of the replicas that the request reports as LOST */
     const char *disk_problem; /* why the disk takes no records, or NULL */
+    bool is_full;             /* that is the problem, so the disk still takes small writes */
     bool is_pending;
     bool has_moved;  /* the last check reassigned replicas; elections may still be needed */
     bool must_check; /* the metadata or the disk state has changed */
@@ -123,6 +127,31 @@ static bool can_leave(const struct cluster_log_dirs *log_dirs,
     return partition->leader >= 0 && is_in_sync && others > 1;
 }
 
+/* On a full disk, a leader leaves only for followers that can take records. A follower waits for
+ * its leader's decision, unless it cannot copy a batch. */
+static bool must_leave(const struct cluster_log_dirs *log_dirs,
+                       const struct cluster_replica *replica,
+                       const struct kafka_partition_record *partition)
+{
+    if (!log_dirs->disk_problem || !can_leave(log_dirs, partition))
+        return false;
+    if (!log_dirs->is_full || !replica || replica->has_failed)
+        return true;
+    if (!cluster_replicas_lack_space(replica->set))
+        return false;
+    if (partition->leader != log_dirs->options.node_id)
+        return replica->err == ERR_DISK_FULL;
+    return replica->isr && cluster_isr_can_spare_leader(replica->isr);
+}
+
+static bool must_stay_out(const struct cluster_log_dirs *log_dirs,
+                          const struct cluster_replica *replica,
+                          const struct kafka_partition_record *partition)
+{
+    bool can_help = log_dirs->is_full && replica && replica->log && replica->is_missed;
+    return log_dirs->disk_problem && partition->leader >= 0 && !can_help;
+}
+
 /* Whether the partition has no leader, and another broker still has the directory of its replica. A
  * node whose disk was replaced must then not claim its own: the controllers would elect it if it
  * was the last leader, and the other replica would be truncated to nothing. */
@@ -156,7 +185,7 @@ directory_wanted(struct cluster_log_dirs *log_dirs, const struct kafka_partition
     bool is_in_repair = (replica && replica->repair.is_out) || (side && side->repair.is_out);
     bool yields = replica && replica->yields;
     if (uuid_equal(now, &lost)) {
-        if (is_in_repair || yields || (log_dirs->disk_problem && partition->leader >= 0))
+        if (is_in_repair || yields || must_stay_out(log_dirs, replica, partition))
             return NULL;
         if (replica)
             replica->repair.is_returning = true;
@@ -165,7 +194,7 @@ directory_wanted(struct cluster_log_dirs *log_dirs, const struct kafka_partition
         return &log_dirs->directories[1];
     }
     log_dirs->yielding += yields;
-    if (is_in_repair || yields || (log_dirs->disk_problem && can_leave(log_dirs, partition)))
+    if (is_in_repair || yields || must_leave(log_dirs, replica, partition))
         return &log_dirs->directories[0];
     return is_former(log_dirs, now) && !awaits_survivor(log_dirs, partition)
                ? &log_dirs->directories[1]
@@ -354,10 +383,13 @@ static void assign(struct cluster_log_dirs *log_dirs, const struct cluster_image
 static void disk_check(struct cluster_log_dirs *log_dirs)
 {
     const struct cluster_home *home = log_dirs->options.home;
-    const char *problem = cluster_replicas_are_stalled(home->replicas) ? "the disk does not respond"
-                          : cluster_replication_is_disk_full(home)     ? "the disk is full"
-                                                                       : NULL;
-    log_dirs->must_check |= !problem != !log_dirs->disk_problem;
+    bool is_stalled = cluster_replicas_are_stalled(home->replicas);
+    log_dirs->is_full = !is_stalled && cluster_replication_is_disk_full(home);
+    const char *problem = is_stalled          ? "the disk does not respond"
+                          : log_dirs->is_full ? "the disk is full"
+                                              : NULL;
+    /* The metadata does not show when a follower has space again. */
+    log_dirs->must_check |= problem != log_dirs->disk_problem || log_dirs->is_full;
     log_dirs->disk_problem = problem;
     uint64_t changes = cluster_replicas_marks(home->replicas)->out_changes;
     log_dirs->must_check |= changes != log_dirs->out_changes;
@@ -393,9 +425,12 @@ static void fetch_allow(const struct cluster_log_dirs *log_dirs,
 {
     struct store_log_key key = {partition->topic_id, (uint32_t)partition->partition_id};
     struct cluster_replica *replica = cluster_replicas_find(log_dirs->options.home->replicas, &key);
-    if (replica)
-        replica->awaits_directory = is_former(log_dirs, directory_of(log_dirs, partition));
-    if (replica && replica->partner)
+    if (!replica)
+        return;
+    cluster_reserve_update(replica, log_dirs->options.home->image, partition,
+                           log_dirs->options.in_sync_min);
+    replica->awaits_directory = is_former(log_dirs, directory_of(log_dirs, partition));
+    if (replica->partner)
         replica->partner->awaits_directory = replica->awaits_directory;
 }
 

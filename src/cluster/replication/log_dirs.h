@@ -10,6 +10,7 @@ struct cluster_log_dirs_options {
     struct cluster_home *home;
     int32_t node_id;
     struct uuid directory_id;
+    int32_t in_sync_min; /* unless the metadata has that setting */
 };
 
 /* Returns NULL if out of memory. */

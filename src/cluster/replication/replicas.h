@@ -10,6 +10,7 @@
 #include "lib/base/map.h"
 #include "store/log/store_remote.h"
 #include "store/replica.h"
+#include "store/reserve.h"
 
 struct cluster_replicas; /* one for each core; see homes.h */
 struct cluster_home;
@@ -66,6 +67,9 @@ struct cluster_replica {
     bool is_read; /* a follower's log is lent to a reader, until cluster_replicas_release() */
     struct core_task *reader; /* with is_read, unless a stream reads: is posted after each change */
     bool is_in_sync;          /* the metadata has this node in the ISR */
+    /* cluster/replication/reserve.c; not of a side log */
+    bool is_missed; /* it is outside an ISR that is smaller than min.insync.replicas */
+    enum store_reserve_claim claim;
     /* cluster/replication/throttle.c: NULL unless the topic lists this replica for that role */
     struct cluster_throttle *leader_throttle;
     struct cluster_throttle *follower_throttle;

@@ -489,7 +489,8 @@ static bool part_open(struct part *part, const struct cluster_replication_option
             .in_sync_min = options->in_sync_min,
             .ops = options->leaders,
         };
-        struct cluster_log_dirs_options log_dirs = {home, options->node_id, options->directory_id};
+        struct cluster_log_dirs_options log_dirs = {home, options->node_id, options->directory_id,
+                                                    options->in_sync_min};
         struct cluster_recovery_options recovery = {home, options->between, options->node_id};
         part->recovery = cluster_recovery_new(&recovery);
         part->leaders = cluster_leaders_new(&leaders);
