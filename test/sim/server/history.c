@@ -369,6 +369,12 @@ bool history_run(struct sim *sim, uint64_t seed)
     service_await(sim);
     faults_run(sim);
     sim_heal(sim);
+    for (size_t i = 0; i < workload_count; i++) {
+        if (!workloads[i]->interlude)
+            continue;
+        workloads[i]->interlude(sim);
+        sim_heal(sim);
+    }
     if (sim->site.cluster_count > 0)
         permanent_faults_run(sim);
     sim->is_ending = true;

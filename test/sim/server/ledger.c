@@ -195,21 +195,27 @@ uint32_t ledger_read(struct ledger *ledger, struct reader *reader, int64_t offse
     return id;
 }
 
+const char *ledger_reader_lack(struct ledger *ledger, const struct reader *reader, uint64_t before)
+{
+    for (uint32_t id = 1; id <= ledger->count; id++) {
+        const struct entry *entry = &ledger->entries[id];
+        bool is_addressed = reader->log ? entry->writer->log == reader->log : entry->writer->qos;
+        bool is_stored = !may_be_lost(entry) || (ledger->is_settled && entry->copy_count > 0);
+        if (!reader->counts[id] && is_addressed && (is_stored || !reader->log) && entry->acked_at &&
+            entry->acked_at < before && entry->sent_at > reader->since && !entry->is_waived)
+            return format_into(lack_text, "%s does not get #%u, which %s has had acknowledged",
+                               reader->name, id, entry->writer->name);
+    }
+    return NULL;
+}
+
 static const char *readers_lack(struct ledger *ledger, uint64_t before)
 {
     list_for_each (node, &ledger->readers) {
-        const struct reader *reader = LIST_ENTRY(node, struct reader, node);
-        for (uint32_t id = 1; id <= ledger->count; id++) {
-            const struct entry *entry = &ledger->entries[id];
-            bool is_addressed =
-                reader->log ? entry->writer->log == reader->log : entry->writer->qos;
-            bool is_stored = !may_be_lost(entry) || (ledger->is_settled && entry->copy_count > 0);
-            if (!reader->counts[id] && is_addressed && (is_stored || !reader->log) &&
-                entry->acked_at && entry->acked_at < before && entry->sent_at > reader->since &&
-                !entry->is_waived)
-                return format_into(lack_text, "%s does not get #%u, which %s has had acknowledged",
-                                   reader->name, id, entry->writer->name);
-        }
+        const char *text =
+            ledger_reader_lack(ledger, LIST_ENTRY(node, struct reader, node), before);
+        if (text)
+            return text;
     }
     return NULL;
 }

@@ -112,6 +112,8 @@ uint32_t ledger_read(struct ledger *ledger, struct reader *reader, int64_t offse
 /* Returns NULL if every writer has had an acknowledgement for a message sent since that time, and
  * every reader has the messages that were acknowledged before it. Otherwise describes a lack. */
 const char *ledger_lack(struct ledger *ledger, uint64_t since);
+/* The same for one reader. */
+const char *ledger_reader_lack(struct ledger *ledger, const struct reader *reader, uint64_t before);
 /* The same, if no writer has a pending message and every reader has all. */
 const char *ledger_lack_at_end(struct ledger *ledger);
 /* Call when no log can lose a message any more. Every reader must get all kept messages. */

@@ -52,6 +52,8 @@ struct workload {
     const char *(*lack)(struct sim *sim, uint64_t since);
     /* After the last fault, when every reader has every message. It may run the world. */
     void (*check)(struct sim *sim);
+    /* After the random faults: runs the world with faults of its own, which are then ended. */
+    void (*interlude)(struct sim *sim);
 };
 
 #define WORKLOAD(name) extern const struct workload name##_workload;
