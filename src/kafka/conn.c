@@ -198,8 +198,8 @@ bool kafka_conn_is_internal(const struct kafka_conn *conn)
     return conn->is_internal;
 }
 
-/* Only a request that is alone on its connection waits for other clients. One that just waits for
- * its turn still gets its response. */
+/* Only a request that is alone on its connection waits for other clients. A request that
+ * kafka_request_later() has deferred is not cancelled, because it would get no response. */
 static void kafka_conn_input_ended(struct conn *conn)
 {
     const struct kafka_conn *state = conn_state(conn);

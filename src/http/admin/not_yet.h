@@ -1,4 +1,4 @@
-// The refusal of a cluster member that cannot tell whether a topic or a group exists.
+// The refusal of a cluster member that does not know whether a topic or a group exists.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
