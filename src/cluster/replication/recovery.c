@@ -50,6 +50,7 @@ struct check {
     int64_t successor_epoch;
     struct cluster_positions successor_positions;
     bool is_handing_over; /* the successor is in the ISR, or may get there */
+    bool has_successor;   /* the metadata shows it there */
 };
 
 /* A partition in a request. The response counts only if the partition has not changed since. */
@@ -200,6 +201,29 @@ static void outcome_report(const struct cluster_recovery *recovery, const struct
                  (int)name.size, (const char *)name.data, check->key.partition, missing);
 }
 
+/* Whether the metadata lists the successor's replica in a directory that its broker had before a
+ * restore. It cannot be elected then, and corrects that only while the partition has a leader. */
+static bool successor_awaits_directory(const struct cluster_recovery *recovery,
+                                       const struct check *check,
+                                       const struct kafka_partition_record *partition)
+{
+    size_t count = MIN(partition->replicas_count, partition->directories_count), at = 0;
+    struct kafka_register_broker_record broker;
+    struct arena arena;
+    while (at < count && partition->replicas[at] != check->successor)
+        at++;
+    if (at == count || be64_get(partition->directories[at].bytes) == 0) /* a reserved id */
+        return false;
+    arena_init(&arena, 0);
+    bool is_former =
+        cluster_image_broker(recovery->options.home->image, check->successor, &arena, &broker) &&
+        broker.log_dirs_count > 0;
+    for (size_t i = 0; is_former && i < broker.log_dirs_count; i++)
+        is_former = !uuid_equal(&broker.log_dirs[i], &partition->directories[at]);
+    arena_deinit(&arena);
+    return is_former;
+}
+
 /* Returns false if the check has ended. */
 static bool check_step(struct cluster_recovery *recovery, struct check *check,
                        struct cluster_replica *replica,
@@ -207,8 +231,10 @@ static bool check_step(struct cluster_recovery *recovery, struct check *check,
 {
     int32_t self = recovery->options.node_id, missing;
     bool is_shared = partition->isr_count > 1 && lists(partition->isr, partition->isr_count, self);
-    cluster_log_dirs_yield(replica, check->is_handing_over && is_shared);
-    if (replica->yields)
+    check->has_successor = check->is_handing_over && is_shared;
+    cluster_log_dirs_yield(replica, check->has_successor &&
+                                        !successor_awaits_directory(recovery, check, partition));
+    if (check->has_successor)
         return true;
     replica->is_verified = is_shared;
     if (is_shared || partition->leader != self)
@@ -473,13 +499,10 @@ static void successors_add(struct cluster_recovery *recovery)
     request->broker_epoch = recovery->options.home->standing.broker_epoch;
     request->topics =
         arena_alloc_array(&recovery->arena, recovery->checks.count, sizeof(*request->topics));
-    while (request->topics && (check = map_next(&recovery->checks, &position))) {
-        const struct cluster_replica *replica =
-            cluster_replicas_find(recovery->options.home->replicas, &check->key);
-        if (check->is_handing_over && check->partition_epoch >= 0 && !replica->yields &&
+    while (request->topics && (check = map_next(&recovery->checks, &position)))
+        if (check->is_handing_over && check->partition_epoch >= 0 && !check->has_successor &&
             !change_add(recovery, check))
             break;
-    }
     if (request->topics_count == 0)
         return;
     recovery->pending =
