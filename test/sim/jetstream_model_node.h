@@ -35,6 +35,7 @@ struct member {
     struct diag failure;  /* why the server has last stopped by itself */
     bool recovers_bucket; /* it starts with --recover bucket */
     char ledger[24];      /* and with --ledger, unless this is empty */
+    void (*settings_adjust)(struct server_settings *settings); /* after each load; may be NULL */
 };
 
 static inline enum err member_file_read(void *arg, const char *path, struct arena *arena,
@@ -74,6 +75,8 @@ static inline struct server_settings *member_load(void *arg)
         fail_msg("the settings are refused: %s", diag.text);
     /* Only a cluster that Leat has founded tiers its topics, and the model stands for one. */
     settings->broker.has_tier = settings->bucket.is_on;
+    if (member->settings_adjust)
+        member->settings_adjust(settings);
     member->read_size = member->config.size;
     return settings;
 }

@@ -5,6 +5,7 @@
 // The restore loses acknowledged records, so it follows all checks, and only the archive is used.
 #include "sim/server/archive.h"
 #include "sim/server/bucket.h"
+#include "sim/server/restores.h"
 #include "sim/server/sql_client.h"
 
 #define WRITE_MS_MAX 2000
@@ -153,19 +154,12 @@ static void copy_run(struct sim *sim, struct archive *archive)
     archive_read(sim, archive);
 }
 
-/* An only replica may have lost records already, and the workload fleet needs its clients. */
-static void check(struct sim *sim)
+static void roll_back(struct sim *sim, struct archive *archive)
 {
     static struct controller controller;
     struct os_fake_snapshot *disks[BROKERS + 1] = {0};
     struct site *site = &sim->site;
-    if (!sim->archive || sim->archive->sole_id || bucket_has_twin() ||
-        (sim->hub_count == 1 && sim->is_short_of_memory))
-        return;
-    struct archive *archive = CONTAINER_OF(sim->archive, struct archive, log);
     int64_t end = archive->log.end;
-    if (archive->is_doomed)
-        return;
     archive->may_delete = false;
     cluster_stop(sim);
     TRACE(&sim->clients, "%s", "operator copies the disks of the cluster");
@@ -185,6 +179,18 @@ static void check(struct sim *sim)
         os_fake_snapshot_restore(site->members[id].host.fake, disks[id]);
     archive_lose(archive, end);
     copy_run(sim, archive);
+}
+
+/* An only replica may have lost records already, and the workload fleet needs its clients. */
+static void check(struct sim *sim)
+{
+    if (!sim->archive || sim->archive->sole_id || bucket_has_twin() ||
+        (sim->hub_count == 1 && sim->is_short_of_memory))
+        return;
+    struct archive *archive = CONTAINER_OF(sim->archive, struct archive, log);
+    if (!archive->is_doomed)
+        roll_back(sim, archive);
+    restores_run(sim);
 }
 
 const struct workload rollback_workload = {"rollback", 75, .check = check};
