@@ -60,6 +60,9 @@ response
         epoch                 int32  default=-1
       # Leat's own, for a stream's side log: the read round that the follower is to confirm.
       read_round              int64  12+  tag=10000
+      # Leat's own, for a follower below that end: see cluster/replication/purges.h.
+      purged_end              int64  12+  tag=10001
+      purged_version          int64  12+  tag=10002
       aborted_transactions    []aborted_transaction  null
         producer_id           int64
         first_offset          int64

@@ -386,10 +386,12 @@ struct broker_read {
     int64_t high_watermark;
     int64_t last_stable;
     int64_t log_start;
-    int64_t limit;    /* where this reader stops */
-    uint64_t version; /* for a replica: a watch with it also fires on news other than records */
-    bool is_idle;     /* the replica is in sync and has everything: it needs no read until then */
-    int64_t round;    /* the read round that the replica is to confirm; 0: none */
+    int64_t limit;      /* where this reader stops */
+    uint64_t version;   /* for a replica: a watch with it also fires on news other than records */
+    bool is_idle;       /* the replica is in sync and has everything: it needs no read until then */
+    int64_t round;      /* the read round that the replica is to confirm; 0: none */
+    int64_t purged_end; /* for a replica: the fields of struct cluster_purged */
+    int64_t purged_version;
     struct store_read store; /* release chunks with broker_read_release */
 };
 void broker_read(struct core *core, struct broker_partition *partition, struct broker_read *read);

@@ -225,6 +225,7 @@ static enum err replication_fetched(struct broker_replication *replication,
                                            has, read->replica->is_disk_full);
     if (err)
         return err;
+    cluster_purges_delay(leader->replica);
     trims_complete(leader);
     struct cluster_follower_state *follower = cluster_isr_follower(state, read->replica->id);
     follower->round = read->replica_round;
@@ -307,6 +308,7 @@ static void *leader_begin(struct core *core, struct cluster_replica *replica)
     if (!replica->partner)
         store_log_config_set(replica->log, &leader->partition->settings->log);
     store_remote_lead_set(replica->log, true);
+    cluster_purges_lead(replica);
     leader->partition->leader = leader;
     leader->partition->replication = &leader->replication;
     leader->partition->high_watermark = replica->isr->high_watermark;
@@ -383,6 +385,7 @@ void broker_leader_return(struct broker_partition *partition, bool is_stopped)
     struct broker_leader *leader = partition->leader;
     store_log_events_set(partition->log, NULL, NULL);
     store_remote_lead_set(partition->log, false);
+    store_replica_purges_delay(partition->log, 0);
     if (is_stopped)
         cluster_replicas_drop(leader->replica);
     else

@@ -7,6 +7,7 @@
 #include "broker/mask.h"
 #include "broker/replication.h"
 #include "broker/state.h"
+#include "cluster/replication/purges.h"
 #include "cluster/replication/throttle.h"
 #include "lib/base/shrinkable.h"
 #include "lib/record/build.h"
@@ -43,6 +44,16 @@ static void limit_correct(struct broker_read *read)
         read->limit = read->last_stable = read->high_watermark = read->offset;
 }
 
+static void purges_report(struct broker_read *read)
+{
+    const struct broker_leader *leader = read->call.partition->leader;
+    if (!read->replica || !leader)
+        return;
+    struct cluster_purged purged = cluster_purges_report(leader->replica);
+    read->purged_end = purged.end;
+    read->purged_version = purged.version;
+}
+
 static void read_finish(struct core *core, struct broker_read *read, enum err err)
 {
     struct broker_usage *usage = &read->call.partition->usage;
@@ -51,6 +62,8 @@ static void read_finish(struct core *core, struct broker_read *read, enum err er
         err = ERR_MOVED;
     else if (err == ERR_CORRUPT)
         err = damage_judge(read);
+    if (!err)
+        purges_report(read);
     usage->reads++;
     usage->reads_failed += err != ERR_OK && err != ERR_LOADING;
     if (!err && read->store.size > 0) {
@@ -174,6 +187,7 @@ static void read_reset(struct broker_read *read)
     read->version = 0;
     read->is_idle = false;
     read->round = 0;
+    read->purged_end = 0;
 }
 
 void broker_read(struct core *core, struct broker_partition *partition, struct broker_read *read)

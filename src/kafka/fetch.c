@@ -76,6 +76,10 @@ static void part_answer(const struct fetch *fetch, struct fetch_part *part,
     if (part->error)
         return;
     out->read_round = part->read.round;
+    if (part->want.offset < part->read.purged_end) {
+        out->purged_end = part->read.purged_end;
+        out->purged_version = part->read.purged_version;
+    }
     out->high_watermark = part->read.high_watermark;
     out->last_stable_offset = part->read.last_stable;
     out->log_start_offset = part->read.log_start;

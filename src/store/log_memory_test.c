@@ -7,7 +7,7 @@
 
 #define APPEND_COUNT    1000
 #define CLOSED_COUNT    20000
-#define CLOSED_SIZE_MAX 824
+#define CLOSED_SIZE_MAX 848
 
 /* Small appends that nobody commits until they are refused or enough. */
 static unsigned append_many(struct log_fixture *f, struct log_fixture_append **appends)

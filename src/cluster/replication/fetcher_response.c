@@ -403,10 +403,40 @@ static void probe_take(struct cluster_fetch_session *session, struct cluster_rep
     }
     name_fill(session, replica, &name);
     log_warn(core_logger(session->all->options.home->core), "cluster",
-             "cannot repair the damaged replica of %s now: broker %d cannot supply offset %lld "
+             "cannot repair the %s replica of %s now: broker %d cannot supply offset %lld "
              "(error %d)",
-             name.text, session->leader, (long long)replica->repair.offset, code);
+             replica->repair.must_rebuild ? "outdated" : "damaged", name.text, session->leader,
+             (long long)replica->repair.offset, code);
     cluster_repairs_give_up(replica, is_damaged);
+}
+
+/* Whether the leader's records may continue this log (invariant 32). If not, they come again. */
+static bool purges_allow(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                         const struct kafka_fetch_response_partition *partition)
+{
+    struct cluster_purged purged = {partition->purged_end, partition->purged_version};
+    enum cluster_purges_verdict verdict = cluster_purges_admit(replica, purged);
+    struct diag name;
+    if (verdict == CLUSTER_PURGES_INHERIT) {
+        step_begin(session, replica);
+        cluster_purges_inherit(replica, purged.end, step_done);
+    }
+    if (verdict != CLUSTER_PURGES_REBUILD) {
+        replica->repair.must_rebuild = false;
+        return verdict == CLUSTER_PURGES_APPEND;
+    }
+    name_fill(session, replica, &name);
+    if (!replica->repair.must_rebuild)
+        log_warn(
+            core_logger(session->all->options.home->core), "cluster",
+            "the replica of %s must be rebuilt: it ends at offset %lld, and broker %d may have "
+            "removed tombstones or transaction markers below offset %lld",
+            name.text, (long long)store_log_end(replica->log), session->leader,
+            (long long)purged.end);
+    cluster_repairs_rebuild(replica);
+    start_take(session, replica, partition->log_start_offset); /* the probe begins there */
+    replica_wait(replica, session, ERR_AGAIN);
+    return false;
 }
 
 static void records_take(struct cluster_fetch_session *session, struct cluster_replica *replica,
@@ -544,6 +574,10 @@ static void partition_take(struct cluster_fetch_session *session, struct fetch_p
         replica_wait(replica, session, ERR_DISK_FULL);
         return;
     }
+    part->is_outdated =
+        partition->records.bytes.size > 0 && !purges_allow(session, replica, partition);
+    if (part->is_outdated)
+        return;
     records_take(session, replica, part, partition);
     part->is_outdated = partition->log_start_offset > store_log_durable(replica->log);
 }

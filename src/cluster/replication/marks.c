@@ -61,6 +61,7 @@ void cluster_marks_forget(struct cluster_replica *replica)
 {
     damage_copy(replica, false);
     entry_put(replica, SLICE_NULL, NULL, NULL);
+    cluster_purges_forget(replica);
 }
 
 /* Catalogue writes become durable in order, so the completion of the last one covers all. */
@@ -164,6 +165,11 @@ static void damaged_add(struct cluster_marks *marks, struct cluster_replica *rep
         marks->on_damage(marks->damage_arg);
 }
 
+void cluster_marks_repair_request(struct cluster_replica *replica)
+{
+    damaged_add(marks_of(replica), replica);
+}
+
 void cluster_marks_damage_add(struct cluster_replica *replica, struct cluster_span span)
 {
     struct cluster_span known = cluster_marks_damage(replica);
@@ -193,6 +199,7 @@ void cluster_marks_distrust(struct cluster_replica *replica)
 static void entry_found(void *arg, struct slice key, struct slice value)
 {
     struct cluster_marks *marks = arg;
+    cluster_purges_entry_found(marks->replicas, key, value);
     if (key.size != KEY_SIZE || memcmp(key.data, PREFIX, PREFIX_SIZE) != 0 ||
         value.size != VALUE_SIZE || value.data[0] != VERSION)
         return;

@@ -64,6 +64,8 @@ struct cluster_span cluster_marks_damage(const struct cluster_replica *replica);
 void cluster_marks_damage_add(struct cluster_replica *replica, struct cluster_span span);
 /* Treats all records of the log as damaged, so that a repair copies them again. */
 void cluster_marks_distrust(struct cluster_replica *replica);
+/* Makes repairs.c examine the replica. */
+void cluster_marks_repair_request(struct cluster_replica *replica);
 void cluster_marks_damage_clear(struct cluster_replica *replica);
 /* Stores the marks now. done may be NULL. */
 void cluster_marks_save(struct cluster_replica *replica, store_done_fn done, void *arg);

@@ -13,6 +13,10 @@
 // then be committed. A source would continue after copies that it has lost, and a producer would
 // get an acknowledgement for a repetition of a lost batch. The leader hands over instead, and its
 // uncommitted records are truncated as after any change of the leader.
+//
+// A rebuild is a repair of the whole log, for a follower that has missed a purge. That follower
+// cannot be in sync before, so it does not wait for a second other replica, and saves a copy of its
+// log instead.
 #include "cluster/replication/repairs.h"
 
 #include <stdlib.h>
@@ -20,6 +24,7 @@
 #include "cluster/replication/fetcher.h"
 #include "cluster/replication/isr.h"
 #include "cluster/replication/log_dirs.h"
+#include "cluster/replication/tails.h"
 #include "lib/base/backoff.h"
 #include "lib/base/units.h"
 
@@ -184,12 +189,20 @@ bool cluster_repairs_are_hopeless(const struct cluster_replica *replica)
     return replica->repair.failures >= HOPELESS_FAILURES;
 }
 
+void cluster_repairs_rebuild(struct cluster_replica *replica)
+{
+    CHECK(replica->repair.step == CLUSTER_REPAIR_NONE);
+    replica->repair.must_rebuild = true;
+    replica->repair.leader_epoch = replica->leader_epoch;
+    cluster_marks_repair_request(replica);
+}
+
 static bool may_probe(const struct cluster_replica *replica, const struct status *status)
 {
-    return status->leader >= 0 && !status->is_leader && status->has_spare &&
-           (status->can_be_lost || is_excluded(status)) && is_damaged(replica) &&
-           !replica->repair.is_returning && store_log_state(replica->log) == ERR_OK &&
-           !cluster_replicas_lack_space(replica->set);
+    bool is_due = replica->repair.must_rebuild || (is_damaged(replica) && status->has_spare);
+    return is_due && status->leader >= 0 && !status->is_leader &&
+           (status->can_be_lost || is_excluded(status)) && !replica->repair.is_returning &&
+           store_log_state(replica->log) == ERR_OK && !cluster_replicas_lack_space(replica->set);
 }
 
 static void probe_begin(struct cluster_replica *replica, const struct status *status)
@@ -199,6 +212,11 @@ static void probe_begin(struct cluster_replica *replica, const struct status *st
     repair->leader_epoch = status->leader_epoch;
     repair->from = repair->offset = cluster_marks_damage(replica).first;
     repair->deadline_ns = now_ns(replica) + LEAVE_MS * NS_PER_MS;
+    if (!repair->must_rebuild)
+        return;
+    repair->from = repair->offset = store_log_start(replica->log);
+    if (cluster_repairs_are_hopeless(replica)) /* a permanent copy replaces the probe */
+        repair->step = CLUSTER_REPAIR_VERIFIED;
 }
 
 /* --- work on the log -------------------------------------------------------------------------- */
@@ -227,6 +245,7 @@ static void truncate_done(void *arg, enum err err)
         cluster_repairs_give_up(replica, false);
     else
         replica->repair.failures = 0;
+    replica->repair.must_rebuild = false; /* the next response decides again */
     work_end(replica);
 }
 
@@ -251,14 +270,62 @@ static void truncate_begin(struct cluster_repairs *repairs, struct cluster_repli
           !status->is_leader);
     CHECK(replica->repair.leader_epoch == status->leader_epoch);
     log_warn(core_logger(repairs->options.home->core), "cluster",
-             "truncating the damaged %s of %.*s-%d to offset %lld and fetching it again from "
+             "truncating the %s %s of %.*s-%d to offset %lld and fetching it again from "
              "broker %d",
-             kind_of(replica), (int)status->topic.size, (const char *)status->topic.data,
+             replica->repair.must_rebuild ? "outdated" : "damaged", kind_of(replica),
+             (int)status->topic.size, (const char *)status->topic.data,
              cluster_replicas_index(replica), (long long)replica->repair.from, status->leader);
     work_begin(replica);
+    replica->repair.copy.is_permanent |= cluster_repairs_are_hopeless(replica);
     replica->mark.is_truncated = true;
     replica->leader_end = MAX(replica->leader_end, replica->mark.high_watermark);
     cluster_marks_save(replica, truncate_recorded, replica);
+}
+
+/* Whether a rebuild would remove records that are not known to be on two other disks. */
+static bool needs_copy(const struct cluster_replica *replica, const struct status *status)
+{
+    return replica->repair.must_rebuild && replica->repair.copy.time_ms == 0 &&
+           store_log_start(replica->log) < store_log_end(replica->log) &&
+           (status->others < 2 || cluster_repairs_are_hopeless(replica));
+}
+
+static void copy_done(void *arg, enum err err)
+{
+    struct cluster_replica *replica = arg;
+    struct cluster_repair *repair = &replica->repair;
+    repair->step = err ? CLUSTER_REPAIR_NONE : CLUSTER_REPAIR_VERIFIED;
+    if (!err)
+        return;
+    repair->copy.time_ms = 0;
+    repair->rest_ns =
+        now_ns(replica) + backoff_delay(REST_MS, REST_MS_MAX, repair->copy_failures++) * NS_PER_MS;
+}
+
+static void copy_begin(struct cluster_repairs *repairs, struct cluster_replica *replica,
+                       const struct status *status)
+{
+    struct cluster_repair *repair = &replica->repair;
+    int64_t end = store_log_end(replica->log);
+    struct diag name;
+    diag_set(&name, "%.*s-%d", (int)status->topic.size, (const char *)status->topic.data,
+             cluster_replicas_index(replica));
+    repair->step = CLUSTER_REPAIR_BUSY;
+    repair->copy =
+        (struct cluster_repair_copy){.time_ms = core_wall_ms(repairs->options.home->core),
+                                     .end = end,
+                                     .epoch = store_log_epoch_at(replica->log, end - 1)};
+    if (!cluster_tails_keep(repairs->options.home, replica, repair->copy.time_ms, &name, copy_done))
+        copy_done(replica, ERR_NO_MEMORY);
+}
+
+/* After an unclean election, the replica may have caught up with a log that lacks the records. */
+static void copy_release(struct cluster_repairs *repairs, const struct cluster_replica *replica)
+{
+    const struct cluster_repair_copy *copy = &replica->repair.copy;
+    if (copy->time_ms != 0 && !copy->is_permanent && store_log_durable(replica->log) >= copy->end &&
+        store_log_epoch_at(replica->log, copy->end - 1) == copy->epoch)
+        cluster_tails_release(repairs->options.home, replica, copy->time_ms);
 }
 
 struct check {
@@ -341,6 +408,7 @@ static void step_next(struct cluster_repairs *repairs, struct cluster_replica *r
                       const struct status *status)
 {
     struct cluster_repair *repair = &replica->repair;
+    repair->must_rebuild &= repair->leader_epoch == status->leader_epoch;
     if (repair->step != CLUSTER_REPAIR_NONE &&
         (!may_probe(replica, status) || repair->leader_epoch != status->leader_epoch))
         repair->step = CLUSTER_REPAIR_NONE;
@@ -352,7 +420,10 @@ static void step_next(struct cluster_repairs *repairs, struct cluster_replica *r
             cluster_repairs_give_up(replica, false);
     } else if (repair->step == CLUSTER_REPAIR_VERIFIED && !replica->isr &&
                replica->in_flight == 0) {
-        truncate_begin(repairs, replica, status);
+        if (needs_copy(replica, status))
+            copy_begin(repairs, replica, status);
+        else
+            truncate_begin(repairs, replica, status);
     }
     /* Two damaged replicas must not pass the leadership back and forth without a pause. */
     if (repair->is_needed && !status->is_leader) {
@@ -392,8 +463,9 @@ static void replica_check(struct cluster_repairs *repairs, struct cluster_replic
     bool is_out = must_be_out(replica, status);
     repairs->marks->out_changes += is_out != repair->is_out;
     repair->is_out = is_out;
-    if (is_damaged(replica) || replica->mark.is_truncated || is_out)
+    if (is_damaged(replica) || replica->mark.is_truncated || is_out || repair->must_rebuild)
         return;
+    copy_release(repairs, replica);
     *repair = (struct cluster_repair){.is_returning = repair->is_returning};
     cluster_marks_damage_clear(replica);
     list_remove(&replica->mark.damaged_node);

@@ -16,6 +16,14 @@ enum cluster_repair_step {
     CLUSTER_REPAIR_BUSY,     /* the log is being read or truncated */
 };
 
+/* A copy of the log among the strays, from before a rebuild. */
+struct cluster_repair_copy {
+    int64_t time_ms; /* in the name of its directory; 0 if there is no copy */
+    int64_t end;
+    int32_t epoch;     /* of its last record */
+    bool is_permanent; /* it has records that the leader cannot read */
+};
+
 /* The repair of one replica. */
 struct cluster_repair {
     enum cluster_repair_step step;
@@ -29,6 +37,9 @@ struct cluster_repair {
     bool is_needed;       /* this node leads, and a reader waits for the damaged records */
     bool is_out; /* The replica must not be elected: log_dirs.c reports its directory as LOST. */
     bool is_returning; /* log_dirs.c has asked the controllers to move the replica out of LOST */
+    bool must_rebuild; /* the log cannot be continued from the leader of leader_epoch */
+    struct cluster_repair_copy copy;
+    unsigned copy_failures;
 };
 
 struct cluster_repairs_options {
@@ -42,6 +53,8 @@ struct cluster_repairs_options {
 struct cluster_repairs *cluster_repairs_new(const struct cluster_repairs_options *options);
 void cluster_repairs_free(struct cluster_repairs *repairs); /* accepts NULL */
 
+/* Has the follower's whole log replaced by that of its current leader. */
+void cluster_repairs_rebuild(struct cluster_replica *replica);
 /* Processes the leader's response to a probe. Returns false if the records are damaged. */
 bool cluster_repairs_probed(struct cluster_replica *replica, struct slice records,
                             int64_t high_watermark);

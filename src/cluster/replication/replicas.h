@@ -6,6 +6,7 @@
 #include "cluster/replication/dirty.h"
 #include "cluster/replication/load.h"
 #include "cluster/replication/marks.h"
+#include "cluster/replication/purges.h"
 #include "cluster/replication/repairs.h"
 #include "lib/base/map.h"
 #include "store/log/store_remote.h"
@@ -62,6 +63,7 @@ struct cluster_replica {
     struct store_log_config config; /* log settings while this node is a follower */
     struct cluster_load load;
     struct cluster_mark mark;
+    struct cluster_purges purges;
     struct cluster_repair repair;
     struct cluster_truncation truncation;
     bool is_read; /* a follower's log is lent to a reader, until cluster_replicas_release() */

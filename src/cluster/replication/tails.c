@@ -13,7 +13,8 @@
 #include "lib/base/shrinkable.h"
 #include "store/disk/write_all.h"
 
-#define READ_SIZE_MAX SHRINKABLE("cluster: read of a diverged tail", 4 << 20, 256)
+#define READ_SIZE_MAX   SHRINKABLE("cluster: read of a diverged tail", 4 << 20, 256)
+#define MARGIN_SIZE_MAX (UINT64_C(1) << 30)
 
 struct tail {
     struct cluster_home *home;
@@ -21,6 +22,8 @@ struct tail {
     struct cluster_span span;
     int64_t offset; /* of the next read */
     bool is_committed;
+    store_done_fn on_kept; /* NULL unless the copy precedes a rebuild */
+    uint64_t log_size;     /* with on_kept */
     struct diag name;
     struct store_read read;
     struct core_work work;
@@ -68,11 +71,21 @@ static enum err chunks_write(struct tail *tail, struct os *os)
     return error < 0 ? err_from_errno(-error) : err;
 }
 
+/* A whole log may be large, and its copy must not fill the disk. */
+static bool has_room(const struct tail *tail, struct os *os)
+{
+    struct os_space space;
+    return os->ops->space(os, tail->home->data_dir, &space) != 0 ||
+           space.free_bytes >= tail->log_size + MIN(tail->log_size, MARGIN_SIZE_MAX);
+}
+
 static void work_run(struct core_work *work)
 {
     struct tail *tail = CONTAINER_OF(work, struct tail, work);
     struct os *os = core_os(work->core);
     const char *dirs[] = {tail->dir.data, tail->strays.data, tail->home->data_dir};
+    if (!tail->err && tail->on_kept && !tail->is_created && !has_room(tail, os))
+        tail->err = ERR_DISK_FULL;
     if (!tail->err)
         tail->err = chunks_write(tail, os);
     for (size_t i = 0; !tail->err && tail->is_last && i < COUNT_OF(dirs); i++)
@@ -99,9 +112,12 @@ static void tail_report(const struct tail *tail)
     long long first = tail->span.first, last = tail->span.next - 1;
     if (tail->err && tail->err != tail->replica->tail_err)
         log_warn(logger, "cluster",
-                 "cannot copy the diverging records of %s, so the replica keeps them and does not "
+                 "cannot copy the %s records of %s, so the replica keeps them and does not "
                  "follow yet: %s",
-                 tail->name.text, err_text(tail->err));
+                 tail->on_kept ? "outdated" : "diverging", tail->name.text, err_text(tail->err));
+    else if (!tail->err && tail->on_kept)
+        log_warn(logger, "cluster", "saved the replica of %s in %s before its rebuild",
+                 tail->name.text, tail->dir.data);
     else if (!tail->err && tail->is_committed)
         log_error(logger, "cluster",
                   "the leader of %s lacks committed records: offsets %lld to %lld of this replica "
@@ -119,10 +135,12 @@ static void tail_end(struct tail *tail)
     struct cluster_replica *replica = tail->replica;
     tail_report(tail);
     replica->tail_err = tail->err;
-    if (!tail->err) {
-        replica->tail_copied = tail->span;
+    if (!tail->err)
         (void)cluster_homes_strayed(tail->home->all, tail->size);
-    }
+    if (tail->on_kept)
+        tail->on_kept(replica, tail->err);
+    else if (!tail->err)
+        replica->tail_copied = tail->span;
     tail_free(tail);
     replica->in_flight--;
     cluster_replicas_rest(replica);
@@ -169,6 +187,45 @@ static void read_next(struct tail *tail)
     read_done(&tail->read);
 }
 
+static void dir_format(const struct cluster_home *home, const struct cluster_replica *replica,
+                       int64_t time_ms, bool is_kept, struct text *out)
+{
+    char id[UUID_TEXT_SIZE + 1];
+    uuid_to_text(&replica->key.topic, id);
+    text_add_format(out, "%s/" STORE_STRAY_FOLDER "/%s-%u.%lld%s", home->data_dir, id,
+                    replica->key.partition, (long long)time_ms,
+                    is_kept ? STORE_REPLICA_KEPT_SUFFIX : "");
+}
+
+/* Returns NULL if out of memory. */
+static struct tail *tail_new(struct cluster_home *home, struct cluster_replica *replica,
+                             struct cluster_span span, bool is_committed, int64_t time_ms)
+{
+    struct tail *tail = malloc(sizeof(*tail));
+    if (!tail)
+        return NULL;
+    *tail = (struct tail){.home = home,
+                          .replica = replica,
+                          .span = span,
+                          .offset = span.first,
+                          .is_committed = is_committed};
+    text_add_format(&tail->strays, "%s/" STORE_STRAY_FOLDER, home->data_dir);
+    dir_format(home, replica, time_ms, is_committed, &tail->dir);
+    if (!tail->dir.failed)
+        text_add_format(&tail->path, "%s/%020lld.log", tail->dir.data, (long long)span.first);
+    if (!tail->strays.failed && !tail->dir.failed && !tail->path.failed)
+        return tail;
+    tail_free(tail);
+    return NULL;
+}
+
+static void tail_start(struct tail *tail, const struct diag *name)
+{
+    tail->name = *name;
+    tail->replica->in_flight++;
+    read_next(tail);
+}
+
 /* A leader is compared with the in-sync replicas, so it has all of their committed records. */
 static bool is_in_sync(const struct cluster_home *home, const struct cluster_replica *replica)
 {
@@ -197,32 +254,61 @@ bool cluster_tails_secure(struct cluster_home *home, struct cluster_replica *rep
     bool is_committed = offset < replica->mark.high_watermark;
     offset = MAX(offset, store_remote_local_start(replica->log)); /* the rest stays in the bucket */
     struct cluster_span span = {offset, store_log_durable(replica->log)};
-    char id[UUID_TEXT_SIZE + 1];
     if ((replica->tail_copied.first <= span.first && replica->tail_copied.next == span.next) ||
         span.next <= span.first ||
         (!is_committed && (is_in_sync(home, replica) || is_without_space(home, replica))))
         return true;
-    struct tail *tail = malloc(sizeof(*tail));
+    struct tail *tail = tail_new(home, replica, span, is_committed, core_wall_ms(home->core));
+    if (tail)
+        tail_start(tail, name);
+    return false;
+}
+
+/* --- the whole log, before a rebuild ---------------------------------------------------------- */
+
+bool cluster_tails_keep(struct cluster_home *home, struct cluster_replica *replica, int64_t time_ms,
+                        const struct diag *name, store_done_fn done)
+{
+    struct cluster_span span = {store_log_start(replica->log), store_log_durable(replica->log)};
+    struct tail *tail = tail_new(home, replica, span, true, time_ms);
     if (!tail)
         return false;
-    *tail = (struct tail){.home = home,
-                          .replica = replica,
-                          .span = span,
-                          .offset = offset,
-                          .is_committed = is_committed,
-                          .name = *name};
-    uuid_to_text(&replica->key.topic, id);
-    text_add_format(&tail->strays, "%s/" STORE_STRAY_FOLDER, home->data_dir);
-    text_add_format(&tail->dir, "%s/" STORE_STRAY_FOLDER "/%s-%u.%lld%s", home->data_dir, id,
-                    replica->key.partition, (long long)core_wall_ms(home->core),
-                    is_committed ? STORE_REPLICA_KEPT_SUFFIX : "");
-    if (!tail->dir.failed)
-        text_add_format(&tail->path, "%s/%020lld.log", tail->dir.data, (long long)offset);
-    if (tail->strays.failed || tail->dir.failed || tail->path.failed) {
-        tail_free(tail);
-        return false;
-    }
-    replica->in_flight++;
-    read_next(tail);
-    return false;
+    tail->on_kept = done;
+    tail->log_size = store_log_size(replica->log);
+    tail_start(tail, name);
+    return true;
+}
+
+struct release {
+    struct core_work work;
+    struct text from;
+    struct text to;
+};
+
+static void release_run(struct core_work *work)
+{
+    const struct release *release = CONTAINER_OF(work, struct release, work);
+    struct os *os = core_os(work->core);
+    if (!release->from.failed && !release->to.failed)
+        (void)os->ops->rename(os, release->from.data, release->to.data);
+}
+
+static void release_done(struct core *core, struct core_work *work)
+{
+    struct release *release = CONTAINER_OF(work, struct release, work);
+    text_deinit(&release->from);
+    text_deinit(&release->to);
+    free(release);
+}
+
+void cluster_tails_release(struct cluster_home *home, const struct cluster_replica *replica,
+                           int64_t time_ms)
+{
+    struct release *release = malloc(sizeof(*release));
+    if (!release)
+        return;
+    *release = (struct release){.work = {.run = release_run, .done = release_done}};
+    dir_format(home, replica, time_ms, true, &release->from);
+    dir_format(home, replica, time_ms, false, &release->to);
+    core_work_submit(home->core, CORE_LANE_BULK, &release->work);
 }

@@ -29,6 +29,7 @@ struct log_publish {
     int64_t segment_base; /* whose last segment this is */
     unsigned core;        /* the log's home */
     enum err err;
+    bool is_forced; /* false if the log was forced only after the cut */
     uint8_t key[CHECKPOINT_KEY_SIZE];
 };
 
@@ -217,6 +218,7 @@ void checkpoint_cut(struct store_log *log)
     publish->log = log;
     publish->lsn = log->commit.lsn;
     publish->segment_base = log->place.segment_base;
+    publish->is_forced = log->checkpoint.is_forced;
     log->commit.must_carry = (log->place.size & (LOG_BLOCK_SIZE - 1)) != 0;
     log->checkpoint.state = LOG_CP_WRITE;
     /* for lack of memory: then write-behind may have begun instead, which ends no checkpoint */
@@ -320,7 +322,8 @@ static void publish_back(struct core *core, struct core_message *message)
         CHECK(log->checkpoint.lsn <= publish->lsn && publish->lsn <= log->commit.lsn);
         log->checkpoint.lsn = publish->lsn;
         log->checkpoint.segment_base = publish->segment_base;
-        log->checkpoint.is_forced = false;
+        if (publish->is_forced)
+            log->checkpoint.is_forced = false;
         log_pieces_release(log, publish->lsn);
         log_retain_unlink(log);
     }

@@ -401,6 +401,16 @@ static void swap_run(struct core_work *work)
     free(bases);
 }
 
+static void purges_note(struct compact_run *run)
+{
+    struct log_compaction *compaction = &run->log->compaction;
+    bool is_replica = run->log->retention.high != INT64_MAX;
+    CHECK(!is_replica || run->judge.purged_end <= compaction->clean_end); /* invariant 22 */
+    compaction->purge_count += run->judge.purged_end > 0;
+    compaction->purged_end = MAX(compaction->purged_end, run->judge.purged_end);
+    run->judge.purged_end = 0;
+}
+
 static void swap_install(struct compact_run *run)
 {
     struct store_log *log = run->log;
@@ -424,6 +434,7 @@ static void swap_install(struct compact_run *run)
     segment_file_replace(log, segment, run->output.file);
     run->output.file = NULL;
     log->compaction.layout++;
+    purges_note(run);
     tail_forget(log, run->output.offset_end); /* it has the batches as they were before */
     log->segments.sealed_bytes += segment->size;
     log->segments.sealed_bytes -= MIN(log->segments.sealed_bytes, before);

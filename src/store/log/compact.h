@@ -18,6 +18,10 @@ struct log_compaction {
     uint64_t clean_bytes; /* in segments wholly below it */
     int64_t horizon_ms;   /* when a tombstone below it may go at the earliest; -1: none */
     int64_t dirty_ms;     /* timestamp of the first segment behind it; -1: not known */
+    /* A purge is the removal of an expired tombstone or marker; see store/replica.h. */
+    int64_t purged_end;
+    uint64_t purges_from_ns; /* no run that begins earlier purges anything */
+    uint32_t purge_count;
 };
 
 /* --- compact.c --- */

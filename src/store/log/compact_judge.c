@@ -16,7 +16,7 @@
 
 void compact_judge_init(struct compact_judge *judge)
 {
-    *judge = (struct compact_judge){.horizon_min_ms = -1};
+    *judge = (struct compact_judge){.purge_limit = INT64_MAX, .horizon_min_ms = -1};
     codec_output_init(&judge->plain, JUDGE_PLAIN_SIZE_MAX);
     codec_output_init(&judge->rebuilt, INT32_MAX);
     holes_init(&judge->holes);
@@ -51,6 +51,13 @@ struct judged {
     bool has_tombstone; /* that stays, below end */
 };
 
+static bool may_purge(const struct compact_judge *judge, const struct batch_header *header,
+                      int64_t offset)
+{
+    return header->attributes & BATCH_DELETE_HORIZON &&
+           header->base_timestamp_ms <= judge->now_ms && offset < judge->purge_limit;
+}
+
 static bool stays(struct compact_judge *judge, const struct batch_header *header,
                   const struct record *record, struct judged *judged)
 {
@@ -63,10 +70,12 @@ static bool stays(struct compact_judge *judge, const struct batch_header *header
         return false;
     if (record->value.data)
         return true;
-    bool is_over =
-        header->attributes & BATCH_DELETE_HORIZON && header->base_timestamp_ms <= judge->now_ms;
+    bool is_over = may_purge(judge, header, offset);
     judged->has_tombstone = judged->has_tombstone || !is_over;
-    return !is_over || judge->is_left;
+    if (!is_over || judge->is_left)
+        return true;
+    judge->purged_end = MAX(judge->purged_end, offset + 1);
+    return false;
 }
 
 static enum err bits_clear(struct compact_judge *judge, int32_t count)
@@ -134,7 +143,8 @@ static enum err judge_control(struct compact_judge *judge, const struct batch_he
     enum err err = compact_transactions_marker(&judge->transactions, header, &is_in_use);
     if (err != ERR_OK || is_in_use || header->base_offset >= judge->end)
         return err;
-    if (header->attributes & BATCH_DELETE_HORIZON && header->base_timestamp_ms <= judge->now_ms) {
+    if (may_purge(judge, header, header->base_offset)) {
+        judge->purged_end = MAX(judge->purged_end, header->base_offset + 1);
         *out = COMPACT_GONE;
         return ERR_OK;
     }

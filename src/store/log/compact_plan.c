@@ -68,9 +68,20 @@ static bool is_past(const struct store_log *log, int64_t since_ms, int64_t lag_m
     return since_ms >= 0 && now_ms - since_ms > lag_ms;
 }
 
+/* A replica purges only below the clean end in its checkpoint, which thus bounds its purges after a
+ * crash (invariant 22). */
+static int64_t purge_limit(const struct store_log *log)
+{
+    if (log->retention.high == INT64_MAX)
+        return INT64_MAX;
+    bool is_delayed = core_now_ns(log->home->core) < log->compaction.purges_from_ns;
+    return is_delayed ? 0 : log->compaction.clean_end;
+}
+
 static bool has_expired(const struct store_log *log)
 {
-    return log->compaction.horizon_ms >= 0 && is_past(log, log->compaction.horizon_ms, 0);
+    return log->compaction.horizon_ms >= 0 && is_past(log, log->compaction.horizon_ms, 0) &&
+           purge_limit(log) > 0;
 }
 
 /* In permille of what could be compacted, or more when it must be. */
@@ -177,6 +188,7 @@ static enum err keys_make(struct compact_run *run)
     run->is_over = has_expired(log);
     run->judge.is_compact = true;
     run->judge.end = run->end;
+    run->judge.purge_limit = purge_limit(log);
     run->judge.now_ms = core_wall_ms(run->home->core);
     run->judge.horizon_ms =
         run->judge.now_ms + MIN(log->config->delete_retention_ms, INT64_MAX - run->judge.now_ms);

@@ -53,15 +53,17 @@ struct compact_judge {
     bool is_compact;
     /* Some data was skipped and may hold older values of a key, so no tombstone may be removed. */
     bool is_left;
-    int64_t start; /* batches that end below this offset are dropped */
-    int64_t dirty; /* first offset whose key is collected */
-    int64_t end;   /* records at and after this offset are kept */
+    int64_t start;       /* batches that end below this offset are dropped */
+    int64_t dirty;       /* first offset whose key is collected */
+    int64_t end;         /* records at and after this offset are kept */
+    int64_t purge_limit; /* expired tombstones and markers at and after this offset are kept */
     int64_t now_ms;
     int64_t horizon_ms; /* delete horizon for tombstones that have none yet */
     struct holes holes; /* a copy */
     struct compact_transactions transactions;
     struct map latest; /* for a replica: base offsets of the batches in its producer state */
     /* output */
+    int64_t purged_end;     /* after the last purge since the previous swap; 0 if none */
     int64_t horizon_min_ms; /* earliest delete horizon that is kept; -1 if none */
     bool is_hole_left;      /* a hole is in a batch that could not be decoded */
     struct codec_output plain;

@@ -208,6 +208,7 @@ enum err log_checkpoint_read(struct store_log *log, struct slice value)
     if (size != rest) {
         in += value.size - CLEAN_SIZE;
         log->compaction.clean_end = (int64_t)le64_get(in);
+        log->compaction.purged_end = log->compaction.clean_end;
         log->compaction.clean_bytes = le64_get(in + 8);
         log->compaction.horizon_ms = (int64_t)le64_get(in + 16);
         log->compaction.dirty_ms = (int64_t)le64_get(in + 24);

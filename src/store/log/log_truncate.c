@@ -156,7 +156,7 @@ static void clear(struct store_log *log, int64_t offset, bool keeps_remote)
     holes_deinit(&log->holes);
     log->start = log->committed = offset;
     log->place = (struct log_place){.segment_base = -1};
-    log->compaction.clean_end = 0;
+    log->compaction.clean_end = log->compaction.purged_end = 0;
     log->compaction.clean_bytes = 0;
     log->compaction.horizon_ms = log->compaction.dirty_ms = -1;
 }
@@ -181,12 +181,11 @@ static enum err shorten(struct store_log *log, const struct rewind *rewind)
     log->place = is_empty ? (struct log_place){.segment_base = -1} : rewind->place;
     epochs_truncate_end(&log->epochs, rewind->end);
     holes_truncate_end(&log->holes, rewind->end);
-    if (log->compaction.clean_end >
-        rewind->end) { /* The remaining data is compacted again if necessary. */
-        log->compaction.clean_end = 0;
+    if (log->compaction.clean_end > rewind->end) {
+        log->compaction.clean_end = rewind->end; /* it still bounds the purges (invariant 22) */
         log->compaction.clean_bytes = 0;
-        log->compaction.horizon_ms = -1;
     }
+    log->compaction.purged_end = MIN(log->compaction.purged_end, rewind->end);
     log->compaction.dirty_ms = -1;
     return producers_rewind(log, rewind);
 }

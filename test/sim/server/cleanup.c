@@ -243,13 +243,12 @@ const struct workload retention_workload = {"retention",
 
 /* --- compaction ------------------------------------------------------------------------------- */
 
-/* A replica that misses a marker may never end its transaction, so markers stay in a cluster. */
 static void compaction_configure(struct sim *sim)
 {
     compacted.is_compacted = true;
     topic_configure(&compacted, sim, "compacted");
-    compacted.has_transactions = sim_dice(sim, sim->hub_count > 1 ? 3 : 2) == 0;
-    bool keeps = sim->hub_count > 1 ? compacted.has_transactions : sim_dice(sim, 6) == 0;
+    compacted.has_transactions = sim_dice(sim, 2) == 0;
+    bool keeps = sim_dice(sim, 6) == 0;
     compacted.tombstone_ms = keeps ? CLEANUP_UNLIMITED : (int64_t)sim_dice(sim, 4000);
     compacted.lag_ms = sim_dice(sim, 4) ? 0 : (int64_t)sim_dice(sim, 4000);
     if (!compacted.has_transactions)

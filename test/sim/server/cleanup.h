@@ -27,7 +27,6 @@ struct cleanup_record {
 struct cleanup_key {
     int64_t latest; /* the offset of its last committed record */
     int64_t purged; /* the leader has removed the key's tombstone at this offset */
-    int64_t missed; /* an absent replica may have missed the key's tombstone at this offset */
 };
 
 struct cleanup_partition {
@@ -37,14 +36,13 @@ struct cleanup_partition {
     unsigned route;
     struct cleanup_record records[CLEANUP_OFFSETS_MAX];
     struct cleanup_key keys[CLEANUP_KEYS_MAX + 1];
-    int64_t end;        /* only markers follow */
-    int64_t size;       /* of all batches that were ever stored */
-    int64_t start;      /* as last reported */
-    int64_t start_min;  /* earlier records must be gone */
-    int64_t start_max;  /* earlier records may be gone */
-    int64_t replicated; /* all replicas have had the earlier records */
-    bool is_writing;    /* the log may have a batch that the model lacks */
-    bool is_sealed;     /* the last batch is written, and has begun a segment */
+    int64_t end;       /* only markers follow */
+    int64_t size;      /* of all batches that were ever stored */
+    int64_t start;     /* as last reported */
+    int64_t start_min; /* earlier records must be gone */
+    int64_t start_max; /* earlier records may be gone */
+    bool is_writing;   /* the log may have a batch that the model lacks */
+    bool is_sealed;    /* the last batch is written, and has begun a segment */
     uint64_t served_at;
     const char *lack;   /* NULL once a scan of the sealed log has found nothing that must go */
     int32_t scan_epoch; /* the leader epoch in which that scan began */

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "sim/server/cleanup.h"
-#include "sim/server/quorum.h"
 
 #define VALUE_SIZE_MAX 6000
 #define PADDING_BYTES  8192                    /* of the active segment */
@@ -42,25 +41,6 @@ static bool is_expired_tombstone(const struct cleanup_topic *topic,
            record->sent_ms - topic->behind_ms + topic->tombstone_ms <= latest_ms(topic);
 }
 
-/* As in Kafka, a replica keeps a deleted key if the tombstone expires before it has copied it. */
-static void absence_note(struct cleanup_partition *partition)
-{
-    const struct model_partition *replicas = cleanup_replicas(partition);
-    const struct sim *sim = partition->topic->sim;
-    unsigned absent = replicas ? replicas->members & ~replicas->in_sync : 0;
-    if (!absent && !partition->is_writing)
-        partition->replicated = partition->end;
-    for (int32_t id = 1; id <= sim->hub_count; id++)
-        if ((absent & 1u << id) &&
-            (replicas->adding || (sim->site.members[id].faults_had & QUORUM_REPAIRS)))
-            partition->replicated = 0;
-    for (int64_t offset = partition->replicated; offset < partition->end; offset++) {
-        struct cleanup_key *key = &partition->keys[partition->records[offset].key];
-        if (replicas && is_expired_tombstone(partition->topic, &partition->records[offset]))
-            key->missed = MAX(key->missed, offset);
-    }
-}
-
 void cleanup_update(struct cleanup_partition *partition)
 {
     struct cleanup_topic *topic = partition->topic;
@@ -71,10 +51,8 @@ void cleanup_update(struct cleanup_partition *partition)
         topic->ahead_ms = MAX(topic->ahead_ms, skew_ms + 1);
         topic->behind_ms = MAX(topic->behind_ms, 1 - skew_ms);
     }
-    if (topic->is_compacted) {
-        absence_note(partition);
+    if (topic->is_compacted)
         return;
-    }
     for (; partition->start_max < partition->end; partition->start_max++) {
         const struct cleanup_record *record = &partition->records[partition->start_max];
         bool is_old = record->timestamp_ms + topic->lowest.ms < latest_ms(topic);
@@ -119,7 +97,7 @@ bool cleanup_is_garbage(const struct cleanup_partition *partition, int64_t offse
         return record->state == CLEANUP_ABORTED;
     if (record->id == 0 && partition->topic->tombstone_ms < CLEANUP_UNLIMITED)
         return true;
-    return key->latest > offset && key->missed != key->latest;
+    return key->latest > offset;
 }
 
 /* --- what the leader reports ------------------------------------------------------------------ */
@@ -168,7 +146,7 @@ void cleanup_record_check(struct cleanup_partition *partition, const struct batc
     CLEANUP_REQUIRE(partition, known->state == (is_aborted ? CLEANUP_ABORTED : CLEANUP_COMMITTED),
                     "wrongly shows offset %" PRId64 " as %s", offset,
                     is_aborted ? "aborted" : "committed");
-    CLEANUP_REQUIRE(partition, offset >= key->purged || offset < key->missed,
+    CLEANUP_REQUIRE(partition, offset >= key->purged,
                     "has key %u at offset %" PRId64 ", but no longer its tombstone at %" PRId64,
                     known->key, offset, key->purged);
 }
