@@ -4,6 +4,8 @@ api DescribeTransactions key=65 versions=0 flexible=0
 
 request
   transactional_ids  []string
+  # Leat's own: asks for ended_epoch.
+  wants_ended_epoch  bool  tag=10000
 
 response
   throttle_time_ms             int32
@@ -18,3 +20,5 @@ response
     topics                     []topic
       topic                    string
       partitions               []int32
+    # Leat's own: the producer epoch whose only transaction has this state as its outcome.
+    ended_epoch                int16  tag=10000 default=-1

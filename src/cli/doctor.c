@@ -14,6 +14,7 @@
 #include "cli/client/property.h"
 #include "cli/client/topics.h"
 #include "cli/damage.h"
+#include "cli/hanging.h"
 #include "cli/join_plan.h"
 #include "cli/mask.h"
 #include "cli/query.h"
@@ -464,6 +465,11 @@ static void report_warning(void *arg, const char *what, const char *fix)
     report(arg, CLI_ADVICE_WARNING, what, fix);
 }
 
+static void report_problem(void *arg, const char *what, const char *fix)
+{
+    report(arg, CLI_ADVICE_PROBLEM, what, fix);
+}
+
 static void check_access(struct checkup *c)
 {
     if (!c->lacks_quorum && !c->lacks_http &&
@@ -696,6 +702,8 @@ enum cli_exit cli_doctor_run(struct cli *cli)
         check_disks(&c, cli->cluster->nodes[i].id);
     check_memory(&c);
     check_transactions(&c);
+    if (!c.lacks_quorum && c.silent_count == 0)
+        cli_hanging_check(cli, &c.topics, report_problem, report_warning, &c);
     check_masks(&c);
     check_access(&c);
     check_bucket(&c);

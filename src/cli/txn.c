@@ -8,9 +8,9 @@
 #include "lib/wire/kafka_describe_transactions.h"
 #include "lib/wire/kafka_list_transactions.h"
 
-static enum cli_exit list_on(struct cli *cli, int32_t node,
-                             const struct kafka_list_transactions_request *request, bool quiet,
-                             struct kafka_list_transactions_response *out)
+enum cli_exit cli_txn_list_on(struct cli *cli, int32_t node,
+                              const struct kafka_list_transactions_request *request, bool quiet,
+                              struct kafka_list_transactions_response *out)
 {
     struct cli_cluster_call call = {.node = node,
                                     .key = KAFKA_API_LIST_TRANSACTIONS,
@@ -50,7 +50,7 @@ enum cli_exit cli_txn_list(struct cli *cli)
                         : "There are no transactional ids.";
     for (size_t n = 0; !result && n < cli->cluster->node_count; n++) {
         int32_t node = cli->cluster->nodes[n].id;
-        result = list_on(cli, node, &request, false, &response);
+        result = cli_txn_list_on(cli, node, &request, false, &response);
         for (size_t i = 0; !result && i < response.unknown_state_filters_count; i++)
             result =
                 cli_fail(cli, CLI_USAGE, "use a state such as Empty, Ongoing or CompleteCommit",
@@ -126,8 +126,8 @@ enum cli_exit cli_txn_describe(struct cli *cli)
     return result ? result : cli_doc_print(cli, docs);
 }
 
-static enum cli_exit fetch_producers(struct cli *cli, const struct cli_place *place, bool quiet,
-                                     struct kafka_describe_producers_response_partition *out)
+enum cli_exit cli_txn_fetch_producers(struct cli *cli, const struct cli_place *place, bool quiet,
+                                      struct kafka_describe_producers_response_partition *out)
 {
     int32_t partition = place->partition;
     struct kafka_describe_producers_request_topic topic = {
@@ -167,7 +167,7 @@ enum cli_exit cli_txn_producers(struct cli *cli)
     list->no_rows = "No idempotent or transactional producer has written to this topic recently.";
     for (size_t i = 0; !result && i < count; i++) {
         struct kafka_describe_producers_response_partition found = {0};
-        result = fetch_producers(cli, &places[i], false, &found);
+        result = cli_txn_fetch_producers(cli, &places[i], false, &found);
         for (size_t p = 0; !result && p < found.active_producers_count; p++) {
             const struct kafka_describe_producers_response_producer *producer =
                 &found.active_producers[p];
@@ -190,7 +190,7 @@ enum cli_exit cli_txn_producers(struct cli *cli)
 bool cli_txn_oldest(struct cli *cli, const struct cli_place *place, struct cli_txn_open *out)
 {
     struct kafka_describe_producers_response_partition found = {0};
-    if (fetch_producers(cli, place, true, &found))
+    if (cli_txn_fetch_producers(cli, place, true, &found))
         return false;
     bool any = false;
     for (size_t p = 0; p < found.active_producers_count; p++) {
@@ -213,7 +213,7 @@ struct slice cli_txn_id_of(struct cli *cli, int64_t producer_id)
     request.producer_id_filters_count = 1;
     for (size_t n = 0; n < cli->cluster->node_count; n++) {
         struct kafka_list_transactions_response response;
-        if (!list_on(cli, cli->cluster->nodes[n].id, &request, true, &response) &&
+        if (!cli_txn_list_on(cli, cli->cluster->nodes[n].id, &request, true, &response) &&
             response.transaction_states_count > 0)
             return response.transaction_states[0].transactional_id;
     }

@@ -13,6 +13,7 @@ struct describe_part {
     struct kafka_fanout_part base;
     struct transaction_describe describe;
     struct kafka_describe_transactions_response_state *out;
+    bool wants_ended_epoch;
 };
 
 struct describe_state {
@@ -87,6 +88,8 @@ static void describe_done(struct broker_call *call)
         out->transaction_start_time_ms = from->start_ms;
         out->producer_id = from->of.producer_id;
         out->producer_epoch = from->of.epoch;
+        if (part->wants_ended_epoch)
+            out->ended_epoch = from->ended_epoch;
     }
     kafka_fanout_end(&part->base);
 }
@@ -107,6 +110,7 @@ void kafka_describe_transactions_handle(struct kafka_request *request)
     kafka_fanout_init(&state->fanout, request, describe_start);
     for (size_t i = 0; i < count; i++) {
         parts[i].out = &state->response.transaction_states[i];
+        parts[i].wants_ended_epoch = asked.wants_ended_epoch;
         parts[i].describe.of.call.done = describe_done;
         parts[i].describe.of.id = asked.transactional_ids[i];
         if (!kafka_authorizer_allows(request, SECURITY_ACL_TRANSACTIONAL_ID, SECURITY_ACL_DESCRIBE,

@@ -5,6 +5,7 @@ import time
 import unittest
 
 import trio
+
 from lib import api
 from lib import batch
 from lib import case

@@ -52,6 +52,8 @@ EXEMPT_COMMANDS = (
     # They change only the user's own files.
     | names("""profile create, profile set, profile use, profile delete, cert create, key create,
         backup""")
+    # They need a hanging transaction. kafka/audit.py checks the event of their WriteTxnMarkers.
+    | names("txn resolve, txn abort, txn commit")
     # They change nothing.
     | names("""topic list, topic describe, query list, query describe, query why, schema list,
         schema versions, schema show, schema check, group list, group describe, group lag,
@@ -59,7 +61,7 @@ EXEMPT_COMMANDS = (
         user list, token list, acl list, acl why, mqtt list, mqtt groups, mask list, mask why,
         mask test, mask scan, quota list, profile list, profile show, cert show, key status,
         cluster info, cluster status, cluster apis, doctor, generate dashboard, generate alerts,
-        bucket check, bucket trash, completion, help, version"""))
+        bucket check, bucket trash, txn hanging, completion, help, version"""))
 # Below /api/v1/, unless they begin with a slash.
 ROUTES = names("""topics/create, topics/delete, publish, publish/nats, groups/offsets,
     connections/disconnect, buckets/create, objects, kafka/alter, jetstream/alter, sql,

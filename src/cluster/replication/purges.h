@@ -7,7 +7,7 @@
 struct cluster_replica;
 struct cluster_replicas;
 
-/* What a leader reports to a follower that fetches below `end`. */
+/* The report of a leader to a follower that fetches below `end`. */
 struct cluster_purged {
     int64_t end;     /* the log may lack tombstones and markers below this offset; 0: none */
     int64_t version; /* changes with each purge and each leadership; never 0 */

@@ -2,6 +2,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "state/transaction/coordinator.h"
 
+/* Only from transaction version 2 on does each decision raise the epoch (KIP-890). */
+static int16_t ended_epoch(const struct transaction_value *now)
+{
+    bool is_complete =
+        now->state == TRANSACTION_COMPLETE_COMMIT || now->state == TRANSACTION_COMPLETE_ABORT;
+    return (int16_t)(is_complete && now->version >= 2 ? now->epoch - 1 : -1);
+}
+
 static enum err describe_fill(struct transaction_describe *out,
                               const struct transaction *transaction)
 {
@@ -11,6 +19,7 @@ static enum err describe_fill(struct transaction_describe *out,
     out->state = transaction_state_name(now->state);
     out->timeout_ms = now->timeout_ms;
     out->start_ms = transaction->now.start_ms;
+    out->ended_epoch = ended_epoch(now);
     out->place_count = 0;
     out->places = arena_alloc_array(&out->arena, transaction->by_key.count, sizeof(*out->places));
     if (!out->places)

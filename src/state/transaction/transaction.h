@@ -90,6 +90,8 @@ struct transaction_describe {
     const char *state; /* out: Kafka's name */
     int32_t timeout_ms;
     int64_t start_ms; /* -1: no open transaction */
+    int16_t
+        ended_epoch; /* the state is the outcome of this epoch's only transaction; -1: unknown */
     struct transaction_place *places;
     size_t place_count;
 };
