@@ -3,6 +3,7 @@
 #include "cluster/producer_ids.h"
 
 #include "cluster/state.h"
+#include "cluster/voters.h"
 #include "lib/wire/kafka_allocate_producer_ids.h"
 #include "lib/wire/kafka_init_producer_id.h"
 
@@ -37,7 +38,9 @@ static void block_done(struct cluster_rpc *rpc, const void *message)
     CHECK(ids->is_pending && ids->next >= ids->end); /* invariant 26 */
     ids->is_pending = false;
     bool is_fine = response && response->error_code == KAFKA_NONE;
-    if (is_fine) {
+    /* Controllers that were restored from older metadata repeat their blocks. */
+    int64_t id_min = cluster->voters ? cluster->voters->producer_id_min : 0;
+    if (is_fine && response->producer_id_start >= id_min) {
         ids->next = response->producer_id_start;
         ids->end = ids->next + response->producer_id_len;
     }

@@ -293,6 +293,7 @@ static enum err open_setup(struct server *server, struct diag *diag)
         .core = reactor_core(server->reactor, 0),
         .settings = options->settings,
         .data_dir = options->data_dir,
+        .store = server->store,
         .pid = options->pid,
         .runs_controller = options->runs_controller,
         .subject_of = subject_of,

@@ -1,4 +1,4 @@
-// Tells whether an exception in the active controller prevents this node's registration.
+// Reports whether an exception in the active controller prevents this node's registration.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -11,6 +11,7 @@
 #include "server/setup/child.h"
 #include "server/setup/files.h"
 #include "server/setup/founding.h"
+#include "server/setup/issued.h"
 #include "server/setup/refresh.h"
 #include "server/setup/secrets.h"
 #include "server/setup/succession.h"
@@ -19,7 +20,7 @@
 /* Nodes that are not in the routes get this part of a tick to connect. They dial every 1.1 s. */
 #define SETTLE_PERCENT  125
 #define WARN_TICKS      5
-#define NAME_WAIT_MS    3000 /* for the routes, one of which may give this node a new name */
+#define NAME_WAIT_MS    3000 /* for the routes, which may show a new name of this node */
 #define SILENT_TICKS    10
 #define STEP_TICKS      10    /* longer than a controller takes to replace its own entry */
 #define RESTART_MS      15000 /* between the restarts of two voters' controllers */
@@ -58,6 +59,7 @@ struct server_setup {
     struct server_subjects subjects;
     struct server_secrets secrets;
     struct server_refresh refresh;
+    struct server_issued issued;
     const char *restart; /* for the next change */
     uint64_t started_ns;
     uint64_t outdated_ns; /* since when the controller has lacked a subject, or 0 */
@@ -352,6 +354,10 @@ static void task_run(struct core *core, struct core_task *task)
         return;
     if (!setup->is_running && !setup->is_changing && !setup->has_failed)
         advance(setup, &view);
+    server_issued_update(&setup->issued, cluster_voters_producer_id_end(&setup->voters), &view);
+    setup->voters.producer_id_min = setup->node.producer_id_end = setup->issued.end;
+    if (!conn_is_shutdown(core_reactor(core)))
+        server_issued_store(&setup->issued);
     setup->node.has_fault = cluster_voters_have_fault(&setup->voters);
     announce(setup, &view);
     free((void *)view.peers);
@@ -520,8 +526,8 @@ static const char *refresh_tick(struct server_setup *setup,
     return server_refresh_tick(&setup->refresh, &view);
 }
 
-/* Ends the two states that Kafka's controllers cannot leave by themselves. While one of them is
- * active, it records new addresses itself. */
+/* Ends the two states that Kafka's controllers cannot leave by themselves. An active controller
+ * records new addresses without help. */
 static void controller_repair(struct server_setup *setup)
 {
     struct server_founding_view view;
@@ -575,6 +581,7 @@ enum err server_setup_open(const struct server_setup_options *options, struct se
                                          .settings = options->settings,
                                          .subjects = &setup->subjects};
     setup->refresh = (struct server_refresh){.core = options->core, .files = &setup->files};
+    server_issued_init(&setup->issued, options->store);
     setup->secrets.files = &setup->files;
     enum err err =
         cluster_identity_read(setup->files.os, options->data_dir, &setup->identity, diag);

@@ -11,6 +11,7 @@ struct server_setup_options {
     struct core *core;
     const struct server_settings *settings;
     const char *data_dir;
+    struct store *store;
     unsigned pid;
     bool runs_controller; /* false if a service manager runs it */
     /* Returns the time after which a voter that is down is replaced, or 0 if it never is. */
