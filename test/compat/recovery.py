@@ -16,6 +16,7 @@ from lib import case
 
 HTTP = " --http 127.0.0.1:8222"
 KAFKA = f"{procedures.KAFKA}transaction.state.log.num.partitions: 3\n{case.PROMPT_GROUPS}\n"
+STOP, START = "systemctl stop leat leat-controller", "systemctl start leat"
 SECOND_NS = 10**9
 
 
@@ -29,7 +30,7 @@ class Case(procedures.ProcedureCase):
         self.settings = KAFKA + kafka, self.bucket.config(trash=None) + more
         self.install(count)
         for node in self.nodes:
-            node.run("systemctl start leat")
+            node.run(START)
         self.wait_whole()
         self.nodes[0].run(f"leat topic create {workload.TOPIC} -p {workload.PARTITIONS}")
         self.api(f"STREAM.CREATE.{workload.STREAM}",
