@@ -1,4 +1,4 @@
-// Tells an operator how to complete a restore that has met a conflict, and what that loses.
+// The remedies for the conflicts of a restore, each with the records that it discards.
 // SPDX-License-Identifier: Apache-2.0
 #include "ops/bucket/state.h"
 

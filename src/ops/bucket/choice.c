@@ -272,9 +272,8 @@ void bucket_choice_init(const struct bucket *bucket, struct bucket_choice *out)
             text_add(&out->own, slice_make(&each->id, sizeof(each->id)));
 }
 
-/* Of the deleted topics with one name, the one that existed at a time was the first to be deleted
- * after it. The store's times are whole seconds, so the oldest records decide between equal ones.
- */
+/* If topics share a name, the first deletion after a time is that of the topic that existed then.
+ * The store's times are whole seconds, so the age of the records breaks a tie. */
 static int chosen_compare(const void *left, const void *right)
 {
     const struct bucket_chosen *one = left, *other = right;

@@ -36,7 +36,7 @@ static enum err marker_found(void *arg, const struct s3_entry *entry)
 enum err bucket_deleted_find(struct bucket *bucket, struct s3_client *client,
                              struct bucket_deleted *deleted)
 {
-    /* Of the two keys of an id, the one of an encrypted description is listed last. */
+    /* The key of an encrypted description follows the other key of its id. */
     const struct bucket_key last =
         bucket_description_key((struct bucket_description){deleted->id, true, true});
     const struct s3_listing listing = {.prefix = BUCKET_TRASH_DIR,

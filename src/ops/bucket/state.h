@@ -242,8 +242,8 @@ struct bucket_choice {
     struct tier_ledger seen; /* as in struct bucket_ledger */
 };
 /* Call these three in order, the second in a job. That fails, with a message in diag, if there is
- * nothing to restore or the operator must choose. Afterwards, the first topic with a name is the
- * one that should get it. */
+ * nothing to restore or the operator must choose. Afterwards, an earlier topic has priority for its
+ * name. */
 void bucket_choice_init(const struct bucket *bucket, struct bucket_choice *out);
 NODISCARD enum err bucket_choice_make(struct bucket *bucket, struct s3_client *client,
                                       struct bucket_choice *result, struct diag *diag);
