@@ -293,7 +293,6 @@ static enum err open_setup(struct server *server, struct diag *diag)
         .core = reactor_core(server->reactor, 0),
         .settings = options->settings,
         .data_dir = options->data_dir,
-        .store = server->store,
         .pid = options->pid,
         .runs_controller = options->runs_controller,
         .subject_of = subject_of,
@@ -302,7 +301,7 @@ static enum err open_setup(struct server *server, struct diag *diag)
     };
     if (!options->settings->cluster.is_self_managed)
         return ERR_OK;
-    enum err err = server_setup_open(&setup, &server->setup, diag);
+    enum err err = server_setup_open(&setup, server->store, &server->setup, diag);
     struct security_tls *tls =
         server_tls_reload_current(&server->secure, options->settings->cluster.between);
     if (!err && tls)

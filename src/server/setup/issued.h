@@ -14,7 +14,7 @@ struct server_issued {
 
 /* Reads the stored value. Call before the reactor runs. */
 void server_issued_init(struct server_issued *issued, struct store *store);
-/* Raises `end` to that of the metadata, and to those that the cluster's other nodes announce. */
+/* Raises `end` to the highest value in the metadata and in the other nodes' announcements. */
 void server_issued_update(struct server_issued *issued, int64_t metadata_end,
                           const struct server_founding_view *view);
 /* Begins to store `end` if it has changed. Do not call once the store drains. */

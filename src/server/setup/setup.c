@@ -566,8 +566,8 @@ static void timer_run(struct core *core, struct core_timer *timer)
     core_task_post(core, &setup->task);
 }
 
-enum err server_setup_open(const struct server_setup_options *options, struct server_setup **out,
-                           struct diag *diag)
+enum err server_setup_open(const struct server_setup_options *options, struct store *store,
+                           struct server_setup **out, struct diag *diag)
 {
     const struct server_settings_cluster *wanted = &options->settings->cluster;
     struct server_setup *setup = calloc(1, sizeof(*setup));
@@ -581,7 +581,7 @@ enum err server_setup_open(const struct server_setup_options *options, struct se
                                          .settings = options->settings,
                                          .subjects = &setup->subjects};
     setup->refresh = (struct server_refresh){.core = options->core, .files = &setup->files};
-    server_issued_init(&setup->issued, options->store);
+    server_issued_init(&setup->issued, store);
     setup->secrets.files = &setup->files;
     enum err err =
         cluster_identity_read(setup->files.os, options->data_dir, &setup->identity, diag);

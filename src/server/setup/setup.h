@@ -6,12 +6,12 @@
 #include "server/settings/settings.h"
 
 struct server_setup; /* lives on core 0 */
+struct store;
 
 struct server_setup_options {
     struct core *core;
     const struct server_settings *settings;
     const char *data_dir;
-    struct store *store;
     unsigned pid;
     bool runs_controller; /* false if a service manager runs it */
     /* Returns the time after which a voter that is down is replaced, or 0 if it never is. */
@@ -21,9 +21,10 @@ struct server_setup_options {
     void *arg;
 };
 
-/* Call when the data directory is locked. Blocks, and describes a failure in diag. */
+/* Call when the store is open. Blocks, and describes a failure in diag. */
 NODISCARD enum err server_setup_open(const struct server_setup_options *options,
-                                     struct server_setup **out, struct diag *diag);
+                                     struct store *store, struct server_setup **out,
+                                     struct diag *diag);
 /* Returns the endpoints of the settings. Their hosts are complete when the cluster is started. */
 const struct cluster_endpoint *server_setup_endpoints(const struct server_setup *setup);
 /* Call with each TLS context of the replication listener, before it is used. */
