@@ -37,12 +37,17 @@ static const char *connection_lack(struct sim *unused, void *arg)
     return auditor.nats.peer.conn ? NULL : "no node accepts clients";
 }
 
-/* Waits for the auditor's request, and returns whether it has had a definite result. */
+/* Waits for the auditor's request, and returns whether it has had a definite result. Each message
+ * of a scan restarts the timeout, because with reduced sizes each may need a read of the disk. */
 static bool await(const struct request *request)
 {
     struct peer *peer = &auditor.nats.peer;
-    for (unsigned ms = 0; !request->is_done && peer->conn && ms < TIMEOUT_MS_MAX; ms += 5)
+    for (unsigned ms = 0; !request->is_done && peer->conn && ms < TIMEOUT_MS_MAX; ms += 5) {
+        uint64_t seq = request->seq;
         sim_run_for(sim, 5);
+        if (request->seq > seq)
+            ms = 0;
+    }
     if (!request->is_done) /* The server may have refused the subscription of the inbox. */
         peer_leave(peer, true);
     if (!request->is_ok)
