@@ -11,6 +11,7 @@
 
 #define TOPICS_MAX   2
 #define LETTER_TOPIC "dlq.workers"
+#define STAGE_COUNT  1000 /* records that the group must finish within one wait */
 
 static struct shared_topic topics[TOPICS_MAX];
 static unsigned topic_count;
@@ -187,12 +188,23 @@ static const char *end_lack(struct sim *sim, void *arg)
     return has_letters && !has_all_letters ? "the dead letters cannot be read" : NULL;
 }
 
+static const char *stage_lack(struct sim *sim, void *arg)
+{
+    const int64_t *goal = arg;
+    int64_t finished = 0;
+    for (unsigned i = 0; i < topic_count; i++)
+        finished += topics[i].start;
+    return finished >= *goal ? NULL : end_lack(sim, NULL);
+}
+
 static void check(struct sim *sim)
 {
     auditor = (struct caller){sim, "auditor", SHARES_GROUP, .act = auditor_act};
     letter_route = callers_route_add(LETTER_TOPIC, 0);
     caller_start(&auditor);
-    sim_await(sim, end_lack, NULL);
+    /* With the least window, the members finish only about 35 records a second. */
+    for (int64_t goal = STAGE_COUNT; end_lack(sim, NULL); goal += STAGE_COUNT)
+        sim_await(sim, stage_lack, &goal);
     is_audited = true;
     shares_members_stop();
 }
