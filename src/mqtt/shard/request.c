@@ -36,6 +36,7 @@ static void publish(struct mqtt_shard *shard, struct mqtt_client *client,
     else
         result->id = mqtt_match_publish(shard, account, client, request);
     if (result->id >= WIRE_MQTT_UNSPECIFIED) {
+        SOMETIMES("mqtt: a message with QoS 1 is refused", (request->flags & MQTT_ITEM_QOS) == 1);
         SOMETIMES("mqtt: a message with QoS 2 is refused", is_once);
         if (client && client->flags & MQTT_ITEM_IS_V3 && request->flags & MQTT_ITEM_QOS)
             client->is_refusing = true;
