@@ -1,15 +1,14 @@
 // Appends: the topic's rules on the caller's core, then in order into the log.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/append.h"
+
 #include "broker/cluster.h"
 #include "broker/hook.h"
 #include "broker/leader_state.h"
 #include "broker/refusals.h"
 #include "broker/state.h"
 #include "broker/topic_name.h"
-#include "lib/base/shrinkable.h"
 
-#define APPEND_QUEUE_SIZE_MAX                                                                      \
-    SHRINKABLE("broker: appends queued for a partition", (size_t)16 << 20, 4096)
 #define APPEND_WAIT_NS_MAX   30000000000ull
 #define APPEND_DRAIN_WAIT_NS 2000000000ull
 #define APPEND_RETRY_NS      20000000ull
@@ -330,7 +329,7 @@ static void append_serve(struct core *core, struct broker_call *call)
     append->store.lacks_room = false;
     enum err err = must_wait ? ERR_BUSY : append_try(core, partition, append);
     bool has_room =
-        partition->queue_size_bytes + append->store.batch.size <= APPEND_QUEUE_SIZE_MAX ||
+        partition->queue_size_bytes + append->store.batch.size <= BROKER_APPEND_QUEUE_SIZE_MAX ||
         !must_wait;
     partition->usage.appends++;
     if (err && !(err == ERR_BUSY && has_room)) {

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/append.h"
 #include "broker/leader.h"
 #include "broker/query_ids.h"
 #include "lib/base/point.h"
@@ -138,6 +139,24 @@ static void end_done(struct continuous_transaction *transaction, enum err err)
         continuous_task_done(task, ERR_OK);
 }
 
+static void append_done(struct broker_call *call);
+
+/* Appends as many batches as a partition can queue, and at least one. A step that overflowed the
+ * queue by itself would fail each time that it is repeated. */
+static void batches_append(struct continuous_task *task)
+{
+    size_t size = 0;
+    DCHECK(task->port.pending_count == 0);
+    list_for_each (node, &task->batches) {
+        struct continuous_batch *batch = LIST_ENTRY(node, struct continuous_batch, node);
+        size += build_size(&batch->build);
+        if (task->port.pending_count > 0 && size > BROKER_APPEND_QUEUE_SIZE_MAX)
+            break;
+        task->port.pending_count++;
+        batch_append(batch, append_done);
+    }
+}
+
 static void append_done(struct broker_call *call)
 {
     struct continuous_batch *batch = batch_of(call);
@@ -153,8 +172,12 @@ static void append_done(struct broker_call *call)
         continuous_task_done(task, port->err);
         return;
     }
+    if (!list_empty(&task->batches)) {
+        batches_append(task);
+        return;
+    }
     /* Invariant 1: every batch of the step is in the transaction. */
-    DCHECK(port->is_in_transaction && list_empty(&task->batches));
+    DCHECK(port->is_in_transaction);
     continuous_transaction_end(&port->transaction, true, end_done);
 }
 
@@ -166,10 +189,7 @@ static void add_done(struct continuous_transaction *transaction, enum err err)
         transaction_fail(task, err);
         return;
     }
-    list_for_each (node, &task->batches) {
-        task->port.pending_count++;
-        batch_append(LIST_ENTRY(node, struct continuous_batch, node), append_done);
-    }
+    batches_append(task);
 }
 
 void continuous_port_commit(struct continuous_task *task)
