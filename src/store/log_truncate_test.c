@@ -89,6 +89,19 @@ static void gaps_do_not_change_the_age_of_a_segment(void **state)
     log_fixture_free(f);
 }
 
+static void a_truncated_segment_that_begins_with_a_gap_rolls(void **state)
+{
+    struct log_fixture *f = opened();
+    f->config.segment_ms = 100;
+    put_at(f, 10, 3);
+    put_at(f, 12, 3);
+    assert_int_equal(truncate_at(f, 12), ERR_OK);
+    again(f);
+    put_at(f, 200, 3);
+    assert_int_equal(f->logs[0]->next.segment_base, 200);
+    log_fixture_free(f);
+}
+
 static void batches_keep_offset_epoch_and_time(void **state)
 {
     struct log_fixture *f = opened();
@@ -347,6 +360,7 @@ int main(void)
         cmocka_unit_test(epochs_go_back),
         cmocka_unit_test(transactions_are_open_again),
         cmocka_unit_test(gaps_do_not_change_the_age_of_a_segment),
+        cmocka_unit_test(a_truncated_segment_that_begins_with_a_gap_rolls),
         cmocka_unit_test(a_log_begins_anywhere),
         cmocka_unit_test(a_log_without_a_directory_begins_anywhere),
         cmocka_unit_test(old_batches_in_the_wrong_place),

@@ -130,6 +130,9 @@ static bool must_roll(const struct store_log *log, const struct batch_header *he
         return true;
     if (header->record_count == 0) /* a copied gap of a compacted log has no timestamp */
         return false;
+    /* A truncation finds no age for a segment whose first batch has no timestamp. */
+    if (log->config->segment_ms > 0 && place->first_ms < 0)
+        return true;
     return log->config->segment_ms > 0 && place->first_ms > 0 &&
            batch_ms(log, header) - place->first_ms > log->config->segment_ms - jitter_ms(log);
 }
