@@ -147,6 +147,8 @@ uint64_t interest_cache_hash(const struct interest *interest, struct slice subje
             last = last << 8 | at[i];
     }
     hash = fold(hash ^ last, odd ^ UINT64_C(0xe7037ed1a0b428db));
+    /* With some seeds, the last bytes hardly change the bits that choose the set. */
+    hash *= UINT64_C(0x9e3779b97f4a7c15);
     return hash + (hash == 0);
 }
 
