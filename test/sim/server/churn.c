@@ -95,6 +95,27 @@ static struct usage usage_of(struct member *member)
     return (struct usage){(int64_t)memory, root.size};
 }
 
+/* Returns the bytes that are only in the journal. They reach the measured files later. */
+static int64_t journaled_size(const struct log_core *home)
+{
+    int64_t size = 0;
+    list_for_each (node, &home->all) {
+        const struct store_log *log = LIST_ENTRY(node, struct store_log, all_node);
+        if (log->config->compact && !sizes_are_usual())
+            continue;
+        size += (int64_t)log->tail.unwritten_bytes;
+    }
+    return size;
+}
+
+static struct usage baseline_of(struct member *member)
+{
+    struct usage usage = usage_of(member);
+    for (unsigned i = 0; i < member->core_count; i++)
+        usage.disk += journaled_size(&member->server->store->cores[i]);
+    return usage;
+}
+
 /* Each move of a log cancels its compaction, which reduced sizes make longer than a rotation. */
 static bool can_compact(const struct member *member)
 {
@@ -208,7 +229,7 @@ static void churn_run(void)
     bool is_idling_cheap = sim->hub_count == 1 && sizes_are_usual();
     sim_run_for(sim, is_idling_cheap ? IDLE_MS : 1000);
     for (int32_t id = 1; id <= sim->hub_count; id++)
-        baselines[id] = usage_of(&sim->site.members[id]);
+        baselines[id] = baseline_of(&sim->site.members[id]);
     stream_create(1);
     (void)burst_run(anchor_send);
     for (unsigned count = 0; count < UPDATE_COUNT; count += BURST_COUNT)
