@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "broker/replica_fixture.h"
 #include "lib/base/map.h"
 #include "store/index/producers.h"
 #include "store/index/transactions.h"
