@@ -112,7 +112,7 @@ def unlisted(root: pathlib.Path, suites: list[Suite]) -> Iterator[str]:
     for path in sorted(root.glob("test/*/*.py")):
         script = str(path.relative_to(root / "test"))
         is_named = script in runners or (script.startswith("compat/") and (
-            path.stem in named or path.stem.startswith("sql_")))
+            path.stem in named or path.stem.startswith(("sql_", "recovery_"))))
         if MAIN.search(path.read_text(encoding="utf-8")) and not (script in whole or is_named):
             yield f"no suite runs all of test/{script}"
     for command in re.findall(r"(?m)^    ([a-z-]+)\) run_", runners):
