@@ -282,7 +282,7 @@ static void part_done(struct broker_call *read_call)
     if (part->err)
         call->is_over = true;
     /* A cluster reports the stored start, and no acknowledgement follows skipped records. */
-    if (shares_of(call)->is_member && cursor->cursor.start > start && !part->is_read)
+    if (cursor->cursor.start > start && !part->is_read)
         share_cursor_write(cursor, NULL);
     share_cursor_settle(cursor);
     bool is_missed = cursor->is_missed || cursor->cursor.start > start;
