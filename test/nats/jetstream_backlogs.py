@@ -230,6 +230,8 @@ class Subjects(unittest.TestCase):
     def setUp(self):
         self.server = jetstream.server(memory=str(MEMORY_BYTES), cores=1)
         self.addCleanup(self.server.close)
+        for node in getattr(self.server, "cluster", []):  # the mock cluster ignores the options
+            node.memory, node.cores = str(MEMORY_BYTES), 1
         self.server.start()
         self.connect()
         self.talk.must("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]})
