@@ -99,7 +99,7 @@ PREFIXES_ALLOWED = {
     ("src/sql/continuous/power_test", "os"): "replaces the queues of threads",
     ("src/lib/record/batch", "record"): "a batch's file walks its records too",
     ("src/broker/store_fixture", "store"): "stands in for the room below",
-    ("src/broker/replica_fixture", "store"): "stands in for the room below",
+    ("src/broker/replica_fixture", "store"): "is a part of the fake store",
     ("src/ops/monitor/history_fixture", "store"): "stands in for the room below",
     ("src/ops/monitor/pages_fixture", "store"): "stands in for the room below",
     ("src/ops/monitor/pages_fixture", "admin"): "stands in for the room below",
