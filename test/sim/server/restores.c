@@ -239,7 +239,7 @@ static void deletion_undo(struct sim *sim)
  * from before the first backup survive, and those with a copy. */
 static void backups_restore(struct sim *sim)
 {
-    struct os_fake_snapshot *disks[BROKERS + 1];
+    struct os_fake_snapshot *disks[BROKERS + 1] = {0};
     int64_t epochs[BROKERS + 1], end = archive.log.end;
     for (int32_t id = 1; id <= sim->hub_count; id++)
         disks[id] = backup_take(sim, &sim->site.members[id]);
