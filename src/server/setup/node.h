@@ -7,8 +7,8 @@
 //    "cluster":UUID, "voters":[{"id":1000007, "directory":UUID, "host":"a", "port":6223}, ...],
 //    "choice":7, "fault":true, "producer_ids":3000, "hosts":{"8":"b"}}
 //
-// Only announcements have the last four members. `hosts` tells nodes that have no cluster yet by
-// which hosts the announcing node's configuration lists them.
+// Only announcements have the last four members. For each node that has no cluster yet, `hosts`
+// has the host under which the announcing node's configuration lists it.
 #pragma once
 
 #include "cluster/voters.h"
