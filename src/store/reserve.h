@@ -12,6 +12,6 @@ enum store_reserve_claim {
 };
 
 /* Whether the part that the claim may use has room for a batch of this size. With may_use_reserve,
- * store_log_append_at() takes a batch above 64 KiB too, but only from the part for records. */
+ * store_log_append_at() takes a batch above 64 KiB too, but not from the part for deletions. */
 bool store_reserve_has_room(const struct store_log *log, enum store_reserve_claim claim,
                             uint32_t size);

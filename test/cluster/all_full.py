@@ -20,6 +20,7 @@ from lib import share
 from mqtt import client as mqtt
 
 MIB = 1 << 20
+JOURNAL_FILES_BYTES = 2 * 8 * MIB  # Each core may be preparing one when the disk becomes full.
 BROKER, GROUP, ACCEPT = 4, 32, 1
 NOT_LEADER, TIMED_OUT, TOO_FEW_REPLICAS, OUT_OF_ORDER, STORAGE_ERROR = 6, 7, 19, 45, 56
 SETTINGS = """offsets.topic.num.partitions=3
@@ -56,7 +57,7 @@ class AllFullTest(placed.Case):
 
     def fill(self, *nodes):
         for node in (self.cluster[each] for each in nodes):
-            disk.fill(node.folder)
+            disk.fill(node.folder, 28 * MIB + JOURNAL_FILES_BYTES)
             trio.until(lambda node=node: node.report()["disk_full"])
 
     def produce(self, data, node=None):
@@ -136,7 +137,7 @@ class AllFullTest(placed.Case):
                        ("config", "t", "retention.ms=1")):
             while self.produce(data) != STORAGE_ERROR:
                 pass
-            self.assertGreater(least_free(), 56 * MIB)
+            self.assertGreater(least_free(), 60 * MIB - JOURNAL_FILES_BYTES)
             self.leat("topic", *remedy)
             trio.until(lambda: least_free() > 96 * MIB)
             trio.until(lambda: self.produce(data) == 0)

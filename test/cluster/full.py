@@ -1,6 +1,7 @@
 """A member with a full disk hands over its partitions, and rejoins when it has space."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
+import shutil
 import sys
 import tempfile
 import time
@@ -20,6 +21,7 @@ from lib import leatd
 
 LOST = bytes(15) + b"\2"  # the id of a lost log directory (KIP-858)
 SIZE_BYTES = 256 << 20
+BELOW_RECORDS_BYTES = 22 << 20  # With this free space, a replica of a topic copies nothing.
 
 
 class FullTest(unittest.TestCase):
@@ -105,16 +107,30 @@ class StreamTest(placed.Case):
         self.assertNotIn("error", client.create("S", num_replicas=2))
         self.cluster.wait_in_sync()
         self.cluster.lead(1, "S")
-        client.store("S")
-        disk.fill(folder)
-        trio.until(lambda: b'"seq":0' in client.request("S", bytes(500_000)).data)
-        client.must("STREAM.INFO.S")
-        disk.free(folder)
-        client.store("S")
+        stored = client.store("S")
+
+        def appended():
+            return sum(each["end"] for each in self.cluster[1].report("?topics=1")["copies"])
+        # The first message answers the waiting Fetch, so the second finds the disk full.
         self.cluster.freeze(2, fence=False)
-        self.assertIn(b'"seq":0', client.request("S", b"x").data)
+        before = appended()
+        client.publish("S", b"x")
+        trio.until(lambda: appended() > before)
+        self.assertIn(b'"seq":0', client.request("S", bytes(500_000)).data)
         self.assert_error(jetstream.Client.api(client, "STREAM.INFO.S"), placed.UNAVAILABLE)
+
+        def shrink():
+            """It is repeated, because the journal may still be preparing a file."""
+            return disk.resize(folder, shutil.disk_usage(folder).used + BELOW_RECORDS_BYTES)
+        self.assertTrue(shrink())
         self.cluster.thaw(2)
+        trio.until(lambda: self.cluster[2].report()["disk_full"])
+        trio.until(lambda: shrink() and "state" in jetstream.Client.api(client, "STREAM.INFO.S"))
+        trio.until(lambda: b'"seq":0' in client.request("S", b"x").data)
+        client.must("STREAM.MSG.GET.S", {"seq": stored})
+        client.must("STREAM.PURGE.S")
+        self.assertEqual(client.must("STREAM.INFO.S")["state"]["messages"], 0)
+        self.assertTrue(disk.resize(folder, SIZE_BYTES))
         client.store("S")
 
 

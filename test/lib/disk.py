@@ -50,12 +50,12 @@ def free_bytes(folder):
     return space.f_bavail * space.f_frsize
 
 
-def fill(folder):
+def fill(folder, margin_bytes=MARGIN_BYTES):
     """Allocates all free space except a small margin for concurrent writers."""
     with open(pathlib.Path(folder) / BALLAST, "wb") as file:
         size = 0
         # A running server takes space meanwhile, so the free space is read before each step.
-        while (step := min(free_bytes(folder) - MARGIN_BYTES, STEP_BYTES)) > 0:
+        while (step := min(free_bytes(folder) - margin_bytes, STEP_BYTES)) > 0:
             os.posix_fallocate(file.fileno(), size, step)
             size += step
 

@@ -40,10 +40,20 @@ bool cluster_reserve_follows(const struct cluster_replica *replica)
 }
 
 /* A side log deletes its old records, and each open transaction needs only one marker. */
-static bool has_room(const struct cluster_replica *replica, const struct batch_header *header)
+static bool has_room(const struct cluster_replica *replica, const struct batch_header *header,
+                     enum store_reserve_claim claim)
 {
     return cluster_replicas_is_side(replica) || (header->attributes & BATCH_CONTROL) ||
-           store_reserve_has_room(replica->log, replica->claim, header->size);
+           store_reserve_has_room(replica->log, claim, header->size);
+}
+
+/* A stream serves no request, not even a purge, until the messages that its leader has accepted are
+ * committed. They are therefore as urgent as the server's own state. */
+static enum store_reserve_claim copy_claim(const struct cluster_replica *replica,
+                                           const struct batch_header *header)
+{
+    bool blocks_stream = replica->partner && batch_last_offset(header) >= replica->leader_end;
+    return blocks_stream ? STORE_RESERVE_STATE : replica->claim;
 }
 
 bool cluster_reserve_may_copy(const struct cluster_replica *replica,
@@ -51,13 +61,14 @@ bool cluster_reserve_may_copy(const struct cluster_replica *replica,
 {
     return cluster_replicas_is_side(replica) ||
            (cluster_replicas_lack_space(replica->set) && cluster_reserve_follows(replica) &&
-            has_room(replica, header));
+            has_room(replica, header, copy_claim(replica, header)));
 }
 
 bool cluster_reserve_admits(const struct cluster_replica *replica,
                             const struct store_append *append)
 {
     if (append->may_use_reserve)
-        return !cluster_replicas_lack_space(replica->set) || has_room(replica, &append->header);
+        return !cluster_replicas_lack_space(replica->set) ||
+               has_room(replica, &append->header, replica->claim);
     return !cluster_isr_needs_full_follower(replica->isr);
 }

@@ -42,7 +42,9 @@ static bool has_space(const struct store_log *log, const struct store_append *ap
     if (log_append_is_control(append) || (!is_full && append->batch.size < HUGE_BATCH_SIZE))
         return true;
     /* A replica cannot choose the size of its batches. */
-    return (!is_full || (append->may_use_reserve && append->is_placed)) &&
+    if (append->may_use_reserve && append->is_placed)
+        return log_space_leaves(log->store, append->batch.size, LOG_SPACE_KEPT_FROM_STATE);
+    return !is_full &&
            log_space_leaves(log->store, append->batch.size, LOG_SPACE_KEPT_FROM_RECORDS);
 }
 

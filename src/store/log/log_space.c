@@ -95,7 +95,9 @@ static void charge(struct log_core *home, uint64_t size)
     int64_t room = log_space_room(store), spare = room - reserve_of(store);
     if (spare < 0)
         full_set(store, true);
-    if (atomic_load(&store->space.measured_room) - room > spare / MEASURE_SHARE)
+    /* Another program may have taken the spare space since the last measurement. */
+    int64_t trusted = reserve_of(store) > 0 ? MIN(spare, reserve_of(store) / 2) : spare;
+    if (atomic_load(&store->space.measured_room) - room > trusted / MEASURE_SHARE)
         log_space_measure(home);
 }
 
