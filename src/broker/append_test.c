@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/broker_fixture.h"
+#include "broker/refusals.h"
 #include "broker/state.h"
 
 static int64_t wall_ms(void)
@@ -618,6 +619,46 @@ static void a_drain_gives_up_what_the_store_keeps_refusing(void **state)
     fixture_free(f);
 }
 
+static void no_refusal_is_forgotten_beyond_the_table(void **state)
+{
+    const int64_t count = 160000;
+    const uint64_t end_s = BROKER_REFUSALS_KEEP_S;
+    struct broker_refusals *refusals = broker_refusals_new();
+    unsigned first_matches = 0, late_matches = 0;
+    for (int64_t id = 0; id < count; id++)
+        broker_refusals_put(refusals, 0, &(struct batch_header){.producer_id = id}, 0);
+    for (int64_t id = 0; id < count; id++) {
+        const struct batch_header first = {.producer_id = id};
+        const struct batch_header second = {.producer_id = id, .base_sequence = 1};
+        assert_true(broker_refusals_match(refusals, 0, &second, end_s - 1));
+        broker_refusals_remove(refusals, 0, &second, end_s - 1);
+        first_matches += broker_refusals_match(refusals, 0, &first, 0);
+        late_matches += broker_refusals_match(refusals, 0, &second, end_s);
+    }
+    assert_int_equal(first_matches, 0);
+    assert_int_equal(late_matches, 0);
+    free(refusals);
+}
+
+/* A producer has the same sequence numbers in each of its topics. */
+static void equal_refusals_explain_one_gap_each(void **state)
+{
+    const struct batch_header first = {0}, second = {.base_sequence = 1};
+    struct broker_refusals *refusals = broker_refusals_new();
+    for (unsigned count = 1; count <= 1000; count *= 10) {
+        for (unsigned i = 0; i < count; i++)
+            broker_refusals_put(refusals, 0, &first, 0);
+        for (unsigned i = 0; i < count; i++) {
+            assert_true(broker_refusals_match(refusals, 0, &second, 0));
+            broker_refusals_remove(refusals, 0, &second, 0);
+        }
+        assert_int_equal(broker_refusals_match(refusals, 0, &second, 0), count == 1000);
+    }
+    broker_refusals_remove(refusals, 0, &second, BROKER_REFUSALS_KEEP_S);
+    assert_false(broker_refusals_match(refusals, 0, &second, BROKER_REFUSALS_KEEP_S));
+    free(refusals);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -644,6 +685,8 @@ int main(void)
         cmocka_unit_test(compression_keeps_the_order),
         cmocka_unit_test(a_drain_waits_for_appends_and_refuses_new_ones),
         cmocka_unit_test(a_drain_gives_up_what_the_store_keeps_refusing),
+        cmocka_unit_test(no_refusal_is_forgotten_beyond_the_table),
+        cmocka_unit_test(equal_refusals_explain_one_gap_each),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

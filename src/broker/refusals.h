@@ -10,6 +10,9 @@
 #include "lib/reactor/reactor.h"
 #include "lib/record/batch.h"
 
+/* A refusal counts at least this long. By then, clients have given up the requests behind it. */
+#define BROKER_REFUSALS_KEEP_S 60
+
 /* Returns NULL if out of memory. Release it with free(). */
 struct broker_refusals *broker_refusals_new(void);
 
@@ -18,9 +21,17 @@ void broker_refusals_add(struct core *core, uint32_t partition, struct slice bat
 /* Finishes an append whose batch is not in the log, and adds it if producers retry that error. */
 struct broker_append;
 void broker_refusals_finish(struct core *core, struct broker_append *append, enum err err);
-/* Whether the batch directly follows a refused one, which may have been stored since. */
+/* Whether the batch may directly follow a refused one, even if that has been stored since. */
 bool broker_refusals_precede(struct core *core, uint32_t partition,
                              const struct batch_header *header);
 /* Forgets that refusal. Each explains only one gap, so a real gap is reported in the end. */
 void broker_refusals_consume(struct core *core, uint32_t partition,
                              const struct batch_header *header);
+
+/* The operations behind _add(), _precede() and _consume(), for any table and monotonic time. */
+void broker_refusals_put(struct broker_refusals *refusals, uint32_t partition,
+                         const struct batch_header *header, uint64_t now_s);
+bool broker_refusals_match(struct broker_refusals *refusals, uint32_t partition,
+                           const struct batch_header *header, uint64_t now_s);
+void broker_refusals_remove(struct broker_refusals *refusals, uint32_t partition,
+                            const struct batch_header *header, uint64_t now_s);
