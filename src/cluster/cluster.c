@@ -555,8 +555,7 @@ enum err cluster_open(const struct cluster_options *options, struct cluster **ou
     core_timer_init(&cluster->recheck, recheck_run);
     core_task_init(&cluster->task, task_run);
     core_task_init(&cluster->leaving, leaving_run);
-    list_init(&cluster->creations);
-    list_init(&cluster->expected);
+    cluster_create_open(cluster);
     list_init(&cluster->descriptions);
     list_init(&cluster->listeners);
     list_init(&cluster->rpcs);

@@ -15,6 +15,7 @@
 #define INTERNAL_CONFIGS 5
 #define INTERNAL_SEGMENT "104857600" /* small, since a coordinator reads it at each start */
 #define NAME_SIZE_MAX    249
+#define MAP_ENTRY_SIZE   96 /* with its share of the free slots */
 
 /* A creation for which no caller waits. */
 struct background {
@@ -32,8 +33,16 @@ struct expected {
     uint8_t name[];
 };
 
-static void expected_free(struct expected *expected)
+static size_t expected_charge(struct slice name)
 {
+    return sizeof(struct expected) + name.size + MAP_ENTRY_SIZE;
+}
+
+static void expected_free(struct cluster *cluster, struct expected *expected)
+{
+    struct slice name = slice_make(expected->name, expected->name_size);
+    (void)map_remove(&cluster->expected_by_name, name);
+    budget_release(reactor_budget(core_reactor(cluster->core)), expected_charge(name));
     list_remove(&expected->node);
     free(expected);
 }
@@ -42,46 +51,52 @@ static void expected_expire(struct cluster *cluster, uint64_t now_ns)
 {
     list_for_each_safe (node, following, &cluster->expected) {
         struct expected *expected = LIST_ENTRY(node, struct expected, node);
-        if (expected->until_ns > now_ns)
+        if (expected->until_ns > now_ns) {
+            core_timer_set(cluster->core, &cluster->expected_timer, expected->until_ns);
             return;
-        expected_free(expected);
+        }
+        expected_free(cluster, expected);
     }
 }
 
-static struct expected *expected_find(struct cluster *cluster, struct slice name)
+static void expected_timer_run(struct core *core, struct core_timer *timer)
 {
-    expected_expire(cluster, core_now_ns(cluster->core));
-    list_for_each (node, &cluster->expected) {
-        struct expected *expected = LIST_ENTRY(node, struct expected, node);
-        if (slice_equal(slice_make(expected->name, expected->name_size), name))
-            return expected;
-    }
-    return NULL;
+    struct cluster *cluster = CONTAINER_OF(timer, struct cluster, expected_timer);
+    expected_expire(cluster, core_now_ns(core));
+    map_shrink(&cluster->expected_by_name);
 }
 
 static void expected_remove(struct cluster *cluster, struct slice name)
 {
-    struct expected *expected = expected_find(cluster, name);
+    struct expected *expected = map_get(&cluster->expected_by_name, name);
     if (expected)
-        expected_free(expected);
+        expected_free(cluster, expected);
 }
 
 /* Without memory, the clients do not wait for the topic. */
 static void expected_add(struct cluster *cluster, struct slice name)
 {
+    struct budget *budget = reactor_budget(core_reactor(cluster->core));
     expected_remove(cluster, name);
     struct expected *expected = malloc(sizeof(*expected) + name.size);
-    if (!expected)
+    if (!expected || !budget_charge_passing(budget, expected_charge(name))) {
+        free(expected);
         return;
+    }
     expected->until_ns = core_now_ns(cluster->core) + CLUSTER_CREATE_WAIT_NS;
     expected->name_size = name.size;
     (void)slice_put(expected->name, name);
     list_push_back(&cluster->expected, &expected->node);
+    if (!map_put(&cluster->expected_by_name, slice_make(expected->name, name.size), expected, NULL))
+        expected_free(cluster, expected);
+    else if (!core_timer_is_set(&cluster->expected_timer))
+        core_timer_set(cluster->core, &cluster->expected_timer, expected->until_ns);
 }
 
 bool cluster_create_is_expected(struct cluster *cluster, struct slice name)
 {
-    return expected_find(cluster, name) != NULL;
+    const struct expected *expected = map_get(&cluster->expected_by_name, name);
+    return expected && expected->until_ns > core_now_ns(cluster->core);
 }
 
 /* --- completion ------------------------------------------------------------------------------- */
@@ -114,7 +129,11 @@ static void result_take(struct cluster_create_request *wanted,
 static void created(struct cluster_rpc *rpc, const void *response)
 {
     struct cluster_create_request *wanted = CONTAINER_OF(rpc, struct cluster_create_request, rpc);
-    list_remove(&wanted->node);
+    struct map *creations = &rpc->cluster->creations;
+    if (map_get(creations, wanted->name) == wanted) {
+        (void)map_remove(creations, wanted->name);
+        map_shrink(creations);
+    }
     if (response || rpc->err == ERR_TIMEOUT || rpc->err == ERR_INVALID)
         result_take(wanted, response);
     else if (wanted->is_refused)
@@ -132,16 +151,26 @@ static void background_free(struct cluster_create_request *wanted)
     free(CONTAINER_OF(wanted, struct background, wanted));
 }
 
+void cluster_create_open(struct cluster *cluster)
+{
+    uint64_t seed = core_random(cluster->core);
+    map_init(&cluster->creations, seed);
+    map_init(&cluster->expected_by_name, seed);
+    list_init(&cluster->expected);
+    core_timer_init(&cluster->expected_timer, expected_timer_run);
+}
+
 void cluster_create_close(struct cluster *cluster)
 {
-    struct list *node;
+    struct cluster_create_request *wanted;
+    size_t position = 0;
     expected_expire(cluster, UINT64_MAX);
-    while ((node = list_pop_front(&cluster->creations))) {
-        struct cluster_create_request *wanted =
-            LIST_ENTRY(node, struct cluster_create_request, node);
+    core_timer_cancel(cluster->core, &cluster->expected_timer);
+    map_deinit(&cluster->expected_by_name);
+    while ((wanted = map_next(&cluster->creations, &position)))
         if (wanted->done == background_free)
             background_free(wanted);
-    }
+    map_deinit(&cluster->creations);
 }
 
 /* --- sending ---------------------------------------------------------------------------------- */
@@ -156,17 +185,13 @@ static void creation_init(struct cluster *cluster, struct cluster_create_request
 {
     static const struct cluster_rpc_api api = {CLUSTER_RPC_CODECS(create_topics),
                                                .version_min = VERSION, .code = code_of};
-    list_init(&wanted->node);
     cluster_rpc_init(&wanted->rpc, cluster, &api, created);
 }
 
 /* Returns false if the name is too long, or if the topic is already being created. */
 static bool may_begin(const struct cluster *cluster, struct slice name)
 {
-    list_for_each (node, &cluster->creations)
-        if (slice_equal(LIST_ENTRY(node, struct cluster_create_request, node)->name, name))
-            return false;
-    return name.size <= NAME_SIZE_MAX;
+    return name.size <= NAME_SIZE_MAX && !map_get(&cluster->creations, name);
 }
 
 /* Without a user, the topic is created in this node's own name. */
@@ -179,8 +204,9 @@ static void creation_send(struct cluster_create_request *wanted,
                                     .topics = cluster_rpc_copy(rpc, topic, sizeof(*topic)),
                                     .topics_count = 1, .timeout_ms = CREATE_MS);
     DCHECK(may_begin(rpc->cluster, wanted->name)); /* invariant 27 */
-    list_push_back(&rpc->cluster->creations, &wanted->node);
-    if (requester->user.data)
+    if (!map_put(&rpc->cluster->creations, wanted->name, wanted, NULL))
+        cluster_rpc_fail(rpc, ERR_NO_MEMORY);
+    else if (requester->user.data)
         cluster_rpc_send_as(rpc, requester, request);
     else
         cluster_rpc_send(rpc, cluster_routing_to_controller(), request);

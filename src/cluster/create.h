@@ -46,7 +46,6 @@ struct cluster_create_request {
     struct slice error_text; /* out: the error message; valid during done */
     /* private */
     struct cluster_rpc rpc;
-    struct list node;
     struct diag refusal;
 };
 /* Core 0 only. */
@@ -55,5 +54,6 @@ void cluster_create_topic(struct cluster *cluster, struct cluster_create_request
  * is loaded and lacks the topic. */
 void cluster_create_internal(struct cluster *cluster, struct slice name,
                              const struct cluster_internal_topic *wanted);
+void cluster_create_open(struct cluster *cluster);
 /* Frees the pending creations when the cluster closes. */
 void cluster_create_close(struct cluster *cluster);

@@ -274,8 +274,7 @@ static int setup(void **state)
                                 .observer = (void *)world->image,
                                 .can_lead = true};
     list_init(&cluster->rpcs);
-    list_init(&cluster->creations);
-    list_init(&cluster->expected);
+    cluster_create_open(cluster);
     list_init(&cluster->producer_ids.waiting);
     cluster_quorum_init(&cluster->quorum, &world->controller, 1);
     cluster_quorum_learn(&cluster->quorum, 1, 100, SLICE_LITERAL(HOST), PORT);
@@ -432,8 +431,7 @@ static void test_a_transaction_has_the_topic_of_its_coordinator_created_once(voi
     assert_int_equal(transaction_end(world, PROMPT_MS), ERR_MOVED);
     assert_int_equal(transaction_end(world, PROMPT_MS), ERR_MOVED);
     assert_int_equal(world->nodes[CONTROLLER].key, KAFKA_API_CREATE_TOPICS);
-    assert_non_null(list_first(&world->cluster.creations));
-    assert_ptr_equal(world->cluster.creations.next, world->cluster.creations.prev);
+    assert_int_equal(world->cluster.creations.count, 1);
     topic_create(world, TRANSACTIONS, CLUSTER_ROUTING_TRANSACTIONS);
     leader_set(world, TRANSACTIONS, 0, 3);
     assert_int_equal(transaction_end(world, PROMPT_MS), ERR_OK);

@@ -45,8 +45,10 @@ struct cluster {
     uint64_t user_changes;    /* likewise for users and tokens */
     uint64_t default_changes; /* likewise for the cluster-wide settings, plus 1 */
     struct list listeners;    /* struct cluster_listener */
-    struct list creations;    /* cluster/create.c: topic creations in progress */
+    struct map creations;     /* cluster/create.c: topic creations in progress, by name */
     struct list expected;     /* cluster/create.c: recent automatic creations, oldest first */
+    struct map expected_by_name;
+    struct core_timer expected_timer;
     struct list descriptions; /* cluster/configs.c: calls that wait for their timer */
     uint64_t features;        /* their levels, as the broker last saw them */
     cluster_create_holder_fn creation_holder;         /* may be NULL */
