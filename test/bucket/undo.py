@@ -161,6 +161,7 @@ class TrimTest(Case):
         self.assertGreaterEqual(lost[0], copied)
         log.fill(2)
         end = log.wait_tiered()
+        self.trim(log, trimmed + 1)  # Only the next object shows now that the gap had no copy.
         self.delete(log)
         self.bucket.fault = lambda method, key: 403 if method == "PUT" and ".v2" in key else None
         with self.assertRaisesRegex(leatd.ServerError, "403"):
@@ -177,16 +178,16 @@ class TrimTest(Case):
             self.assertEqual(client.alter_topic(log.name, "retention.ms", "1800000")[0], 0)
         case.eventually(lambda: log.offset(tiered.EARLIEST) >= end, tiered.WAIT_S)
 
-    def test_a_missing_object_is_skipped_only_after_a_trim(self):
-        server, log, end = self.tiered_log(4)
-        _, first, following, *_ = self.first_offsets()
+    def test_a_missing_object_is_skipped_only_after_a_trim_to_its_end(self):
+        server, log, end = self.tiered_log(5)
+        _, first, following, later, *_ = self.first_offsets()
         del self.bucket.objects[self.objects()[1]]
-        for start, count in (first, 1), (following, 0):
+        for start, count in (first, 1), (later, 1), (following, 0):
             log.append(log.sent[0])  # It waits until the restored log accepts changes.
             self.trim(log, start)
             self.delete(log)
             self.restart(server, *UNDO)
-            self.assertIn(f"with {count} missing range", server.tail())
+            self.assertEqual(re.findall(r"with (\d+) missing range", server.tail())[-1], str(count))
         self.check_works(server, log, end, range(first, following))
 
 

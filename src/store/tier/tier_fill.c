@@ -1,8 +1,11 @@
-// Writes an object with one empty batch for each gap that the undoing of a trim would expose.
+// Writes an object with one empty batch for the offsets that were trimmed before they had a copy.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Readers pass such a batch as they do after a compaction. The object has the stamp of the start,
 // so exactly the histories that have given up these records name it.
+//
+// A gap can also be an object that is only missing, at which readers must wait. A log is copied in
+// order, so the offsets that it still had when it copied a later object had a copy too.
 #include "store/tier/tier_fill.h"
 
 #include <inttypes.h>
@@ -87,29 +90,64 @@ static enum err object_put(const struct tier *tier, const struct tier_scope *sco
     return err;
 }
 
+static enum err following_found(void *arg, const struct tier_piece *piece)
+{
+    *(struct tier_object *)arg = piece->object;
+    return TIER_WALK_STOP;
+}
+
+/* Finds the log's start at the time when the object after the gap was copied, or 0 if that is
+ * unknown. The object's epochs begin there. */
+static enum err start_after(const struct tier_walk *gap, int64_t *out_start)
+{
+    struct tier_object following = {0};
+    struct epochs epochs = {0};
+    enum err err = tier_walk(&(struct tier_walk){.scope = gap->scope,
+                                                 .cursor = gap->gap_end,
+                                                 .to = gap->to,
+                                                 .each = following_found,
+                                                 .arg = &following});
+    if (!err && following.end > 0)
+        err = tier_walk_state(gap->scope, &following, &epochs, NULL);
+    *out_start = !err && epochs.count > 0 ? epochs.entries[0].start_offset : 0;
+    epochs_deinit(&epochs);
+    return err == ERR_CORRUPT ? ERR_OK : err;
+}
+
+static enum err gap_fill(const struct tier *tier, const struct tier_walk *gap,
+                         struct tier_start cancelled)
+{
+    const struct tier_scope *scope = gap->scope;
+    int64_t lost_end = gap->gap_end, first, next;
+    /* With a trim to the very end of a gap, the operator gives up a missing object. */
+    enum err err = cancelled.offset == gap->gap_end ? ERR_OK : start_after(gap, &lost_end);
+    lost_end = MIN(lost_end, MIN(gap->gap_end, cancelled.offset));
+    for (int64_t base = gap->cursor; !err && base < lost_end;) {
+        struct tier_object object = {.base = base,
+                                     .max_ms = EXPIRED_MS,
+                                     .stamp = cancelled.stamp,
+                                     .epoch = epochs_at(&scope->epochs, base),
+                                     .key_id = scope->keys->key.id};
+        tier_walk_epoch(&scope->epochs, object.epoch, &first, &next);
+        int64_t count = MIN(lost_end, next) - base; /* invariant 1 */
+        CHECK(count > 0);
+        base = object.end = base + MIN(count, (int64_t)INT32_MAX);
+        err = object_put(tier, scope, object);
+    }
+    return err;
+}
+
 enum err tier_fill(const struct tier *tier, const struct tier_scope *scope,
                    const struct tier_history *history, struct tier_start cancelled)
 {
     struct tier_scope whole = *scope;
-    struct tier_walk walk = {.scope = &whole,
-                             .cursor = MAX(history->first, scope->first),
-                             .to = MIN(history->end, cancelled.offset)};
+    struct tier_walk walk = {
+        .scope = &whole, .cursor = MAX(history->first, scope->first), .to = history->end};
     enum err err = ERR_OK;
     whole.epochs = history->epochs;
-    while (!err && !(err = tier_walk(&walk)) && walk.cursor < walk.to) {
-        struct tier_object object = {.base = walk.cursor,
-                                     .max_ms = EXPIRED_MS,
-                                     .stamp = cancelled.stamp,
-                                     .epoch = epochs_at(&whole.epochs, walk.cursor),
-                                     .key_id = scope->keys->key.id};
-        int64_t first, next;
-        if (walk.has_other_key)
-            return tier_walk_gap(&walk);
-        tier_walk_epoch(&whole.epochs, object.epoch, &first, &next);
-        int64_t count = MIN(walk.gap_end, next) - object.base; /* invariant 1 */
-        CHECK(count > 0);
-        walk.cursor = object.end = object.base + MIN(count, (int64_t)INT32_MAX);
-        err = object_put(tier, &whole, object);
+    while (!err && !(err = tier_walk(&walk)) && walk.cursor < MIN(walk.to, cancelled.offset)) {
+        err = walk.has_other_key ? tier_walk_gap(&walk) : gap_fill(tier, &walk, cancelled);
+        walk.cursor = walk.gap_end;
     }
     return err;
 }
