@@ -359,6 +359,16 @@ class FailoverTest(QueryCase):
         answer = self.until(lambda: self.ask(second, select), lambda answer: not answer.error)
         self.assertEqual(answer.rows, [{"n": self.count}])
 
+    def test_a_starting_node_waits_for_its_topics(self):
+        first, second = self.run_members(self.member(7), self.member(8))
+        self.rows(first, f"CREATE MATERIALIZED VIEW sums AS {SUMS}")
+        self.assertEqual(second.stop(), 0)
+        second.start()
+        began_s = time.monotonic()
+        answer = self.ask(second, "SELECT n FROM sums")
+        if answer.error and "has not loaded the topics" in answer.text:
+            self.assertGreater(time.monotonic() - began_s, 4)
+
     def test_a_source_is_not_read_without_its_definition(self):
         first, second = self.run_members(self.member(7), self.member(8))
         producer = confluent_kafka.Producer(case.connect(first.address))

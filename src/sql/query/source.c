@@ -12,12 +12,16 @@
 #include "broker/topic_config.h"
 #include "lib/base/nearest.h"
 
-#define STOPPING "The server is stopping."
+#define STOPPING    "The server is stopping."
+#define WAIT_NS_MAX UINT64_C(5000000000) /* for the topics of a node that is starting */
+#define RETRY_NS    UINT64_C(20000000)
 
 enum purpose { OPENING, ADVANCING, COMPARING };
 
 struct source_open {
     struct query_core_call core_call;
+    struct core_timer timer;
+    uint64_t deadline_ns;
     struct query_source *source;
     struct slice name;
     enum query_source_status status;
@@ -181,7 +185,7 @@ static const struct broker_topic *look_up(struct core *core, struct source_open 
     } else if (!may_read(core, source, topic ? topic->name : name)) {
         forbid(core, open, topic ? topic->name : name);
     } else if (!topic && !broker_cluster_is_known(core)) {
-        fail(open, ERR_LOADING);
+        fail(open, open->err = ERR_LOADING);
         diag_set(&open->why, "%s",
                  broker_cluster_has_left(core)
                      ? STOPPING
@@ -230,20 +234,19 @@ static void refresh(struct core *core, struct source_open *open)
         source->tombstones_ms = INT64_MAX;
 }
 
-static void open_run(struct core *core, struct query_core_call *core_call)
+static void open_try(struct core *core, struct core_timer *timer)
 {
-    struct source_open *open = CONTAINER_OF(core_call, struct source_open, core_call);
+    struct source_open *open = CONTAINER_OF(timer, struct source_open, timer);
+    struct query_core_call *core_call = &open->core_call;
     struct query_source *source = open->source;
-    if (open->purpose == ADVANCING)
-        refresh(core, open);
-    if (open->purpose != OPENING) {
-        if (open->status)
-            query_core_call_reply(core_call);
-        else
-            spans_request(core, open);
+    const struct broker_topic *topic = look_up(core, open);
+    if (open->err == ERR_LOADING && core_now_ns(core) < open->deadline_ns &&
+        !broker_cluster_has_left(core) && !atomic_load(source->is_cancelled)) {
+        open->status = QUERY_SOURCE_OK;
+        open->err = ERR_IO;
+        core_timer_set(core, timer, core_now_ns(core) + RETRY_NS);
         return;
     }
-    const struct broker_topic *topic = look_up(core, open);
     if (open->status) {
         query_core_call_reply(core_call);
         return;
@@ -260,6 +263,23 @@ static void open_run(struct core *core, struct query_core_call *core_call)
     }
     fail(open, ERR_NO_MEMORY);
     query_core_call_reply(core_call);
+}
+
+static void open_run(struct core *core, struct query_core_call *core_call)
+{
+    struct source_open *open = CONTAINER_OF(core_call, struct source_open, core_call);
+    if (open->purpose == OPENING) {
+        open->deadline_ns = core_now_ns(core) + WAIT_NS_MAX;
+        core_timer_init(&open->timer, open_try);
+        open_try(core, &open->timer);
+        return;
+    }
+    if (open->purpose == ADVANCING)
+        refresh(core, open);
+    if (open->status)
+        query_core_call_reply(core_call);
+    else
+        spans_request(core, open);
 }
 
 static enum query_source_status request(struct query_source *source, struct slice name,
