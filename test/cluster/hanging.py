@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import json
+import os
 import shutil
 import unittest
+from unittest import mock
 
 import trio
 
@@ -18,6 +20,10 @@ SECURED = """kafka {
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 allow.everyone.if.no.acl.found: true
 }"""
+ACCOUNTS = """accounts { SHOP { users: [{ user: ann, password: ann }] }
+           BANK { users: [{ user: bob, password: bob }] } }
+kafka { listeners: "SASL_PLAINTEXT://%s", sasl.enabled.mechanisms: PLAIN, users { root: root } }"""
+UNKNOWN_TOPIC = 3
 TOPIC, CLUSTER = 2, 4
 READ, DESCRIBE = 3, 8
 
@@ -33,9 +39,11 @@ def begin(client, leader, name, version):
     return producer
 
 
-def lose_coordinator(server, topic):
+def lose_coordinator(server, topic, user=None):
     """Leaves a transaction open at offset 0 of a new topic, and removes the coordinator's log."""
     with api.Client(server.port, timeout_s=trio.WAIT_S) as client:
+        if user:
+            client.login(user, user)
         client.create_topic(topic)
         begin(client, client, topic, 1)
     server.stop()
@@ -158,6 +166,30 @@ class HangingTest(unittest.TestCase):
         self.allow(server, CLUSTER, "kafka-cluster", DESCRIBE)
         self.leat("txn abort orders 0 0 --yes", command.DENIED)
         self.assertEqual(self.hanging(), {"orders": "unknown"})
+
+    def test_accounts(self):
+        def login(user):
+            return mock.patch.dict(os.environ, LEAT_PROPERTIES=(
+                "security.protocol=sasl_plaintext sasl.mechanism=PLAIN "
+                f"sasl.username={user} sasl.password={user}"))
+        self.node = self.enterContext(contextlib.closing(leatd.Server(nats=True, listens=False)))
+        self.node.config = ACCOUNTS % self.node.address
+        lose_coordinator(self.node.start(), "orders", "ann")
+        for user, topic in (("bob", "orders"), ("bob", "__stream.SHOP.orders"),
+                            ("root", "__stream.SHOP.orders"), ("ann", "__transaction_state")):
+            client = self.connect(self.node)
+            client.login(user, user)
+            (marker,) = client.ask("WriteTxnMarkers", markers=[
+                {"topics": [{"name": topic, "partition_indexes": [0]}]}])["markers"]
+            self.assertEqual({part["error_code"] for each in marker["topics"]
+                              for part in each["partitions"]}, {UNKNOWN_TOPIC}, (user, topic))
+        for user in "bob", "root":
+            with login(user):
+                self.assertEqual(self.hanging(), {})
+        with login("ann"):
+            self.assertEqual(self.hanging(), {"orders": "unknown"})
+            self.leat("txn abort orders 0 0 --yes")
+            self.assert_reads("orders", [])
 
 
 if __name__ == "__main__":
