@@ -498,6 +498,34 @@ static void a_log_that_fails_does_not_hold_up_others(void **state)
     log_fixture_free(f);
 }
 
+static void a_busy_log_does_not_hold_up_others(void **state)
+{
+    struct log_fixture *f = compact_fixture();
+    log_fixture_close(f);
+    f->log_count = 2;
+    f->options.compaction.keys_bytes_max = 24 * 20; /* 16 keys */
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    struct store_log *busy = f->logs[0], *quiet = f->logs[1];
+    f->logs[0] = quiet; /* for put() and clean() */
+    for (unsigned key = 0; key < 60; key++)
+        put(f, key, 0);
+    for (unsigned i = 0; i < 4; i++)
+        clean(f);
+    int64_t clean_end = quiet->compaction.clean_end;
+    for (unsigned key = 0; key < 20; key++)
+        put(f, key, 1);
+    checkpoint(f);
+    f->logs[0] = busy;
+    for (unsigned i = 0; i < 60 && quiet->compaction.clean_end == clean_end; i++) {
+        for (unsigned key = 0; key < 40; key++)
+            put(f, key, 0);
+        checkpoint(f);
+        turns(f, SECOND_NS / 4);
+    }
+    assert_true(quiet->compaction.clean_end > clean_end);
+    log_fixture_free(f);
+}
+
 static void looked_up(struct store_lookup *lookup)
 {
     *(bool *)lookup->private = true;
@@ -693,6 +721,7 @@ int main(void)
         cmocka_unit_test(keys_beyond_the_memory_are_cleaned_later),
         cmocka_unit_test(a_batch_may_have_more_keys_than_the_table),
         cmocka_unit_test(a_log_that_fails_does_not_hold_up_others),
+        cmocka_unit_test(a_busy_log_does_not_hold_up_others),
         cmocka_unit_test(times_are_found_among_what_stays),
         cmocka_unit_test(the_disk_is_used_no_more_than_allowed),
         cmocka_unit_test(a_failure_leaves_what_was_there),

@@ -1,7 +1,7 @@
 // Compaction: on each core one log at a time is cleaned, in the background and within a budget.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A timer looks for the most urgent log (compact_plan.c). Its dirty part, what no cleaning has seen
+// A timer chooses a log that waits (compact_plan.c). Its dirty part, what no cleaning has seen
 // yet, is read for its keys (compact_slice.c, compact_keys.c); then all its sealed segments are
 // read again from the beginning, and what stays of them (compact_judge.c) is written into new ones
 // (compact_output.c), several into one where they have become small. Each new segment takes the
@@ -26,6 +26,7 @@
 /* grows for a larger batch */
 #define COMPACT_WINDOW_SIZE SHRINKABLE("store: compaction window", 256u << 10, 64)
 #define COMPACT_STUCK_SHARE 16 /* stuck logs get this part of the runs while others wait */
+#define COMPACT_DRAWN_SHARE 2  /* this part of the runs goes to any waiting log */
 #define COMPACT_REST_MIN_NS NS_PER_MS
 #define COMPACT_PAUSE_NS    (NS_PER_S / 10) /* between two runs */
 
@@ -109,10 +110,31 @@ static struct compact_run *run_new(struct store_log *log)
     return NULL;
 }
 
-struct candidate {
-    struct store_log *log; /* NULL: none */
+/* The waiting logs of one kind. */
+struct candidates {
+    struct store_log *urgent; /* the most urgent one; NULL: none */
+    struct store_log *drawn;  /* a random one */
     uint64_t urgency;
+    uint64_t count;
 };
+
+static void candidates_add(struct candidates *candidates, struct store_log *log, uint64_t urgency)
+{
+    if (++candidates->count == 1 || core_random(log->home->core) % candidates->count == 0)
+        candidates->drawn = log;
+    if (urgency > candidates->urgency) {
+        candidates->urgent = log;
+        candidates->urgency = urgency;
+    }
+}
+
+/* A log that is written faster than it is cleaned stays the most urgent one, and must not get all
+ * runs. */
+static struct store_log *candidates_choose(const struct candidates *candidates, struct core *core)
+{
+    bool is_drawn = candidates->count > 1 && core_random(core) % COMPACT_DRAWN_SHARE == 0;
+    return is_drawn ? candidates->drawn : candidates->urgent;
+}
 
 /* The urgency of keys is a ratio and that of waste is a size, so either could always be the greater
  * one. While both kinds of logs wait, each therefore gets half of the time. */
@@ -135,9 +157,7 @@ static void kind_account(const struct compact_run *run)
 static void tick(struct core *core, struct core_timer *timer)
 {
     struct log_core *home = CONTAINER_OF(timer, struct log_core, compact_timer);
-    struct candidate by_key = {0}, by_waste = {0};
-    struct store_log *stuck = NULL;
-    uint64_t stuck_count = 0;
+    struct candidates by_key = {0}, by_waste = {0}, stuck = {0};
     timer_set(home, backoff_ns(home));
     if (home->compact || home->store->is_draining || home->store->is_closing || home->is_kept)
         return;
@@ -146,22 +166,18 @@ static void tick(struct core *core, struct core_timer *timer)
         if (log_disk_is_full(home->store) && log->config->compact)
             continue; /* the size of its output is unknown */
         uint64_t its = compact_plan_urgency(log);
-        if (its > 0 && log->compaction.is_stuck) {
-            if (core_random(core) % ++stuck_count == 0)
-                stuck = log;
-            continue;
-        }
-        struct candidate *candidate = log->config->compact ? &by_key : &by_waste;
-        if (its > candidate->urgency)
-            *candidate = (struct candidate){log, its};
+        struct candidates *kind = log->config->compact ? &by_key : &by_waste;
+        if (its > 0)
+            candidates_add(log->compaction.is_stuck ? &stuck : kind, log, its);
     }
-    struct store_log *best = kind_choose(home, by_key.log, by_waste.log);
+    struct store_log *keyed = candidates_choose(&by_key, core);
+    struct store_log *best = kind_choose(home, keyed, candidates_choose(&by_waste, core));
     /* A log on which runs make no progress stays urgent, so such logs are drawn at random. */
-    if (stuck && (!best || core_random(core) % COMPACT_STUCK_SHARE == 0)) {
-        if (best)
-            compact_hurry(home);
-        best = stuck;
-    }
+    if (stuck.drawn && (!best || core_random(core) % COMPACT_STUCK_SHARE == 0))
+        best = stuck.drawn;
+    /* If a drawn log makes no progress, the urgent ones must not wait for a whole interval. */
+    if ((by_key.urgent || by_waste.urgent) && best != by_key.urgent && best != by_waste.urgent)
+        compact_hurry(home);
     struct compact_run *run = best ? run_new(best) : NULL;
     if (!run)
         return;

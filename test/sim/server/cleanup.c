@@ -145,13 +145,11 @@ static const char *topic_lack(const struct cleanup_topic *topic, uint64_t since)
 struct survey {
     struct cleanup_topic *topic;
     unsigned passed[CLEANUP_PARTITIONS_MAX]; /* sets of nodes */
-    uint64_t begun_ns;
 };
 
 /* Lets each replica lead until its records and its files are right. */
-static const char *replicas_lack(const struct cleanup_partition *partition, struct survey *survey)
+static const char *replicas_lack(const struct cleanup_partition *partition, unsigned *passed)
 {
-    unsigned *passed = &survey->passed[partition->index];
     struct site *site = &partition->topic->sim->site;
     const struct model_partition *replicas = cleanup_replicas(partition);
     int32_t leader = replicas ? replicas->leader : 1;
@@ -163,7 +161,7 @@ static const char *replicas_lack(const struct cleanup_partition *partition, stru
         return "a partition that drops records cannot be read to its end";
     const char *lack =
         partition->lack ? partition->lack : cleanup_disk_lack(partition, &site->members[leader]);
-    if (lack && !cleanup_is_postponed(partition, &site->members[leader], survey->begun_ns))
+    if (lack)
         return lack;
     *passed |= 1u << leader;
     if (*passed == members)
@@ -179,7 +177,7 @@ static const char *survey_lack(struct sim *sim, void *arg)
     struct survey *survey = arg;
     const char *lack = NULL;
     for (int32_t i = 0; i < survey->topic->partition_count; i++) {
-        const char *own = replicas_lack(&survey->topic->partitions[i], survey);
+        const char *own = replicas_lack(&survey->topic->partitions[i], &survey->passed[i]);
         lack = lack ? lack : own;
     }
     return lack;
@@ -202,7 +200,6 @@ static void topic_check(struct cleanup_topic *topic)
     struct survey survey = {.topic = topic};
     admin_await(&topic->admin);
     retained.is_final = compacted.is_final = true;
-    survey.begun_ns = sim_now_ns(topic->sim);
     sim_await(topic->sim, survey_lack, &survey);
     topic->is_deleted = true;
     admin_topic_delete(&topic->admin, topic->name);

@@ -105,6 +105,3 @@ const char *cleanup_disk_lack(const struct cleanup_partition *partition, struct 
 /* --- cleanup_client.c ------------------------------------------------------------------------- */
 
 void cleanup_client_start(struct cleanup_partition *partition);
-/* Whether the partition has waited long since since_ns, on a core whose cleaner is overloaded. */
-bool cleanup_is_postponed(const struct cleanup_partition *partition, const struct member *member,
-                          uint64_t since_ns);

@@ -3,9 +3,7 @@
 #include <inttypes.h>
 
 #include "sim/server/cleanup.h"
-#include "store/log/compact_run.h"
 
-#define POSTPONED_MS   45000
 #define VALUE_SIZE_MAX 6000
 #define PADDING_BYTES  8192                    /* of the active segment */
 #define RECORD_BYTES   (3 * BATCH_HEADER_SIZE) /* its batch, its framing and an empty batch */
@@ -229,33 +227,4 @@ const char *cleanup_disk_lack(const struct cleanup_partition *partition, struct 
         text, "%s on %s keeps %s: %s has %" PRId64 " bytes in files from %" PRId64 " to %" PRId64,
         partition->name, member->host.name, lack, files.directory, files.size, files.first,
         files.last);
-}
-
-/* --- the cleaner ------------------------------------------------------------------------------ */
-
-/* Whether the run cleans another topic, whose dirty keys do not fit into the table. */
-static bool has_backlog(const struct compact_run *run, const struct uuid *id)
-{
-    return run && run->judge.is_compact && !uuid_equal(&run->log->key.topic, id) &&
-           run->end < run->inputs[run->input_count - 1].offset_end;
-}
-
-/* As in Kafka, the dirtiest log goes first. With a table of a few keys, a busy log stays the
- * dirtiest for as long as it is written. */
-bool cleanup_is_postponed(const struct cleanup_partition *partition, const struct member *member,
-                          uint64_t since_ns)
-{
-    const struct uuid *id = callers_topic_id(partition->route);
-    if (!partition->topic->is_compacted || sizes_are_usual() || !member->server ||
-        sim_now_ns(partition->topic->sim) < since_ns + POSTPONED_MS * MS)
-        return false;
-    for (unsigned i = 0; i < member->core_count; i++) {
-        const struct log_core *home = &member->server->store->cores[i];
-        list_for_each (node, &home->all) {
-            const struct store_log *log = LIST_ENTRY(node, struct store_log, all_node);
-            if (uuid_equal(&log->key.topic, id) && log->key.partition == (uint32_t)partition->index)
-                return has_backlog(home->compact, id);
-        }
-    }
-    return false;
 }
