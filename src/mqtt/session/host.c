@@ -5,7 +5,6 @@
 // reads up to there. Any failure discards the shard, whose memory is ahead of the log.
 #include "broker/query_names.h"
 #include "lib/base/hash.h"
-#include "lib/base/point.h"
 #include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "mqtt/session/state.h"
@@ -134,7 +133,6 @@ static void serving_begin(struct mqtt_service *service)
     mqtt_shard_start(host->shard, core_wall_ms(service->core));
     host->is_serving = true;
     host->lost_count = 0;
-    SOMETIMES("mqtt: stored sessions are loaded", stats->sessions > 0);
     log_info(core_logger(service->core), "mqtt",
              "this node serves the sessions: sessions=%llu queued=%llu retained=%llu",
              (unsigned long long)stats->sessions, (unsigned long long)stats->queued,

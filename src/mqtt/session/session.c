@@ -36,6 +36,8 @@ struct mqtt_session {
     bool is_ended;
     bool is_congested;
     bool has_copies;
+    bool keeps_copies;      /* the shard does, until the client has acknowledged them */
+    bool wants_copies_once; /* an unanswered SUBSCRIBE may have Retain Handling 1 */
     uint8_t account[];
 };
 
@@ -75,6 +77,7 @@ void mqtt_session_subscribe(struct mqtt_session *session, const struct mqtt_sess
                             uint64_t tag)
 {
     session->subscribe_count++;
+    session->wants_copies_once |= (filter->options & WIRE_MQTT_OPTION_RETAINED_NEW) != 0;
     ask(session, &(struct mqtt_item){.kind = MQTT_ITEM_SUBSCRIBE,
                                      .tag = tag,
                                      .flags = filter->options,
@@ -262,6 +265,12 @@ static void caught_up_tell(struct mqtt_session *session)
         session->ops->caught_up(session->owner);
 }
 
+static void copies_note(struct mqtt_session *session, const struct mqtt_item *event)
+{
+    session->has_copies = event->flags & MQTT_ITEM_HAS_COPIES;
+    session->keeps_copies = event->flags & MQTT_ITEM_KEEPS_COPIES;
+}
+
 static void result_take(struct mqtt_session *session, const struct mqtt_item *event)
 {
     struct mqtt_session_front *front = session->front;
@@ -269,7 +278,8 @@ static void result_take(struct mqtt_session *session, const struct mqtt_item *ev
     session->pending_size -= (uint32_t)MIN(event->position, session->pending_size);
     if (is_subscribe) {
         session->subscribe_count--;
-        session->has_copies = event->flags & MQTT_ITEM_HAS_COPIES;
+        session->wants_copies_once &= session->subscribe_count > 0;
+        copies_note(session, event);
     }
     session->ops->done(session->owner,
                        &(struct mqtt_session_result){
@@ -320,7 +330,7 @@ static void event_take(struct mqtt_session *session, const struct mqtt_item *eve
                                                     .options = (uint8_t)event->flags});
     } else if (event->kind == MQTT_ITEM_CONNECTED) {
         session->is_connected = true;
-        session->has_copies = event->flags & MQTT_ITEM_HAS_COPIES;
+        copies_note(session, event);
         list_remove(&session->connecting);
         ops->connected(session->owner, event->flags & MQTT_ITEM_WAS_PRESENT);
     } else if (event->kind == MQTT_ITEM_CAUGHT_UP && session->has_copies) {
@@ -435,12 +445,48 @@ static void requests_sift(struct mqtt_session_front *front)
     front->sifted_size = front->requests.size;
 }
 
+typedef bool (*session_test_fn)(const struct mqtt_session *session);
+
+static bool awaits_answer(const struct mqtt_session *session)
+{
+    return session->pending_size > 0;
+}
+
+/* The shard forgets a retained message with QoS 0 when it sends it, and a repeated SUBSCRIBE does
+ * not count as new. Only the end of its connection tells the client that it may have missed one. */
+static bool may_lose_copies(const struct mqtt_session *session)
+{
+    return !session->has_left &&
+           ((session->has_copies && !session->keeps_copies) || session->wants_copies_once);
+}
+
+/* Ends the sessions that pass the test, or all if it is NULL. A callback may change the map, so the
+ * tokens are collected first. Returns false if out of memory. */
+static bool sessions_end(struct mqtt_session_front *front, session_test_fn test)
+{
+    uint64_t *tokens = malloc((front->sessions.count + 1) * sizeof(*tokens));
+    struct mqtt_session *session;
+    size_t count = 0;
+    if (!tokens)
+        return false;
+    for (size_t at = 0; (session = map_next(&front->sessions, &at));)
+        if (!test || test(session))
+            tokens[count++] = session->token;
+    for (size_t i = 0; i < count; i++)
+        if ((session = session_of(front, tokens[i])))
+            session_end(session, WIRE_MQTT_UNAVAILABLE);
+    free(tokens);
+    return true;
+}
+
 void mqtt_session_arrive(struct core *core, struct core_message *message)
 {
     struct mqtt_parcel *parcel = CONTAINER_OF(message, struct mqtt_parcel, message);
     struct mqtt_session_front *front = &parcel->service->fronts[core_id(core)];
     bool is_open = !parcel->service->is_closed;
     if (is_open && parcel->bytes.size == 0) {
+        if (front->generation && !sessions_end(front, may_lose_copies))
+            front->requests.failed = true;
         front->generation = parcel->generation;
         requests_sift(front);
         core_task_post(core, &front->flush);
@@ -484,29 +530,10 @@ static bool parcel_send(struct mqtt_session_front *front, size_t size)
     return true;
 }
 
-/* Ends the sessions that wait for an answer, or all. A callback may change the map, so the tokens
- * are collected first. Returns false if out of memory. */
-static bool sessions_end(struct mqtt_session_front *front, bool is_all)
-{
-    uint64_t *tokens = malloc((front->sessions.count + 1) * sizeof(*tokens));
-    struct mqtt_session *session;
-    size_t count = 0;
-    if (!tokens)
-        return false;
-    for (size_t at = 0; (session = map_next(&front->sessions, &at));)
-        if (is_all || session->pending_size > 0)
-            tokens[count++] = session->token;
-    for (size_t i = 0; i < count; i++)
-        if ((session = session_of(front, tokens[i])))
-            session_end(session, WIRE_MQTT_UNAVAILABLE);
-    free(tokens);
-    return true;
-}
-
 static void flush_run(struct core *core, struct core_task *task)
 {
     struct mqtt_session_front *front = CONTAINER_OF(task, struct mqtt_session_front, flush);
-    if (front->requests.failed && sessions_end(front, true))
+    if (front->requests.failed && sessions_end(front, NULL))
         front->requests.failed = false;
     if (!front->generation && !front->has_asked && front->requests.size > 0)
         front->has_asked = parcel_send(front, 0);
@@ -529,7 +556,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
            LIST_ENTRY(node, struct mqtt_session, connecting)->deadline_ns <= core_now_ns(core))
         session_end(LIST_ENTRY(node, struct mqtt_session, connecting), WIRE_MQTT_UNAVAILABLE);
     if (core_now_ns(core) - front->progress_ns >= STALL_MS * NS_PER_MS &&
-        sessions_end(front, false))
+        sessions_end(front, awaits_answer))
         front->progress_ns = core_now_ns(core);
     core_task_post(core, &front->flush);
 }

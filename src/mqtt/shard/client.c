@@ -71,10 +71,11 @@ bool mqtt_client_enter(struct mqtt_shard *shard, struct mqtt_client *client)
 void mqtt_client_record(struct mqtt_shard *shard, struct mqtt_client *client, unsigned flags)
 {
     flags |= client->flags | (client->will.data ? MQTT_ITEM_HAS_WILL : 0u);
+    uint64_t tag = client->overtaken_tag << MQTT_SESSION_TAG_SHIFT;
     mqtt_chunk_record(shard, &(struct mqtt_item){
                                  .kind = MQTT_ITEM_SESSION,
                                  .session = client->number,
-                                 .flags = flags,
+                                 .flags = flags | tag,
                                  .token = client->token,
                                  .expiry_s = client->expiry_s,
                                  .time_ms = client->token ? 0 : (uint64_t)client->time_ms,
@@ -303,6 +304,13 @@ bool mqtt_client_check(struct mqtt_shard *shard, struct mqtt_client *client)
 
 /* --- connections ------------------------------------------------------------------------------ */
 
+unsigned mqtt_client_copy_flags(const struct mqtt_client *client)
+{
+    if (!client->is_catching_up)
+        return 0;
+    return MQTT_ITEM_HAS_COPIES | (client->queue.has_qos0_copy ? 0u : MQTT_ITEM_KEEPS_COPIES);
+}
+
 void mqtt_client_detach(struct mqtt_shard *shard, struct mqtt_client *client)
 {
     client->front = NULL;
@@ -429,7 +437,7 @@ static struct mqtt_client *connection_begin(struct mqtt_shard *shard,
     if (!is_present && !mqtt_client_enter(shard, client))
         return NULL;
     client->token = request->token;
-    client->accepted_tag = 0;
+    client->accepted_tag = client->refused_tag = client->overtaken_tag = 0;
     mqtt_shard_index(shard, &shard->by_token, client->token, client);
     mqtt_client_set_will(shard, client, request->payload);
     mqtt_client_record(shard, client, 0);
@@ -454,10 +462,9 @@ void mqtt_client_connect(struct mqtt_shard *shard, struct mqtt_front *front,
         struct mqtt_item item = subscription_item(MQTT_ITEM_RESTORED, node);
         mqtt_chunk_event(shard, front, &item);
     }
-    mqtt_chunk_event(
-        shard, front,
-        &(struct mqtt_item){.kind = MQTT_ITEM_CONNECTED,
-                            .token = client->token,
-                            .flags = (client->flags & MQTT_ITEM_WAS_PRESENT) |
-                                     (client->is_catching_up ? MQTT_ITEM_HAS_COPIES : 0)});
+    mqtt_chunk_event(shard, front,
+                     &(struct mqtt_item){.kind = MQTT_ITEM_CONNECTED,
+                                         .token = client->token,
+                                         .flags = (client->flags & MQTT_ITEM_WAS_PRESENT) |
+                                                  mqtt_client_copy_flags(client)});
 }

@@ -12,7 +12,9 @@
 //                      seconds (0xFFFFFFFF: never), time of its disconnection, limit on its queue,
 //                      "account", "client identifier" or a group's "$share/name/filter", "user".
 //                      Flags: 1 a shared subscription's group, 2 MQTT 3.1.1, 4 CONNACK had Session
-//                      Present, 8 its will remains or follows, 16 its whole queue follows
+//                      Present, 8 its will remains or follows, 16 its whole queue follows. From
+//                      bit 8 on, they have the tag of the connection's latest refused message that
+//                      an accepted one has followed, or 0
 //    3 WILL            session, message flags, expiry interval, delay in seconds, "run-as
 //                      identity", "topic", "properties", "payload"
 //    4 END             session: it is deleted with all that belongs to it

@@ -68,6 +68,7 @@ void mqtt_queue_append(struct mqtt_shard *shard, struct mqtt_client *client,
     /* Invariant 3. */
     DCHECK(queue->count == 0 || queue->at[queue->count - 1].position < entry->position);
     queue->at[queue->count++] = *entry;
+    queue->has_qos0_copy = (queue->copy_count > 0 && queue->has_qos0_copy) || qos_of(entry) == 0;
     queue->copy_count += (entry->flags & MQTT_ITEM_IS_COPY) != 0;
     queue->shared_count += entry->group != 0;
     if (entry->id)

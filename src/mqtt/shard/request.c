@@ -13,6 +13,24 @@
 
 /* --- publishing ------------------------------------------------------------------------------- */
 
+/* Whether a repeated message may have been refused before a later one was accepted. A message with
+ * QoS 1 leaves no record of its acceptance, so this holds for all up to the refused one. */
+static bool is_overtaken(const struct mqtt_client *client, const struct mqtt_item *request)
+{
+    uint64_t qos = client ? request->flags & MQTT_ITEM_QOS : 0;
+    return (qos >= 2 && request->tag < client->accepted_tag) ||
+           (qos >= 1 && client->overtaken_tag > 0 && request->tag <= client->overtaken_tag);
+}
+
+/* A refusal is recorded only with the next stored message, because a full disk may be its cause. */
+static void refusal_record(struct mqtt_shard *shard, struct mqtt_client *client)
+{
+    if (client->refused_tag <= client->overtaken_tag)
+        return;
+    client->overtaken_tag = client->refused_tag;
+    mqtt_client_record(shard, client, 0);
+}
+
 static void publish(struct mqtt_shard *shard, struct mqtt_client *client,
                     const struct mqtt_item *request, struct mqtt_item *result)
 {
@@ -26,26 +44,28 @@ static void publish(struct mqtt_shard *shard, struct mqtt_client *client,
         result->flags = MQTT_ITEM_IS_REPEATED | (incoming->is_forwarded ? 1u : 0u);
         return;
     }
-    /* An earlier leader has refused this message, and accepted a later one. */
-    bool is_overtaken = is_once && request->tag < client->accepted_tag;
+    size_t recorded_size = shard->open.records.size;
     /* A 3.1.1 client learns of a refusal only by the end of its connection, and then repeats the
      * message, which later ones must not have overtaken. */
-    if (!account || is_overtaken || (client && client->is_refusing) ||
+    if (!account || is_overtaken(client, request) || (client && client->is_refusing) ||
         (is_once && !mqtt_shard_admits(shard)))
         result->id = WIRE_MQTT_QUOTA;
     else
         result->id = mqtt_match_publish(shard, account, client, request);
     if (result->id >= WIRE_MQTT_UNSPECIFIED) {
-        SOMETIMES("mqtt: a message with QoS 1 is refused", (request->flags & MQTT_ITEM_QOS) == 1);
         SOMETIMES("mqtt: a message with QoS 2 is refused", is_once);
-        if (client && client->flags & MQTT_ITEM_IS_V3 && request->flags & MQTT_ITEM_QOS)
-            client->is_refusing = true;
+        if (client && request->flags & MQTT_ITEM_QOS) {
+            client->is_refusing = client->flags & MQTT_ITEM_IS_V3;
+            client->refused_tag = MAX(client->refused_tag, request->tag);
+        }
     } else if (is_once) {
         client->accepted_tag = request->tag;
         result->number = mqtt_client_ticket(shard, client);
         mqtt_client_set_incoming(shard, client,
                                  &(struct mqtt_item){.id = request->id, .number = result->number});
     }
+    if (client && shard->open.records.size > recorded_size)
+        refusal_record(shard, client);
 }
 
 static enum wire_mqtt_reason incoming_change(struct mqtt_shard *shard, struct mqtt_client *client,
@@ -165,8 +185,7 @@ static bool client_serve(struct mqtt_shard *shard, struct mqtt_client *client,
         return false;
     case MQTT_ITEM_SUBSCRIBE:
         result->id = mqtt_match_subscribe(shard, client, request);
-        result->flags =
-            MQTT_ITEM_OF_SUBSCRIBE | (client->is_catching_up ? MQTT_ITEM_HAS_COPIES : 0);
+        result->flags = MQTT_ITEM_OF_SUBSCRIBE | mqtt_client_copy_flags(client);
         return true;
     case MQTT_ITEM_UNSUBSCRIBE:
         result->id = unsubscribe(shard, client, request->topic);

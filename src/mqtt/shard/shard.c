@@ -146,6 +146,7 @@ static void client_load(struct mqtt_shard *shard, struct mqtt_client *client,
         mqtt_client_describe(shard, client, item);
         if (client->token != item->token)
             client->accepted_tag = 0;
+        client->overtaken_tag = item->flags >> MQTT_SESSION_TAG_SHIFT;
         client->token = item->flags & MQTT_ITEM_IS_GROUP ? 0 : item->token;
         client->time_ms = (int64_t)item->time_ms;
         if (!(item->flags & MQTT_ITEM_HAS_WILL))

@@ -392,6 +392,56 @@ static void test_a_refused_message_stays_refused_behind_an_accepted_one(void **s
     fixture_deinit(&f);
 }
 
+static uint64_t publish_tagged(struct fixture *f, uint64_t token, uint64_t tag)
+{
+    ASK(f, .kind = MQTT_ITEM_PUBLISH, .token = token, .tag = tag, .flags = 1,
+        .topic = SLICE_LITERAL("t"));
+    return reason_of(f, token);
+}
+
+static void test_a_refused_message_with_qos_1_does_not_follow_its_successor(void **state)
+{
+    struct fixture f;
+    fixture_init(&f, LARGE, LARGE);
+    JOIN(&f, 1, .expiry_s = NEVER);
+    subscribe(&f, 1, "t", 1);
+    JOIN(&f, 2, .expiry_s = NEVER);
+    int64_t log_end = f.log_end;
+    f.storage_max = 0;
+    assert_int_equal(publish_tagged(&f, 2, 5), WIRE_MQTT_QUOTA);
+    assert_int_equal(f.log_end, log_end);
+    f.storage_max = UINT64_MAX;
+    assert_int_equal(publish_tagged(&f, 2, 6), WIRE_MQTT_OK);
+    assert_int_equal(publish_once(&f, 2, 7), WIRE_MQTT_OK);
+    for (int i = 0; i < 2; i++) { /* a new link to this leader, and then a new leader */
+        ASK(&f, .kind = MQTT_ITEM_ATTACH, .token = 2);
+        assert_int_equal(publish_tagged(&f, 2, 5), WIRE_MQTT_QUOTA);
+        assert_int_equal(publish_tagged(&f, 2, 6), WIRE_MQTT_OK);
+        fixture_load(&f);
+    }
+    JOIN(&f, 12, .expiry_s = NEVER); /* the tags of a new connection begin again */
+    fixture_load(&f);
+    ASK(&f, .kind = MQTT_ITEM_ATTACH, .token = 12);
+    assert_int_equal(publish_tagged(&f, 12, 2), WIRE_MQTT_OK);
+    fixture_deinit(&f);
+}
+
+static void test_a_result_tells_whether_retained_messages_are_kept(void **state)
+{
+    struct fixture f;
+    struct mqtt_item result = {0};
+    fixture_init(&f, LARGE, LARGE);
+    publish(&f, "t/0", MQTT_ITEM_RETAIN, "x");
+    publish(&f, "t/1", 1 | MQTT_ITEM_RETAIN, "x");
+    JOIN(&f, 1, .expiry_s = NEVER);
+    for (int i = 0; i < 2; i++) {
+        subscribe(&f, 1, i ? "t/1" : "t/+", 1);
+        assert_int_equal(take(&f, MQTT_ITEM_RESULT, 1, &result), 1);
+        assert_int_equal(result.flags & MQTT_ITEM_KEEPS_COPIES, i ? MQTT_ITEM_KEEPS_COPIES : 0);
+    }
+    fixture_deinit(&f);
+}
+
 static void join_many(struct fixture *f, uint64_t token, struct slice will)
 {
     ASK(f, .kind = MQTT_ITEM_CONNECT, .token = token, .name = slice_make(&token, sizeof(token)),
@@ -653,6 +703,8 @@ int main(void)
         cmocka_unit_test(test_an_identifier_in_flight_is_not_used_again),
         cmocka_unit_test(test_lack_of_room_refuses_messages_and_keeps_the_queues),
         cmocka_unit_test(test_a_refused_message_stays_refused_behind_an_accepted_one),
+        cmocka_unit_test(test_a_refused_message_with_qos_1_does_not_follow_its_successor),
+        cmocka_unit_test(test_a_result_tells_whether_retained_messages_are_kept),
         cmocka_unit_test(test_a_full_budget_admits_only_sessions_that_end_with_their_connection),
         cmocka_unit_test(test_dropped_messages_do_not_return_after_a_crash),
         cmocka_unit_test(test_a_burst_of_broadcasts_takes_several_runs_and_keeps_its_order),

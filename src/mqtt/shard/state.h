@@ -61,7 +61,8 @@ struct mqtt_queue {
     uint32_t copy_count;   /* retained messages that have not been sent */
     uint32_t shared_count; /* messages from groups that have not been sent */
     uint16_t id_last;
-    uint64_t position; /* of the last entry that was sent or dropped */
+    bool has_qos0_copy; /* since copy_count was last 0 */
+    uint64_t position;  /* of the last entry that was sent or dropped */
 };
 
 /* A session, or the group of a shared subscription, which has a queue and no connection. */
@@ -75,8 +76,10 @@ struct mqtt_client {
     struct mqtt_front *front; /* NULL with a token: it awaits ATTACH until time_ms */
     /* With a front, the time of the last acknowledgement; without a token, of the disconnection. */
     int64_t time_ms;
-    uint64_t accepted_tag; /* of this connection's latest new message with QoS 2 */
-    struct slice will;     /* its WILL item, owned; null: none */
+    uint64_t accepted_tag;  /* of this connection's latest new message with QoS 2 */
+    uint64_t refused_tag;   /* of its latest refused message with QoS 1 or 2; 0: none */
+    uint64_t overtaken_tag; /* the refused_tag at its latest stored message */
+    struct slice will;      /* its WILL item, owned; null: none */
     struct mqtt_queue queue;
     struct list subscriptions; /* the members of groups come first */
     struct list members;       /* of a group, by mqtt_subscription.ring */
@@ -280,6 +283,8 @@ void mqtt_client_describe(struct mqtt_shard *shard, struct mqtt_client *client,
 bool mqtt_client_enter(struct mqtt_shard *shard, struct mqtt_client *client);
 /* Replaces the will with a copy of the item, or removes it if that is empty. */
 void mqtt_client_set_will(struct mqtt_shard *shard, struct mqtt_client *client, struct slice will);
+/* The flags of a SESSION have the client's overtaken_tag from this bit on. */
+#define MQTT_SESSION_TAG_SHIFT 8
 void mqtt_client_record(struct mqtt_shard *shard, struct mqtt_client *client, unsigned flags);
 /* Records the whole session again. */
 void mqtt_client_rewrite(struct mqtt_shard *shard, struct mqtt_client *client);
@@ -288,6 +293,8 @@ void mqtt_client_connect(struct mqtt_shard *shard, struct mqtt_front *front,
                          const struct mqtt_item *request);
 void mqtt_client_attach(struct mqtt_shard *shard, struct mqtt_client *client,
                         struct mqtt_front *front, const struct mqtt_item *request);
+/* Returns the flags of RESULT and CONNECTED that describe the retained messages still to come. */
+unsigned mqtt_client_copy_flags(const struct mqtt_client *client);
 void mqtt_client_detach(struct mqtt_shard *shard, struct mqtt_client *client);
 /* Ends the connection, tells its front the reason unless that is OK, and does what is due then.
  * Returns false if the session has ended too. */

@@ -25,20 +25,6 @@ struct subscriber {
     bool is_unreleased[UINT16_MAX + 1]; /* by packet identifier */
 };
 
-/* By message: the number of the first load that may find it unanswered. 0: none does, or the
- * message does not have QoS 1 and MQTT 5. */
-static uint64_t repeating_loads[ENTRIES_MAX];
-
-uint64_t mqtt_load_count(void)
-{
-    return taps_count_named("mqtt: stored sessions are loaded");
-}
-
-static bool is_repeated_by_server(uint32_t id)
-{
-    return repeating_loads[id] > 0 && repeating_loads[id] <= mqtt_load_count();
-}
-
 /* --- publishers ------------------------------------------------------------------------------- */
 
 static void flight_send(struct publisher *publisher, struct flight flight, bool is_duplicate)
@@ -79,8 +65,6 @@ static bool publisher_act(struct peer *peer)
         while (flight_find(publisher, flight.packet_id))
             flight.packet_id++;
         publisher->flights[publisher->flight_count++] = flight;
-        if (publisher->qos == 1 && publisher->client.version == WIRE_MQTT_V5)
-            repeating_loads[flight.id] = mqtt_load_count() + 1;
         flight_send(publisher, flight, false);
     }
     return publisher->flight_count > 0;
@@ -115,8 +99,6 @@ static void publisher_receive(struct mqtt_peer *client, const struct wire_mqtt_p
         ledger_abandon(ledger, flight->id, false);
     else if (flight->id)
         ledger_acked(ledger, flight->id, NO_OFFSET);
-    if (!is_repeated_by_server(flight->id))
-        repeating_loads[flight->id] = 0;
     flight->id = 0;
     if (packet->type == WIRE_MQTT_PUBREC && !has_failed) {
         flight_send(publisher, *flight, false);
@@ -171,9 +153,7 @@ static void message_check(struct subscriber *subscriber, const struct wire_mqtt_
             "%s gets #%u twice with QoS 2", subscriber->name, id);
     SOMETIMES("mqtt: a subscriber gets a message again", reader->counts[id] > 1);
     /* A repeated message with QoS 1 may have been refused at first, and then follows later ones. */
-    bool may_be_late =
-        is_repeated_by_server(id) && taps_has_reached("mqtt: a message with QoS 1 is refused");
-    bool is_single = writer->qos > 0 && ledger->entries[id].copies_max == 1 && !may_be_late;
+    bool is_single = writer->qos > 0 && ledger->entries[id].copies_max == 1;
     bool is_ordered = !subscriber->is_shared && is_single && reader->counts[id] == 1 && !may_be_new;
     for (uint32_t later = id + 1; is_ordered && later <= ledger->count; later++)
         REQUIRE(ledger->world, !reader->counts[later] || ledger->entries[later].writer != writer,

@@ -31,5 +31,3 @@ void mqtt_peer_subscribe(struct mqtt_peer *client, const char *filter, uint8_t q
 struct writer *mqtt_publisher_start(struct sim *sim, struct log *log, struct member *only);
 /* Ends the pause of such a device. */
 void mqtt_publisher_wake(struct writer *writer);
-/* Returns how often a node has loaded stored sessions, as after a change of leader. */
-uint64_t mqtt_load_count(void);

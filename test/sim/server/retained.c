@@ -5,9 +5,8 @@
 struct visitor {
     struct mqtt_peer client;
     char name[16];
-    uint32_t floor;      /* the last message that was acknowledged before SUBSCRIBE */
-    uint32_t last;       /* the highest that this connection has got */
-    uint64_t load_count; /* at SUBACK */
+    uint32_t floor; /* the last message that was acknowledged before SUBSCRIBE */
+    uint32_t last;  /* the highest that this connection has got */
 };
 
 static struct writer *writer;
@@ -50,8 +49,6 @@ static void visitor_receive(struct mqtt_peer *client, const struct wire_mqtt_pac
         mqtt_peer_subscribe(client, FORMAT("%s/%s", writer->log->name, writer->name), 0);
         mqtt_publisher_wake(writer); /* so that its messages meet the subscription */
     }
-    if (packet->type == WIRE_MQTT_SUBACK)
-        visitor->load_count = mqtt_load_count();
     if (packet->type == WIRE_MQTT_SUBACK && packet->ack.reason >= WIRE_MQTT_UNSPECIFIED)
         peer_leave(&client->peer, true);
     if (packet->type != WIRE_MQTT_PUBLISH)
@@ -60,9 +57,7 @@ static void visitor_receive(struct mqtt_peer *client, const struct wire_mqtt_pac
     uint32_t id = ledger_identify(ledger, client->peer.name, message->payload);
     TRACE(&client->peer.sim->clients, "%s gets #%u%s", client->peer.name, id,
           message->is_retained ? " as retained" : "");
-    /* The retained message has QoS 0 here, so a new leader does not send it again. */
-    bool may_be_lost = !visitor->last && mqtt_load_count() > visitor->load_count;
-    REQUIRE(ledger->world, visitor->last || !visitor->floor || message->is_retained || may_be_lost,
+    REQUIRE(ledger->world, visitor->last || !visitor->floor || message->is_retained,
             "%s gets no retained message", client->peer.name);
     REQUIRE(ledger->world,
             !message->is_retained || id >= visitor->floor || ledger->entries[id].may_be_new,
@@ -70,7 +65,7 @@ static void visitor_receive(struct mqtt_peer *client, const struct wire_mqtt_pac
             visitor->floor);
     if (message->is_retained)
         served_at = ++ledger->clock;
-    else if (!may_be_lost)
+    else
         gap_check(visitor, id);
     visitor->last = MAX(visitor->last, id);
 }

@@ -136,7 +136,6 @@ void taps_set_faults(bool is_on);
 uint64_t taps_hash(void);
 /* Returns how often the history has reached a probe or fired a fault point. */
 uint64_t taps_count(const struct point *point);
-uint64_t taps_count_named(const char *name);
 /* Returns whether the history has reached a point with this name. */
 bool taps_has_reached(const char *name);
 

@@ -168,16 +168,10 @@ uint64_t taps_count(const struct point *point)
     return points[point - points_begin].count;
 }
 
-uint64_t taps_count_named(const char *name)
-{
-    uint64_t count = 0;
-    for (const struct point *point = points_begin; point < points_end; point++)
-        if (taps_count(point) > 0 && strcmp(point->name, name) == 0)
-            count += taps_count(point);
-    return count;
-}
-
 bool taps_has_reached(const char *name)
 {
-    return taps_count_named(name) > 0;
+    for (const struct point *point = points_begin; point < points_end; point++)
+        if (taps_count(point) > 0 && strcmp(point->name, name) == 0)
+            return true;
+    return false;
 }
