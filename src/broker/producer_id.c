@@ -9,6 +9,7 @@
 #include "lib/base/text.h"
 
 #define PRODUCER_BLOCK_SIZE SHRINKABLE("broker: block of producer ids", 1000, 1)
+#define PRODUCER_IDS_PER_MS 1000 /* more than a server can issue */
 
 struct producer_block {
     struct core *core;
@@ -63,6 +64,10 @@ static void producer_refill(struct core *core)
         producer_give_all(core, ERR_NO_MEMORY);
         return;
     }
+    /* A catalogue that was restored from a backup lacks the later blocks, whose producers may still
+     * run. A block that begins at the present time lies above their ids. */
+    owner->producer_end = MAX(owner->producer_end, core_wall_ms(core) * PRODUCER_IDS_PER_MS);
+    owner->producer_next = owner->producer_end;
     owner->producer_busy = true;
     *block = (struct producer_block){.core = core, .end = owner->producer_end};
     text_init(&block->fact);

@@ -52,7 +52,7 @@ static void without_durability_there_is_no_id(void **state)
     assert_int_equal(id, -1);
     f->store.fact_err = ERR_OK;
     assert_int_equal(get(f, 1, &id), ERR_OK);
-    assert_int_equal(id, 0);
+    assert_true(id >= 0);
     fixture_free(f);
 }
 

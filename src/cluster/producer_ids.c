@@ -3,9 +3,21 @@
 #include "cluster/producer_ids.h"
 
 #include "cluster/state.h"
-#include "cluster/voters.h"
 #include "lib/wire/kafka_allocate_producer_ids.h"
 #include "lib/wire/kafka_init_producer_id.h"
+
+#define NUMBER_RANGE (INT64_C(1) << 30)
+#define SECOND_RANGE (INT64_C(1) << 22) /* 48 days */
+
+/* Controllers that were restored from a backup allocate their numbers again, and a leader would
+ * take the batches of a second producer with the same id for duplicates. An id therefore also has
+ * the second in which it was issued. It lies between 2^52 and 2^53: above the plain numbers that
+ * other brokers issue, and still exact in JSON. */
+static int64_t id_of(int64_t number, int64_t wall_ms)
+{
+    int64_t second = MAX(wall_ms, 0) / 1000 % SECOND_RANGE;
+    return (SECOND_RANGE + second) * NUMBER_RANGE + number % NUMBER_RANGE;
+}
 
 static void id_return(struct core *core, struct core_message *message)
 {
@@ -17,7 +29,7 @@ static void id_return(struct core *core, struct core_message *message)
 static void id_give(struct cluster *cluster, struct cluster_producer_id *local)
 {
     struct cluster_producer_ids *ids = &cluster->producer_ids;
-    local->id = ids->next < ids->end ? ids->next++ : -1;
+    local->id = ids->next < ids->end ? id_of(ids->next++, core_wall_ms(cluster->core)) : -1;
     local->message.run = id_return;
     core_send(cluster->core, 0, &local->message);
 }
@@ -38,9 +50,7 @@ static void block_done(struct cluster_rpc *rpc, const void *message)
     CHECK(ids->is_pending && ids->next >= ids->end); /* invariant 26 */
     ids->is_pending = false;
     bool is_fine = response && response->error_code == KAFKA_NONE;
-    /* Controllers that were restored from older metadata repeat their blocks. */
-    int64_t id_min = cluster->voters ? cluster->voters->producer_id_min : 0;
-    if (is_fine && response->producer_id_start >= id_min) {
+    if (is_fine) {
         ids->next = response->producer_id_start;
         ids->end = ids->next + response->producer_id_len;
     }

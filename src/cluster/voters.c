@@ -320,19 +320,6 @@ enum cluster_voters_broker cluster_voters_broker_state(const struct cluster_vote
                                                           : CLUSTER_VOTERS_BROKER_LIVE;
 }
 
-int64_t cluster_voters_producer_id_end(const struct cluster_voters *voters)
-{
-    const struct cluster_image *image = cluster_state_image(voters->cluster);
-    const struct cluster_entry *entry =
-        image ? cluster_image_first(image, CLUSTER_RECORD_PRODUCER_IDS) : NULL;
-    struct cluster_record record;
-    struct arena arena;
-    arena_init(&arena, 0);
-    bool is_known = entry && cluster_record_decode(entry->value, &arena, &record, NULL) == ERR_OK;
-    arena_deinit(&arena);
-    return is_known ? record.producer_ids.next_producer_id : 0;
-}
-
 size_t cluster_voters_broker_count(const struct cluster_voters *voters)
 {
     const struct cluster_image *image = cluster_state_image(voters->cluster);

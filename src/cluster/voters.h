@@ -29,12 +29,11 @@ struct cluster_voter {
     uint64_t behind_ms; /* how long this node has seen it not being current */
 };
 
-/* The owner sets the first three fields, and may read the list. All functions run on core 0. */
+/* The owner sets `described` and `moved`, and may read the list. All functions run on core 0. */
 struct cluster_voters {
     /* Called when the active controller has reported the voters. */
     void (*described)(struct cluster_voters *voters);
-    struct diag moved;       /* describes the node's change of address until the first report */
-    int64_t producer_id_min; /* a new block of producer ids that begins lower is skipped */
+    struct diag moved; /* describes the node's change of address until the first report */
     struct cluster_voter list[CLUSTER_VOTERS_MAX]; /* in the order of their ids */
     size_t count;                                  /* 0 until the first report */
     /* private */
@@ -73,8 +72,6 @@ enum cluster_voters_broker {
 };
 enum cluster_voters_broker cluster_voters_broker_state(const struct cluster_voters *voters,
                                                        int32_t node_id);
-/* Returns the end of the producer ids that the metadata shows as issued, or 0. */
-int64_t cluster_voters_producer_id_end(const struct cluster_voters *voters);
 /* Returns the number of registered brokers. */
 size_t cluster_voters_broker_count(const struct cluster_voters *voters);
 /* Returns 0 if no active controller has reported recently. */

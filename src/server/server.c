@@ -301,7 +301,7 @@ static enum err open_setup(struct server *server, struct diag *diag)
     };
     if (!options->settings->cluster.is_self_managed)
         return ERR_OK;
-    enum err err = server_setup_open(&setup, server->store, &server->setup, diag);
+    enum err err = server_setup_open(&setup, &server->setup, diag);
     struct security_tls *tls =
         server_tls_reload_current(&server->secure, options->settings->cluster.between);
     if (!err && tls)

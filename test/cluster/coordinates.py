@@ -151,6 +151,7 @@ class GroupsTest(WithCoordinator):
         self.assertEqual(self.commit(client, 43), 0)
 
         self.member.kill()
+        self.controller.assign(7, 1, isr=[7], epoch=3)  # a real controller holds an election
         self.start()
         client = self.client()
         self.until(lambda: self.committed(client), lambda offset: offset == 43)
@@ -223,7 +224,7 @@ class TransactionsTest(WithCoordinator):
                                               transaction_timeout_ms=60000),
                            lambda answer: not answer["error_code"])
         producer = {"producer_id": claim["producer_id"], "producer_epoch": claim["producer_epoch"]}
-        self.assertEqual(claim["producer_id"], 5000)  # allocated by the controllers
+        self.assertEqual(claim["producer_id"] % 2**30, 5000)  # allocated by the controllers
 
         def add():
             answer = client.ask("AddPartitionsToTxn", 3, v3_and_below_transactional_id="x",
@@ -240,7 +241,8 @@ class TransactionsTest(WithCoordinator):
         self.assertEqual(end(True)["error_code"], 0)
         written = [marker for error, name, marker in self.other.markers if not error]
         self.assertEqual([(each["transaction_result"], each["coordinator_epoch"],
-                           each["producer_id"]) for each in written], [(True, 0, 5000)] * 2)
+                           each["producer_id"]) for each in written],
+                         [(True, 0, claim["producer_id"])] * 2)
         self.assertEqual(len(self.other.markers), 3)
 
         # The decision is logged but its markers are not: the next coordinator writes them.

@@ -97,7 +97,8 @@ class JoinsTest(unittest.TestCase):
         self.assertEqual(loner.read(client, ORDERS), self.member.before)
         ids = {each.producer_id
                for each in batch.split(loner.fetch(client, ORDERS)["records"])}
-        self.assertEqual(ids, {-1, 5000})  # the controllers allocated the second id
+        none, allocated = sorted(ids)
+        self.assertEqual((none, allocated % 2**30), (-1, 5000))  # the controllers' number
         wanted = {each["name"]: [part["replicas"] for part in each["partitions"]]
                   for each in self.controller.reassignments}
         self.assertEqual(set(wanted), {"orders", "empty"})

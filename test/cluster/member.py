@@ -197,7 +197,7 @@ class MemberTest(unittest.TestCase):
         self.assertEqual(answer["results"][0]["configs"][0]["value"], "7")
         ids = [client.ask("InitProducerId", transaction_timeout_ms=1)["producer_id"]
                for _ in range(5)]
-        self.assertEqual(ids, list(range(5000, 5005)))
+        self.assertEqual([each % 2**30 for each in ids], list(range(5000, 5005)))
         with self.assertRaises((raw.Closed, OSError)):  # the controller lacks this version
             client.ask("UpdateFeatures", timeout_ms=1, feature_updates=[])
 

@@ -1,4 +1,4 @@
-"""Tests how nodes repair controllers that have moved, that fail, or that were restored."""
+"""Tests how nodes repair controllers that have moved or that fail, with a script as Java."""
 # SPDX-License-Identifier: Apache-2.0
 import struct
 import unittest
@@ -7,11 +7,9 @@ import founding
 from founding import calls
 from founding import properties
 
-from lib import api
 from lib import batch
 from lib import command
 from lib import founders
-from lib import kraft
 from lib import raw
 
 LOG = "metadata/__cluster_metadata-0"
@@ -126,43 +124,6 @@ class RefreshTest(founding.FakeJavaCase):
         self.until(lambda: "in two minutes" in command.run(
             nodes[2].address, "cluster", "unregister", "4", "--yes").err)
         self.check_refresh(quorum, nodes[0])
-
-
-class ProducerIdTest(founding.FakeJavaCase):
-    members = founding.VotersTest.members
-
-    def producer_id(self, node):
-        def ask():
-            with api.Client(node.port) as client:
-                answer = client.ask("InitProducerId", transactional_id=None, producer_id=-1,
-                                    producer_epoch=-1)
-            return answer["error_code"] == 0 and answer
-        self.until(lambda: node.report()["state"] == "running", node.report)
-        return self.until(ask)["producer_id"]
-
-    def test_older_metadata_repeats_no_id_even_at_a_node_that_was_down(self):
-        quorum, nodes = self.members(3, kafka=KAFKA)
-        first, _, absent = nodes
-        absent.kill()
-        quorum.fence(3)
-        older = quorum.producer_id
-        quorum.producer_id += 20 * kraft.PRODUCER_ID_BLOCK
-        first.kill()
-        quorum.fence(1)
-        first.start()
-        used, reports = self.producer_id(first), quorum.reports
-        self.until(lambda: quorum.reports > reports + 20)
-        for number, node in enumerate(nodes[:2], 1):
-            node.stop()
-            quorum.fence(number)
-            quorum.release(number)
-        with quorum.changed:
-            quorum.producer_id = older
-            quorum.on_allocateproducerids({"broker_id": 1, "broker_epoch": quorum.brokers[1].epoch})
-            quorum.commit()
-        first.start()
-        absent.start()
-        self.assertGreater(self.producer_id(absent), used)
 
 
 if __name__ == "__main__":

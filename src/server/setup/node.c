@@ -81,7 +81,6 @@ void server_node_print(const struct server_node *node, const struct server_node 
     if (peers) {
         json_int(w, "choice", node->choice);
         json_flag(w, "fault", node->has_fault);
-        json_int_nonzero(w, "producer_ids", node->producer_id_end);
         hosts_print(w, peers, peer_count);
     }
     json_end(w);
@@ -129,7 +128,6 @@ static bool node_parse(const struct json_node *root, int32_t reader_id, struct s
     if (!id_parse(root, "choice", CLUSTER_VOTERS_ID_BASE - 1, &out->choice))
         out->choice = 0;
     out->has_fault = json_is(json_get(root, "fault"), JSON_TRUE);
-    out->producer_id_end = json_get_int(root, "producer_ids");
     out->was_member = json_is(json_get(root, "was_member"), JSON_TRUE);
     return json_get_int(root, "version") == VERSION &&
            id_parse(root, "node", CLUSTER_VOTERS_ID_BASE - 1, &out->id) && out->id > 0 &&

@@ -5,9 +5,9 @@
 //
 //   {"version":1, "node":7, "host":"a", "port":6223, "directory":UUID, "was_member":true,
 //    "cluster":UUID, "voters":[{"id":1000007, "directory":UUID, "host":"a", "port":6223}, ...],
-//    "choice":7, "fault":true, "producer_ids":3000, "hosts":{"8":"b"}}
+//    "choice":7, "fault":true, "hosts":{"8":"b"}}
 //
-// Only announcements have the last four members. For each node that has no cluster yet, `hosts`
+// Only announcements have the last three members. For each node that has no cluster yet, `hosts`
 // has the host under which the announcing node's configuration lists it.
 #pragma once
 
@@ -29,7 +29,6 @@ struct server_node {
     /* The remaining fields are not stored. */
     int32_t choice;                       /* the node that it accepts as the founder, or 0 */
     bool has_fault;                       /* see cluster_voters_have_fault() */
-    int64_t producer_id_end;              /* see issued.h */
     char lists_us[SERVER_NODE_HOST_SIZE]; /* the host by which it lists the reader; may be empty */
     struct slice name;                    /* server_name */
     struct slice route_host;              /* the host by which this server lists it; may be empty */

@@ -11,7 +11,6 @@
 #include "server/setup/child.h"
 #include "server/setup/files.h"
 #include "server/setup/founding.h"
-#include "server/setup/issued.h"
 #include "server/setup/refresh.h"
 #include "server/setup/secrets.h"
 #include "server/setup/succession.h"
@@ -59,7 +58,6 @@ struct server_setup {
     struct server_subjects subjects;
     struct server_secrets secrets;
     struct server_refresh refresh;
-    struct server_issued issued;
     const char *restart; /* for the next change */
     uint64_t started_ns;
     uint64_t outdated_ns; /* since when the controller has lacked a subject, or 0 */
@@ -354,10 +352,6 @@ static void task_run(struct core *core, struct core_task *task)
         return;
     if (!setup->is_running && !setup->is_changing && !setup->has_failed)
         advance(setup, &view);
-    server_issued_update(&setup->issued, cluster_voters_producer_id_end(&setup->voters), &view);
-    setup->voters.producer_id_min = setup->node.producer_id_end = setup->issued.end;
-    if (!conn_is_shutdown(core_reactor(core)))
-        server_issued_store(&setup->issued);
     setup->node.has_fault = cluster_voters_have_fault(&setup->voters);
     announce(setup, &view);
     free((void *)view.peers);
@@ -566,8 +560,8 @@ static void timer_run(struct core *core, struct core_timer *timer)
     core_task_post(core, &setup->task);
 }
 
-enum err server_setup_open(const struct server_setup_options *options, struct store *store,
-                           struct server_setup **out, struct diag *diag)
+enum err server_setup_open(const struct server_setup_options *options, struct server_setup **out,
+                           struct diag *diag)
 {
     const struct server_settings_cluster *wanted = &options->settings->cluster;
     struct server_setup *setup = calloc(1, sizeof(*setup));
@@ -581,7 +575,6 @@ enum err server_setup_open(const struct server_setup_options *options, struct st
                                          .settings = options->settings,
                                          .subjects = &setup->subjects};
     setup->refresh = (struct server_refresh){.core = options->core, .files = &setup->files};
-    server_issued_init(&setup->issued, store);
     setup->secrets.files = &setup->files;
     enum err err =
         cluster_identity_read(setup->files.os, options->data_dir, &setup->identity, diag);

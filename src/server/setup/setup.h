@@ -6,7 +6,6 @@
 #include "server/settings/settings.h"
 
 struct server_setup; /* lives on core 0 */
-struct store;
 
 struct server_setup_options {
     struct core *core;
@@ -21,10 +20,9 @@ struct server_setup_options {
     void *arg;
 };
 
-/* Call when the store is open. Blocks, and describes a failure in diag. */
+/* Call when the data directory is locked. Blocks, and describes a failure in diag. */
 NODISCARD enum err server_setup_open(const struct server_setup_options *options,
-                                     struct store *store, struct server_setup **out,
-                                     struct diag *diag);
+                                     struct server_setup **out, struct diag *diag);
 /* Returns the endpoints of the settings. Their hosts are complete when the cluster is started. */
 const struct cluster_endpoint *server_setup_endpoints(const struct server_setup *setup);
 /* Call with each TLS context of the replication listener, before it is used. */
