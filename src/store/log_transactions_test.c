@@ -113,6 +113,28 @@ static void markers_are_fenced(void **state)
     log_fixture_free(f);
 }
 
+static void a_later_transaction_commits_no_hanging_records(void **state)
+{
+    struct log_fixture *f = opened();
+    struct log_fixture_append a = {.append.is_verified = true, .append.verify_end = INT64_MAX};
+    struct log_fixture_batch data = {.producer_id = 7, .is_transactional = true};
+    struct log_fixture_batch end = {
+        .producer_id = 7, .producer_epoch = 2, .sequence = -1, .marker = FIXTURE_COMMIT};
+    assert_int_equal(offer(f, &data, &a), ERR_OK);
+    a.append.leader_epoch = 1;
+    assert_int_equal(offer(f, &data, &a), ERR_OK); /* a retry at the next leader */
+    assert_int_equal(a.err, ERR_DUPLICATE);
+    data.producer_epoch = 1;
+    assert_int_equal(offer(f, &data, &a), ERR_TXN_ABORTABLE);
+    assert_int_equal(offer(f, &end, &a), ERR_FENCED);
+    assert_int_equal(store_log_stable(f->logs[0]), 0);
+    end.marker = FIXTURE_ABORT;
+    assert_int_equal(offer(f, &end, &a), ERR_OK);
+    data.producer_epoch = 2;
+    assert_int_equal(offer(f, &data, &a), ERR_OK);
+    log_fixture_free(f);
+}
+
 static uint32_t aborted_count(struct log_fixture *f, int64_t offset, size_t size_max,
                               int64_t *out_next)
 {
@@ -355,6 +377,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_what_is_verified_begins_a_transaction),
         cmocka_unit_test(markers_are_fenced),
+        cmocka_unit_test(a_later_transaction_commits_no_hanging_records),
         cmocka_unit_test(the_list_of_a_read_is_charged),
         cmocka_unit_test(readers_hear_what_was_aborted),
         cmocka_unit_test(the_start_may_pass_an_open_transaction),

@@ -178,6 +178,26 @@ static enum err check_batch(struct store_log *log, struct store_append *append,
     return ERR_UNVERIFIED;
 }
 
+/* After a restore, a log and a coordinator can be from different moments. Returns true if a batch
+ * would then continue an earlier transaction of its producer, or count as a duplicate of that
+ * transaction's batch `original`, which may be NULL. The producer must abort, which ends both. */
+static bool meets_earlier_transaction(const struct store_log *log,
+                                      const struct store_append *append,
+                                      const struct producers_batch *original)
+{
+    const struct batch_header *header = &append->header;
+    if (!(header->attributes & BATCH_TRANSACTIONAL))
+        return false;
+    /* An older coordinator repeats producer epochs. Some clients give a retry new timestamps, so
+     * these count only after an election, which follows every restore. */
+    if (original)
+        return !append->append_time && original->timestamp_ms != header->max_timestamp_ms &&
+               epochs_at(&log->epochs, original->base_offset) < append->leader_epoch;
+    const struct transactions_open *open =
+        transactions_find(log->transactions, header->producer_id);
+    return open && open->epoch < header->producer_epoch;
+}
+
 /* Is there memory for one more producer? When it is short those go who were silent for longer than
  * clients try again: of this log, and now and then of all. */
 static enum err check_room(struct store_log *log, struct store_append *append)
@@ -212,6 +232,11 @@ static enum err check_marker(const struct store_log *log, const struct store_app
         producers_check_marker(&log->producers, &append->header, marker->coordinator_epoch);
     if (err != ERR_OK)
         return err;
+    /* A commit raises the epoch by at most one, so a higher one is that of a later transaction. */
+    const struct transactions_open *open =
+        transactions_find(log->transactions, append->header.producer_id);
+    if (open && marker->commit && append->header.producer_epoch > open->epoch + 1)
+        return ERR_FENCED;
     return transactions_check_marker(log->transactions, &append->header, append->marker_strict);
 }
 
@@ -402,6 +427,9 @@ static enum err check(struct store_log *log, struct store_append *append,
         return check_marker(log, append, marker);
     if (err == ERR_NOT_FOUND)
         err = check_batch(log, append, out_original);
+    if ((err == ERR_OK || err == ERR_DUPLICATE) &&
+        meets_earlier_transaction(log, append, err == ERR_DUPLICATE ? out_original : NULL))
+        return ERR_TXN_ABORTABLE;
     return err == ERR_OK ? check_room(log, append) : err;
 }
 
