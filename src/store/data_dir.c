@@ -408,6 +408,16 @@ static int journal_dir_sync(const struct store *store)
     return sync_dir(store->os, path);
 }
 
+/* A killed process may have unlinked a stream's checkpoint without a sync. This run records no
+ * removals for that file, so a power cut must not bring it back. */
+static int indexes_dir_sync(const struct store *store)
+{
+    char path[LOG_PATH_SIZE];
+    (void)snprintf(path, sizeof(path), "%s/indexes", store->dir);
+    int error = sync_dir(store->os, path);
+    return error == -ENOENT || error == -ENOTDIR || error == -EACCES ? 0 : error;
+}
+
 static enum err subdirs_create(struct store *store, struct diag *diag)
 {
     static const char *const names[] = {"journal", "logs"};
@@ -429,6 +439,8 @@ static enum err subdirs_create(struct store *store, struct diag *diag)
         error = sync_dir(os, store->dir);
     if (err == ERR_OK && error >= 0)
         error = journal_dir_sync(store);
+    if (err == ERR_OK && error >= 0)
+        error = indexes_dir_sync(store);
     if (err == ERR_OK && error >= 0)
         error = parent_sync(store);
     if (err == ERR_OK && error >= 0)

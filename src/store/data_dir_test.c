@@ -239,6 +239,22 @@ static void deleted_journal_files_stay_deleted(void **state)
     log_fixture_free(f);
 }
 
+static void an_unlinked_checkpoint_stays_removed_after_a_start(void **state)
+{
+    struct log_fixture *f = filled(10);
+    struct os *os = f->os;
+    assert_int_equal(os->ops->mkdir(os, "/data/indexes"), 0);
+    int fd = os->ops->open(os, "/data/indexes/a", OS_OPEN_WRITE | OS_OPEN_CREATE);
+    assert_int_equal(os->ops->syncfs(os, fd), 0);
+    os->ops->close(os, fd);
+    assert_int_equal(names_in(f, "/data/indexes", true), 1);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    log_fixture_close(f);
+    os_fake_crash(f->fake, 1, OS_FAKE_CRASH_LOSE_ALL);
+    assert_int_equal(names_in(f, "/data/indexes", false), 0);
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -249,6 +265,7 @@ int main(void)
         cmocka_unit_test(earlier_release_after_a_kill),
         cmocka_unit_test(interrupted_upgrade),
         cmocka_unit_test(deleted_journal_files_stay_deleted),
+        cmocka_unit_test(an_unlinked_checkpoint_stays_removed_after_a_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
