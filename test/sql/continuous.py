@@ -161,6 +161,8 @@ class VersionsTest(ContinuousCase):
         self.rewrite((b"on_idle", b"on_next"), (b"a DATE", b"a NEXT"), (b"VIEW opaque", b'"' * 11))
         self.write("t", [{"a": 2}])
         self.until("kept", state="running", records_in=2)
+        self.until("option", state="paused")
+        self.refused('SELECT * FROM "option"', 400, "its plan cannot be loaded")
         for name in "option", "opaque":
             status = self.until(name, state="paused", min_version=None)
             self.assertIn("cannot read", status["reason"])

@@ -115,7 +115,7 @@ void continuous_describe(const struct continuous *continuous, const struct broke
     }
     /* Without its envelope, a source would return replaced and deleted rows. Without its plan, a
      * view would have the columns and types that its records suggest. */
-    out->is_required = out->is_pending && !out->fields;
+    out->is_required = (out->is_pending || view) && !out->fields;
 }
 
 /* --- loading ---------------------------------------------------------------------------------- */

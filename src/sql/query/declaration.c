@@ -35,7 +35,7 @@ static void declaration_copy(struct core *core, struct core_timer *timer)
     fetch->is_changing = declaration.is_changing;
     text_add(&fetch->source, declaration.source);
     if (declaration.is_required)
-        fetch->err = ERR_LOADING;
+        fetch->err = declaration.is_pending ? ERR_LOADING : ERR_CORRUPT;
     else if (declaration.fields)
         fetch->err = query_fields_merge(&fetch->fields, declaration.fields);
     query_core_call_reply(&fetch->core_call);

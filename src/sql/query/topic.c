@@ -199,14 +199,19 @@ enum query_source_status query_topic_open(struct query_engine *engine, struct sl
     struct query_fields written = {0};
     topic->table = strdup(table);
     enum err err = topic->table ? query_declaration_apply(topic, &written) : ERR_NO_MEMORY;
-    bool is_unreadable = err == ERR_INVALID;
+    bool is_unreadable = err == ERR_INVALID || err == ERR_CORRUPT;
     if (!err)
         discover_fields(topic);
     if (!err && !topic->fields.is_declared)
         err = query_fields_merge(&topic->fields, &written);
     query_fields_deinit(&written);
     if (err) {
-        if (is_unreadable)
+        if (err == ERR_CORRUPT)
+            diag_set(&engine->meter->diag,
+                     "The columns of the view %.*s are not known, because its plan cannot be "
+                     "loaded. See sys.queries for the reason.",
+                     (int)name.size, (const char *)name.data);
+        else if (is_unreadable)
             diag_set(
                 &engine->meter->diag,
                 "This version cannot read the definition of the source %.*s, which a later one "
