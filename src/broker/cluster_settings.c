@@ -108,7 +108,8 @@ static bool defaults_add(struct settings_version *version, const struct cluster_
         err = default_parse(version, rule, record.config.value, &version->cluster);
         if (!err)
             version->cluster_set |= (config_set)1 << (rule - rules.rules);
-        else if (!is_applied_elsewhere(record.config.name))
+        else if (!is_applied_elsewhere(record.config.name) &&
+                 !slice_equal_text(record.config.name, BROKER_IN_SYNC_APPLIED))
             name_add(ignored, record.config.name);
     }
     arena_deinit(&arena);

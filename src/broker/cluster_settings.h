@@ -4,6 +4,9 @@
 
 #include "broker/broker.h"
 
+/* A hidden cluster-wide setting: the last min.insync.replicas that a node took from its file. */
+#define BROKER_IN_SYNC_APPLIED "leat.applied.min.insync.replicas"
+
 /* Returns false unless the text is a value of min.insync.replicas that a controller can parse. */
 NODISCARD bool broker_cluster_settings_in_sync_min(struct slice text, int32_t *out);
 /* Calls found for each cluster-wide setting that this node knows and accepts, except masks. Does

@@ -43,7 +43,7 @@ static int32_t previous_read(const struct server_options *options)
     return value;
 }
 
-static int32_t stored_read(const struct cluster_image *image)
+static int32_t stored_read(const struct cluster_image *image, const char *name)
 {
     int32_t value = ABSENT;
     struct arena arena;
@@ -52,7 +52,7 @@ static int32_t stored_read(const struct cluster_image *image)
          each = cluster_image_setting_next(each)) {
         struct cluster_record record;
         if (cluster_record_decode(each->value, &arena, &record, NULL) == ERR_OK &&
-            slice_equal_text(record.config.name, NAME) &&
+            slice_equal_text(record.config.name, name) &&
             !broker_cluster_settings_in_sync_min(record.config.value, &value))
             value = INVALID;
     }
@@ -83,12 +83,14 @@ static void stored_replace(struct server_in_sync *in_sync, int value)
 {
     static const uint8_t loopback[16] = {[15] = 1};
     (void)snprintf(in_sync->value, sizeof(in_sync->value), "%d", value);
-    in_sync->setting =
+    in_sync->settings[0] =
         (struct cluster_alter_setting){SLICE_LITERAL(NAME), slice_text(in_sync->value)};
+    in_sync->settings[1] = (struct cluster_alter_setting){SLICE_LITERAL(BROKER_IN_SYNC_APPLIED),
+                                                          slice_text(in_sync->value)};
     in_sync->alter = (struct cluster_alter){.done = altered,
                                             .address = slice_make(loopback, sizeof(loopback)),
-                                            .settings = &in_sync->setting,
-                                            .setting_count = 1};
+                                            .settings = in_sync->settings,
+                                            .setting_count = COUNT_OF(in_sync->settings)};
     in_sync->is_altering = true;
     cluster_alter(in_sync->cluster, &in_sync->alter);
 }
@@ -113,14 +115,15 @@ static bool all_have_leaders(const struct cluster *cluster)
 }
 
 /* A value that an administrator has set at run time is never replaced, unless it is invalid. */
-static void stored_check(struct server_in_sync *in_sync, int32_t stored)
+static void stored_check(struct server_in_sync *in_sync, int32_t stored, int32_t applied)
 {
     const struct server_settings *settings = in_sync->options->settings;
     struct logger *logger = in_sync->options->logger;
     bool is_founded = settings->cluster.is_self_managed, is_news = stored != in_sync->reported;
     int wanted = MAX(settings->cluster.in_sync_min, 1);
     in_sync->reported = stored;
-    if (stored != in_sync->previous)
+    /* If another node has applied the change, only an administrator can have reverted it. */
+    if (stored != in_sync->previous || applied == wanted)
         in_sync->previous = ABSENT;
     if (stored == INVALID && is_news)
         log_error(logger, "server",
@@ -151,7 +154,7 @@ static void metadata_changed(struct cluster_listener *listener)
         in_sync->changes == cluster_image_default_changes(image) + 1)
         return;
     in_sync->changes = cluster_image_default_changes(image) + 1;
-    stored_check(in_sync, stored_read(image));
+    stored_check(in_sync, stored_read(image, NAME), stored_read(image, BROKER_IN_SYNC_APPLIED));
 }
 
 void server_in_sync_open(struct server_in_sync *in_sync, const struct server_options *options,

@@ -18,7 +18,7 @@ struct server_in_sync {
     int32_t previous; /* the configuration's value before this start; 0 if unknown or applied */
     int32_t reported; /* the stored value that was last logged; -1 for an invalid one */
     struct cluster_alter alter;
-    struct cluster_alter_setting setting;
+    struct cluster_alter_setting settings[2];
     char value[12];
     bool is_altering;
 };

@@ -37,13 +37,13 @@ void __wrap_cluster_alter(struct cluster *cluster, struct cluster_alter *alter)
     assert_true(slice_equal_text(alter->settings[0].value, "1"));
 }
 
-static void value_store(struct cluster_image *image, const char *value)
+static void setting_store(struct cluster_image *image, struct slice name, struct slice value)
 {
     struct cluster_record record = {.type = CLUSTER_RECORD_CONFIG,
                                     .config = {.resource_type = CLUSTER_RESOURCE_BROKER,
                                                .resource_name = SLICE_LITERAL(""),
-                                               .name = SLICE_LITERAL("min.insync.replicas"),
-                                               .value = slice_text(value)}};
+                                               .name = name,
+                                               .value = value}};
     struct wire_writer w;
     wire_writer_init_growing(&w);
     cluster_record_encode(&record, &w);
@@ -51,8 +51,13 @@ static void value_store(struct cluster_image *image, const char *value)
     wire_writer_deinit(&w);
 }
 
+static void value_store(struct cluster_image *image, const char *value)
+{
+    setting_store(image, SLICE_LITERAL("min.insync.replicas"), slice_text(value));
+}
+
 /* The file has changed from 2 to 1, and the node's request ends with this result. Returns whether
- * the node sends another request when the next metadata that it sees still has 2. */
+ * it and another node with that change send a request when the next metadata still has 2. */
 static bool alters_again(enum err result)
 {
     struct budget budget;
@@ -64,6 +69,7 @@ static bool alters_again(enum err result)
     server_in_sync_open(&in_sync, &options, (void *)image);
     settings.cluster.is_self_managed = true; /* only now, so that no file is read */
     in_sync.previous = 2;
+    struct server_in_sync other = in_sync;
 
     value_store(image, "2");
     in_sync.listener.changed(&in_sync.listener);
@@ -71,10 +77,13 @@ static bool alters_again(enum err result)
     in_sync.alter.err = result;
     in_sync.alter.done(&in_sync.alter);
     if (result == ERR_OK) {
-        value_store(image, "1");
+        for (size_t i = 0; i < in_sync.alter.setting_count; i++)
+            setting_store(image, in_sync.alter.settings[i].name, in_sync.alter.settings[i].value);
         value_store(image, "2");
     }
     in_sync.listener.changed(&in_sync.listener);
+    other.listener.changed(&other.listener);
+    assert_int_equal(other.is_altering, in_sync.is_altering);
 
     server_in_sync_close(&in_sync);
     cluster_image_free(image);
