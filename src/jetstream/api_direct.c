@@ -187,22 +187,6 @@ static int compare(const void *a, const void *b)
     return left < right ? -1 : left > right;
 }
 
-/* Finds the subject's last message at or before up_to (0 if none). Returns false if out of
- * memory. */
-static bool last_up_to(struct jetstream_stream *stream, const struct jetstream_subject *subject,
-                       uint64_t up_to, uint64_t *out_seq)
-{
-    *out_seq = subject->last_seq;
-    if (subject->last_seq <= up_to)
-        return true;
-    struct jetstream_filter *filter = jetstream_filter_new(stream->index, &subject->name, 1);
-    if (!filter)
-        return false;
-    *out_seq = jetstream_filter_last(filter, up_to);
-    jetstream_filter_free(filter);
-    return true;
-}
-
 /* Returns NULL on success, or the status that ends the request. */
 static const char *find_lasts(struct jetstream_request *request, struct jetstream_stream *stream,
                               struct jetstream_direct *direct)
@@ -217,9 +201,7 @@ static const char *find_lasts(struct jetstream_request *request, struct jetstrea
         struct slice after = SLICE_NULL;
         while (
             jetstream_index_subject_after(stream->index, params->multi_last[i], after, &subject)) {
-            uint64_t seq;
-            if (!last_up_to(stream, &subject, direct->up_to, &seq))
-                return "500 insufficient resources";
+            uint64_t seq = jetstream_filter_subject_up_to(stream->index, &subject, direct->up_to);
             after = subject.name;
             has_match |= seq > 0;
             if (seq == 0 || seq < params->seq)

@@ -1,9 +1,9 @@
 // Finds the last message of each subject incrementally, for deliver policy last_per_subject.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The last message of a subject is called its head. Messages may be added and removed during the
-// search. A new message comes after all heads and is delivered normally. Removals are checked once
-// the heads are sorted.
+// The last message of a subject up to `until` is called its head. Messages may be added and removed
+// during the search, which a restored consumer repeats. A later message replaces no head, and is
+// delivered normally. Removals are checked once the heads are sorted.
 #include "jetstream/consumer/consumer_state.h"
 #include "jetstream/index/memory.h"
 #include "lib/base/shrinkable.h"
@@ -38,9 +38,12 @@ static bool collect(struct jetstream_consumer *consumer)
             heads->filter++;
             continue;
         }
-        if (subject.last_seq >= consumer->next_seq && subject.last_seq <= heads->until &&
-            heads->count < heads->capacity && !matches_before(config, heads->filter, subject.name))
-            heads->seqs[heads->count++] = subject.last_seq;
+        uint64_t head = jetstream_filter_subject_up_to(consumer->index, &subject, heads->until);
+        if (head != 0 && head >= consumer->next_seq && heads->count < heads->capacity &&
+            !matches_before(config, heads->filter, subject.name))
+            heads->seqs[heads->count++] = head;
+        if (head != subject.last_seq)
+            steps += subject.count; /* at most so many messages were visited */
         if (steps < STEPS_AT_ONCE)
             continue;
         text_clear(&heads->name);
@@ -245,10 +248,11 @@ bool jetstream_consumer_heads_has(const struct jetstream_consumer *consumer, uin
 {
     struct jetstream_message message;
     struct jetstream_subject subject;
+    uint64_t until = consumer->heads.until;
     if (!are_in_order(&consumer->heads))
         return jetstream_index_get(consumer->index, seq, &message) &&
                jetstream_index_subject(consumer->index, message.subject, &subject) &&
-               subject.last_seq == seq;
+               jetstream_filter_subject_up_to(consumer->index, &subject, until) == seq;
     const uint64_t *entry = entry_of(consumer, seq);
     return entry && !(*entry & JETSTREAM_HEAD_GONE);
 }

@@ -134,10 +134,11 @@ static void heads_are_found_again(void **state)
     fixture_pull(&f, "a", "1");
     assert_string_equal(fixture_run(&f), "a 2");
     struct text text = encode(&f);
+    fixture_publish(&f, "s.2", 5); /* it must not replace the head 4 */
     fixture_start(&f, &config);
     assert_int_equal(jetstream_consumer_restore(f.consumer, text_slice(&text), f.now_ns), ERR_OK);
     fixture_pull(&f, "a", "9");
-    assert_string_equal(fixture_run(&f), "a 4\na 5");
+    assert_string_equal(fixture_run(&f), "a 4\na 5\na 6");
     text_deinit(&text);
     fixture_close(&f);
 }

@@ -516,6 +516,24 @@ uint64_t jetstream_filter_last(struct jetstream_filter *filter, uint64_t seq)
     return 0;
 }
 
+uint64_t jetstream_filter_subject_up_to(const struct jetstream_index *index,
+                                        const struct jetstream_subject *subject, uint64_t seq)
+{
+    if (subject->last_seq <= seq)
+        return subject->last_seq;
+    if (subject->first_seq > seq)
+        return 0;
+    uint32_t chain = jetstream_subjects_find(&index->subjects, subject->name);
+    uint64_t found = subject->first_seq, next;
+    /* The chain has only forward links, so whole blocks are passed first, and then messages. */
+    while ((next = block_end(index, jetstream_index_locate(index, found))) <= seq &&
+           (next = jetstream_narrow_follow(index, chain, next)) <= seq)
+        found = next;
+    while ((next = jetstream_narrow_follow(index, chain, found + 1)) <= seq)
+        found = next;
+    return found;
+}
+
 /* Counts the matching messages in [from, to). */
 static uint64_t count_range(struct jetstream_filter *filter, uint64_t from, uint64_t to)
 {

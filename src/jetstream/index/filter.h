@@ -24,6 +24,10 @@ bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq);
 /* Return the first match at or after `seq`, or the last at or before it; 0 if there is none. */
 uint64_t jetstream_filter_next(struct jetstream_filter *filter, uint64_t seq);
 uint64_t jetstream_filter_last(struct jetstream_filter *filter, uint64_t seq);
+/* Returns the last message at or before `seq` of a subject that the index has just reported, or 0.
+ * If the subject has later messages, the cost grows with the number of its earlier blocks. */
+uint64_t jetstream_filter_subject_up_to(const struct jetstream_index *index,
+                                        const struct jetstream_subject *subject, uint64_t seq);
 /* Replaces *seq with the result of jetstream_filter_next(). Returns false if that needs a long
  * scan; *seq is then the sequence from which another call continues. */
 bool jetstream_filter_next_some(struct jetstream_filter *filter, uint64_t *seq);

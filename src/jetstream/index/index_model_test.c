@@ -290,8 +290,14 @@ static void check_subject(struct model *model)
     size_t name = pick(model, NAMES);
     bool is_there = expect_subject(model, name, &wanted);
     assert_int_equal(jetstream_index_subject(model->index, model->names[name], &found), is_there);
-    if (is_there)
-        check_equal(&found, &wanted);
+    if (!is_there)
+        return;
+    check_equal(&found, &wanted);
+    uint64_t up_to = pick_seq(model), last = 0;
+    for (size_t i = 0; i < model->count && model->messages[i].seq <= up_to; i++)
+        if (model->messages[i].name == name)
+            last = model->messages[i].seq;
+    assert_int_equal(jetstream_filter_subject_up_to(model->index, &found, up_to), last);
 }
 
 static void check_walk(struct model *model)
