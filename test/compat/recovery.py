@@ -70,6 +70,9 @@ class Case(procedures.ProcedureCase):
         return case.eventually(lambda: text in (out := " ".join(self.doctor(node).split())) and out,
                                self.timeout_s, 1, lambda: self.doctor(node))
 
+    def wait_content(self, node):
+        self.wait_doctor(node, "No problems found.")
+
     def wait_logged(self, node, text):
         self.until(lambda: text in "".join(node.lines), node.tail)
 
@@ -136,7 +139,7 @@ class Case(procedures.ProcedureCase):
         self.nodes[0].run("leat topic create afterwards -p 1")
         self.wait_whole()
         for node in self.nodes:
-            self.wait_doctor(node, "No problems found.")
+            self.wait_content(node)
         rows = json.loads(self.nodes[0].run("leat bucket check --format json" + HTTP))
         self.assertEqual({row["problems"] for row in rows}, {0})
 

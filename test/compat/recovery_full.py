@@ -35,6 +35,14 @@ class FullTest(recovery.Case):
         self.until(lambda: sum(node.report()["disk_full"] for node in self.nodes) > 1)
         producer.purge()
 
+    def wait_content(self, node):
+        """A server that is a minute old has a forecast, and these disks have just filled up."""
+        def is_content():
+            lines = self.doctor(node).splitlines()
+            return lines and lines[-1].startswith(("No problems found.", "0 problems")) and all(
+                "at the present rate" in line for line in lines if line.startswith("warning"))
+        self.until(is_content, lambda: self.doctor(node))
+
     def test_full_disks(self):
         if not disk.is_inside():  # The other procedures need no mount namespace.
             subprocess.run([sys.executable, __file__], check=True, env={
