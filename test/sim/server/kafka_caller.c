@@ -116,8 +116,8 @@ static void call_end(struct caller *caller, int16_t code)
         sim_wake_in(sim, &caller->timer, sim_dice(sim, HASTE_MS_MAX));
     if (code == KAFKA_NONE)
         return;
-    const char *text = FORMAT("%s gets the error %d from %s for %s", caller->name, code,
-                              address->port ? address->host : "its lookup",
+    const char *text = FORMAT("%s gets the error %d from %s%s for %s", caller->name, code,
+                              address->port ? "" : "its lookup at ", address->host,
                               caller->call.request_codec ? caller->codec.name : "a topic id");
     TRACE(&sim->clients, "%s", text);
     REQUIRE(&sim->site.world, is_retriable(code), "%s, which is fatal", text);
@@ -155,8 +155,9 @@ static void call_send(struct caller *caller)
 static void route_found(struct caller *caller, struct slice host, int32_t port)
 {
     struct cluster_address *address = &caller->routes[caller->call.route].address;
-    (void)snprintf(address->host, sizeof(address->host), "%.*s", (int)host.size,
-                   host.size ? (const char *)host.data : "");
+    if (port)
+        (void)snprintf(address->host, sizeof(address->host), "%.*s", (int)host.size,
+                       (const char *)host.data);
     address->port = (uint16_t)port;
     if (port)
         call_send(caller);
@@ -194,11 +195,24 @@ static void leader_found(void *arg, const void *message, const char *why)
     route_found(caller, SLICE_NULL, 0);
 }
 
+/* A caller asks a node with a permanent fault only once, as Kafka's clients prefer other nodes
+ * after a failure. Repeated timeouts could use up the time in which it must be served. */
+static const struct member *hub_choose(struct caller *caller)
+{
+    struct sim *sim = caller->sim;
+    const struct member *member = sim_hub(sim);
+    if (member == caller->tried_retired && member->is_retired)
+        return &sim->site.members[1 + member->id % sim->hub_count];
+    if (member->is_retired)
+        caller->tried_retired = member;
+    return member;
+}
+
 static void route_find(struct caller *caller, unsigned route)
 {
     struct cluster_address *address = &caller->routes[route].address;
     (void)snprintf(address->host, sizeof(address->host), "10.0.0.%u",
-                   sim_hub(caller->sim)->host.address);
+                   hub_choose(caller)->host.address);
     address->port = KAFKA_PORT;
     if (route == ROUTE_ANY) {
         call_send(caller);

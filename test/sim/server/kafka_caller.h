@@ -46,7 +46,8 @@ struct caller {
         struct cluster_address address; /* the port is 0 while it is unknown */
         struct cluster_channel *channel;
     } routes[ROUTE_COUNT];
-    struct cursor *cursor; /* of the pending Fetch */
+    struct cursor *cursor;              /* of the pending Fetch */
+    const struct member *tried_retired; /* the node with a permanent fault that it has asked */
 };
 
 /* The position of a consumer with the isolation level read_committed. */
