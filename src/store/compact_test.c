@@ -1,156 +1,8 @@
 // Tests of compaction: the latest of each key stays, with its offset; tombstones, lags, holes.
 // SPDX-License-Identifier: Apache-2.0
-#include "store/log/compact_run.h"
-
 #include <errno.h>
 
-#include "store/log_fixture.h"
-
-#define BACKOFF_MS 1000
-#define SECOND_NS  1000000000ull
-
-struct keyed {
-    unsigned key;
-    int value; /* -1: null */
-    int64_t timestamp_ms;
-};
-
-/* A batch of these records; wide ones have a few KiB. */
-static struct buf *keyed_batch(const struct keyed *records, unsigned count, enum batch_codec codec,
-                               uint32_t *out_size)
-{
-    struct build build;
-    struct codec_output out;
-    uint8_t value[3000] = {0};
-    build_init(&build, 1 << 20);
-    codec_output_init(&out, 1 << 20);
-    for (unsigned i = 0; i < count; i++) {
-        memcpy(value, &records[i].value, sizeof(int));
-        struct slice bytes = slice_make(value, sizeof(value));
-        struct build_record record = {.timestamp_ms = records[i].timestamp_ms,
-                                      .key = slice_make(&records[i].key, sizeof(unsigned)),
-                                      .value = records[i].value < 0 ? SLICE_NULL : bytes};
-        assert_int_equal(build_add(&build, &record), ERR_OK);
-    }
-    build.header.attributes = codec;
-    assert_int_equal(build_finish(&build, &out), ERR_OK);
-    struct buf *buf = buf_new(out.size);
-    memcpy(buf->data, out.data, out.size);
-    *out_size = (uint32_t)out.size;
-    build_deinit(&build);
-    codec_output_deinit(&out);
-    return buf;
-}
-
-static int64_t put_batch(struct log_fixture *f, const struct keyed *records, unsigned count,
-                         enum batch_codec codec)
-{
-    struct log_fixture_append a = {0};
-    struct buf *buf = keyed_batch(records, count, codec, &a.size);
-    a.append.batch = (struct buf_range){buf, 0, a.size};
-    assert_int_equal(batch_check(slice_make(buf->data, a.size), &a.append.header), ERR_OK);
-    a.append.done = log_fixture_append_done;
-    assert_int_equal(store_log_append(f->logs[0], &a.append), ERR_OK);
-    buf_unref(buf);
-    for (unsigned i = 0; i < 100 && !a.is_done; i++)
-        log_fixture_turns(f, 1);
-    assert_true(a.is_done);
-    assert_int_equal(a.err, ERR_OK);
-    return a.append.base_offset;
-}
-
-static int64_t put(struct log_fixture *f, unsigned key, int value)
-{
-    struct keyed record = {key, value, 1000 + key};
-    return put_batch(f, &record, 1, BATCH_CODEC_NONE);
-}
-
-static void turns(struct log_fixture *f, uint64_t ns)
-{
-    os_fake_advance(f->fake, ns);
-    log_fixture_turns(f, 3);
-}
-
-static void checkpoint(struct log_fixture *f)
-{
-    checkpoint_queue(f->logs[0]);
-    log_fixture_turns(f, 20);
-}
-
-/* Long enough for the timer and all slices of what it finds. */
-static void clean(struct log_fixture *f)
-{
-    checkpoint(f);
-    for (unsigned i = 0; i < 30; i++)
-        turns(f, SECOND_NS / 4);
-    assert_null(f->logs[0]->compaction.run);
-}
-
-struct found {
-    int64_t offset;
-    unsigned key;
-    int value;
-    int64_t timestamp_ms;
-};
-
-/* Every record from the offset on; each read must lead on, and every batch be right. */
-static unsigned read_all(struct log_fixture *f, int64_t offset, struct found *out, unsigned max)
-{
-    unsigned count = 0;
-    int64_t end = store_log_durable(f->logs[0]);
-    while (offset < end) {
-        struct log_fixture_read r;
-        assert_int_equal(log_fixture_read(f, 0, offset, 10000, &r), ERR_OK);
-        assert_true(r.read.size > 0 && r.read.offset_next > offset);
-        struct slice rest = slice_make(r.bytes, r.read.size);
-        while (rest.size > 0) {
-            struct batch_header header;
-            struct codec_output scratch;
-            struct slice records;
-            struct record record;
-            codec_output_init(&scratch, 1 << 20);
-            assert_int_equal(batch_check(rest, &header), ERR_OK);
-            assert_true(batch_last_offset(&header) >= offset);
-            assert_int_equal(codec_batch_records(rest, &scratch, &records), ERR_OK);
-            assert_int_equal(batch_check_records(&header, records), ERR_OK);
-            while (record_next(&records, &record) == ERR_OK) {
-                struct found found = {.offset = header.base_offset + record.offset_delta,
-                                      .value = -1,
-                                      .timestamp_ms =
-                                          header.base_timestamp_ms + record.timestamp_delta_ms};
-                memcpy(&found.key, record.key.data, sizeof(found.key));
-                if (record.value.data)
-                    memcpy(&found.value, record.value.data, sizeof(found.value));
-                if (found.offset < offset)
-                    continue;
-                assert_true(count < max);
-                assert_true(count == 0 || out[count - 1].offset < found.offset);
-                out[count++] = found;
-            }
-            codec_output_deinit(&scratch);
-            rest = slice_make(rest.data + header.size, rest.size - header.size);
-        }
-        offset = r.read.offset_next;
-        free(r.bytes);
-    }
-    return count;
-}
-
-static struct log_fixture *compact_fixture(void)
-{
-    struct log_fixture *f = log_fixture_new(1);
-    f->log_count = 1;
-    f->config.retain = false;
-    f->config.compact = true;
-    f->config.compact_ratio = 0.1;
-    f->config.compact_lag_max_ms = INT64_MAX;
-    f->config.delete_retention_ms = 60000;
-    f->options.compaction.backoff_ms = BACKOFF_MS;
-    f->options.compaction.keys_bytes_max = 1 << 20;
-    os_fake_wall_set(f->fake, 1000000);
-    assert_int_equal(log_fixture_open(f), ERR_OK);
-    return f;
-}
+#include "store/compact_fixture.h"
 
 static unsigned segment_files(struct log_fixture *f)
 {
@@ -279,22 +131,6 @@ static void young_segments_wait(void **state)
     turns(f, 200 * SECOND_NS);
     clean(f);
     assert_true(read_all(f, 0, found, COUNT_OF(found)) < count);
-    log_fixture_free(f);
-}
-
-static void the_ratio_and_the_greatest_lag_decide_when(void **state)
-{
-    struct log_fixture *f = compact_fixture();
-    struct found found[100];
-    f->config.compact_ratio = 1.0;
-    f->config.compact_lag_max_ms = 2000000;
-    for (int i = 0; i < 30; i++)
-        put(f, 1, i);
-    clean(f);
-    assert_int_equal(read_all(f, 0, found, COUNT_OF(found)), 30);
-    turns(f, 1500 * SECOND_NS);
-    clean(f);
-    assert_true(read_all(f, 0, found, COUNT_OF(found)) < 10);
     log_fixture_free(f);
 }
 
@@ -479,53 +315,6 @@ static void a_batch_may_have_more_keys_than_the_table(void **state)
     log_fixture_free(f);
 }
 
-static void a_log_that_fails_does_not_hold_up_others(void **state)
-{
-    struct log_fixture *f = compact_fixture();
-    log_fixture_close(f);
-    f->log_count = 2;
-    assert_int_equal(log_fixture_open(f), ERR_OK);
-    for (unsigned i = 0; i < 60; i++)
-        log_fixture_put(f, i % 2, &(struct log_fixture_batch){.count = 1, .size = 3000});
-    char path[LOG_PATH_SIZE];
-    segment_path(f->logs[0], 0, ".cleaned", path);
-    struct os_fake_fault fault = {.kind = OS_FAKE_WRITE, .path_part = path, .error = EIO};
-    os_fake_fault_add(f->fake, &fault);
-    for (unsigned i = 0; i < 60; i++)
-        turns(f, SECOND_NS / 4);
-    assert_int_equal(f->logs[0]->compaction.clean_end, 0);
-    assert_true(f->logs[1]->compaction.clean_end > 0);
-    log_fixture_free(f);
-}
-
-static void a_busy_log_does_not_hold_up_others(void **state)
-{
-    struct log_fixture *f = compact_fixture();
-    log_fixture_close(f);
-    f->log_count = 2;
-    f->options.compaction.keys_bytes_max = 24 * 20; /* 16 keys */
-    assert_int_equal(log_fixture_open(f), ERR_OK);
-    struct store_log *busy = f->logs[0], *quiet = f->logs[1];
-    f->logs[0] = quiet; /* for put() and clean() */
-    for (unsigned key = 0; key < 60; key++)
-        put(f, key, 0);
-    for (unsigned i = 0; i < 4; i++)
-        clean(f);
-    int64_t clean_end = quiet->compaction.clean_end;
-    for (unsigned key = 0; key < 20; key++)
-        put(f, key, 1);
-    checkpoint(f);
-    f->logs[0] = busy;
-    for (unsigned i = 0; i < 60 && quiet->compaction.clean_end == clean_end; i++) {
-        for (unsigned key = 0; key < 40; key++)
-            put(f, key, 0);
-        checkpoint(f);
-        turns(f, SECOND_NS / 4);
-    }
-    assert_true(quiet->compaction.clean_end > clean_end);
-    log_fixture_free(f);
-}
-
 static void looked_up(struct store_lookup *lookup)
 {
     *(bool *)lookup->private = true;
@@ -569,25 +358,6 @@ static void times_are_found_among_what_stays(void **state)
     log_fixture_close(f);
     assert_int_equal(log_fixture_open(f), ERR_OK);
     assert_int_equal(look_up(f, 1000).offset, found.offset);
-    log_fixture_free(f);
-}
-
-static void the_disk_is_used_no_more_than_allowed(void **state)
-{
-    struct log_fixture *f = compact_fixture();
-    f->options.compaction.bytes_per_s = 10000;
-    log_fixture_close(f);
-    assert_int_equal(log_fixture_open(f), ERR_OK);
-    for (int i = 0; i < 30; i++)
-        put(f, 1, i);
-    uint64_t size = store_log_size(f->logs[0]);
-    checkpoint(f);
-    turns(f, SECOND_NS);
-    unsigned seconds = 0;
-    for (; f->logs[0]->compaction.run; seconds++)
-        turns(f, SECOND_NS);
-    assert_true(f->logs[0]->compaction.clean_end > 0);
-    assert_in_range(seconds, size / 10000, size / 10000 * 3);
     log_fixture_free(f);
 }
 
@@ -713,17 +483,13 @@ int main(void)
         cmocka_unit_test(batches_lose_records_under_every_codec),
         cmocka_unit_test(a_tombstone_goes_when_its_horizon_is_over),
         cmocka_unit_test(young_segments_wait),
-        cmocka_unit_test(the_ratio_and_the_greatest_lag_decide_when),
         cmocka_unit_test(a_reader_keeps_the_file_it_has),
         cmocka_unit_test(a_damaged_segment_stays_as_it_is),
         cmocka_unit_test(a_segment_that_would_grow_too_large_stays),
         cmocka_unit_test(holes_become_physical),
         cmocka_unit_test(keys_beyond_the_memory_are_cleaned_later),
         cmocka_unit_test(a_batch_may_have_more_keys_than_the_table),
-        cmocka_unit_test(a_log_that_fails_does_not_hold_up_others),
-        cmocka_unit_test(a_busy_log_does_not_hold_up_others),
         cmocka_unit_test(times_are_found_among_what_stays),
-        cmocka_unit_test(the_disk_is_used_no_more_than_allowed),
         cmocka_unit_test(a_failure_leaves_what_was_there),
         cmocka_unit_test(a_swap_that_fails_is_ended_by_the_next_start),
         cmocka_unit_test(a_log_that_cannot_be_opened_skips_no_record),

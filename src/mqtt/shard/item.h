@@ -44,7 +44,7 @@ enum mqtt_item_result_flag {
     MQTT_ITEM_IS_REPEATED = 2,
     MQTT_ITEM_OF_SUBSCRIBE = 4,
     MQTT_ITEM_HAS_COPIES = 8,    /* CAUGHT_UP will follow */
-    MQTT_ITEM_KEEPS_COPIES = 16, /* none has QoS 0, so a new link gets those that were lost */
+    MQTT_ITEM_KEEPS_COPIES = 16, /* no copy has QoS 0, so a new link gets the lost copies */
 };
 
 /* Each kind uses the fields that item.def names; the others are 0 after reading. */
