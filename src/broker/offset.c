@@ -18,12 +18,28 @@ static bool is_unsure(const struct broker_partition *partition,
     return !find->is_replica && partition->leader && broker_leader_is_behind(partition->leader);
 }
 
+/* A damaged record may be the right answer, so it is skipped only if a reader may skip it. The
+ * damage lies before the result, or anywhere if that is the greatest time. */
+static enum err damage_judge(const struct broker_partition *partition,
+                             const struct broker_offset_find *find)
+{
+    struct broker_replication *replication = partition->replication;
+    if (!replication)
+        return partition->leader || partition->followed ? ERR_MOVED : ERR_OK;
+    bool is_bounded = find->kind == BROKER_OFFSET_TIMESTAMP && find->store.offset >= 0;
+    const struct broker_read passed = {
+        .offset = MAX(store_log_start(partition->log), find->offset_min),
+        .store.offset_next = is_bounded ? find->store.offset : store_log_durable(partition->log)};
+    enum err err = replication->ops->damaged(replication, &passed);
+    return err == ERR_CORRUPT ? ERR_OK : err;
+}
+
 static void offset_done(struct store_lookup *store)
 {
     struct broker_offset_find *find = CONTAINER_OF(store, struct broker_offset_find, store);
     struct broker_partition *partition = find->call.partition;
     struct core *core = broker_partition_core(partition);
-    enum err err = store->result;
+    enum err err = store->result == ERR_CORRUPT ? damage_judge(partition, find) : store->result;
     if (!err && (store->offset < 0 || is_beyond(partition, find))) {
         err = is_unsure(partition, find) ? ERR_AGAIN : ERR_OK;
     } else if (!err) {

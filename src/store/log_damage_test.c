@@ -107,6 +107,48 @@ static void flips(void **state)
     log_fixture_free(f);
 }
 
+static void found(struct store_lookup *lookup)
+{
+    lookup->private = lookup;
+}
+
+static struct store_lookup time_find(struct log_fixture *f, int64_t timestamp_ms)
+{
+    struct store_lookup lookup = {.timestamp_ms = timestamp_ms, .done = found};
+    store_log_find_time(f->logs[0], &lookup);
+    for (unsigned i = 0; i < 50 && !lookup.private; i++)
+        log_fixture_turns(f, 1);
+    assert_non_null(lookup.private);
+    return lookup;
+}
+
+/* The first batch has the wanted record. One of the flips lowers the time in its header. */
+static void a_lookup_reports_the_damage_that_it_passes(void **state)
+{
+    uint32_t sizes[BATCH_COUNT];
+    char path[256];
+    struct log_fixture *f = filled(sizes);
+    path_of(path, sizeof(path));
+    struct os_fake_snapshot *snapshot = os_fake_snapshot_new(f->fake);
+    for (uint32_t at = 0; at < sizes[0] / 16 * 16; at++) {
+        struct damage d = {.f = f};
+        os_fake_snapshot_restore(f->fake, snapshot);
+        assert_int_equal(os_fake_flip(f->fake, path, at, 4), 0);
+        assert_int_equal(log_fixture_open(f), ERR_OK);
+        struct store_lookup lookup = time_find(f, 5000);
+        assert_int_equal(lookup.result, ERR_CORRUPT);
+        assert_int_equal(lookup.offset, RECORDS);
+        store_damage_each(f->store, damage_found, &d);
+        assert_true(d.first == 0 && d.next == RECORDS);
+        log_fixture_close(f);
+    }
+    assert_int_equal(f->os->ops->unlink(f->os, path), 0);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    assert_int_equal(time_find(f, 5000).result, ERR_CORRUPT);
+    os_fake_snapshot_free(snapshot);
+    log_fixture_free(f);
+}
+
 static void short_file(void **state)
 {
     uint32_t sizes[BATCH_COUNT];
@@ -349,6 +391,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(flips),
+        cmocka_unit_test(a_lookup_reports_the_damage_that_it_passes),
         cmocka_unit_test(short_file),
         cmocka_unit_test(a_failed_read_skips_nothing),
         cmocka_unit_test(gone_file),

@@ -4,6 +4,9 @@
 // Segments are asked one after the other, each by a job on a helper that loads its index when it
 // must; then the batches in memory. The greatest timestamp is found first, then its first record.
 // If that record has been trimmed, a sweep visits each record that is later than all before it.
+//
+// The times of damaged records are unknown. A lookup that has passed any reports them as a read
+// does, and completes with ERR_CORRUPT and the result for the other records.
 #include <stdlib.h>
 
 #include "lib/record/codec.h"
@@ -22,7 +25,7 @@ struct find_job {
     struct buf_range batch; /* in memory: one reference */
     struct index index;     /* out, when !has_index */
     bool has_index;
-    bool is_loading; /* only the index is wanted */
+    bool is_loading; /* only the index is wanted, and the damage that it omits */
     uint32_t index_to;
     struct read_step step;
     int64_t timestamp_ms;
@@ -37,6 +40,9 @@ struct find_job {
     bool is_rough;
     bool want_max;
     bool is_sweeping;
+    bool is_past_damage;
+    int64_t damage_first; /* in the segment asked last; equal to damage_next if there is none */
+    int64_t damage_next;
     int64_t swept; /* the offset of the sweep's result so far, or -1 */
     char path[LOG_PATH_SIZE];
 };
@@ -74,7 +80,7 @@ static enum err find_in_batch(struct find_job *job, struct slice batch)
     struct codec_output scratch;
     struct slice records;
     if (!read_file_check(&job->scope, batch) || batch_header_read(batch, &header) != ERR_OK)
-        return ERR_NOT_FOUND; /* damaged: reading it will tell */
+        return ERR_CORRUPT;
     codec_output_init(&scratch, FIND_RECORDS_MAX);
     enum err err = codec_batch_records(batch, &scratch, &records);
     err = err == ERR_OK ? find_in_records(job, &header, records) : ERR_NOT_FOUND;
@@ -94,37 +100,76 @@ static bool batch_is_it(struct find_job *job, const struct batch_header *header)
     return true;
 }
 
+static void damage_note(struct find_job *job, int64_t first, int64_t next)
+{
+    if (first >= next)
+        return;
+    if (job->damage_first == job->damage_next)
+        job->damage_first = first;
+    job->damage_next = next;
+}
+
+/* Moves the step, whose offset must be known, to the next good batch or to the segment's end. */
+static enum err damage_pass(struct find_job *job)
+{
+    int64_t first = job->step.expected;
+    struct batch_header header = {.base_offset = job->scope.offset_end};
+    enum err err = read_file_resync(&job->window, &job->scope, &job->step);
+    if (err == ERR_OK)
+        err = read_file_header(&job->window, &job->scope, &job->step, &header);
+    if (err != ERR_OK && err != ERR_NOT_FOUND)
+        return err == ERR_CORRUPT ? ERR_IO : err;
+    job->step.expected = header.base_offset;
+    damage_note(job, first, header.base_offset);
+    return ERR_OK;
+}
+
+/* A batch with earlier times is verified too, because the time in its header may be the damage. */
+static enum err batch_visit(struct find_job *job, const struct batch_header *header)
+{
+    const uint8_t *bytes = NULL;
+    if (job->is_rough && !job->is_loading && batch_is_it(job, header))
+        return ERR_OK;
+    ssize_t got = read_file_get(&job->window, job->step.position, header->size, &bytes);
+    if (got < 0)
+        return err_from_errno((int)-got);
+    struct slice batch = slice_make(bytes, (size_t)got);
+    if (header->max_timestamp_ms >= job->timestamp_ms && !job->is_loading)
+        return find_in_batch(job, batch);
+    return read_file_check(&job->scope, batch) ? ERR_NOT_FOUND : ERR_CORRUPT;
+}
+
 static enum err find_in_segment(struct find_job *job)
 {
+    const uint32_t from = job->step.position;
     struct read_step before = job->step;
     for (;;) {
         struct batch_header header;
         enum err err = read_file_header(&job->window, &job->scope, &job->step, &header);
-        if (err == ERR_CORRUPT) {
+        if (err == ERR_NOT_FOUND && job->step.expected >= 0)
+            damage_note(job, job->step.expected, job->scope.offset_end); /* a file may be missing */
+        if (err == ERR_CORRUPT)
             read_file_blame(&job->window, &job->scope, &before, &job->step);
-            err = read_file_resync(&job->window, &job->scope, &job->step);
-            before = job->step;
-            if (err == ERR_OK)
-                continue;
-        }
-        if (err != ERR_OK)
+        else if (err != ERR_OK)
             return err;
-        if (job->is_rough && batch_is_it(job, &header))
-            return ERR_OK;
-        const uint8_t *bytes = NULL;
-        ssize_t got = 0;
-        if (header.max_timestamp_ms >= job->timestamp_ms)
-            got = read_file_get(&job->window, job->step.position, header.size, &bytes);
-        if (got < 0)
-            return err_from_errno((int)-got);
-        if (got == (ssize_t)header.size) {
-            err = find_in_batch(job, slice_make(bytes, header.size));
-            if (err != ERR_NOT_FOUND)
-                return err;
-        }
+        else if (job->step.position + header.size > from)
+            err = batch_visit(job, &header);
+        else
+            err = ERR_NOT_FOUND;
         before = job->step;
-        job->step.position += header.size;
-        job->step.expected = batch_last_offset(&header) + 1;
+        if (err == ERR_NOT_FOUND) {
+            job->step.position += header.size;
+            job->step.expected = batch_last_offset(&header) + 1;
+            continue;
+        }
+        if (err != ERR_CORRUPT)
+            return err;
+        /* Only a walk from the segment's start finds the first offset of a damaged batch. */
+        if (job->step.expected < 0)
+            job->step = (struct read_step){0, job->scope.base};
+        else if ((err = damage_pass(job)) != ERR_OK)
+            return err;
+        before = job->step;
     }
 }
 
@@ -141,6 +186,8 @@ static struct read_step step_of(const struct find_job *job, const struct index *
 static struct read_step step_loaded(const struct find_job *job)
 {
     uint32_t position = MAX(job->index_to, job->step.position);
+    if (job->window.is_index_partial)
+        return (struct read_step){0, job->scope.base};
     if (job->index.timestamp_max_ms >= job->timestamp_ms)
         return step_of(job, &job->index, job->scope.base);
     return (struct read_step){position, position == 0 ? job->scope.base : -1};
@@ -152,6 +199,8 @@ static void segment_run(struct core_work *work)
     enum err err = ERR_OK;
     if (!job->file)
         err = read_segment_open(job->window.os, job->path, &job->file);
+    if (err == ERR_NOT_FOUND)
+        damage_note(job, job->scope.base, job->scope.offset_end);
     if (err == ERR_OK) {
         job->window.fd = job->file->file.fd;
         if (!job->has_index)
@@ -160,7 +209,7 @@ static void segment_run(struct core_work *work)
             job->step = step_loaded(job);
     }
     read_file_widen(&job->window, READ_SEEK_SIZE);
-    if (err == ERR_OK && !job->is_loading)
+    if (err == ERR_OK && (!job->is_loading || job->window.is_index_partial))
         err = find_in_segment(job);
     job->err = err;
 }
@@ -168,7 +217,8 @@ static void segment_run(struct core_work *work)
 static void batch_run(struct core_work *work)
 {
     struct find_job *job = CONTAINER_OF(work, struct find_job, work);
-    job->err = find_in_batch(job, buf_range_slice(job->batch));
+    enum err err = find_in_batch(job, buf_range_slice(job->batch));
+    job->err = err == ERR_CORRUPT ? ERR_NOT_FOUND : err; /* the disk has an intact copy */
 }
 
 /* --- on the core --- */
@@ -179,6 +229,8 @@ static void finish(struct find_job *job, enum err err)
     if (job->log->tier.depth > 0 && job->log->start > job->start)
         err = ERR_LOADING; /* a local segment was removed during the search */
     lookup->result = err == ERR_NOT_FOUND ? ERR_OK : err;
+    if (lookup->result == ERR_OK && job->is_past_damage)
+        lookup->result = ERR_CORRUPT;
     lookup->offset = err == ERR_OK ? job->offset : -1;
     lookup->found_timestamp_ms = err == ERR_OK ? job->found_ms : -1;
     lookup->leader_epoch = err == ERR_OK ? job->epoch : -1;
@@ -198,6 +250,12 @@ static void segment_done(struct core *core, struct core_work *work)
 {
     struct find_job *job = CONTAINER_OF(work, struct find_job, work);
     struct segment *segment = segment_find(job->log, job->base);
+    if (segment && job->damage_next > MAX(job->damage_first, job->start)) {
+        store_damage_add(job->log->store, core, &job->log->key, job->damage_first,
+                         job->damage_next);
+        job->is_past_damage |= job->damage_first < job->end;
+    }
+    job->damage_first = job->damage_next = 0;
     if (segment && job->file) {
         segment_file_set(job->log, segment, job->file);
         job->file = NULL;
@@ -235,6 +293,7 @@ static bool ask_segment(struct find_job *job, struct segment *segment)
     job->has_index = segment->index_from == 0;
     job->index_to = segment->index_from;
     job->window.at = job->window.size = 0;
+    job->window.is_index_partial = false;
     job->step = step_of(job, &segment->index, segment->base);
     if (segment->file) {
         atomic_fetch_add(&segment->file->file.refs, 1);

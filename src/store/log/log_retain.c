@@ -305,7 +305,7 @@ static void indexed(struct store_lookup *lookup)
 {
     struct retain_look *look = CONTAINER_OF(lookup, struct retain_look, lookup);
     struct store_log *log = look->log;
-    bool is_found = lookup->result == ERR_OK;
+    bool is_found = lookup->result == ERR_OK || lookup->result == ERR_CORRUPT;
     free(look);
     log->retention.is_running = false;
     if (is_found && log->home)

@@ -187,6 +187,7 @@ static enum err walk(struct read_window *window, const struct read_scope *scope,
         }
         err = read_file_header(window, scope, &step, &header);
         if (err == ERR_CORRUPT) {
+            window->is_index_partial = true;
             read_file_blame(window, scope, &before, &step);
             err = read_file_resync(window, scope, &step);
             before = step;

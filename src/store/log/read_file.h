@@ -14,7 +14,8 @@ struct read_window {
     uint32_t capacity;
     uint64_t at;
     uint32_t size;
-    int error; /* of the first failed read, with which all later ones fail too */
+    int error;             /* of the first failed read, with which all later ones fail too */
+    bool is_index_partial; /* read_file_index() has passed damage, whose times the index lacks */
 };
 
 /* What is known of a segment, for the walk. */

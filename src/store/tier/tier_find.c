@@ -144,9 +144,9 @@ struct local_search {
     struct tier_find remote;
 };
 
-static void answer(struct store_lookup *lookup, const struct tier_find *find)
+static void answer(struct store_lookup *lookup, const struct tier_find *find, enum err result)
 {
-    lookup->result = ERR_OK;
+    lookup->result = result;
     lookup->offset = find->offset;
     lookup->found_timestamp_ms = find->found_ms;
     lookup->leader_epoch = find->epoch;
@@ -155,7 +155,7 @@ static void answer(struct store_lookup *lookup, const struct tier_find *find)
 
 void tier_find_fail(struct store_lookup *lookup, enum err err)
 {
-    lookup->result = err;
+    lookup->result = err == ERR_CORRUPT ? ERR_IO : err; /* ERR_CORRUPT comes with a result */
     lookup->offset = lookup->found_timestamp_ms = -1;
     lookup->done(lookup);
 }
@@ -163,14 +163,16 @@ void tier_find_fail(struct store_lookup *lookup, enum err err)
 static void local_done(struct store_lookup *lookup)
 {
     struct local_search *local = CONTAINER_OF(lookup, struct local_search, lookup);
-    if (lookup->result)
+    if (lookup->result && lookup->result != ERR_CORRUPT)
         tier_find_fail(local->outer, lookup->result);
     else if (lookup->offset < 0 || lookup->found_timestamp_ms <= local->remote.found_ms)
-        answer(local->outer, &local->remote);
+        answer(local->outer, &local->remote, lookup->result);
     else
-        answer(local->outer, &(struct tier_find){.offset = lookup->offset,
-                                                 .found_ms = lookup->found_timestamp_ms,
-                                                 .epoch = lookup->leader_epoch});
+        answer(local->outer,
+               &(struct tier_find){.offset = lookup->offset,
+                                   .found_ms = lookup->found_timestamp_ms,
+                                   .epoch = lookup->leader_epoch},
+               lookup->result);
     free(local);
 }
 
@@ -182,7 +184,7 @@ void tier_find_finish(struct store_log *log, struct store_lookup *lookup,
         return;
     }
     if (!find->want_max) {
-        answer(lookup, find);
+        answer(lookup, find, ERR_OK);
         return;
     }
     struct local_search *local = malloc(sizeof(*local));
