@@ -494,6 +494,43 @@ static void an_intact_replica_that_returns_too_late_keeps_its_records(void **sta
     trial_free(t);
 }
 
+/* --- replicas that cannot supply their last records ------------------------------------------- */
+
+static void start_stored(void *arg, enum err err)
+{
+    assert_int_equal(err, ERR_OK);
+}
+
+/* Node 1 deletes all its records. Node 3 is then elected without those of the last epoch. */
+static void an_empty_follower_forgets_an_epoch_that_its_leader_lacks(void **state)
+{
+    struct trial *t = trial_new(1);
+    struct model_partition *partition = &t->controller.partitions[0];
+    run(t, BEGIN_MS * MS);
+    node_hold(t, 3);
+    assert_true(leader_set(&t->controller, 0, 2) && leader_set(&t->controller, 0, 1));
+    run_for(t, SESSION_MS + 2000);
+    t->clients.is_over = true;
+    run_until(t, is_written, t->world.now_ns + HEAL_MS * MS);
+    store_log_start_set(replica_of(&t->nodes[1], 0)->log, -1, start_stored, NULL);
+    host_wake(&t->nodes[1].host);
+    run_for(t, 1000);
+    node_hold(t, 1);
+    node_hold(t, 2);
+    node_allow(t, 3);
+    run_for(t, SESSION_MS + 1000);
+    partition->leader = 3;
+    partition->in_sync = 1 << 3;
+    partition->eligible = 0;
+    partition->leader_epoch++;
+    partition->partition_epoch++;
+    partition_add(&t->controller, 0);
+    records_write(&t->controller);
+    run_until(t, is_led, t->world.now_ns + HEAL_MS * MS);
+    replicas_heal(t, t->world.now_ns + HEAL_MS * MS);
+    trial_free(t);
+}
+
 /* --- a leader without followers --------------------------------------------------------------- */
 
 static void a_leader_that_its_followers_cannot_reach_hands_over(void **state)
@@ -636,6 +673,7 @@ int main(void)
         cmocka_unit_test(an_intact_replica_leads_although_it_is_not_eligible),
         cmocka_unit_test(the_only_intact_replica_is_awaited),
         cmocka_unit_test(an_intact_replica_that_returns_too_late_keeps_its_records),
+        cmocka_unit_test(an_empty_follower_forgets_an_epoch_that_its_leader_lacks),
         cmocka_unit_test(a_leader_that_its_followers_cannot_reach_hands_over),
         cmocka_unit_test(a_leader_whose_followers_have_died_stays),
         cmocka_unit_test(a_leader_loses_records_that_its_followers_have),

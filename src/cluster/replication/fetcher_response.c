@@ -168,6 +168,23 @@ static void restart_inside(struct cluster_fetch_session *session, struct cluster
     restart(session, replica, base);
 }
 
+/* An empty log still has the epoch of its last deleted record. A leader that lacks this epoch would
+ * report the divergence for ever, so the log forgets it. */
+static void diverge_empty(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                          int64_t leader_end)
+{
+    int64_t end = store_log_end(replica->log);
+    struct diag name;
+    if (leader_lacks(session, replica, MIN(end, leader_end)))
+        return;
+    name_fill(session, replica, &name);
+    log_info(core_logger(session->all->options.home->core), "cluster",
+             "restarting the empty replica of %s at offset %lld, because its deleted records "
+             "diverge from the leader's log",
+             name.text, (long long)end);
+    restart(session, replica, end);
+}
+
 /* The logs diverge after the last batch of the newest common epoch (KIP-101, KIP-595). */
 static void diverge(struct cluster_fetch_session *session, struct cluster_replica *replica,
                     const struct kafka_fetch_response_epoch_end_offset *leader)
@@ -175,6 +192,10 @@ static void diverge(struct cluster_fetch_session *session, struct cluster_replic
     struct diag name;
     int32_t epoch;
     int64_t end = store_log_start(replica->log);
+    if (end == store_log_end(replica->log)) {
+        diverge_empty(session, replica, leader->end_offset);
+        return;
+    }
     if (store_log_epoch_end(replica->log, leader->epoch, &epoch, &end))
         end = MIN(end, leader->end_offset);
     end = MAX(end, store_log_start(replica->log));
