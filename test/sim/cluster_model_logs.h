@@ -43,6 +43,51 @@ static inline bool bit_flip(struct node *node, int32_t partition, int64_t high)
            os_fake_flip(node->host.fake, path, dice(world, size), (unsigned)dice(world, 8)) == 0;
 }
 
+struct batch_search {
+    struct node *node;
+    char dir[96];
+    int64_t offset; /* of the wanted batch at least */
+    int64_t found;
+    char path[160];
+    uint64_t position;
+};
+
+static inline void segment_search(void *arg, const char *name, bool is_directory)
+{
+    struct batch_search *search = arg;
+    struct os *os = search->node->host.os;
+    char path[sizeof(search->path)];
+    uint8_t bytes[BATCH_HEADER_SIZE];
+    struct batch_header header;
+    (void)snprintf(path, sizeof(path), "%s/%.40s", search->dir, name);
+    int fd = strstr(name, ".log") ? os->ops->open(os, path, OS_OPEN_READ) : -1;
+    if (fd < 0)
+        return;
+    for (uint64_t at = 0; os->ops->pread(os, fd, bytes, sizeof(bytes), at) == sizeof(bytes) &&
+                          batch_header_read(slice_make(bytes, sizeof(bytes)), &header) == ERR_OK;
+         at += header.size)
+        if (header.producer_id >= 0 && header.base_offset >= search->offset &&
+            header.base_offset < search->found) {
+            search->found = header.base_offset;
+            search->position = at + BATCH_HEADER_SIZE;
+            memcpy(search->path, path, sizeof(path));
+        }
+    (void)os->ops->close(os, fd);
+}
+
+/* Damages the first idempotent batch from the offset on. The node must have stopped gracefully. */
+static inline bool batch_flip(struct node *node, int32_t partition, int64_t offset)
+{
+    struct batch_search search = {.node = node, .offset = offset, .found = INT64_MAX};
+    struct os *os = node->host.os;
+    char id[UUID_TEXT_SIZE + 1];
+    uuid_to_text(&topic_id, id);
+    (void)snprintf(search.dir, sizeof(search.dir), "/data/logs/%s-%d", id, partition);
+    (void)os->ops->list(os, search.dir, segment_search, &search);
+    return search.found < INT64_MAX &&
+           os_fake_flip(node->host.fake, search.path, search.position, 0) == 0;
+}
+
 /* The records that remain in one replica of a compacted partition. */
 struct survivors {
     struct clients *clients;

@@ -496,6 +496,32 @@ static void an_intact_replica_that_returns_too_late_keeps_its_records(void **sta
 
 /* --- replicas that cannot supply their last records ------------------------------------------- */
 
+/* Node 3 is elected first and hands over, so it is LOST when node 1 finds the damage. */
+static void uncommitted_damage_is_not_skipped_after_a_handover(void **state)
+{
+    struct trial *t = trial_new(2);
+    assert_false(t->clients.is_compacted); /* the check needs every record */
+    run(t, BEGIN_MS * MS);
+    assert_true(leader_set(&t->controller, 0, 1));
+    node_hold(t, 2);
+    run_for(t, SESSION_MS + 2000);
+    int64_t end = store_log_end(log_of(&t->nodes[3], 0));
+    node_hold(t, 3);
+    run_for(t, SESSION_MS + 1000);
+    node_leave(&t->nodes[1]);
+    while (is_up(&t->nodes[1]))
+        run_for(t, 1);
+    node_hold(t, 1);
+    assert_true(batch_flip(&t->nodes[1], 0, end));
+    node_allow(t, 2);
+    node_allow(t, 3);
+    run_for(t, 2 * SESSION_MS - 2000);
+    assert_int_equal(t->controller.partitions[0].leader, 3);
+    (void)heal(t);
+    logs_check(t);
+    trial_free(t);
+}
+
 static void start_stored(void *arg, enum err err)
 {
     assert_int_equal(err, ERR_OK);
@@ -673,6 +699,7 @@ int main(void)
         cmocka_unit_test(an_intact_replica_leads_although_it_is_not_eligible),
         cmocka_unit_test(the_only_intact_replica_is_awaited),
         cmocka_unit_test(an_intact_replica_that_returns_too_late_keeps_its_records),
+        cmocka_unit_test(uncommitted_damage_is_not_skipped_after_a_handover),
         cmocka_unit_test(an_empty_follower_forgets_an_epoch_that_its_leader_lacks),
         cmocka_unit_test(a_leader_that_its_followers_cannot_reach_hands_over),
         cmocka_unit_test(a_leader_whose_followers_have_died_stays),

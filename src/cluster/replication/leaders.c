@@ -359,7 +359,8 @@ bool cluster_leaders_may_skip(struct cluster_replica *replica, struct cluster_sp
 {
     if (cluster_isr_is_elsewhere(replica->isr, damage.first, damage.next)
             ? !is_replica && cluster_repairs_are_hopeless(replica)
-            : !cluster_repairs_discard(replica, damage.first))
+            : !cluster_repairs_discard(replica, damage.first) &&
+                  !cluster_log_dirs_awaits(replica->leaders->options.home, replica, damage.first))
         return true;
     replica->repair.is_needed = true;
     return false;

@@ -21,6 +21,9 @@
 #include "lib/wire/kafka_elect_leaders.h"
 
 #define CHECK_MS 500
+#define RETURN_MS                                                                                  \
+    10000 /* a follower that stays LOST for this long may need the leader to go on                 \
+           */
 /* Per request; Kafka sends at most 2250. */
 #define PARTITIONS_MAX SHRINKABLE("cluster: directories assigned in a request", 2000u, 4)
 #define RESERVED       100 /* directory ids below this value have special meanings */
@@ -90,6 +93,27 @@ bool cluster_log_dirs_is_lost(const struct kafka_partition_record *partition, in
 /* The controllers remove a LOST replica from the ISR, but would accept it again, and the next write
  * would then wait for it. A stream's follower may return, because a purge that frees its disk needs
  * a commit. */
+bool cluster_log_dirs_awaits(const struct cluster_home *home, const struct cluster_replica *replica,
+                             int64_t offset)
+{
+    if (!home->image || offset < replica->isr->high_watermark)
+        return false;
+    struct kafka_partition_record partition;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_known = cluster_image_partition(home->image, &replica->key.topic,
+                                            cluster_replicas_index(replica), &arena, &partition);
+    bool is_so = false;
+    for (size_t i = 0; is_known && i < partition.eligible_leader_replicas_count; i++) {
+        int32_t id = partition.eligible_leader_replicas[i];
+        const struct cluster_follower_state *follower = cluster_isr_follower(replica->isr, id);
+        is_so |= follower && cluster_log_dirs_is_lost(&partition, id) &&
+                 core_now_ns(home->core) < follower->progress_ns + RETURN_MS * NS_PER_MS;
+    }
+    arena_deinit(&arena);
+    return is_so;
+}
+
 bool cluster_log_dirs_keeps_out(const struct cluster_image *image,
                                 const struct cluster_replica *replica, int32_t broker)
 {

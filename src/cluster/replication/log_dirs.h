@@ -24,6 +24,10 @@ void cluster_log_dirs_update(struct cluster_log_dirs *log_dirs, const struct clu
 void cluster_log_dirs_yield(struct cluster_replica *replica, bool yields);
 /* Whether the metadata assigns the broker's replica to the LOST directory. */
 bool cluster_log_dirs_is_lost(const struct kafka_partition_record *partition, int32_t broker);
+/* Whether this leader should wait for a follower that may show the records at the offset to be
+ * uncommitted: it is eligible, but LOST for a moment, as after it has handed over. */
+bool cluster_log_dirs_awaits(const struct cluster_home *home, const struct cluster_replica *replica,
+                             int64_t offset);
 /* Whether the leader, whose replica is given, must not add this broker to the ISR. */
 bool cluster_log_dirs_keeps_out(const struct cluster_image *image,
                                 const struct cluster_replica *replica, int32_t broker);
