@@ -89,12 +89,36 @@ static void concurrent_writes_share_the_memory_for_copies(void **state)
     log_fixture_free(f);
 }
 
+static void start_stored(void *arg, enum err err)
+{
+    assert_int_equal(err, ERR_OK);
+}
+
+static void a_deleted_segment_does_not_wait_for_a_checkpoint(void **state)
+{
+    struct log_fixture *f = log_fixture_new(1);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    struct store_log *log = f->logs[0];
+    for (unsigned i = 0; i < 2; i++) {
+        struct log_fixture_batch batch = {.count = 1, .size = 10, .seed = i};
+        assert_int_equal(log_fixture_put(f, 0, &batch), i);
+        if (i == 0) /* creates the file */
+            assert_true(tail_write_start(log, false));
+        log_fixture_turns(f, 5);
+    }
+    store_log_start_set(log, -1, start_stored, NULL);
+    log_fixture_turns(f, 20);
+    assert_int_equal(log->segments.items[0]->base, 2);
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(small_batches_share_a_part),
         cmocka_unit_test(small_and_large_batches_stay_in_order),
         cmocka_unit_test(concurrent_writes_share_the_memory_for_copies),
+        cmocka_unit_test(a_deleted_segment_does_not_wait_for_a_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

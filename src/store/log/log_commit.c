@@ -663,7 +663,7 @@ static void finish_log(struct store_log *log)
         struct store_append *append = LIST_ENTRY(node, struct store_append, node);
         append->done(append);
     }
-    if (is_write_due(log))
+    if (is_write_due(log) || tail_write_frees_files(log))
         tail_write_start(log, false);
     if (log->pieces.count > 0 && FAULT_POINT("log: a checkpoint is written early")) {
         checkpoint_queue(log);

@@ -240,6 +240,18 @@ static bool are_synced(const struct store_log *log)
     return true;
 }
 
+bool tail_write_frees_files(const struct store_log *log)
+{
+    const struct tail *tail = &log->tail;
+    if (tail->written >= tail->committed || log->quiet.purpose != LOG_STAYS)
+        return false;
+    const struct tail_batch *batch = tail_at(tail, tail->written);
+    if (batch->last_offset >= log->start || (batch->position == 0 && tail->stuck_blocks == 0))
+        return false; /* its segment is needed, or no file is in the way */
+    const struct segment *next = segment_after(log, batch->segment_base);
+    return next && next->base <= log->start;
+}
+
 void tail_write_finish(struct tail_write *write)
 {
     struct store_log *log = write->job.log;
@@ -267,6 +279,8 @@ void tail_write_finish(struct tail_write *write)
         checkpoint_written(log, err);
     /* The start may have moved during the write. On a full disk, no later entry frees its files. */
     log_retain_unlink(log);
+    if (err == ERR_OK && tail_write_frees_files(log))
+        tail_write_start(log, false);
     log_mark_dirty(log);
     log_settle_check(log);
 }

@@ -27,5 +27,7 @@ struct tail_write {
 
 /* Starts write-behind of all that is committed. False: the log is not free for it, or no memory. */
 bool tail_write_start(struct store_log *log, bool for_checkpoint);
+/* Whether files below the log's start remain only because their segments have unwritten batches. */
+bool tail_write_frees_files(const struct store_log *log);
 /* All is written and, for a checkpoint, synced. Frees the job. */
 void tail_write_finish(struct tail_write *write);
