@@ -174,6 +174,29 @@ class MemoryBound(unittest.TestCase):
         self.assertGreater(accepted, 40_000)
         self.check(self.state("num_subjects"), accepted)
 
+    def modify_a_mapped_index(self):
+        """Changes most pages of a large index, with too few messages to make a checkpoint due."""
+        def publish(i, reply):
+            return command("w." + hashlib.shake_128(b"%d" % i).hexdigest(100), reply, b"x")
+
+        if self.server.encryption:
+            self.skipTest("an encrypted checkpoint is not mapped")
+        self.client().must("STREAM.CREATE.W", {"name": "W", "subjects": ["w.>"]})
+        self.assertEqual(self.fill(publish, 500, 80_000), 80_000)
+        self.server.restart()
+        self.assertEqual(self.fill(lambda i, reply: publish(i * 17, reply), 500, 4500), 4500)
+        self.assertGreater(self.used(), MEMORY_BYTES / 3)
+
+    def test_the_index_of_an_idle_stream_yields_its_memory(self):
+        self.modify_a_mapped_index()
+        client, numbers = self.client(), itertools.count()
+
+        def has_all_ids():
+            client.burst([("s.a", "", [("Nats-Msg-Id", f"{next(numbers):0800}")])
+                          for _ in range(500)])
+            return self.state("messages")(client) > 35_000
+        self.assertTrue(case.eventually(has_all_ids, TIMEOUT_S, 0.01))
+
     def test_consumers(self):
         def create(i, reply):
             config = {"durable_name": f"c{i}", "description": "d" * 4000}

@@ -7,7 +7,6 @@
 #include "jetstream/checkpoint/checkpoint_state.h"
 #include "jetstream/checkpoint/removals.h"
 #include "jetstream/index/index_delta.h"
-#include "jetstream/index/memory.h"
 #include "jetstream/publish/state.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/retention/prune.h"
@@ -32,6 +31,12 @@
 /* a stream idle for this long gets a checkpoint even after few changes */
 #define IDLE_NS  UINT64_C(5000000000)
 #define RETRY_NS UINT64_C(60000000000) /* after an error */
+
+enum reason {
+    REASON_CHANGES,
+    REASON_IDLE,
+    REASON_MEMORY,
+};
 
 /* --- lifecycle -------------------------------------------------------------------------------- */
 
@@ -232,16 +237,7 @@ static void finish_some(struct core *core, struct core_task *task)
         core_task_post_long(core, task);
         return;
     }
-    struct jetstream_stream *stream = checkpoint->stream;
-    if (file->is_map_refused)
-        log_warn(core_logger(core), "jetstream",
-                 "checkpoint cannot be mapped, the index stays in memory stream=%.*s",
-                 (int)stream->name.size, (const char *)stream->name.data);
-    file->is_map_refused = false;
-    size_t used = budget_used(stream->js->budget);
-    jetstream_index_remap(stream->index, file->mapped, file->mapped_size);
-    jetstream_memory_trim(stream->js->budget, used);
-    file->mapped = NULL;
+    jetstream_checkpoint_remap(checkpoint);
     written(checkpoint, file->err);
 }
 
@@ -348,7 +344,7 @@ static bool wants_pieces(const struct jetstream_checkpoint *checkpoint, bool is_
 }
 
 /* Starts a checkpoint. Returns false if out of memory, or if an old file is in the way. */
-static bool checkpoint_start(struct jetstream_checkpoint *checkpoint, bool is_idle)
+static bool checkpoint_start(struct jetstream_checkpoint *checkpoint, enum reason reason)
 {
     if (!jetstream_checkpoint_finish_discard(checkpoint->stream)) {
         checkpoint->next_ns = core_now_ns(checkpoint->js->core) + RETRY_NS;
@@ -357,9 +353,13 @@ static bool checkpoint_start(struct jetstream_checkpoint *checkpoint, bool is_id
     struct jetstream_index *index = checkpoint->stream->index;
     struct jetstream_checkpoint_file *file = &checkpoint->file;
     bool is_good = collect_changes(checkpoint);
-    file->wants_map = checkpoint->delay_end_ns > 0 || needs_new_mapping(checkpoint->stream);
-    if (is_good && wants_pieces(checkpoint, is_idle)) {
-        is_good = jetstream_index_image(index, &file->capture) || file->is_chained;
+    file->wants_map =
+        file->unchecked_count == 0 && (reason == REASON_MEMORY || checkpoint->delay_end_ns > 0 ||
+                                       needs_new_mapping(checkpoint->stream));
+    if (is_good && wants_pieces(checkpoint, reason == REASON_IDLE)) {
+        bool has_image = jetstream_index_image(index, &file->capture);
+        is_good = has_image || file->is_chained;
+        file->wants_map &= has_image;
         file->deltas_from = file->deltas_next;
         if (!file->is_chained)
             jetstream_index_delta_start(index);
@@ -472,14 +472,21 @@ static void idle_check(struct core *core, struct core_timer *timer)
         return;
     bool is_free = !checkpoint->is_busy && jetstream_limits_are_settled(stream) &&
                    core_now_ns(core) >= checkpoint->next_ns;
-    if (!is_idle || !is_free || !checkpoint_start(checkpoint, true))
+    if (!is_idle || !is_free || !checkpoint_start(checkpoint, REASON_IDLE))
         core_timer_set(core, timer, core_now_ns(core) + IDLE_NS);
 }
 
 void jetstream_checkpoint_evict(struct jetstream_checkpoint *checkpoint)
 {
-    if (!checkpoint->is_busy && jetstream_limits_are_settled(checkpoint->stream))
-        (void)checkpoint_start(checkpoint, false);
+    if (checkpoint->is_busy)
+        return;
+    if (checkpoint->file.unchecked_count > 0) {
+        core_timer_cancel(checkpoint->js->core, &checkpoint->check);
+        if (jetstream_checkpoint_finish_discard(checkpoint->stream))
+            check_some(checkpoint->js->core, &checkpoint->check);
+    } else if (jetstream_limits_are_settled(checkpoint->stream)) {
+        (void)checkpoint_start(checkpoint, REASON_MEMORY);
+    }
 }
 
 static struct jetstream_checkpoint *checkpoint_new(struct jetstream_stream *stream)
@@ -497,6 +504,7 @@ static struct jetstream_checkpoint *checkpoint_new(struct jetstream_stream *stre
     core_timer_init(&checkpoint->pause, pause_over);
     core_timer_init(&checkpoint->check, check_some);
     core_timer_init(&checkpoint->delay, jetstream_checkpoint_delay_run);
+    core_timer_init(&checkpoint->watch, jetstream_checkpoint_watch_run);
     jetstream_ttl_init(&checkpoint->ttl, js->budget);
     /* Removal records start at a random number, so that they do not collide with those of an
      * earlier checkpoint. */
@@ -536,12 +544,13 @@ void jetstream_checkpoint_start_if_due(struct jetstream_stream *stream)
         checkpoint->must_write_all_ttls = true;
         return;
     }
+    jetstream_checkpoint_watch(checkpoint);
     if (!core_timer_is_set(&checkpoint->timer))
         core_timer_set(core, &checkpoint->timer, core_now_ns(core) + IDLE_NS);
     if (has_many_changes(checkpoint) && jetstream_limits_are_settled(stream) &&
         core_now_ns(core) >= checkpoint->next_ns &&
         (checkpoint->file.is_chained || jetstream_index_image_is_cheap(stream->index)))
-        (void)checkpoint_start(checkpoint, false);
+        (void)checkpoint_start(checkpoint, REASON_CHANGES);
 }
 
 /* --- startup ---------------------------------------------------------------------------------- */
@@ -593,6 +602,7 @@ bool jetstream_checkpoint_matches_log(struct jetstream_stream *stream)
     }
     stream->checkpoint_at = checkpoint->seq + JETSTREAM_CHECKPOINT_FIRST;
     jetstream_checkpoint_file_release(&checkpoint->file);
+    jetstream_checkpoint_watch(checkpoint);
     if (checkpoint->file.unchecked_count > 0)
         check_some(stream->js->core, &checkpoint->check);
     return true;
@@ -612,7 +622,7 @@ static void save_one(struct jetstream_checkpoint *checkpoint)
     checkpoint->is_last = checkpoint->file.is_last = true;
     jetstream_prune_finish(stream);
     if (checkpoint->is_off || stream->stage != JETSTREAM_STAGE_OPEN ||
-        !checkpoint_start(checkpoint, true))
+        !checkpoint_start(checkpoint, REASON_IDLE))
         saved_one(js);
 }
 
@@ -659,6 +669,7 @@ void jetstream_checkpoint_timers(struct jetstream_stream *stream, jetstream_time
     each(arg, &checkpoint->timer);
     each(arg, &checkpoint->check);
     each(arg, &checkpoint->delay);
+    each(arg, &checkpoint->watch);
 }
 
 void jetstream_checkpoint_moved(struct jetstream_stream *stream)
@@ -675,6 +686,7 @@ void jetstream_checkpoint_close(struct jetstream_stream *stream)
     core_timer_cancel(stream->js->core, &checkpoint->timer);
     core_timer_cancel(stream->js->core, &checkpoint->check);
     core_timer_cancel(stream->js->core, &checkpoint->delay);
+    core_timer_cancel(stream->js->core, &checkpoint->watch);
     if (stream->is_deleted)
         jetstream_removals_erase_before(stream, checkpoint->removals_next);
     if (checkpoint->is_waiting) {

@@ -15,6 +15,9 @@ struct jetstream_checkpoint {
     struct core_timer check;
     struct core_timer delay; /* resumes the work that waits for memory */
     uint64_t delay_end_ns;   /* when that work stops waiting; 0 if none has waited */
+    struct core_timer watch; /* looks whether other work needs the memory of the index */
+    size_t unmapped_size;    /* file.unmapped_size after the last checkpoint */
+    uint64_t map_next_ns;    /* after a refused mapping: until then, none is expected */
     bool has_failed;         /* the last checkpoint was not written */
     struct jetstream_checkpoint_file file;
     bool is_busy;    /* a worker job is running or due; holds a stream reference */
@@ -50,10 +53,19 @@ NODISCARD bool jetstream_checkpoint_write_extra(struct jetstream_checkpoint *che
 NODISCARD bool jetstream_checkpoint_read_extra(struct jetstream_checkpoint *checkpoint,
                                                const void *mapped);
 
-/* Starts a checkpoint that moves the modified pieces to the file, unless one cannot begin now. */
+/* Starts a checkpoint that moves the modified pieces to the file, or the next step of the
+ * verification that must precede it. Does nothing if neither can begin now. */
 void jetstream_checkpoint_evict(struct jetstream_checkpoint *checkpoint);
-/* The callback of checkpoint->delay (checkpoint_delay.c). */
+
+/* --- checkpoint_delay.c ----------------------------------------------------------------------- */
+
+/* The callbacks of checkpoint->delay and checkpoint->watch. */
 void jetstream_checkpoint_delay_run(struct core *core, struct core_timer *timer);
+void jetstream_checkpoint_watch_run(struct core *core, struct core_timer *timer);
+/* From now on, the stream's modified pieces are evicted whenever the memory is full. */
+void jetstream_checkpoint_watch(struct jetstream_checkpoint *checkpoint);
+/* Gives the index the new mapping of a finished checkpoint, if that has one. */
+void jetstream_checkpoint_remap(struct jetstream_checkpoint *checkpoint);
 
 /* --- checkpoint_load.c ------------------------------------------------------------------------ */
 

@@ -521,7 +521,8 @@ static enum err write_next(struct jetstream_checkpoint_file *file)
         err = publish(file, has_pieces);
     else if (!err) /* keeps the final sync short */
         err = jetstream_shadow_file_sync(&file->shadow);
-    if (!err && has_pieces && file->is_over)
+    /* An image without dirty pieces ends with its deltas; the file already has all pieces. */
+    if (!err && (has_pieces || file->wants_map) && file->is_over)
         map_again(file);
     return err;
 }

@@ -80,11 +80,31 @@ static void a_removal_counts_only_after_its_sync(void **state)
     os_fake_free(fake);
 }
 
+/* An earlier checkpoint has written the pieces without a mapping, so they still take memory. */
+static void an_image_without_dirty_pieces_is_mapped_on_request(void **state)
+{
+    struct os_fake *fake = os_fake_new(1);
+    struct os *os = os_fake_os(fake);
+    struct jetstream_checkpoint_file file;
+    assert_int_equal(os->ops->mkdir(os, "/data"), 0);
+    assert_true(jetstream_checkpoint_file_init(&file, os, "/data", &(struct uuid){0}));
+    jetstream_checkpoint_file_write(&file);
+    assert_true(file.is_over && !file.err && !file.mapped);
+
+    file.has_fresh = file.wants_map = true;
+    jetstream_checkpoint_file_write(&file);
+    assert_true(file.is_over && !file.err && file.mapped);
+
+    jetstream_checkpoint_file_free(&file);
+    os_fake_free(fake);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_failed_sync_discards_the_file),
         cmocka_unit_test(a_removal_counts_only_after_its_sync),
+        cmocka_unit_test(an_image_without_dirty_pieces_is_mapped_on_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
