@@ -197,6 +197,15 @@ class MemoryBound(unittest.TestCase):
             return self.state("messages")(client) > 35_000
         self.assertTrue(case.eventually(has_all_ids, TIMEOUT_S, 0.01))
 
+    def test_replayed_changes_of_an_index_do_not_raise_the_limit(self):
+        self.modify_a_mapped_index()
+        self.server.restart()
+        self.client().must("STREAM.INFO.W")
+        self.assertTrue(case.eventually(lambda: self.used() < MEMORY_BYTES / 4, TIMEOUT_S, 0.1))
+        self.fill(with_id, 200)
+        self.assertLess(self.used(), MEMORY_BYTES)
+        self.assertNotIn("set 'memory'", self.health().get("warning", ""))
+
     def test_consumers(self):
         def create(i, reply):
             config = {"durable_name": f"c{i}", "description": "d" * 4000}

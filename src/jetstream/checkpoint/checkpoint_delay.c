@@ -9,6 +9,7 @@
 #include "jetstream/index/memory.h"
 #include "jetstream/publish/publish.h"
 #include "jetstream/stream/stream.h"
+#include "lib/base/budget_excuse.h"
 #include "lib/base/units.h"
 
 #define POLL_NS (10 * NS_PER_MS)
@@ -62,6 +63,9 @@ void jetstream_checkpoint_remap(struct jetstream_checkpoint *checkpoint)
     jetstream_index_remap(stream->index, file->mapped, file->mapped_size);
     jetstream_memory_trim(js->budget, used);
     file->mapped = NULL;
+    if (checkpoint->has_first_mapping)
+        budget_excuse_revise(js->budget);
+    checkpoint->has_first_mapping = false;
 }
 
 /* --- other work needs the memory -------------------------------------------------------------- */
@@ -82,8 +86,10 @@ void jetstream_checkpoint_watch_run(struct core *core, struct core_timer *timer)
         CONTAINER_OF(timer, struct jetstream_checkpoint, watch);
     const struct jetstream *js = checkpoint->js;
     jetstream_checkpoint_watch(checkpoint);
-    if (js->is_draining || !jetstream_stream_is_running(checkpoint->stream) ||
-        !budget_is_full(js->budget) || core_now_ns(core) < checkpoint->next_ns)
+    bool is_needed = budget_is_full(js->budget) ||
+                     (checkpoint->has_first_mapping && budget_has_excuse(js->budget));
+    if (!is_needed || js->is_draining || !jetstream_stream_is_running(checkpoint->stream) ||
+        core_now_ns(core) < checkpoint->next_ns)
         return;
     size_t size = evictable_size(checkpoint);
     if (size > js->budget->size_max / PUBLISH_SHARE ||
@@ -98,8 +104,10 @@ static bool can_free_memory(const struct jetstream_stream *stream, size_t share)
 {
     const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     const struct jetstream *js = stream->js;
-    if (!checkpoint || stream->stage != JETSTREAM_STAGE_OPEN || js->is_draining ||
-        budget_has_write_room(js->budget, 0))
+    if (!checkpoint || stream->stage != JETSTREAM_STAGE_OPEN || js->is_draining)
+        return false;
+    if (checkpoint->has_first_mapping ? !budget_is_full(js->budget)
+                                      : budget_has_write_room(js->budget, 0))
         return false;
     if (has_image(stream))
         return true;

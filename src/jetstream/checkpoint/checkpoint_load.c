@@ -41,6 +41,7 @@ int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint)
     file->mapped = NULL;
     jetstream_index_delta_start(stream->index);
     file->is_chained = true;
+    checkpoint->has_first_mapping = !file->is_encrypted;
     checkpoint->seq = stream->next_seq = seq;
     checkpoint->must_write_all_ttls = false;
     if ((uint64_t)stream->hook_set.start + 1 > state.first_seq)
@@ -70,7 +71,7 @@ void jetstream_checkpoint_discard(struct jetstream_checkpoint *checkpoint)
     stream->limits->deletes.count = 0;
     stream->limits->applied = 0;
     jetstream_checkpoint_file_discard(&checkpoint->file);
-    checkpoint->file.is_chained = false;
+    checkpoint->file.is_chained = checkpoint->has_first_mapping = false;
     checkpoint->seq = checkpoint->verify_seq = 0;
     checkpoint->must_write_all_ttls = true;
 }

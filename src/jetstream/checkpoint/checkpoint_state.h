@@ -18,7 +18,10 @@ struct jetstream_checkpoint {
     struct core_timer watch; /* looks whether other work needs the memory of the index */
     size_t unmapped_size;    /* file.unmapped_size after the last checkpoint */
     uint64_t map_next_ns;    /* after a refused mapping: until then, none is expected */
-    bool has_failed;         /* the last checkpoint was not written */
+    /* The index still uses its mapping from startup. budget_excuse() takes the modified pages of
+     * that mapping for stored state, although a checkpoint frees them. */
+    bool has_first_mapping;
+    bool has_failed; /* the last checkpoint was not written */
     struct jetstream_checkpoint_file file;
     bool is_busy;    /* a worker job is running or due; holds a stream reference */
     bool is_waiting; /* waiting for the covered messages to be durable */

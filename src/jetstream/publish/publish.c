@@ -219,7 +219,7 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_ba
         if (!is_ready(stream))
             return false;
     }
-    if (!budget_has_write_room(stream->js->budget, 0) && stream->events->lacks_memory(stream))
+    if (budget_is_full(stream->js->budget) && stream->events->lacks_memory(stream))
         return false;
     if (stream->publishing->inbox[at].is_denied) {
         deny(stream, at, DENIED);

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/base/budget.h"
 
+#include "lib/base/budget_excuse.h"
 #include "lib/base/point.h"
 
 /* Charges of long-lived memory may take this fraction of the spare part. A full server needs it to
@@ -95,19 +96,38 @@ bool budget_admits(const struct budget *budget)
 
 /* Caches and written streams can double what was loaded. The excuse therefore begins at three
  * eighths of the budget, and grows twice as fast as the state. */
-void budget_excuse(struct budget *budget)
+static size_t excusable_size(const struct budget *budget)
 {
     size_t overhead = atomic_load_explicit(&budget->overhead, memory_order_relaxed);
     size_t total = budget_used(budget) + overhead, start = budget->size_max / 8 * 3;
-    size_t excused = total > start ? MIN(overhead, 2 * (total - start)) : 0;
+    return total > start ? MIN(overhead, 2 * (total - start)) : 0;
+}
+
+void budget_excuse(struct budget *budget)
+{
+    size_t excused = excusable_size(budget);
     if (excused > atomic_load_explicit(&budget->excused, memory_order_relaxed))
         atomic_store_explicit(&budget->excused, excused, memory_order_relaxed);
 }
 
+void budget_excuse_revise(struct budget *budget)
+{
+    size_t excused = atomic_load_explicit(&budget->excused, memory_order_relaxed), revised;
+    do {
+        revised = excusable_size(budget);
+    } while (revised < excused &&
+             !atomic_compare_exchange_weak_explicit(&budget->excused, &excused, revised,
+                                                    memory_order_relaxed, memory_order_relaxed));
+}
+
+bool budget_has_excuse(const struct budget *budget)
+{
+    return atomic_load_explicit(&budget->excused, memory_order_relaxed) > 0;
+}
+
 size_t budget_wanted_size(const struct budget *budget)
 {
-    bool has_excuse = atomic_load_explicit(&budget->excused, memory_order_relaxed) > 0;
-    return has_excuse && budget_is_full(budget) ? 2 * budget_total(budget) : 0;
+    return budget_has_excuse(budget) && budget_is_full(budget) ? 2 * budget_total(budget) : 0;
 }
 
 bool budget_has_write_room(const struct budget *budget, size_t margin_size)

@@ -8,6 +8,8 @@
 
 #include <cmocka.h>
 
+#include "lib/base/budget_excuse.h"
+
 static void test_charge_to_the_brim(void **state)
 {
     struct budget budget;
@@ -127,6 +129,24 @@ static void test_an_excuse_admits_only_writes_and_no_more_charges(void **state)
     assert_false(budget_admits_write(&budget));
 }
 
+static void test_a_revision_only_lowers_the_excuse(void **state)
+{
+    struct budget budget;
+    budget_init(&budget, 800);
+    struct budget_overhead overhead = {.budget = &budget};
+    budget_overhead_set(&overhead, 400);
+    budget_excuse(&budget);
+    budget_overhead_set(&overhead, 1000);
+    budget_excuse_revise(&budget);
+    assert_int_equal(budget.excused, 200);
+    budget_overhead_set(&overhead, 350);
+    budget_excuse_revise(&budget);
+    assert_int_equal(budget.excused, 100);
+    budget_overhead_set(&overhead, 300);
+    budget_excuse_revise(&budget);
+    assert_false(budget_has_excuse(&budget));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -134,6 +154,7 @@ int main(void)
         cmocka_unit_test(test_small_things_always_have_room),
         cmocka_unit_test(test_overhead_fills_but_fails_no_charge),
         cmocka_unit_test(test_an_excuse_admits_only_writes_and_no_more_charges),
+        cmocka_unit_test(test_a_revision_only_lowers_the_excuse),
         cmocka_unit_test(test_threads_never_exceed_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
