@@ -381,15 +381,6 @@ static void opened(struct conn *socket, void *arg)
         place(socket);
 }
 
-static void drained(struct conn *socket)
-{
-    struct mqtt_conn *conn = conn_state(socket);
-    nats_conn_drained(socket);
-    if (conn->is_congested && mqtt_state_is_open(conn))
-        mqtt_session_drained(conn->session);
-    conn->is_congested = false;
-}
-
 static void closed(struct conn *socket, enum conn_close_reason reason)
 {
     struct mqtt_conn *conn = conn_state(socket);
@@ -418,7 +409,7 @@ const struct conn_ops mqtt_conn_ops = {
     .on_open = opened,
     .on_input = input,
     .on_secure = place,
-    .on_drain = drained,
+    .on_drain = nats_conn_drained,
     .on_close = closed,
     .can_move = can_move,
     .on_leave = nats_conn_leaves,

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
+#include "lib/reactor/conn_sent.h"
 #include "lib/wire/mqtt_headers.h"
 #include "lib/wire/mqtt_topic.h"
 #include "mqtt/state.h"
@@ -9,6 +11,9 @@
 #include "nats/delivery/share.h"
 
 #define STORED_COPY_MAX 4096 /* up to which each subscriber gets its own copy of a payload */
+/* Stored messages pause above this size of the output. They can wait in the log, whereas the output
+ * takes memory, of which max_pending may allow more than the server has. */
+#define STORED_OUTPUT_SIZE SHRINKABLE("mqtt: output that pauses a session", (size_t)256 << 10, 64)
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
@@ -274,6 +279,14 @@ static void find_ids(struct mqtt_conn *conn, struct wire_mqtt_publish *publish)
     publish->subscription_id_count = ids->size / sizeof(uint32_t);
 }
 
+static void output_sent(struct conn *socket)
+{
+    struct mqtt_conn *conn = conn_state(socket);
+    conn->is_congested = false;
+    if (mqtt_state_is_open(conn))
+        mqtt_session_drained(conn->session);
+}
+
 bool mqtt_deliver_stored(void *owner, const struct wire_mqtt_publish *stored)
 {
     struct mqtt_conn *conn = owner;
@@ -295,6 +308,10 @@ bool mqtt_deliver_stored(void *owner, const struct wire_mqtt_publish *stored)
         metric_add(&client->home->counters.out_messages, 1);
         metric_add(&client->home->counters.out_bytes, publish->message.payload.size);
     }
-    conn->is_congested |= conn_output_full(client->conn);
+    if (!conn->is_congested &&
+        (conn_output_size(client->conn) > STORED_OUTPUT_SIZE || conn_output_full(client->conn))) {
+        conn->is_congested = true;
+        conn_sent_await(client->conn, output_sent);
+    }
     return !conn->is_congested;
 }

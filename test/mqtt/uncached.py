@@ -1,7 +1,9 @@
 """Beyond the cache, an MQTT message costs about one read of its own size."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import random
 import unittest
+import urllib.request
 
 from lib import leatd
 from mqtt import device
@@ -56,6 +58,26 @@ class UncachedTest(sessions.SessionsCase):
             self.connect(f"s{site}").subscribe(f"{site}/#", 1).leave()
         self.report(retain=False)
         self.check(lambda site: self.connect(f"s{site}", window=20), list)
+
+
+class ReaderTest(sessions.SessionsCase):
+    def output_size(self):
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/connz") as response:
+            return max(each["pending_bytes"] for each in json.load(response)["connections"])
+
+    def test_stored_messages_wait_for_their_reader(self):
+        """With QoS 1, the window alone would admit all messages."""
+        self.serve(memory=MEMORY)
+        topics, payload = [f"r/{number:03}" for number in range(400)], bytes(50_000)
+        sender = self.connect("sender")
+        for topic in topics:
+            self.assertLess(sender.publish(topic, payload, retain=True), 0x80)
+        for qos in 0, 1:
+            reader = self.connect(f"s{qos}", window=len(topics)).subscribe("r/#", qos)
+            for topic in topics:
+                sender.sync()  # lets the server run ahead of the reader
+                self.assertLess(self.output_size(), 1 << 20)
+                self.assertEqual(reader.take(1)[0].topic, topic)
 
 
 class EncryptedTest(UncachedTest):

@@ -6,6 +6,7 @@
 #include "lib/base/buf_reclaim.h"
 #include "lib/base/point.h"
 #include "lib/reactor/conn_reserve.h"
+#include "lib/reactor/conn_sent.h"
 #include "lib/reactor/conn_tls.h"
 
 static void segment_free(struct conn_segment *segment)
@@ -283,6 +284,13 @@ bool conn_output_full(const struct conn *conn)
     return size_max > 0 && conn->out_size > size_max;
 }
 
+void conn_sent_await(struct conn *conn, void (*on_sent)(struct conn *conn))
+{
+    CHECK(conn->out_size > 0 && !conn->on_sent);
+    conn->on_sent = on_sent;
+    conn->awaited_size = conn->out_size;
+}
+
 void conn_output_consume(struct conn *conn, size_t size)
 {
     conn->out_size -= size;
@@ -425,6 +433,7 @@ static void conn_flush(struct conn *conn)
             return;
         conn->active_ns = core->now_ns;
         conn->sent_in_turn += (size_t)sent;
+        conn->awaited_size -= MIN((size_t)sent, conn->awaited_size);
         metric_add(&core->metrics.bytes_out, (uint64_t)sent);
     }
 }
@@ -449,6 +458,13 @@ static void conn_flushed(struct conn *conn)
         conn->was_full = false;
         if (conn->ops->on_drain)
             conn->ops->on_drain(conn);
+    }
+    /* A layer that compresses sends fewer bytes than were queued. */
+    conn->awaited_size = MIN(conn->awaited_size, conn->out_size);
+    if (conn->on_sent && conn->awaited_size == 0 && conn->phase == CONN_OPEN) {
+        void (*on_sent)(struct conn * conn) = conn->on_sent;
+        conn->on_sent = NULL;
+        on_sent(conn);
     }
     if (conn->wish && conn->out_size == 0 && conn->phase == CONN_OPEN)
         conn_follow_wish(conn);

@@ -135,6 +135,8 @@ struct conn {
     struct core_fill out_own;         /* while blocked or scattered */
     uint64_t sent_turn;
     size_t sent_in_turn;
+    void (*on_sent)(struct conn *conn); /* conn_sent.h; NULL: not pending */
+    size_t awaited_size;                /* of the output that precedes on_sent */
 
     uint64_t active_ns;  /* last byte in either direction */
     uint64_t frame_ns;   /* first byte of the incomplete frame; 0: none */

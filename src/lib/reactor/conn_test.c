@@ -4,6 +4,8 @@
 
 #include <sys/epoll.h>
 
+#include "lib/reactor/conn_sent.h"
+
 static uint64_t bytes_in(const struct app *app)
 {
     return metric_get(&core_metrics(app->core)->bytes_in);
@@ -265,6 +267,27 @@ static void full_output_presses_back_and_drains(void **state)
     app_free(app);
 }
 
+static void later_output_does_not_delay_on_sent(void **state)
+{
+    struct app *app = app_new(&(struct conn_limits){0}, 1);
+    static uint8_t block[1 << 16];
+    const size_t awaited_size = 256 * sizeof(block);
+    int fd = client_connect(app);
+    PUMP_UNTIL(app, app->conn != NULL);
+    for (unsigned i = 1; i <= 512; i++) {
+        assert_true(conn_write(app->conn, slice_make(block, sizeof(block))));
+        if (i * sizeof(block) == awaited_size)
+            conn_sent_await(app->conn, app_on_drain);
+    }
+    while (conn_output_size(app->conn) > 0) {
+        assert_int_equal(app->drains, conn_output_size(app->conn) <= awaited_size);
+        assert_int_equal(client_recv(app, fd, block, sizeof(block)), sizeof(block));
+    }
+    assert_int_equal(app->drains, 1);
+    close(fd);
+    app_free(app);
+}
+
 struct test_file {
     struct conn_file file;
     unsigned closed;
@@ -518,6 +541,7 @@ int main(void)
         cmocka_unit_test(referenced_input_is_never_overwritten),
         cmocka_unit_test(small_frames_share_one_buffer),
         cmocka_unit_test(full_output_presses_back_and_drains),
+        cmocka_unit_test(later_output_does_not_delay_on_sent),
         cmocka_unit_test(shared_output_is_joined_and_counted),
         cmocka_unit_test(files_go_out_between_bytes),
         cmocka_unit_test(paused_input_waits),
