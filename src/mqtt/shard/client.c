@@ -266,6 +266,7 @@ void mqtt_client_schedule(struct mqtt_shard *shard, struct mqtt_client *client)
                                      : MIN(will_ms(client), end_ms(client));
     if (queue->sent_count < queue->count && queue->at[queue->sent_count].message->expires_ms)
         due_ms = MIN(due_ms, queue->at[queue->sent_count].message->expires_ms);
+    due_ms = MIN(due_ms, mqtt_sweep_due_ms(queue));
     if (due_ms == INT64_MAX || (client->timer.linked && (int64_t)client->timer.key <= due_ms))
         return;
     heap_remove(&shard->timers, &client->timer);

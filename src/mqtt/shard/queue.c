@@ -73,6 +73,8 @@ void mqtt_queue_append(struct mqtt_shard *shard, struct mqtt_client *client,
     queue->shared_count += entry->group != 0;
     if (entry->id)
         queue->id_last = entry->id;
+    queue->change_count++;
+    mqtt_state_note_expiry(queue, entry->message->expires_ms);
     entry->message->refs++;
     shard->stats.queued++;
 }
@@ -97,6 +99,7 @@ static void advance(struct mqtt_queue *queue)
     queue->position = MAX(queue->position, entry->position);
     queue->copy_count -= (entry->flags & MQTT_ITEM_IS_COPY) != 0;
     queue->shared_count -= entry->group != 0;
+    queue->change_count++;
 }
 
 /* Removes an entry that has been sent, or the first of the others. */
@@ -186,20 +189,19 @@ void mqtt_queue_add(struct mqtt_shard *shard, struct mqtt_client *client, struct
         mqtt_client_schedule(shard, client);
 }
 
-static bool is_expired(const struct mqtt_shard *shard, const struct mqtt_message *message)
-{
-    return message->expires_ms && message->expires_ms <= shard->now_ms;
-}
-
 void mqtt_queue_expire(struct mqtt_shard *shard, struct mqtt_client *client)
 {
     const struct mqtt_queue *queue = &client->queue;
     while (queue->sent_count < queue->count &&
-           is_expired(shard, queue->at[queue->sent_count].message)) {
+           mqtt_state_is_expired(shard, queue->at[queue->sent_count].message)) {
+        if (shard->expiry_steps++ >= MQTT_EXPIRY_STEPS)
+            return;
         shard->stats.expired++;
         entry_remove(shard, client, queue->sent_count);
         ready_add(shard, client);
     }
+    if (mqtt_sweep_run(shard, client))
+        ready_add(shard, client);
 }
 
 /* --- cursors ---------------------------------------------------------------------------------- */
@@ -514,7 +516,7 @@ static bool client_step(struct mqtt_shard *shard, struct mqtt_client *client)
     const struct mqtt_entry *entry = &queue->at[queue->next];
     bool is_new = queue->next == queue->sent_count;
     bool is_released = entry->flags & MQTT_ITEM_IS_RELEASED;
-    bool is_late = is_new && is_expired(shard, entry->message);
+    bool is_late = is_new && mqtt_state_is_expired(shard, entry->message);
     if (is_late || (entry->message->is_lost && !is_released)) {
         shard->stats.expired += is_late;
         entry_remove(shard, client, queue->next);

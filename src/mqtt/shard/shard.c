@@ -264,6 +264,7 @@ static void clients_activate(struct mqtt_shard *shard)
     list_for_each (node, &shard->clients) {
         struct mqtt_client *client = LIST_ENTRY(node, struct mqtt_client, age);
         mqtt_queue_fit(shard, &client->queue); /* or else the load could outgrow the budget */
+        (void)mqtt_sweep_plan(shard, &client->queue); /* a message may have followed its entry */
         if (client->flags & MQTT_ITEM_IS_GROUP) {
             mqtt_match_open_group(shard, client);
         } else {
@@ -310,10 +311,15 @@ static int64_t first_ms(const struct heap *heap)
 
 static void timers_run(struct mqtt_shard *shard)
 {
-    for (int i = 0; i < TIMERS_PER_RUN && first_ms(&shard->timers) <= shard->now_ms; i++) {
+    shard->expiry_steps = 0;
+    mqtt_sweep_release(shard);
+    for (int i = 0; i < TIMERS_PER_RUN && first_ms(&shard->timers) <= shard->now_ms &&
+                    shard->expiry_steps < MQTT_EXPIRY_STEPS;
+         i++) {
         struct heap_node *node = heap_first(&shard->timers);
         heap_remove(&shard->timers, node);
         mqtt_client_check(shard, CONTAINER_OF(node, struct mqtt_client, timer));
+        mqtt_sweep_release(shard);
         mqtt_chunk_boundary(shard);
     }
     for (int i = 0; i < TIMERS_PER_RUN && first_ms(&shard->retained_timers) <= shard->now_ms; i++) {
@@ -341,7 +347,7 @@ enum err mqtt_shard_run(struct mqtt_shard *shard, int64_t now_ms, int64_t *out_n
     if (shard->has_failed)
         return ERR_NO_MEMORY;
     timers_run(shard);
-    has_more |= mqtt_queue_run(shard);
+    has_more |= mqtt_queue_run(shard) || shard->swept.memory;
     mqtt_body_evict(shard);
     mqtt_chunk_flush(shard);
     shard->stats.connected = shard->by_token.count;
@@ -415,6 +421,8 @@ void mqtt_shard_free(struct mqtt_shard *take_shard)
     struct map *maps[] = MAPS(shard);
     shard->is_started = false;
     mqtt_request_drain(shard);
+    shard->swept.count = 0; /* all messages are freed below */
+    mqtt_sweep_release(shard);
     for (size_t position = 0; (value = map_next(&shard->fronts, &position));)
         mqtt_shard_detach(shard, ((struct mqtt_front *)value)->id, 0);
     list_splice_back(&shard->clients, &shard->stale_clients);

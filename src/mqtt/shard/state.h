@@ -11,8 +11,9 @@
 #include "lib/record/ticket.h"
 #include "mqtt/shard/shard.h"
 
-#define MQTT_NEVER      UINT32_MAX /* as a session's expiry interval */
-#define MQTT_CHUNK_SIZE SHRINKABLE("mqtt: size of a chunk", (size_t)1 << 20, 64)
+#define MQTT_NEVER        UINT32_MAX /* as a session's expiry interval */
+#define MQTT_CHUNK_SIZE   SHRINKABLE("mqtt: size of a chunk", (size_t)1 << 20, 64)
+#define MQTT_EXPIRY_STEPS SHRINKABLE("mqtt: entries that expire in a run", 8192u, 1)
 
 struct mqtt_account {
     struct slice name;
@@ -63,6 +64,10 @@ struct mqtt_queue {
     uint16_t id_last;
     bool has_qos0_copy; /* since copy_count was last 0 */
     uint64_t position;  /* of the last entry that was sent or dropped */
+    /* These three plan the next scan of sweep.c. A time of 0 means never. */
+    uint32_t change_count;   /* entries that have begun or ceased to wait since the last scan */
+    int64_t first_expiry_ms; /* no waiting entry expires earlier */
+    int64_t sweep_ms;        /* a quarter of the entries of that scan have expired then */
 };
 
 /* A session, or the group of a shared subscription, which has a queue and no connection. */
@@ -196,6 +201,9 @@ struct mqtt_shard {
     struct list groups; /* that may be able to pass messages to members */
     struct list readers;
     struct mqtt_message *reading; /* a reference */
+    /* expiry */
+    struct mqtt_queue swept; /* expired entries that still have their references */
+    size_t expiry_steps;     /* entries that this run has scanned or removed */
     /* writing */
     struct mqtt_chunk open;
     struct list chunks; /* sealed */
@@ -212,6 +220,12 @@ struct mqtt_shard {
     struct list stale_clients;
     struct list stale_retained;
 };
+
+static inline bool mqtt_state_is_expired(const struct mqtt_shard *shard,
+                                         const struct mqtt_message *message)
+{
+    return message->expires_ms && message->expires_ms <= shard->now_ms;
+}
 
 /* --- shard.c --- */
 /* Returns zeroed memory that is charged to the budget, or NULL after setting has_failed. */
@@ -361,13 +375,30 @@ void mqtt_queue_load_cursor(struct mqtt_shard *shard, struct mqtt_client *client
                             const struct mqtt_item *cursor);
 void mqtt_queue_acknowledge(struct mqtt_shard *shard, struct mqtt_client *client,
                             const struct mqtt_item *request);
-/* Drops the expired messages that would be sent next. */
+/* Drops expired messages that wait, as far as the steps of this run allow. */
 void mqtt_queue_expire(struct mqtt_shard *shard, struct mqtt_client *client);
 /* Call when a session may have become able to send or to take messages of its groups. */
 void mqtt_queue_wake(struct mqtt_shard *shard, struct mqtt_client *client);
 void mqtt_queue_wake_front(struct mqtt_shard *shard, struct mqtt_front *front);
 /* Delivers messages. Returns true if it has stopped before all was done. */
 bool mqtt_queue_run(struct mqtt_shard *shard);
+
+/* --- sweep.c --- */
+/* Takes note of the expiry time of a waiting entry, which may be 0. */
+static inline void mqtt_state_note_expiry(struct mqtt_queue *queue, int64_t expires_ms)
+{
+    if (expires_ms && (!queue->first_expiry_ms || expires_ms < queue->first_expiry_ms))
+        queue->first_expiry_ms = expires_ms;
+}
+/* Scans the waiting entries, and plans the next scan. Returns how many have expired. */
+uint32_t mqtt_sweep_plan(const struct mqtt_shard *shard, struct mqtt_queue *queue);
+/* Returns the time of the next scan, or INT64_MAX. */
+int64_t mqtt_sweep_due_ms(const struct mqtt_queue *queue);
+/* Scans a queue if that is due, and returns whether entries were removed. The first waiting entry
+ * must not have expired, and shard.swept must be empty. */
+bool mqtt_sweep_run(struct mqtt_shard *shard, struct mqtt_client *client);
+/* Releases the entries of shard.swept, as far as the steps of this run allow. */
+void mqtt_sweep_release(struct mqtt_shard *shard);
 
 /* --- retained.c --- */
 int mqtt_retained_compare(const struct tree_node *a, const struct tree_node *b);
