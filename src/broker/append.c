@@ -8,6 +8,7 @@
 #include "broker/refusals.h"
 #include "broker/state.h"
 #include "broker/topic_name.h"
+#include "store/reserve.h"
 
 #define APPEND_WAIT_NS_MAX   30000000000ull
 #define APPEND_DRAIN_WAIT_NS 2000000000ull
@@ -198,7 +199,7 @@ void broker_append(struct core *core, const struct broker_topic *topic, int32_t 
         return;
     }
     broker_topic_ref(topic);
-    append->store.may_use_reserve = may_use_reserve(topic, append);
+    append->store.may_use_reserve = append->may_use_reserve || may_use_reserve(topic, append);
     append->store.is_open = append->is_open;
     bool is_privileged = rules_of(append)->is_privileged;
     append->store.is_verified = append->is_verified || is_privileged;
@@ -280,6 +281,9 @@ static enum err append_try(struct core *core, struct broker_partition *partition
     append->store.time_min_ms = has_floor ? hook->time_min_ms : 0;
     if (atomic_load_explicit(&partition->sealed, memory_order_relaxed))
         return ERR_MOVED;
+    if (append->may_use_reserve &&
+        !store_reserve_has_room(partition->log, STORE_RESERVE_RECORDS, append->store.header.size))
+        return ERR_DISK_FULL;
     enum err err = replication ? replication->ops->admit(replication, append) : ERR_OK;
     if (!err && hook && !rules_of(append)->skips_hook)
         err = hook->ops->admit(hook, append);

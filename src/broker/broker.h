@@ -283,6 +283,9 @@ struct broker_append {
      * batch must be uncompressed. Additional errors: OFFLINE (no leader), LIMIT (too few in-sync
      * replicas). After TIMEOUT or MOVED the batch may have been written. */
     bool may_forward;
+    /* The batch allows older records to be deleted, so it may use a part of a full disk's reserve.
+     */
+    bool may_use_reserve;
     /* Keep between ERR_UNVERIFIED and the repeated call: if the producer's transaction ended in
      * between, the result is ERR_UNVERIFIED again (KIP-890). */
     int64_t verify_end;

@@ -129,6 +129,40 @@ class AllFullTest(placed.Case):
         trio.until(lambda: sorted(self.cluster.partition("t").isr) == [1, 2])
         self.leat("group", "seek", "g", "t", "--to", "end", "--yes")
 
+    def test_delete_markers_use_the_reserve_or_wait_for_space(self):
+        def state(name):
+            found = nats.api(f"STREAM.INFO.{name}").get("state", {})
+            return found.get("messages"), found.get("last_seq")
+
+        def expire(name):
+            self.assertNotIn("error", nats.update(name, subjects=[f"{name}.*"], max_age=10**9,
+                                                  duplicate_window=10**9, **config))
+
+        config = {"num_replicas": 3, "subject_delete_marker_ttl": 10**9}
+        nats = self.client()
+        for name in "AB":
+            self.assertNotIn("error", nats.create(name, subjects=[f"{name}.*"], **config))
+            for key in "xyy":
+                nats.store(f"{name}.{key}")
+        self.cluster.wait_in_sync()
+        self.fill(1, 2, 3)
+        expire("A")
+        trio.until(lambda: state("A") == (0, 5), lambda: state("A"))
+        for node in self.cluster:
+            (node.folder / disk.BALLAST).rename(node.folder / "first")
+            disk.fill(node.folder, 20 * MIB)
+            node.kill()  # The next report of a full disk then has the final free space.
+        self.cluster.start()
+        trio.until(lambda: all(node.report()["disk_full"] for node in self.cluster))
+        nats = self.client()
+        trio.until(lambda: state("B") == (3, 3))
+        expire("B")
+        trio.until(lambda: state("B") == (2, 3), lambda: state("B"))
+        for node in self.cluster:
+            disk.free(node.folder)
+            (node.folder / "first").unlink()
+        trio.until(lambda: state("B") == (0, 5), lambda: state("B"))
+
     def test_a_producer_stops_at_the_reserve(self):
         def least_free():
             return min(disk.free_bytes(node.folder) for node in self.cluster)

@@ -180,6 +180,47 @@ class FullTest(unittest.TestCase):
         self.assert_writable_again(client, topic)
         self.assertEqual(self.produce(client, topic, data)[0], 0)
 
+    def nats(self):
+        client = jetstream.Client(self.server.nats_port, timeout_s=DEADLINE_S)
+        self.addCleanup(client.close)
+        return client
+
+    def wait_for_state(self, client, name, messages, last_seq):
+        def look():
+            state = client.must(f"STREAM.INFO.{name}")["state"]
+            return state["messages"], state["last_seq"]
+        case.eventually_equal(look, (messages, last_seq), DEADLINE_S)
+
+    def test_expiry_frees_space_and_takes_its_markers_from_the_reserve(self):
+        client = self.nats()
+        config = {"name": "S", "subjects": ["s.*"], "subject_delete_marker_ttl": 3600 * 10**9}
+        client.must("STREAM.CREATE.S", config)
+        count = 0
+        while b"error" not in client.request(f"s.{count}", bytes(200_000)).data:
+            count += 1
+        client.must("STREAM.UPDATE.S", {**config, "max_age": 10**8, "duplicate_window": 10**8})
+        self.assertTrue(case.eventually(
+            lambda: client.must("STREAM.INFO.S")["state"]["last_seq"] == 2 * count, DEADLINE_S))
+        self.assertTrue(case.eventually(lambda: self.health()[0] == 200, DEADLINE_S))
+
+    def test_markers_outlast_an_exhausted_reserve_and_a_crash(self):
+        client = self.nats()
+        streams = {"TTL": ({}, [("Nats-TTL", "5s")]), "AGE": ({"max_age": 5 * 10**9}, [])}
+        for name, (config, _) in streams.items():
+            client.must(f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.*"],
+                                                  "subject_delete_marker_ttl": 10**9, **config})
+        for name, (_, headers) in streams.items():
+            client.burst([(f"{name}.{i % 600}", b"", headers) for i in range(700)]
+                         + [(f"{name}.600", b"", headers)] * 2)
+        disk.fill(self.folder, 16 << 20)
+        for name in streams:  # Only the messages that need no marker expire.
+            self.wait_for_state(client, name, 601, 702)
+        self.server.restart(kill=True)
+        client = self.nats()
+        disk.free(self.folder)
+        for name in streams:
+            self.wait_for_state(client, name, 0, 702 + 601)
+
     def test_commits_of_offsets_go_on(self):
         client = self.client()
         topic = self.make(client, "t")

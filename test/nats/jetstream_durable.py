@@ -302,6 +302,20 @@ class Expiry(Case):
         self.assertEqual(client.request("K.b").json()["seq"], 3)
         self.assertEqual(state(client, "K")["first_seq"], 1)
 
+    @LEAT_ONLY
+    def test_no_limit_refuses_a_marker_and_a_marker_displaces_no_other_key(self):
+        client = self.client()
+        limits = {"A": {"max_msg_size": 40}, "B": {"max_bytes": 150, "discard": "new"},
+                  "C": {"max_msgs": 2}, "D": {"compression": "s2"}}
+        for name, config in limits.items():
+            make_stream(client, name, subject_delete_marker_ttl=HOUR_NS, max_msgs_per_subject=1,
+                        **config)
+            client.request(f"{name}.lasting")
+            client.request(f"{name}.passing", "", [("Nats-TTL", "1s")])
+        for name in limits:
+            case.eventually_equal(lambda name=name: state(client, name)["last_seq"], 3, WAIT_S)
+            self.assertEqual(state(client, name)["messages"], 2)
+
     def test_purged_key_leaves_no_marker(self):
         client = self.client()
         make_stream(client, "K", allow_msg_ttl=True, allow_rollup_hdrs=True,

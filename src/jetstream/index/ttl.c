@@ -437,6 +437,13 @@ enum jetstream_special jetstream_ttl_special(const struct jetstream_ttl *ttl, ui
     return block && is_at(block, row, seq) ? entry_at(block, row).special : JETSTREAM_SPECIAL_NONE;
 }
 
+int64_t jetstream_ttl_until_ms(const struct jetstream_ttl *ttl, uint64_t seq)
+{
+    const struct jetstream_ttl_block *block = block_of(ttl, seq);
+    size_t row = block ? row_of(block, seq) : 0;
+    return block && is_at(block, row, seq) ? time_at(block, row) : JETSTREAM_TTL_NO_END;
+}
+
 int64_t jetstream_ttl_first_ms(const struct jetstream_ttl *ttl)
 {
     return ttl->count > 0 ? block_by_time(tree_first(&ttl->by_time))->first_ms

@@ -42,6 +42,8 @@ void jetstream_ttl_trim(struct jetstream_ttl *ttl, uint64_t seq);
 /* Removes all timers, which frees all memory. */
 void jetstream_ttl_clear(struct jetstream_ttl *ttl);
 enum jetstream_special jetstream_ttl_special(const struct jetstream_ttl *ttl, uint64_t seq);
+/* Returns the expiry time of a message, or JETSTREAM_TTL_NO_END. */
+int64_t jetstream_ttl_until_ms(const struct jetstream_ttl *ttl, uint64_t seq);
 /* Returns the earliest expiry time, or JETSTREAM_TTL_NO_END. */
 int64_t jetstream_ttl_first_ms(const struct jetstream_ttl *ttl);
 /* Returns the lowest sequence with that time. There must be a timer. */

@@ -13,6 +13,7 @@
 #include "jetstream/lifecycle/reopen.h"
 #include "jetstream/publish/atomic_batch.h"
 #include "jetstream/publish/fast_batch.h"
+#include "jetstream/publish/markers.h"
 #include "jetstream/publish/publish.h"
 #include "jetstream/publish/republish.h"
 #include "jetstream/publish/scheduler.h"
@@ -307,7 +308,7 @@ static const struct jetstream_event_ops events = {
     .finished = jetstream_retention_scan_finished,
     .inactive = jetstream_lifecycle_delete_consumer,
     .copying = jetstream_source_consumer_run,
-    .last_expired = jetstream_publish_marker,
+    .last_expired = jetstream_markers_store,
     .pruned = pruned,
     .lacks_memory = jetstream_checkpoint_delays_publishes,
 };

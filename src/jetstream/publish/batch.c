@@ -9,6 +9,7 @@
 #include "jetstream/publish/counters.h"
 #include "jetstream/publish/fast_batch.h"
 #include "jetstream/publish/ingest.h"
+#include "jetstream/publish/markers.h"
 #include "jetstream/publish/publish.h"
 #include "jetstream/source/source_position.h"
 #include "jetstream/stream/account.h"
@@ -281,6 +282,8 @@ static void batch_done(struct broker_call *call)
         stream->store->confirmed(stream, batch->sent_ns);
     if (stream->claimed > 0)
         jetstream_publish_settle(stream);
+    if (batch->has_markers)
+        jetstream_markers_done(batch);
     send_replies(batch);
     struct jetstream *js = stream->js;
     stream->appends_in_flight--;
@@ -308,6 +311,7 @@ void jetstream_batch_send(struct jetstream_batch *batch)
     struct core *core = stream->js->core;
     /* Invariant 8: the index against which the batch was checked still matches the log. */
     CHECK(stream->stage != JETSTREAM_STAGE_STALE && !stream->publishing->queued);
+    stream->publishing->markers.were_last = batch->has_markers;
     stream->appends_in_flight++;
     jetstream_drain_hold(stream->js);
     enum err err = batch->stored > 0 ? batch_close(batch) : ERR_OK;
@@ -340,6 +344,8 @@ void jetstream_batch_appended(struct jetstream_stream *stream, const struct brok
     int64_t time_ms =
         append->store.append_time ? header->max_timestamp_ms : header->base_timestamp_ms;
     batch->first_seq = seq;
+    if (batch->has_markers)
+        jetstream_markers_accepted(batch);
     for (size_t i = 0; i < batch->count; i++) {
         struct jetstream_batch_entry *item = &batch->items[i];
         if (!jetstream_batch_is_stored(item))

@@ -67,6 +67,7 @@ struct jetstream_batch {
     uint64_t position_seq;                      /* origin sequence of the last message */
     uint64_t sent_ns;
     bool is_undone;
+    bool has_markers; /* the items are delete markers: markers.h */
 };
 
 static inline bool jetstream_batch_is_stored(const struct jetstream_batch_entry *item)

@@ -224,7 +224,7 @@ static bool predict_conditions(struct jetstream_pending *pending,
         return false;
     out->is_decisive |= headers->has_expected_seq || headers->expected_id.size > 0 ||
                         headers->has_expected_subject_seq;
-    if (!headers->has_expected_subject_seq && !(item->is_internal && headers->is_marker))
+    if (!headers->has_expected_subject_seq)
         return true;
     if (!replay(pending))
         return false;

@@ -12,6 +12,7 @@
 #include "jetstream/publish/pending.h"
 #include "jetstream/publish/publish_check.h"
 #include "jetstream/publish/publish_inbox.h"
+#include "jetstream/retention/expiry.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/retention/prune.h"
 #include "jetstream/stream/account.h"
@@ -28,7 +29,7 @@
 #define BATCH_SIZE   SHRINKABLE("jetstream/publish: batch", (size_t)JETSTREAM_PUBLISH_BATCH_SIZE, 1)
 #define RECORD_MORE  256 /* bytes that a record and its batch need beyond the message */
 
-static bool is_ready(const struct jetstream_stream *stream)
+bool jetstream_publish_is_ready(const struct jetstream_stream *stream)
 {
     return stream->stage == JETSTREAM_STAGE_OPEN && !jetstream_prune_is_busy(stream) &&
            !stream->publishing->queued &&
@@ -112,8 +113,8 @@ void jetstream_publish_rehearse(struct jetstream_stream *stream, struct jetstrea
     if (publish->is_denied) {
         jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, DENIED);
         jetstream_publish_inbox_report(stream, publish, &api_error);
-    } else if (is_ready(stream) && !stream->config->allow_counter && !item.is_fast &&
-               !is_atomic(&item)) {
+    } else if (jetstream_publish_is_ready(stream) && !stream->config->allow_counter &&
+               !item.is_fast && !is_atomic(&item)) {
         jetstream_batch_find_original(stream, &item);
         if (!jetstream_publish_check(stream, &item, &(struct jetstream_preceding){0}, &api_error))
             jetstream_publish_inbox_report(stream, publish, &api_error);
@@ -191,20 +192,6 @@ static bool may_follow(struct jetstream_pending *pending, const struct jetstream
            !(item->is_fast && out->is_decisive);
 }
 
-/* A delete marker waits behind the publishes that have arrived before the expiry. If one of them
- * has given the subject a new message, the marker's rollup would remove that. */
-static bool is_stale_marker(const struct jetstream_stream *stream,
-                            const struct jetstream_batch_item *item,
-                            const struct jetstream_preceding *preceding)
-{
-    struct jetstream_subject subject;
-    if (!item->is_internal || !item->headers.is_marker || item->headers.has_schedule)
-        return false;
-    return preceding->has_subject_seq
-               ? preceding->subject_seq > 0
-               : jetstream_index_subject(stream->index, item->subject, &subject);
-}
-
 /* Adds the message to the pending batch, which it may send first. Returns false if the message has
  * to wait. The stream may capture its own replies and advisories, which can reallocate the inbox.
  */
@@ -216,7 +203,7 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_ba
     if (!pending->batch || !may_follow(pending, item, &preceding)) {
         send_batch(pending);
         preceding = (struct jetstream_preceding){.count = 0};
-        if (!is_ready(stream))
+        if (!jetstream_publish_is_ready(stream))
             return false;
     }
     if (budget_is_full(stream->js->budget) && stream->events->lacks_memory(stream))
@@ -225,8 +212,6 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_ba
         deny(stream, at, DENIED);
         return true;
     }
-    if (is_stale_marker(stream, item, &preceding))
-        return true;
     if (stream->store->admits_conditional && is_conditional(stream, item) &&
         !stream->store->admits_conditional(stream))
         return false;
@@ -300,6 +285,10 @@ static void publish_run(struct core *core, struct core_task *task)
         return;
     }
     core_wall_refresh(core);
+    /* Delete markers take turns with publishes at a log that accepts one batch at a time. */
+    if (stream->limits->is_expiry_postponed && !stream->publishing->markers.were_last &&
+        core_timer_is_set(&stream->limits->expiry))
+        jetstream_expiry_apply(stream);
     jetstream_publish_expire(stream);
     while (at < stream->publishing->inbox_count && take(stream, at, &item, &pending)) {
         jetstream_publish_inbox_report(stream, &stream->publishing->inbox[at], NULL);

@@ -23,8 +23,8 @@ void jetstream_publish_settle(struct jetstream_stream *stream);
  * order. Returns false if out of memory. */
 NODISCARD bool jetstream_publish_internal(struct jetstream_stream *stream, const struct text *text,
                                           size_t subject_size, size_t header_size);
-/* Stores a delete marker for a subject whose last message expired. */
-void jetstream_publish_marker(struct jetstream_stream *stream, struct slice subject);
+/* Whether a batch may be sent now. */
+bool jetstream_publish_is_ready(const struct jetstream_stream *stream);
 /* Expires the message ids that are older than the stream's duplicate window. */
 void jetstream_publish_expire(struct jetstream_stream *stream);
 /* Rejects all pending publishes, because the stream is closed or cannot be read. */
@@ -32,8 +32,6 @@ void jetstream_publish_refuse_all(struct jetstream_stream *stream,
                                   const struct jetstream_api_error *api_error);
 /* Responds with status 503 to all pending publishes of a cluster stream. */
 void jetstream_publish_decline_all(struct jetstream_stream *stream);
-/* Whether a message of the server itself is pending. */
-bool jetstream_publish_has_internal(const struct jetstream_stream *stream);
 /* Moves the pending publishes of a closed stream to its successor, which has none. */
 void jetstream_publish_move(struct jetstream_publishing *from, struct jetstream_publishing *to);
 void jetstream_publish_init(struct jetstream_stream *stream);

@@ -179,13 +179,13 @@ static bool check_size(const struct jetstream_stream_config *config,
     return true;
 }
 
-/* Whether the server made the message to replace another: it is a delete marker, or the last
- * message of a schedule. A full server must store these, or its memory would never become free. */
+/* Whether the message is the last of a schedule, which it replaces. A full server must store it, or
+ * its memory would never become free. */
 static bool is_replacement(const struct jetstream_batch_item *item)
 {
     struct jetstream_schedule schedule;
     if (!item->is_internal || !item->headers.has_schedule)
-        return item->is_internal;
+        return false;
     jetstream_schedule_read(slice_make(item->content, item->header_size), &schedule);
     return slice_equal_text(schedule.next, "purge");
 }

@@ -5,12 +5,10 @@
 #include <string.h>
 
 #include "broker/run_as.h"
-#include "jetstream/gocompat/time.h"
 #include "jetstream/index/memory.h"
 #include "jetstream/publish/batch.h"
 #include "jetstream/publish/publish.h"
 #include "jetstream/publish/state.h"
-#include "jetstream/retention/expiry.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/stream.h"
@@ -197,24 +195,6 @@ bool jetstream_publish_internal(struct jetstream_stream *stream, const struct te
     return true;
 }
 
-void jetstream_publish_marker(struct jetstream_stream *stream, struct slice subject)
-{
-    struct text text;
-    if (jetstream_publish_inbox_is_busy(stream)) {
-        jetstream_expiry_postpone(stream);
-        return;
-    }
-    text_init(&text);
-    text_add(&text, subject);
-    text_add_text(&text, "NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nNats-TTL: ");
-    jetstream_time_write_duration(&text, stream->config->marker_ttl_ns / NS_PER_S_SIGNED *
-                                             NS_PER_S_SIGNED);
-    text_add_text(&text, "\r\nNats-Rollup: sub\r\n\r\n");
-    if (!jetstream_publish_internal(stream, &text, subject.size, text.size - subject.size))
-        metric_add(&stream->js->dropped, 1);
-    text_deinit(&text);
-}
-
 bool jetstream_publish_receive(struct bus_service *service, struct bus_message *message)
 {
     return jetstream_publish_take(((struct jetstream_subject_service *)service)->stream, message);
@@ -292,7 +272,7 @@ void jetstream_publish_refuse_all(struct jetstream_stream *stream,
     bool is_passing = api_error->error == JETSTREAM_ERROR_CLUSTER_NOT_AVAIL;
     size_t kept_count = 0, kept_size = 0;
     for (size_t i = 0; i < stream->publishing->inbox_count; i++) {
-        /* No client would repeat a delete marker or a scheduled message. */
+        /* No client would repeat a scheduled message. */
         if (is_passing && stream->publishing->inbox[i].is_internal) {
             kept_size += stream->publishing->inbox[i].payload.size;
             stream->publishing->inbox[kept_count++] = stream->publishing->inbox[i];
@@ -315,14 +295,6 @@ void jetstream_publish_decline_all(struct jetstream_stream *stream)
     jetstream_api_error_set(&api_error, JETSTREAM_ERROR_CLUSTER_NOT_AVAIL);
     if (stream->publishing->inbox_count > 0)
         jetstream_publish_refuse_all(stream, &api_error);
-}
-
-bool jetstream_publish_has_internal(const struct jetstream_stream *stream)
-{
-    for (size_t i = 0; i < stream->publishing->inbox_count; i++)
-        if (stream->publishing->inbox[i].is_internal)
-            return true;
-    return false;
 }
 
 void jetstream_publish_move(struct jetstream_publishing *from, struct jetstream_publishing *to)

@@ -32,6 +32,15 @@ struct jetstream_rewrites {
     size_t used;      /* bytes of buf */
 };
 
+/* The appends of a stream's delete markers. */
+struct jetstream_markers {
+    unsigned batch_count; /* in flight */
+    enum err refusal;     /* of the latest batch, until expiry has learned of it */
+    size_t reserve_size;  /* taken from the disk's reserve since a batch last did without it */
+    bool needs_reserve;   /* for the next batch, because a full disk has refused the last */
+    bool were_last;       /* no other batch has been sent since */
+};
+
 /* The subscription for one subject of a stream. */
 struct jetstream_subject_service {
     struct bus_service service;
@@ -59,4 +68,5 @@ struct jetstream_publishing {
     bool has_republish;
     bool is_republish_denied; /* the stream's creator may not republish */
     struct list copies;       /* to republish once their messages are durable */
+    struct jetstream_markers markers;
 };

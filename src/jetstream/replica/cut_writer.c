@@ -436,12 +436,6 @@ static void writer_run(struct core *core, struct core_task *task)
         (void)schedule(stream, PRUNE_NS);
         return;
     }
-    /* A delete marker in the inbox belongs into the cut that removes its subject's last message. */
-    writer->was_deferred = !writer->was_deferred && jetstream_publish_has_internal(stream);
-    if (writer->was_deferred) {
-        core_task_post(core, task);
-        return;
-    }
     /* Invariants 12 and 13: only a leader makes cuts, and each follows the commit of the last. */
     CHECK(!replica->is_following && writer->captured == replica->number && !writer->is_appending);
     bool is_full = writer->needs_full || replica->later_size > replica->full_size + SLACK_SIZE ||

@@ -63,7 +63,6 @@ struct jetstream_cut_writer {
     uint64_t config_cut;
     bool is_urgent; /* the next cut is captured as soon as possible */
     bool needs_full;
-    bool was_deferred;
     bool is_publish_blocked; /* a publish waits for request_cut */
     bool is_handing_over;
     struct core_timer hand_over_timer;

@@ -9,6 +9,8 @@
 #include "lib/base/units.h"
 
 #define EXPIRE_ROUND SHRINKABLE("jetstream/retention: expiries in a turn", 1024U, 1)
+#define MARKERS_MAX  256 /* in one batch */
+#define SWEEP_ROUND  SHRINKABLE("jetstream/retention: messages of a sweep", 8192U, 2)
 #define POSTPONED_NS UINT64_C(2000000)
 #define WAIT_MS_MAX  INT64_C(86400000)
 #define NEVER_MS     JETSTREAM_TTL_NO_END
@@ -24,25 +26,26 @@ static enum jetstream_special special_of(const struct jetstream_stream *stream, 
     return jetstream_ttl_special(&stream->limits->ttl, seq);
 }
 
-void jetstream_expiry_postpone(struct jetstream_stream *stream)
-{
-    stream->limits->is_expiry_postponed = true;
-}
-
-/* Expires a message. If its subject has no other one, a delete marker replaces it if so
- * configured. Returns false if the expiry is postponed. */
-static bool expire_one(struct jetstream_stream *stream, uint64_t seq)
+static struct jetstream_message message_at(const struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_message message;
-    struct jetstream_subject subject;
     bool is_stored = jetstream_index_get(stream->index, seq, &message);
     CHECK(is_stored); /* a timer ends with its message */
-    bool is_last = stream->config->marker_ttl_ns > 0 &&
-                   jetstream_index_subject(stream->index, message.subject, &subject) &&
-                   subject.count == 1 && special_of(stream, seq) != JETSTREAM_SPECIAL_MARKER;
-    if (is_last)
-        stream->events->last_expired(stream, message.subject);
-    return !stream->limits->is_expiry_postponed && jetstream_limits_remove(stream, seq) > 0;
+    return message;
+}
+
+/* Removes an expired message, unless a delete marker must replace it. Returns false in that case.
+ */
+static bool expire_one(struct jetstream_stream *stream, uint64_t seq)
+{
+    struct jetstream_message message = message_at(stream, seq);
+    struct jetstream_subject subject;
+    if (stream->config->marker_ttl_ns > 0 && !stream->config->sealed &&
+        jetstream_index_subject(stream->index, message.subject, &subject) && subject.count == 1 &&
+        special_of(stream, seq) != JETSTREAM_SPECIAL_MARKER)
+        return false;
+    (void)jetstream_limits_remove(stream, seq);
+    return true;
 }
 
 /* Finds the first message that is not exempt from max_age. Returns false if there is none. */
@@ -79,28 +82,91 @@ static bool expire_all(struct jetstream_stream *stream, int64_t before_ms)
     return jetstream_prune_aged(stream, first > 0 ? first : state.last_seq + 1);
 }
 
-/* Returns false if more messages remain to be expired. */
-static bool expire(struct jetstream_stream *stream, int64_t now_ms)
+static bool has_aged(struct jetstream_stream *stream, uint64_t seq, int64_t now_ms)
+{
+    return stored_ms(stream, seq, message_at(stream, seq).time_ms) <= now_ms - max_age_ms(stream);
+}
+
+/* The following two functions each expire messages until they have a batch of delete markers. They
+ * return the result of the event last_expired, or ERR_OK without markers. */
+static enum err expire_by_ttl(struct jetstream_stream *stream, int64_t now_ms, unsigned *steps)
+{
+    struct jetstream_ttl *ttl = &stream->limits->ttl;
+    struct jetstream_message message;
+    uint64_t seqs[MARKERS_MAX];
+    int64_t times_ms[MARKERS_MAX];
+    size_t count = 0;
+    for (; *steps < EXPIRE_ROUND && count < MARKERS_MAX && jetstream_ttl_first_ms(ttl) <= now_ms;
+         ++*steps) {
+        times_ms[count] = jetstream_ttl_first_ms(ttl);
+        seqs[count] = jetstream_ttl_first_seq(ttl);
+        if (!expire_one(stream, seqs[count]))
+            jetstream_ttl_remove(ttl, seqs[count++]); /* uncovers the next timer */
+    }
+    enum err err = count > 0 ? stream->events->last_expired(stream, seqs, count) : ERR_OK;
+    for (size_t i = 0; i < count; i++) {
+        struct jetstream_ttl_entry entry = {.seq = seqs[i], .until_ms = times_ms[i]};
+        bool has_memory = !jetstream_index_get(stream->index, entry.seq, &message) ||
+                          jetstream_ttl_add(ttl, entry) == ERR_OK;
+        CHECK(has_memory); /* as in the removal of the timer */
+    }
+    return err;
+}
+
+static enum err expire_by_age(struct jetstream_stream *stream, uint64_t seq, int64_t now_ms,
+                              unsigned *steps)
+{
+    uint64_t seqs[MARKERS_MAX];
+    size_t count = 0;
+    for (; *steps < EXPIRE_ROUND && count < MARKERS_MAX && seq > 0; ++*steps) {
+        if (special_of(stream, seq) != JETSTREAM_SPECIAL_NO_EXPIRY) {
+            if (!has_aged(stream, seq, now_ms))
+                break;
+            if (!expire_one(stream, seq))
+                seqs[count++] = seq;
+        }
+        seq = jetstream_index_next(stream->index, seq + 1);
+    }
+    return count > 0 ? stream->events->last_expired(stream, seqs, count) : ERR_OK;
+}
+
+/* Does the work of one turn. Fails with the error of the event last_expired. */
+static enum err expire(struct jetstream_stream *stream, int64_t now_ms, bool *out_is_done)
 {
     const struct jetstream_ttl *ttl = &stream->limits->ttl;
-    unsigned count = 0;
-    stream->limits->is_expiry_postponed = false;
-    while (jetstream_ttl_first_ms(ttl) <= now_ms)
-        if (!expire_one(stream, jetstream_ttl_first_seq(ttl)) || ++count == EXPIRE_ROUND)
-            return false;
-    if (stream->config->max_age_ns == 0)
-        return true;
-    int64_t before_ms = now_ms - max_age_ms(stream);
-    if (stream->config->marker_ttl_ns == 0 && ttl->special_count == 0 &&
-        !expire_all(stream, before_ms))
-        return false;
     struct jetstream_message message;
-    while (next_to_age(stream, &message) &&
-           stored_ms(stream, message.seq, message.time_ms) <= before_ms) {
-        if (!expire_one(stream, message.seq) || ++count == EXPIRE_ROUND)
-            return false;
+    unsigned steps = 0;
+    enum err err = ERR_OK;
+    *out_is_done = false;
+    while (jetstream_ttl_first_ms(ttl) <= now_ms)
+        if ((err = expire_by_ttl(stream, now_ms, &steps)) || steps == EXPIRE_ROUND)
+            return err;
+    bool has_age = stream->config->max_age_ns > 0;
+    if (has_age && stream->config->marker_ttl_ns == 0 && ttl->special_count == 0 &&
+        !expire_all(stream, now_ms - max_age_ms(stream)))
+        return ERR_OK;
+    while (has_age && next_to_age(stream, &message) && has_aged(stream, message.seq, now_ms))
+        if ((err = expire_by_age(stream, message.seq, now_ms, &steps)) || steps == EXPIRE_ROUND)
+            return err;
+    *out_is_done = true;
+    return ERR_OK;
+}
+
+/* Messages that wait for their markers hide the later timers. A cyclic scan finds the expired
+ * messages that need no marker, because their removal may free the space for the others. */
+static void sweep(struct jetstream_stream *stream, int64_t now_ms)
+{
+    struct jetstream_limits *limits = stream->limits;
+    for (unsigned i = 0; i < SWEEP_ROUND; i++) {
+        uint64_t seq = jetstream_index_next(stream->index, limits->sweep_seq + 1);
+        limits->sweep_seq = seq;
+        if (seq == 0)
+            return;
+        if (special_of(stream, seq) != JETSTREAM_SPECIAL_NO_EXPIRY &&
+            (jetstream_ttl_until_ms(&limits->ttl, seq) <= now_ms ||
+             (stream->config->max_age_ns > 0 && has_aged(stream, seq, now_ms))))
+            (void)expire_one(stream, seq);
     }
-    return true;
 }
 
 static void set_expiry(struct jetstream_stream *stream, int64_t until_ms)
@@ -142,17 +208,23 @@ void jetstream_expiry_watch(struct jetstream_stream *stream)
 void jetstream_expiry_apply(struct jetstream_stream *stream)
 {
     struct core *core = stream->js->core;
+    bool is_done;
+    stream->limits->is_expiry_postponed = false;
     if (stream->stage != JETSTREAM_STAGE_OPEN)
         return;
-    /* A delete marker that cannot be appended now would be lost with the leader. */
-    if (jetstream_stream_is_held(stream, JETSTREAM_HOLD_APPENDS | JETSTREAM_HOLD_STALLED))
+    if (jetstream_stream_is_held(stream, JETSTREAM_HOLD_APPENDS | JETSTREAM_HOLD_STALLED)) {
         core_timer_set(core, &stream->limits->expiry, core_now_ns(core) + HELD_NS);
-    else if (expire(stream, core_wall_ms(core)))
+        return;
+    }
+    enum err err = expire(stream, core_wall_ms(core), &is_done);
+    uint64_t wait_ns = err == ERR_AGAIN ? POSTPONED_NS : err ? HELD_NS : 0;
+    stream->limits->is_expiry_postponed = err == ERR_AGAIN;
+    if (err && err != ERR_AGAIN)
+        sweep(stream, core_wall_ms(core));
+    if (is_done)
         jetstream_expiry_watch(stream);
-    else if (stream->limits->is_expiry_postponed)
-        core_timer_set(core, &stream->limits->expiry, core_now_ns(core) + POSTPONED_NS);
     else
-        core_timer_set(core, &stream->limits->expiry, core_now_ns(core));
+        core_timer_set(core, &stream->limits->expiry, core_now_ns(core) + wait_ns);
 }
 
 static void expiry_run(struct core *core, struct core_timer *timer)

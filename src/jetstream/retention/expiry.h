@@ -24,9 +24,6 @@ static inline int64_t jetstream_expiry_ttl_end(int64_t time_ms, int64_t ttl_s)
 NODISCARD enum err jetstream_expiry_add(struct jetstream_stream *stream, uint64_t seq,
                                         int64_t time_ms,
                                         const struct jetstream_publish_headers *headers);
-/* Called during the event last_expired if the delete marker has to wait. The message then expires
- * a little later. */
-void jetstream_expiry_postpone(struct jetstream_stream *stream);
 /* Discards all timers. */
 void jetstream_expiry_forget(struct jetstream_stream *stream);
 void jetstream_expiry_init(struct jetstream_stream *stream);

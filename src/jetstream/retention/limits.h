@@ -44,12 +44,13 @@ struct jetstream_limits {
     struct core_task prune_task;
     struct jetstream_ttl ttl;
     struct jetstream_ttl_scan ttl_scan;
-    bool is_expiry_postponed; /* jetstream_expiry_postpone() */
+    bool is_expiry_postponed; /* delete markers wait for their turn at the log */
     struct core_timer expiry; /* for the next message to expire by max_age or TTL */
     uint64_t aging_seq;       /* all messages below it are exempt from max_age */
     int64_t expiry_ms;        /* wall-clock deadline of that timer, while it is set */
     uint64_t seen_seq;        /* the messages up to this one, whatever their times say, */
     uint64_t seen_ns;         /* were stored by this time of the monotonic clock */
+    uint64_t sweep_seq;       /* where expiry continues while delete markers are refused */
 };
 
 /* Whether the stream stores messages on the subject. With interest retention, a consumer must match

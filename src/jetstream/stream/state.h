@@ -264,8 +264,10 @@ struct jetstream_event_ops {
     void (*finished)(struct jetstream_dispatcher *dispatcher);
     void (*inactive)(struct jetstream_dispatcher *dispatcher); /* the consumer must be deleted */
     void (*copying)(struct jetstream_dispatcher *dispatcher);  /* a consumer for copiers runs */
-    /* The subject's last message is about to expire, and needs a delete marker. */
-    void (*last_expired)(struct jetstream_stream *stream, struct slice subject);
+    /* Replaces expired messages, each the last of its subject, with delete markers. Returns ERR_OK
+     * if it has replaced at least one, ERR_AGAIN if it should be called again soon, and another
+     * error if the markers are refused for now. */
+    enum err (*last_expired)(struct jetstream_stream *stream, const uint64_t *seqs, size_t count);
     void (*pruned)(struct jetstream_stream *stream); /* a long removal has ended */
     /* The memory is full. Returns true if the inbox should wait; it is then resumed. */
     bool (*lacks_memory)(struct jetstream_stream *stream);
