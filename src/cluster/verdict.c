@@ -85,12 +85,14 @@ static bool has_id(const int32_t *ids, size_t count, int32_t id)
     return false;
 }
 
+/* After the replacement of a disk, the old controller seems current for some seconds. It is then
+ * removed from the voters, and the new one joins them still later. */
 static bool is_controller_behind(const struct cluster_voters *voters, int32_t node_id)
 {
     for (size_t i = 0; i < voters->count; i++)
         if (voters->list[i].id == node_id + CLUSTER_VOTERS_ID_BASE)
-            return !voters->list[i].is_current;
-    return voters->count == 0;
+            return !voters->list[i].is_current || !voters->list[i].has_advanced;
+    return voters->count == 0 || voters->is_candidate;
 }
 
 const char *cluster_verdict_lag(const struct cluster *cluster, bool is_disk_full)

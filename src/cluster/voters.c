@@ -49,6 +49,16 @@ static uint64_t behind_ms(const struct cluster_voters *voters, const struct clus
     return 0;
 }
 
+static bool has_advanced(const struct cluster_voters *voters, const struct cluster_voter *voter)
+{
+    for (size_t i = 0; i < voters->count; i++) {
+        const struct cluster_voter *known = &voters->list[i];
+        if (known->id == voter->id && uuid_equal(&known->directory, &voter->directory))
+            return known->has_advanced || voter->caught_up_ms > known->caught_up_ms;
+    }
+    return false;
+}
+
 /* The times are those of the active controller, whose own entry has the time of the response. */
 static bool list_take(struct cluster_voters *voters,
                       const struct kafka_describe_quorum_response *response)
@@ -65,7 +75,9 @@ static bool list_take(struct cluster_voters *voters,
     for (size_t i = 0; i < count; i++) {
         list[i].id = replicas[i].replica_id;
         list[i].directory = replicas[i].replica_directory_id;
-        list[i].is_current = replicas[i].last_caught_up_timestamp >= now_ms - lag_max_ms;
+        list[i].caught_up_ms = replicas[i].last_caught_up_timestamp;
+        list[i].is_current = list[i].caught_up_ms >= now_ms - lag_max_ms;
+        list[i].has_advanced = has_advanced(voters, &list[i]);
         list[i].behind_ms = behind_ms(voters, &list[i]);
         if (!address_find(response, &list[i]))
             return false;

@@ -25,15 +25,18 @@ struct cluster_voter {
     int32_t id;
     struct uuid directory; /* changes when the controller's disk is emptied */
     struct cluster_address address;
-    bool is_current;    /* it has recently had the whole metadata log */
-    uint64_t behind_ms; /* how long this node has seen it not being current */
+    bool is_current;      /* it has recently had the whole metadata log */
+    bool has_advanced;    /* it has caught up again since this node first saw its directory */
+    int64_t caught_up_ms; /* when it last did, by the clock of the active controller */
+    uint64_t behind_ms;   /* how long this node has seen it not being current */
 };
 
-/* The owner sets `described` and `moved`, and may read the list. All functions run on core 0. */
+/* The owner sets the first three fields, and may read the list. All functions run on core 0. */
 struct cluster_voters {
     /* Called when the active controller has reported the voters. */
     void (*described)(struct cluster_voters *voters);
     struct diag moved; /* describes the node's change of address until the first report */
+    bool is_candidate; /* this node is or becomes a voter, even if the list lacks it */
     struct cluster_voter list[CLUSTER_VOTERS_MAX]; /* in the order of their ids */
     size_t count;                                  /* 0 until the first report */
     /* private */

@@ -484,6 +484,7 @@ static void voters_described(struct cluster_voters *voters)
     if (setup->files.has_moved && (!own || own->is_current))
         setup->files.has_moved = is_same = false;
     bool is_voter = succession_apply(setup, is_listed(&next));
+    voters->is_candidate = is_voter || setup->step == SERVER_SUCCESSION_JOIN;
     cluster_voters_forget(voters, is_voter || setup->is_voter);
     if (!is_same || is_voter != setup->is_voter || setup->has_failed)
         change_start(setup, SERVER_FOUNDING_WAIT, &next, is_voter);
