@@ -21,9 +21,8 @@
 #include "lib/wire/kafka_elect_leaders.h"
 
 #define CHECK_MS 500
-#define RETURN_MS                                                                                  \
-    10000 /* a follower that stays LOST for this long may need the leader to go on                 \
-           */
+/* A follower that stays LOST for this long may need the leader to continue. */
+#define RETURN_MS 10000
 /* Per request; Kafka sends at most 2250. */
 #define PARTITIONS_MAX SHRINKABLE("cluster: directories assigned in a request", 2000u, 4)
 #define RESERVED       100 /* directory ids below this value have special meanings */
@@ -90,9 +89,6 @@ bool cluster_log_dirs_is_lost(const struct kafka_partition_record *partition, in
     return false;
 }
 
-/* The controllers remove a LOST replica from the ISR, but would accept it again, and the next write
- * would then wait for it. A stream's follower may return, because a purge that frees its disk needs
- * a commit. */
 bool cluster_log_dirs_awaits(const struct cluster_home *home, const struct cluster_replica *replica,
                              int64_t offset)
 {
@@ -114,6 +110,9 @@ bool cluster_log_dirs_awaits(const struct cluster_home *home, const struct clust
     return is_so;
 }
 
+/* The controllers remove a LOST replica from the ISR, but would accept it again, and the next write
+ * would then wait for it. A stream's follower may return, because a purge that frees its disk needs
+ * a commit. */
 bool cluster_log_dirs_keeps_out(const struct cluster_image *image,
                                 const struct cluster_replica *replica, int32_t broker)
 {
@@ -381,7 +380,7 @@ static void assign(struct cluster_log_dirs *log_dirs, const struct cluster_image
     if (leaving > log_dirs->yielding)
         log_warn(core_logger(log_dirs->options.home->core), "cluster",
                  "%s: handing %zu partition%s over to other brokers",
-                 log_dirs->disk_problem ? log_dirs->disk_problem : "replicas are damaged", leaving,
+                 log_dirs->disk_problem ? log_dirs->disk_problem : "replicas need a repair or a rebuild", leaving,
                  leaving == 1 ? "" : "s");
     if (coming > 0)
         log_info(core_logger(log_dirs->options.home->core), "cluster",
