@@ -2,14 +2,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/wire/kafka_list_offsets.h"
 
+#include "cluster/create.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
+#include "kafka/leaders.h"
 #include "kafka/topic.h"
 #include "lib/base/map.h"
+#include "lib/base/units.h"
 
 /* From this version on clients know of offsets that are not available yet (KIP-207). */
 #define OFFSETS_LATE_VERSION 5
+#define PAUSE_NS_MIN         (2 * NS_PER_MS)
 
 enum special_time {
     TIME_LATEST = -1,
@@ -30,6 +34,12 @@ struct offsets {
     struct kafka_list_offsets_request asked;
     struct kafka_list_offsets_response response;
     struct map seen; /* partitions of the topic at hand */
+    struct kafka_request *request;
+    struct offsets_part *parts;
+    struct kafka_leaders *absent; /* the partitions that this node did not lead at first */
+    size_t absent_index;          /* of the first one that may still be awaited */
+    struct core_timer timer;
+    uint64_t began_ns;
 };
 
 static bool time_is_known(int64_t time, int16_t version)
@@ -160,6 +170,84 @@ static void topic_start(struct kafka_request *request,
     }
 }
 
+static void topics_start(struct kafka_request *request)
+{
+    struct offsets *state = request->state;
+    struct offsets_part *parts = state->parts;
+    for (size_t i = 0; i < state->asked.topics_count; i++) {
+        map_init(&state->seen, core_random(request->core));
+        topic_start(request, &state->asked.topics[i], &state->response.topics[i], parts);
+        map_deinit(&state->seen);
+        parts += state->asked.topics[i].partitions_count;
+    }
+    kafka_request_answer_after_calls(request, &kafka_list_offsets_response_codec, &state->response);
+}
+
+/* --- new partitions --------------------------------------------------------------------------- */
+
+static bool is_led(struct core *core, struct slice name, int32_t index)
+{
+    const struct broker_topic *topic = kafka_topic_named(core, name);
+    return topic && broker_partition_at(topic, index);
+}
+
+/* The metadata names the first leader of a partition before that node has created the log. Some
+ * clients, such as KafkaJS, do not retry after NOT_LEADER_OR_FOLLOWER, so the request waits. */
+static bool is_awaited(struct core *core, const struct kafka_leaders_partition *place)
+{
+    return place->epoch == 0 && place->leader == broker_node_id(broker_of(core)) &&
+           !is_led(core, place->topic, place->partition);
+}
+
+static void absent_await(struct kafka_request *request)
+{
+    struct offsets *state = request->state;
+    const struct kafka_leaders *absent = state->absent;
+    uint64_t now_ns = core_now_ns(request->core), waited_ns = now_ns - state->began_ns;
+    while (state->absent_index < absent->count &&
+           !is_awaited(request->core, &absent->places[state->absent_index]))
+        state->absent_index++;
+    if (state->absent_index == absent->count || !request->conn ||
+        waited_ns >= CLUSTER_CREATE_WAIT_NS) {
+        topics_start(request);
+        return;
+    }
+    broker_hold(request->core); /* so that the request ends at shutdown */
+    core_timer_set(request->core, &state->timer, now_ns + PAUSE_NS_MIN + waited_ns / 8);
+}
+
+static void absent_await_again(struct core *core, struct core_timer *timer)
+{
+    absent_await(CONTAINER_OF(timer, struct offsets, timer)->request);
+    broker_release(core);
+}
+
+/* Looks up the leaders of the absent partitions. Returns false if the request need not wait. */
+static bool absent_find(struct kafka_request *request, size_t count)
+{
+    struct offsets *state = request->state;
+    if (request->is_of_node || state->asked.replica_id >= 0 || kafka_topic_hides_all(request->core))
+        return false;
+    for (size_t i = 0; i < state->asked.topics_count; i++) {
+        const struct kafka_list_offsets_request_topic *topic = &state->asked.topics[i];
+        for (size_t j = 0; j < topic->partitions_count; j++) {
+            int32_t index = topic->partitions[j].partition_index;
+            if (is_led(request->core, topic->name, index))
+                continue;
+            if (!state->absent)
+                state->absent = kafka_leaders_new(request, count);
+            if (!state->absent)
+                return false;
+            state->absent->places[state->absent->count++] =
+                (struct kafka_leaders_partition){.topic = topic->name, .partition = index};
+        }
+    }
+    state->request = request;
+    state->began_ns = core_now_ns(request->core);
+    core_timer_init(&state->timer, absent_await_again);
+    return state->absent && kafka_leaders_find(state->absent, absent_await);
+}
+
 void kafka_list_offsets_handle(struct kafka_request *request)
 {
     size_t count;
@@ -170,14 +258,7 @@ void kafka_list_offsets_handle(struct kafka_request *request)
         !kafka_request_echo(request, &kafka_list_offsets_response_codec, &state->asked,
                             &state->response, &count))
         return;
-    struct offsets_part *parts = kafka_request_alloc(request, count, sizeof(*parts));
-    if (!parts)
-        return;
-    for (size_t i = 0; i < state->asked.topics_count; i++) {
-        map_init(&state->seen, core_random(request->core));
-        topic_start(request, &state->asked.topics[i], &state->response.topics[i], parts);
-        map_deinit(&state->seen);
-        parts += state->asked.topics[i].partitions_count;
-    }
-    kafka_request_answer_after_calls(request, &kafka_list_offsets_response_codec, &state->response);
+    state->parts = kafka_request_alloc(request, count, sizeof(*state->parts));
+    if (state->parts && !absent_find(request, count))
+        topics_start(request);
 }

@@ -142,6 +142,25 @@ class DescriptionsTest(unittest.TestCase):
         self.controller.deafen(2)
         self.assertEqual(explicit("late"), {"late": (UNKNOWN_TOPIC, {})})
 
+    def test_the_leader_of_a_new_topic_lists_its_offsets(self):
+        self.need_mock()
+        clients = {node: self.enterContext(api.Client(self.cluster[node].port, trio.WAIT_S))
+                   for node in (1, 2)}
+        for name in (f"fresh-{i}" for i in range(20)):
+            topic, = clients[2].ask("Metadata", topics=[{"name": name}],
+                                    allow_auto_topic_creation=True)["topics"]
+            self.assertEqual(topic["error_code"], 0)
+            leader = clients[topic["partitions"][0]["leader_id"]]
+
+            def listed():
+                found = leader.ask("ListOffsets", replica_id=-1, topics=[{
+                    "name": name, "partitions": [{"partition_index": 0, "timestamp": -1}]}])
+                partition = found["topics"][0]["partitions"][0]
+                # The leader's metadata may be behind, and clients retry after this error.
+                return partition["error_code"] != UNKNOWN_TOPIC and partition
+            found = trio.until(listed)
+            self.assertEqual((found["error_code"], found["offset"]), (0, 0), name)
+
     def test_the_controller_describes_only_enough_topics_to_show_the_defaults(self):
         self.need_mock()
         self.cluster.settle()
