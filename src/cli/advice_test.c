@@ -76,6 +76,8 @@ static void test_disks(void **state)
         text_init(&fix);
         assert_int_equal(cli_advice_disk(cases[i].total, cases[i].usable, &what, &fix),
                          cases[i].level);
+        if (cases[i].level != CLI_ADVICE_OK)
+            assert_non_null(strstr(fix.data, "leat topic trim"));
         text_deinit(&what);
         text_deinit(&fix);
     }

@@ -95,6 +95,9 @@ enum cli_advice_level cli_advice_disk(int64_t total, int64_t usable, struct text
     if (percent >= USABLE_PERCENT_MIN)
         return CLI_ADVICE_OK;
     text_add_text(fix, "delete unused topics (leat topic list shows sizes), shorten retention "
-                       "(leat topic config TOPIC retention.ms=3d), or use a larger disk");
+                       "(leat topic config TOPIC retention.ms=3d), delete old records (leat topic "
+                       "trim TOPIC --before @-1d), or use a larger disk. Retention and trims free "
+                       "whole segments (segment.bytes, 1 GiB by default); if a trim frees nothing, "
+                       "trim further, or empty the topic with --before end");
     return percent < USABLE_PERCENT_ALARM ? CLI_ADVICE_PROBLEM : CLI_ADVICE_WARNING;
 }
