@@ -246,6 +246,40 @@ static void times_are_found_after_a_restart_without_a_walk(void **state)
     log_fixture_free(f);
 }
 
+/* The log has a batch with a late time after its last index entry, restarts, and grows. */
+static struct log_fixture *log_with_late_time(unsigned count_before)
+{
+    struct log_fixture *f = log_open();
+    put(f, count_before, BATCH_SIZE);
+    put(f, 1, 100);
+    (void)log_fixture_put(
+        f, 0, &(struct log_fixture_batch){.count = 1, .size = 100, .timestamp_ms = 1030});
+    put(f, 1, 100);
+    log_fixture_close(f);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    put(f, BATCHES, BATCH_SIZE);
+    return f;
+}
+
+static void new_entries_include_the_times_before_a_restart(void **state)
+{
+    for (unsigned count_before = 0; count_before <= 5; count_before += 5) {
+        struct log_fixture *f = log_with_late_time(count_before);
+        assert_int_equal(offset_of(f, 1030), count_before + 1);
+        assert_int_equal(offset_of(f, 1030), count_before + 1); /* with the joined index */
+        log_fixture_free(f);
+    }
+}
+
+static void saved_entries_include_the_times_before_a_restart(void **state)
+{
+    struct log_fixture *f = log_with_late_time(5);
+    assert_true(first_reading(f, BATCHES) < BATCHES / 2);
+    assert_int_equal(offset_of(f, 1030), 6);
+    assert_int_equal(offset_of(f, 1031), 31);
+    log_fixture_free(f);
+}
+
 static void times_are_found_in_batches_that_leave_the_memory(void **state)
 {
     struct log_fixture *f = log_open();
@@ -366,6 +400,8 @@ int main(void)
         cmocka_unit_test(a_full_disk_leaves_no_half_files),
         cmocka_unit_test(readers_after_a_restart_need_not_walk),
         cmocka_unit_test(times_are_found_after_a_restart_without_a_walk),
+        cmocka_unit_test(new_entries_include_the_times_before_a_restart),
+        cmocka_unit_test(saved_entries_include_the_times_before_a_restart),
         cmocka_unit_test(times_are_found_in_batches_that_leave_the_memory),
         cmocka_unit_test(the_greatest_time_is_found_while_the_log_grows),
         cmocka_unit_test(lost_files_are_made_anew),

@@ -413,6 +413,7 @@ void read_index_install(struct store_log *log, struct segment *segment, struct i
     if (segment->index_from != to)
         return;
     struct index *newer = &segment->index;
+    const int64_t older_ms = older->timestamp_max_ms; /* also of batches after the last entry */
     if (newer->timestamp_max_ms > older->timestamp_max_ms) {
         older->timestamp_max_ms = newer->timestamp_max_ms;
         older->timestamp_max_offset = newer->timestamp_max_offset;
@@ -427,9 +428,7 @@ void read_index_install(struct store_log *log, struct segment *segment, struct i
         return;
     for (uint32_t i = 0; i < newer->count; i++) {
         all[older->count + i] = newer->entries[i];
-        if (older->count > 0)
-            all[older->count + i].timestamp_ms =
-                MAX(all[older->count - 1].timestamp_ms, newer->entries[i].timestamp_ms);
+        all[older->count + i].timestamp_ms = MAX(older_ms, newer->entries[i].timestamp_ms);
     }
     older->entries = all;
     older->count = older->capacity = (uint32_t)count;

@@ -6,13 +6,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/endian.h"
 #include "lib/base/shrinkable.h"
 #include "store/disk/write_all.h"
+#include "store/log/read_file.h"
 
 #define WRITE_PART_MAX    128
 #define WRITE_SMALL_SIZE  512u /* batches up to this size are copied together before a write */
 #define WRITE_GATHER_SIZE (32u << 10) /* on the worker thread's stack */
 #define INDEX_SAVE_MIN    64u         /* entries; a walk over what so few speak of takes no time */
+#define INDEX_WALK_MAX    (16u << 20) /* a reader rejects index files with a larger gap */
 
 static void write_free(struct tail_write *write)
 {
@@ -140,13 +143,70 @@ static enum err items_write(struct tail_write *write)
     return err;
 }
 
+/* Finds the greatest timestamp of the batches between the index files' last entry and index_from.
+ * Returns false if it is unknown. */
+static bool gap_time_find(struct os *os, const struct job_segment *segment, const char *path,
+                          int64_t *out_ms)
+{
+    struct index saved;
+    index_init(&saved);
+    enum err err = index_file_load(os, path, segment->index_from, &saved);
+    struct read_step step = {saved.count > 0 ? saved.entries[saved.count - 1].position : 0, -1};
+    index_deinit(&saved);
+    if (err != ERR_OK || segment->index_from - step.position > INDEX_WALK_MAX)
+        return false;
+    const struct read_scope scope = {
+        .base = segment->base, .limit = segment->index_from, .offset_end = INT64_MAX};
+    struct read_window window = {.os = os, .fd = segment->file->file.fd};
+    struct batch_header header = {0};
+    int64_t max_ms = INT64_MIN;
+    read_file_widen(&window, READ_SEEK_SIZE);
+    while ((err = read_file_header(&window, &scope, &step, &header)) == ERR_OK) {
+        max_ms = MAX(max_ms, header.max_timestamp_ms);
+        step = (struct read_step){step.position + header.size, batch_last_offset(&header) + 1};
+    }
+    free(window.data);
+    if (err != ERR_NOT_FOUND)
+        return false;
+    *out_ms = max_ms;
+    return true;
+}
+
+/* Raises encoded time entries to at least min_ms, and drops the redundant entries. */
+static void times_raise(struct text *times, int64_t min_ms)
+{
+    uint8_t *bytes = (uint8_t *)times->data;
+    size_t end = 0;
+    while (end < times->size && (int64_t)be64_get(bytes + end) <= min_ms)
+        end += INDEX_TIME_ENTRY_SIZE;
+    if (end == 0)
+        return;
+    be64_put(bytes, (uint64_t)min_ms);
+    memmove(bytes + INDEX_TIME_ENTRY_SIZE, bytes + end, times->size - end);
+    times->size -= end - INDEX_TIME_ENTRY_SIZE;
+}
+
+/* An entry has the greatest timestamp up to its batch, but those of an incomplete index know only
+ * the batches from index_from on. The first save therefore adds the earlier times. */
+static bool index_append(struct os *os, struct job_segment *segment, const char *path)
+{
+    int64_t gap_ms;
+    if (segment->index_below == segment->index_from) {
+        if (!gap_time_find(os, segment, path, &gap_ms)) {
+            index_file_remove(os, path);
+            return false;
+        }
+        times_raise(&segment->entries.times, gap_ms);
+    }
+    return index_file_append(os, path, &segment->entries, segment->index_below);
+}
+
 static void index_write(struct tail_write *write, struct job_segment *segment)
 {
     char path[LOG_PATH_SIZE];
     (void)snprintf(path, sizeof(path), "%s/%020lld.log", write->job.dir, (long long)segment->base);
-    bool ok = segment->index_below > 0
-                  ? index_file_append(write->job.os, path, &segment->entries, segment->index_below)
-                  : index_file_replace(write->job.os, path, &segment->entries);
+    bool ok = segment->index_below > 0 ? index_append(write->job.os, segment, path)
+                                       : index_file_replace(write->job.os, path, &segment->entries);
     segment->index_outcome = ok ? INDEX_SAVED : INDEX_LOST;
 }
 
