@@ -26,6 +26,7 @@ struct consumer {
     struct reader reader;
     int64_t offset;
     uint64_t loss_ns; /* of its log, when it last began again */
+    uint64_t end_ns;  /* when it last reached the high watermark */
     struct kafka_fetch_request request;
     struct kafka_fetch_request_topic topic;
     struct kafka_fetch_request_partition partition;
@@ -159,6 +160,8 @@ static void fetched(void *arg, const void *message, const char *why)
     if (is_ahead)
         consumer->offset = 0;
     kafka_peer_done(&consumer->client, is_ahead ? KAFKA_NONE : partition->error_code);
+    if (partition->error_code == KAFKA_NONE && consumer->offset >= partition->high_watermark)
+        consumer->end_ns = sim_now_ns(consumer->client.sim);
     /* A response from the bucket has only one object, so a consumer that pauses falls behind. */
     if (partition->records.size > 0 && consumer->offset < partition->high_watermark)
         sim_wake_in(consumer->client.sim, &consumer->client.timer, 1);
@@ -168,7 +171,9 @@ static void consumer_act(struct kafka_peer *client)
 {
     struct consumer *consumer = CONTAINER_OF(client, struct consumer, client);
     struct sim *sim = client->sim;
-    if (!sim->is_ending && sim_dice(sim, 60) == 0)
+    /* A consumer that keeps seeking never gets to the end of a log of hundreds of responses. */
+    bool is_late = sim_now_ns(sim) - consumer->end_ns > PATIENCE_MS / 2 * MS;
+    if (!sim->is_ending && sim_dice(sim, 60) == 0 && !is_late)
         consumer->offset = (int64_t)sim_dice(sim, (uint64_t)consumer->offset + 1);
     const uint64_t *loss_ns = consumer->reader.log->loss_ns;
     if (loss_ns && *loss_ns != consumer->loss_ns) {
