@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "store/log_fixture.h"
 
+#include <errno.h>
+
 #include "store/log/log.h"
 
 static struct log_fixture *opened(void)
@@ -307,6 +309,39 @@ static void a_log_without_a_directory_begins_anywhere(void **state)
     log_fixture_free(f);
 }
 
+/* In the first round, the process ends while the truncation waits. */
+static void a_truncation_waits_for_space_in_the_catalogue(void **state)
+{
+    const struct os_fake_fault full = {
+        .kind = OS_FAKE_WRITE, .path_part = "catalogue", .error = ENOSPC};
+    struct log_fixture *f = opened();
+    put_at(f, 0, 0);
+    put_at(f, 2, 0);
+    for (unsigned round = 0; round < 2; round++) {
+        again(f);
+        assert_int_equal(store_log_end(f->logs[0]), 4);
+        header_at(f, 0);
+        os_fake_fault_add(f->fake, &full);
+        store_log_truncate(f->logs[0], 2, truncated, f);
+        for (unsigned i = 0; i < 5; i++) {
+            log_fixture_turns(f, 20);
+            os_fake_advance(f->fake, NS_PER_S);
+        }
+        assert_int_equal(f->done_count, 0);
+        assert_int_equal(refused_at(f, 2, 0), ERR_BUSY);
+        if (round == 0)
+            log_fixture_close(f);
+        os_fake_fault_clear(f->fake);
+        if (round == 0)
+            assert_int_equal(log_fixture_open(f), ERR_OK);
+    }
+    assert_int_equal(wait_done(f), ERR_OK);
+    put_at(f, 2, 1);
+    again(f);
+    assert_int_equal(header_at(f, 2).leader_epoch, 1);
+    log_fixture_free(f);
+}
+
 /* A misdirected write has put a copy of earlier aborted transactions over later ones. */
 static void old_batches_in_the_wrong_place(void **state)
 {
@@ -363,6 +398,7 @@ int main(void)
         cmocka_unit_test(a_truncated_segment_that_begins_with_a_gap_rolls),
         cmocka_unit_test(a_log_begins_anywhere),
         cmocka_unit_test(a_log_without_a_directory_begins_anywhere),
+        cmocka_unit_test(a_truncation_waits_for_space_in_the_catalogue),
         cmocka_unit_test(old_batches_in_the_wrong_place),
         cmocka_unit_test(impossible_offsets_and_sizes_are_refused),
     };

@@ -14,16 +14,21 @@
 
 #include "store/log/rewind.h"
 
+#define RETRY_NS (NS_PER_S / 2)
+
 enum truncation_step {
     TRUNCATION_SETTLE, /* waiting until nothing is in flight */
     TRUNCATION_REWIND, /* running on the worker thread */
     TRUNCATION_CUT,    /* waiting until the log is idle again */
     TRUNCATION_STORE,  /* writing the checkpoint to the catalogue */
+    TRUNCATION_PAUSE,  /* waiting, because the catalogue lacked space or memory */
+    TRUNCATION_RETRY,  /* waiting until the log is idle after that pause */
     TRUNCATION_REMOVE, /* removing files */
 };
 
 struct log_truncation {
     struct core_work work;
+    struct core_timer timer;
     struct store_log *log;
     enum truncation_step step;
     enum err err;
@@ -48,6 +53,8 @@ void log_truncate_drop(struct store_log *log)
 {
     if (log->quiet.purpose != LOG_IS_TRUNCATED)
         return;
+    if (truncation_of(log)->step == TRUNCATION_PAUSE)
+        core_timer_cancel(log->home->core, &truncation_of(log)->timer);
     rewind_deinit(&truncation_of(log)->rewind);
     log_tier_base_deinit(&truncation_of(log)->base);
     free(truncation_of(log));
@@ -209,6 +216,13 @@ static void segments_forget(struct store_log *log)
     }
 }
 
+static void store_fail(struct store_log *log, enum err err)
+{
+    truncation_of(log)->step = TRUNCATION_STORE;
+    truncation_of(log)->err = err;
+    log_offline(log, "its truncation could not be stored");
+}
+
 static void cut(struct store_log *log)
 {
     struct log_truncation *truncation = truncation_of(log);
@@ -235,20 +249,43 @@ static void cut(struct store_log *log)
     if (err == ERR_OK)
         checkpoint_replace(log);
     else
-        log_truncate_stored(log, err);
+        store_fail(log, err);
 }
 
-/* After an error, the change may or may not be in the catalogue; only a restart can determine
- * it. */
+static void pause_end(struct core *core, struct core_timer *timer)
+{
+    struct log_truncation *truncation = CONTAINER_OF(timer, struct log_truncation, timer);
+    truncation->step = TRUNCATION_RETRY;
+    log_mark_finished(truncation->log);
+}
+
+/* After an error, the change may or may not be in the catalogue. Only a successful repetition or a
+ * restart can determine it. */
 void log_truncate_stored(struct store_log *log, enum err err)
 {
     struct log_truncation *truncation = truncation_of(log);
     if (truncation->step != TRUNCATION_STORE)
         return;
     truncation->err = err;
-    if (err != ERR_OK)
-        log_offline(log, "its truncation could not be stored");
+    if (err_is_passing(err)) {
+        truncation->step = TRUNCATION_PAUSE;
+        core_timer_init(&truncation->timer, pause_end);
+        core_timer_set(log->home->core, &truncation->timer,
+                       core_now_ns(log->home->core) + RETRY_NS);
+    } else if (err != ERR_OK) {
+        store_fail(log, err);
+    }
     log_mark_finished(log);
+}
+
+static void store_retry(struct store_log *log)
+{
+    if (log_is_offline(log) || log->store->is_draining) {
+        store_fail(log, truncation_of(log)->err);
+        return;
+    }
+    truncation_of(log)->step = TRUNCATION_STORE;
+    checkpoint_replace(log);
 }
 
 /* --- removing the files after the end --------------------------------------------------------- */
@@ -342,7 +379,11 @@ void log_truncate_continue(struct store_log *log)
         else
             end(log, truncation_of(log)->err);
         break;
+    case TRUNCATION_RETRY:
+        store_retry(log);
+        break;
     case TRUNCATION_REWIND:
+    case TRUNCATION_PAUSE:
     case TRUNCATION_REMOVE:
         break;
     }
