@@ -30,6 +30,8 @@ struct store {
     struct reactor *reactor;
     struct map facts;
     unsigned fact_puts;
+    unsigned begin_count;
+    unsigned fact_puts_at_begin;
     unsigned fact_puts_open; /* not answered yet */
     unsigned fact_puts_open_max;
     enum err fact_err;     /* answers puts */
@@ -302,6 +304,8 @@ static void fixture_answer_later(struct store_log *log, store_done_fn done, void
 
 void store_log_begin(struct store_log *log, uint32_t nth, store_done_fn done, void *arg)
 {
+    log->store->begin_count++;
+    log->store->fact_puts_at_begin = log->store->fact_puts;
     done(arg, ERR_OK);
 }
 

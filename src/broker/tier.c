@@ -31,7 +31,7 @@ static void restore_serve(struct core *core, struct broker_call *call)
     }
     CHECK(!partition->leader && !partition->followed);
     partition->pending++;
-    restore->store = (struct store_remote_restore){.done = restore_done, .is_new = restore->is_new};
+    restore->store = (struct store_remote_restore){.done = restore_done};
     store_remote_restore(partition->log, &restore->store);
 }
 

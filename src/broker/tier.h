@@ -8,7 +8,6 @@
 /* See struct store_remote_restore. The partition gets a new leader epoch if it has changed. */
 struct broker_tier_restore {
     struct broker_call call;
-    bool is_new;
     struct store_remote_restore store; /* out */
     int64_t start;                     /* out */
     int64_t end;                       /* out */

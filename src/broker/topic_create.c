@@ -17,6 +17,7 @@ struct creation {
     struct broker_binding *binding; /* claimed; NULL: none */
     struct spread *spread;
     struct text fact;
+    uint32_t begun_count; /* of logs */
     uint8_t key[FACT_TOPIC_KEY_SIZE];
 };
 
@@ -165,6 +166,25 @@ static void creation_stored(void *arg, enum err err)
         broker_settings_refresh(core);
 }
 
+/* Only a restore gives a local topic its id. The journal may still have records of a deleted topic
+ * with that id. The logs begin before the topic is stored, or the start after a crash would replay
+ * those records. */
+static void creation_store(void *arg, enum err err)
+{
+    struct creation *creation = arg;
+    const struct broker_topic *topic = &creation->version->topic;
+    bool is_restored = creation->create->id && creation->create->scope == BROKER_SCOPE_LOCAL;
+    if (err)
+        creation_undo(creation->core, creation, err);
+    else if (is_restored && creation->begun_count < topic->partition_count)
+        store_log_begin(topic->partitions[creation->begun_count++]->log, 0, creation_store,
+                        creation);
+    else
+        store_fact_put(broker_core(creation->core)->broker->store,
+                       slice_make(creation->key, sizeof(creation->key)),
+                       text_slice(&creation->fact), creation_stored, creation);
+}
+
 static enum err creation_version(struct core *core, struct creation *creation,
                                  struct topic_settings *settings)
 {
@@ -232,9 +252,7 @@ static void creation_begin(struct core *core, struct broker_topic_create *create
         creation_undo(core, creation, err);
         return;
     }
-    store_fact_put(broker_core(core)->broker->store,
-                   slice_make(creation->key, sizeof(creation->key)), text_slice(&creation->fact),
-                   creation_stored, creation);
+    creation_store(creation, ERR_OK);
 }
 
 /* --- the call --------------------------------------------------------------------------------- */

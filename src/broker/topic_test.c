@@ -103,6 +103,21 @@ static void a_topic_grows_but_never_shrinks(void **state)
     fixture_free(f);
 }
 
+static void the_logs_of_a_restored_topic_begin_before_it_is_stored(void **state)
+{
+    struct fixture *f = fixture_new(cores_of(state));
+    struct broker_topic_create create = {.name = SLICE_LITERAL("restored"),
+                                         .partition_count = 3,
+                                         .replication_factor = 1,
+                                         .id = &(struct uuid){{7}}};
+    assert_int_equal(fixture_create(f, 0, "new", 1), ERR_OK);
+    unsigned fact_puts = f->store.fact_puts;
+    assert_int_equal(fixture_call(f, 0, &create.call, fixture_create_fn, &create), ERR_OK);
+    assert_int_equal(f->store.begin_count, 3);
+    assert_int_equal(f->store.fact_puts_at_begin, fact_puts);
+    fixture_free(f);
+}
+
 static void topics_and_settings_survive_a_restart(void **state)
 {
     struct fixture *f = fixture_new(cores_of(state));
@@ -294,6 +309,7 @@ int main(void)
         ON_CORES(every_core_sees_a_topic_before_its_done),
         ON_CORES(a_deleted_topic_is_gone_with_its_logs),
         ON_CORES(a_topic_grows_but_never_shrinks),
+        ON_CORES(the_logs_of_a_restored_topic_begin_before_it_is_stored),
         ON_CORES(topics_and_settings_survive_a_restart),
         ON_CORES(what_is_not_durable_is_not_there),
         ON_CORES(names_follow_the_rules),

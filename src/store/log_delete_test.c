@@ -269,6 +269,36 @@ static void its_journal_entries_are_not_reported_as_lost(void **state)
     log_fixture_free(f);
 }
 
+/* As a topic that is deleted and restored three times. */
+static void a_log_begins_above_all_replayed_entries(void **state)
+{
+    struct log_fixture *f = log_fixture_new(1);
+    const struct store_log_key key = log_fixture_key(0);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    for (unsigned round = 0; round < 3; round++) {
+        put_all(f);
+        f->done_count = 0;
+        store_log_delete(f->logs[0], deleted, f);
+        while (f->done_count < 1 || store_log_is_leaving(f->store, &key))
+            log_fixture_turns(f, 1);
+        log_fixture_close(f);
+        assert_int_equal(log_fixture_replay(f), ERR_OK);
+        assert_int_equal(
+            store_log_new(f->store, f->core, log_fixture_key(1), &f->config, &f->logs[1]), ERR_OK);
+        store_logs_claimed(f->store);
+        assert_int_equal(store_log_new(f->store, f->core, key, &f->config, &f->logs[0]), ERR_OK);
+        store_log_begin(f->logs[0], 0, begun, f);
+        while (f->done_count < 2)
+            log_fixture_turns(f, 1);
+        assert_int_equal(f->done_err, ERR_OK);
+        assert_int_equal(f->logs[0]->commit.lsn >> 32, round + 1);
+        log_fixture_close(f);
+        assert_int_equal(log_fixture_open(f), ERR_OK);
+        assert_int_equal(store_log_end(f->logs[0]), 0);
+    }
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -278,6 +308,7 @@ int main(void)
         cmocka_unit_test(the_catalogue_fails),
         cmocka_unit_test(another_log_of_the_same_key),
         cmocka_unit_test(a_failed_deletion_is_repeated_when_its_key_is_needed),
+        cmocka_unit_test(a_log_begins_above_all_replayed_entries),
         cmocka_unit_test(its_journal_entries_are_not_reported_as_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -281,6 +281,7 @@ static enum err found_entry(void *arg, const struct journal_found *found)
         return err;
     if (found->is_damaged)
         return found_damaged(store, found);
+    store->replayed_lsn_max = MAX(store->replayed_lsn_max, found->lsn);
     struct store_log *log;
     err = log_of(store, &found->key, &log);
     if (err != ERR_OK)

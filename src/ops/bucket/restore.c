@@ -48,7 +48,6 @@ struct bucket_restore {
     const struct bucket_chosen *chosen;
     struct bucket_description topic;
     struct uuid id; /* on this server or cluster; zero if it does not exist */
-    bool is_new;    /* this restore creates it */
     bool is_abandoned;
     struct text description;
     struct arena arena;
@@ -190,7 +189,7 @@ static void partition_next(struct bucket_restore *restore, struct slot *slot)
         (restore->left_count == 1 && restore->running_count > 0))
         return;
     uint32_t index = --restore->left_count;
-    *slot = (struct slot){.restore = {.call.done = partition_done, .is_new = restore->is_new},
+    *slot = (struct slot){.restore = {.call.done = partition_done},
                           .all = restore,
                           .index = index,
                           .job = {.run = map_run, .done = map_done},
@@ -459,7 +458,6 @@ static void undescribed_start(struct bucket_restore *restore)
     }
     arena_reset(&restore->arena);
     restore->id = topic->id;
-    restore->is_new = false;
     restore->create =
         (struct broker_topic_create){.name = arena_copy(&restore->arena, topic->name),
                                      .partition_count = (int32_t)topic->partition_count};
@@ -499,7 +497,6 @@ static void description_done(struct tier_job *job)
     const struct broker_topic *topic =
         broker_topic_find_id(core, BROKER_SCOPE_LOCAL, &restore->topic.id);
     restore->id = restore->topic.id;
-    restore->is_new = !topic;
     if (topic)
         settings_adopt(restore, topic);
     else

@@ -235,6 +235,7 @@ struct store {
     _Atomic unsigned short_count;   /* segments that lack bytes */
     _Atomic size_t keys_lent_bytes; /* see compact_keys_claim() */
     _Atomic size_t index_count;     /* entries of all indexes; see segment_index_limit() */
+    uint64_t replayed_lsn_max;      /* of all logs, deleted ones too */
     bool has_journal_loss;          /* loss.h */
     bool is_claimed;
     _Atomic bool is_draining;

@@ -3,7 +3,8 @@
 //
 // The log's journal entries are numbered from a base above any number that an earlier log can have
 // used. A checkpoint records that base before the first entry, and replay skips entries with lower
-// numbers.
+// numbers. A caller that cannot count the earlier logs passes 0, which is enough if they wrote
+// nothing since the start: the base is then above all entries that the start has replayed.
 #include <stdlib.h>
 
 #include "lib/base/text.h"
@@ -61,6 +62,8 @@ void store_log_begin(struct store_log *log, uint32_t nth, store_done_fn done, vo
     *beginning = (struct log_beginning){
         .store = log->store, .home = log->home->core, .done = done, .arg = arg};
     text_init(&beginning->value);
+    if (nth == 0)
+        nth = (uint32_t)(log->store->replayed_lsn_max >> LSN_SHIFT) + 1;
     log->commit.lsn = log->checkpoint.lsn = (uint64_t)nth << LSN_SHIFT;
     log->commit.lsn_next = log->commit.lsn + 1;
     beginning->err = log_move_retry(log->home, &log->key)

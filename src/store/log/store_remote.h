@@ -40,7 +40,6 @@ void store_remote_resume(struct store_log *log, store_done_fn done, void *arg);
 /* Lets an unreplicated log resume after the records that the bucket has for its key. */
 struct store_remote_restore {
     void (*done)(struct store_remote_restore *restore); /* possibly synchronously */
-    bool is_new; /* the log has just been created, and a deleted log may have had its key */
     enum err err;
     struct diag diag;   /* the reason for err */
     bool is_changed;    /* false if the bucket had no later records */

@@ -201,7 +201,6 @@ struct restore {
     struct store_remote_restore *call;
     int64_t claimed;
     bool has_history;        /* the first job has ended */
-    bool has_begun;          /* store_log_begin() was called */
     bool is_behind;          /* the bucket has records that the log has not copied */
     int32_t epoch;           /* of the records after the restore */
     struct store_read probe; /* of the last batch that both the log and the bucket should have */
@@ -349,18 +348,6 @@ static void last_request(struct restore *restore, struct store_log *log)
         last_read(&restore->probe);
 }
 
-static void restore_done(struct tier_work *work);
-
-static void begun(void *arg, enum err err)
-{
-    struct restore *restore = arg;
-    restore->work.job.err = err;
-    if (restore->work.owner->log)
-        restore_done(&restore->work);
-    else
-        tier_work_free(&restore->work);
-}
-
 static void restore_done(struct tier_work *work)
 {
     struct restore *restore = CONTAINER_OF(work, struct restore, work);
@@ -377,12 +364,6 @@ static void restore_done(struct tier_work *work)
         err = ERR_BUSY;
     if (!err && !restore->has_history) {
         last_request(restore, log);
-        return;
-    }
-    /* The journal may still have entries of the deleted log. Each restore has a higher epoch. */
-    if (!err && call->is_new && !restore->has_begun) {
-        restore->has_begun = true;
-        store_log_begin(log, (uint32_t)epoch, begun, restore);
         return;
     }
     call->diag = work->job.diag;
