@@ -51,8 +51,8 @@ NODISCARD enum err store_log_new(struct store *store, struct core *core, struct 
                                  const struct store_log_config *config, struct store_log **out);
 /* For a new log whose key another one had before, on its core, before its first append: no start
  * takes what journals have of the earlier one for its records. nth: greater than that of the one
- * before; logs without this call are the 0th. ERR_BUSY: the earlier one is not gone yet. After an
- * error the log can only be freed. done is called possibly synchronously. */
+ * before, or 0 if that has written nothing since the start. ERR_BUSY: the earlier one is not gone
+ * yet. After an error the log can only be freed. done is called possibly synchronously. */
 void store_log_begin(struct store_log *log, uint32_t nth, store_done_fn done, void *arg);
 /* On core 0: the log of this key has been deleted, and its files are not gone yet. */
 bool store_log_is_leaving(const struct store *store, const struct store_log_key *key);
@@ -181,7 +181,7 @@ struct store_lookup {
     int64_t offset;             /* out; -1: no such record */
     int64_t found_timestamp_ms; /* out */
     int32_t leader_epoch;       /* out: of the batch */
-    enum err result;
+    enum err result;            /* ERR_CORRUPT: the outputs are valid, but omit damaged records */
     void (*done)(struct store_lookup *lookup);
     struct list node;
     void *private;
