@@ -380,8 +380,9 @@ static void assign(struct cluster_log_dirs *log_dirs, const struct cluster_image
     if (leaving > log_dirs->yielding)
         log_warn(core_logger(log_dirs->options.home->core), "cluster",
                  "%s: handing %zu partition%s over to other brokers",
-                 log_dirs->disk_problem ? log_dirs->disk_problem : "replicas need a repair or a rebuild", leaving,
-                 leaving == 1 ? "" : "s");
+                 log_dirs->disk_problem ? log_dirs->disk_problem
+                                        : "replicas need a repair or a rebuild",
+                 leaving, leaving == 1 ? "" : "s");
     if (coming > 0)
         log_info(core_logger(log_dirs->options.home->core), "cluster",
                  "the replicas of %zu partition%s may rejoin the in-sync replicas", coming,
