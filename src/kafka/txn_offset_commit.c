@@ -43,6 +43,10 @@ static int16_t txn_offset_commit_code(const struct txn_commit *state, enum err e
                                                            : KAFKA_TRANSACTION_ABORTABLE;
     case ERR_CONCURRENT: /* older clients retry the other one */
         return is_old ? KAFKA_COORDINATOR_LOAD_IN_PROGRESS : KAFKA_CONCURRENT_TRANSACTIONS;
+    case ERR_UNVERIFIED:
+        /* A marker arrived during the verification. It need not have ended this transaction: a new
+         * coordinator repeats the markers of the previous one. A retry is verified again. */
+        return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     default:
         return kafka_error_of_transaction(err, false);
     }

@@ -19,7 +19,7 @@ from lib import leader
 from lib import leatd
 from lib import raw
 
-OUT_OF_RANGE = 1
+OUT_OF_RANGE, LOADING, ABORTABLE = 1, 14, 120
 NOT_LEADER, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS, NOT_CONTROLLER = 6, 16, 19, 41
 
 
@@ -262,6 +262,83 @@ class TransactionsTest(WithCoordinator):
         self.assertEqual([(each["transaction_result"], each["coordinator_epoch"])
                           for _, _, each in self.other.markers], [(False, 2)] * 2)
         self.until(add, lambda codes: codes == [0, 0])
+
+
+class Verifier(leader.Leader):
+    """A transaction coordinator. Each of its `steps` runs during one verification, and returns its
+    error code."""
+    VERSIONS = {**leader.Leader.VERSIONS, "AddPartitionsToTxn": (0, 5)}
+    steps = ()
+
+    def on_addpartitionstotxn(self, request):
+        (asked,) = request["transactions"]
+        (topic,) = asked["topics"]
+        code = self.steps.pop(0)() if self.steps else 0
+        return {"results_by_transaction": [{
+            "transactional_id": asked["transactional_id"], "topic_results": [{
+                "name": topic["name"], "results_by_partition": [{
+                    "partition_index": topic["partitions"][0], "partition_error_code": code}]}]}]}
+
+
+class WithVerifier(WithCoordinator):
+    """Broker 1 coordinates the transactions of producer 9."""
+    other_kind = Verifier
+
+    def setUp(self):
+        super().setUp()
+        with self.controller.changed:
+            self.controller.on_createtopics(
+                {"topics": [{"name": TransactionsTest.topic, "num_partitions": 1}]})
+
+    def mark(self):
+        (marker,) = self.client().ask("WriteTxnMarkers", 1, markers=[{
+            "producer_id": 9, "producer_epoch": 1, "transaction_result": True,
+            "topics": [{"name": self.topic, "partition_indexes": [0]}]}])["markers"]
+        return marker["topics"][0]["partitions"][0]["error_code"]
+
+
+class VerifiedOffsetsTest(WithVerifier):
+    topic = GroupsTest.topic
+
+    def commit(self, offset, version):
+        return self.client().ask(
+            "TxnOffsetCommit", version, transactional_id="x", group_id="g", producer_id=9,
+            producer_epoch=1, generation_id=-1, topics=[{"name": "data", "partitions": [
+                {"partition_index": 0, "committed_offset": offset}]}]
+        )["topics"][0]["partitions"][0]["error_code"]
+
+    def test_a_repeated_marker_is_not_fatal(self):
+        self.until(lambda: self.commit(1, 5), lambda code: code == 0)
+        for version in 3, 4, 5:
+            self.assertEqual(self.mark(), 0)
+            self.other.steps = [self.mark]
+            self.assertEqual([self.commit(version, version) for _ in range(2)], [LOADING, 0])
+        self.assertEqual(self.mark(), 0)
+
+        # If the marker has ended the transaction, its offsets stay out of the log.
+        self.other.steps = [self.mark, lambda: ABORTABLE]
+        self.assertEqual([self.commit(6, 4) for _ in range(2)], [LOADING, ABORTABLE])
+        self.assertEqual(self.mark(), 0)
+        self.assertEqual(GroupsTest.committed(self.client()), 5)
+        self.assertNotIn("cannot write group state", self.member.tail())
+
+
+class VerifiedRecordsTest(WithVerifier):
+    topic = "orders"
+
+    def produce(self, sequence):
+        records = batch.build([(None, b"", ())], int(time.time() * 1000), attributes=0x10,
+                              producer_id=9, producer_epoch=1, sequence=sequence)
+        return self.client().ask("Produce", 12, transactional_id="x", acks=-1, timeout_ms=30000,
+                                 topic_data=[{"name": self.topic, "partition_data": [
+                                     {"index": 0, "records": records}]}]
+                                 )["responses"][0]["partition_responses"][0]["error_code"]
+
+    def test_a_repeated_marker_is_not_fatal(self):
+        self.until(lambda: self.produce(0), lambda code: code == 0)
+        self.assertEqual(self.mark(), 0)
+        self.other.steps = [self.mark, lambda: 0]
+        self.assertEqual((self.produce(1), self.other.steps), (0, []))
 
 
 class ReplicasTest(unittest.TestCase):

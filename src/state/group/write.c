@@ -383,7 +383,7 @@ static void write_finish(struct group_append *write, enum err err, int64_t base_
     void (*done)(void *arg, enum err err) = write->done;
     void *arg = write->arg;
     write_apply(write, err, base_offset);
-    if (err && err != ERR_CLOSED && err != ERR_MOVED) /* who asked is told */
+    if (err && err != ERR_CLOSED && err != ERR_MOVED && err != ERR_UNVERIFIED) /* clients retry */
         log_warn(core_logger(entry->partition->groups->core), "broker",
                  "cannot write group state: %s group=%.*s", broker_append_internal_text(err),
                  (int)MIN(entry->group.id.size, (size_t)200), (const char *)entry->group.id.data);
