@@ -401,6 +401,21 @@ static void only_new_ids_are_refused_at_the_memory_limit(void **state)
     fixture_free(f);
 }
 
+/* The coordinator forgets an id when it moves, which can happen between an add and its offsets. */
+static void offsets_of_a_forgotten_id_can_be_retried(void **state)
+{
+    struct group_clock clock;
+    struct fixture *f = new_with(state, &clock);
+    struct group_offset offset = {.topic = SLICE_LITERAL("orders")};
+    struct group_offset_commit commit = {.group_id = SLICE_LITERAL("g"),
+                                         .generation = -1,
+                                         .offsets = &offset,
+                                         .offset_count = 1,
+                                         .transactional_id = SLICE_LITERAL("id")};
+    assert_int_equal(fixture_call(f, 0, &commit.call, fixture_commit_fn, &commit), ERR_LOADING);
+    fixture_free(f);
+}
+
 int main(void)
 {
     static unsigned one = 1, three = 3;
@@ -418,6 +433,7 @@ int main(void)
         ON_CORES(an_end_is_answered_when_readers_see_it),
         ON_CORES(a_late_transaction_lives_until_the_next_check),
         ON_CORES(only_new_ids_are_refused_at_the_memory_limit),
+        ON_CORES(offsets_of_a_forgotten_id_can_be_retried),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

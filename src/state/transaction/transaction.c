@@ -175,8 +175,12 @@ enum err transaction_check(struct core *core, const struct group_offset_commit *
     struct transaction_ids *transactions = transaction_coordinator(core);
     const struct transaction_entry *entry =
         transaction_entry_find(transactions, commit->transactional_id);
-    const struct transaction *transaction = entry ? &entry->transaction : NULL;
-    if (!entry || transaction->now.producer_id != commit->producer_id)
+    /* The caller has just found the id here, so the coordinator may have moved since. Only the
+     * client's retry can tell, and a refusal would be fatal for the producer. */
+    if (!entry || entry->partition->log.load != STATELOG_LOADED)
+        return ERR_LOADING;
+    const struct transaction *transaction = &entry->transaction;
+    if (transaction->now.producer_id != commit->producer_id)
         return ERR_PRODUCER_MAPPING;
     if (transaction->now.epoch != commit->producer_epoch)
         return ERR_FENCED;
