@@ -1,6 +1,7 @@
 """While all disks are full, consumers and operators are served. Needs a mount namespace."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
+import shutil
 import sys
 import time
 import types
@@ -20,6 +21,7 @@ from lib import share
 from mqtt import client as mqtt
 
 MIB = 1 << 20
+DISK_BYTES = 224 * MIB
 JOURNAL_FILES_BYTES = 2 * 8 * MIB  # Each core may be preparing one when the disk becomes full.
 BROKER, GROUP, ACCEPT = 4, 32, 1
 NOT_LEADER, TIMED_OUT, TOO_FEW_REPLICAS, OUT_OF_ORDER, STORAGE_ERROR = 6, 7, 19, 45, 56
@@ -42,7 +44,7 @@ class AllFullTest(placed.Case):
         self.addCleanup(self.cluster.close)
         trio.show_on_failure(self, self.cluster)
         for node in self.cluster:
-            disk.mount(node.folder, 224 * MIB)
+            disk.mount(node.folder, DISK_BYTES)
             self.addCleanup(disk.unmount, node.folder)
             self.addCleanup(node.kill)
         self.cluster.start()
@@ -148,19 +150,21 @@ class AllFullTest(placed.Case):
         self.fill(1, 2, 3)
         expire("A")
         trio.until(lambda: state("A") == (0, 5), lambda: state("A"))
-        for node in self.cluster:
-            (node.folder / disk.BALLAST).rename(node.folder / "first")
-            disk.fill(node.folder, 20 * MIB)
-            node.kill()  # The next report of a full disk then has the final free space.
-        self.cluster.start()
-        trio.until(lambda: all(node.report()["disk_full"] for node in self.cluster))
-        nats = self.client()
-        trio.until(lambda: state("B") == (3, 3))
+        for _ in range(2):  # The first start releases most files of the journal.
+            for node in self.cluster:
+                node.kill()  # The next report of a full disk then has the new free space.
+                used_bytes = shutil.disk_usage(node.folder).used
+                self.assertTrue(disk.resize(node.folder, used_bytes + 17 * MIB))
+            self.cluster.start()
+            trio.until(lambda: all(node.report()["disk_full"] for node in self.cluster))
+            nats = self.client()
+            trio.until(lambda: state("B") == (3, 3))
         expire("B")
-        trio.until(lambda: state("B") == (2, 3), lambda: state("B"))
+        # The markers wait, unless the second start has released some more files.
+        trio.until(lambda: state("B") in ((2, 3), (0, 5)), lambda: state("B"))
         for node in self.cluster:
             disk.free(node.folder)
-            (node.folder / "first").unlink()
+            self.assertTrue(disk.resize(node.folder, DISK_BYTES))
         trio.until(lambda: state("B") == (0, 5), lambda: state("B"))
 
     def test_a_producer_stops_at_the_reserve(self):
