@@ -37,7 +37,7 @@ struct offsets {
     struct kafka_request *request;
     struct offsets_part *parts;
     struct kafka_leaders *absent; /* the partitions that this node did not lead at first */
-    size_t absent_index;          /* of the first one that may still be awaited */
+    size_t absent_index;          /* the partitions before it need no more waiting */
     struct core_timer timer;
     uint64_t began_ns;
 };

@@ -76,7 +76,7 @@ static inline void checkpoint(struct log_fixture *f)
     log_fixture_turns(f, 20);
 }
 
-/* Long enough for the timer and all slices of what it finds. */
+/* Advances the clock until the cleaner has started and finished its runs. */
 static inline void clean(struct log_fixture *f)
 {
     checkpoint(f);

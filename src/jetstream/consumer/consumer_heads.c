@@ -43,7 +43,7 @@ static bool collect(struct jetstream_consumer *consumer)
             !matches_before(config, heads->filter, subject.name))
             heads->seqs[heads->count++] = head;
         if (head != subject.last_seq)
-            steps += subject.count; /* at most so many messages were visited */
+            steps += subject.count; /* The search may have visited each of its messages. */
         if (steps < STEPS_AT_ONCE)
             continue;
         text_clear(&heads->name);

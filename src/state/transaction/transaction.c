@@ -175,8 +175,8 @@ enum err transaction_check(struct core *core, const struct group_offset_commit *
     struct transaction_ids *transactions = transaction_coordinator(core);
     const struct transaction_entry *entry =
         transaction_entry_find(transactions, commit->transactional_id);
-    /* The caller has just found the id here, so the coordinator may have moved since. Only the
-     * client's retry can tell, and a refusal would be fatal for the producer. */
+    /* The caller has just found the id here, so its absence suggests that the coordinator has
+     * moved. A refusal would be fatal for the producer, which must retry instead. */
     if (!entry || entry->partition->log.load != STATELOG_LOADED)
         return ERR_LOADING;
     const struct transaction *transaction = &entry->transaction;

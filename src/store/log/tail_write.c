@@ -186,8 +186,8 @@ static void times_raise(struct text *times, int64_t min_ms)
     times->size -= end - INDEX_TIME_ENTRY_SIZE;
 }
 
-/* An entry has the greatest timestamp up to its batch, but those of an incomplete index know only
- * the batches from index_from on. The first save therefore adds the earlier times. */
+/* An entry must have the greatest timestamp up to its batch. An incomplete index omits the batches
+ * before index_from, so its first save adds their times. */
 static bool index_append(struct os *os, struct job_segment *segment, const char *path)
 {
     int64_t gap_ms;
