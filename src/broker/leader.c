@@ -39,11 +39,22 @@ static void timer_set(struct broker_leader *leader, uint64_t deadline_ns)
     core_timer_set(leader->core, &leader->timer, deadline_ns);
 }
 
+/* A producer's retry can be the duplicate of a batch that the followers have skipped. A stream
+ * would take the failure of a new batch for its removal from the log, so it gets no error. */
+static bool is_skipped(const struct broker_leader *leader, const struct broker_append *append)
+{
+    return append->base_offset < leader->skipped_next &&
+           append_end(append) > leader->skipped_first &&
+           (append->store.result == ERR_DUPLICATE || !leader->replica->partner);
+}
+
 /* If too few replicas are in sync now, the append fails: it is written but may still be lost. An
  * append of the server's own succeeds as soon as all in-sync replicas have it. */
 static enum err append_result(const struct broker_leader *leader, struct broker_append *append,
                               enum err err)
 {
+    if (is_skipped(leader, append))
+        return ERR_IO;
     if (!cluster_isr_lacks_replicas(leader->replica->isr) ||
         (broker_origin_rules(append->origin)->survives_small_isr && !err))
         return err;
@@ -195,6 +206,10 @@ static void replication_closed(struct broker_replication *replication)
 static bool replication_hold(struct broker_replication *replication, struct broker_append *append)
 {
     struct broker_leader *leader = leader_of(replication);
+    if (is_skipped(leader, append)) {
+        broker_call_finish(leader->core, &append->call, ERR_IO);
+        return true;
+    }
     if (append_end(append) <= leader->partition->high_watermark)
         return false;
     bool is_patient =
@@ -257,11 +272,17 @@ static struct cluster_throttle *replication_throttle(struct broker_replication *
 static enum err replication_damaged(struct broker_replication *replication,
                                     const struct broker_read *read)
 {
+    struct broker_leader *leader = leader_of(replication);
     struct cluster_span damage = {read->offset, read->store.offset_next};
     bool is_replica = read->replica && read->replica != &broker_cluster_self;
-    if (cluster_leaders_may_skip(leader_of(replication)->replica, damage, is_replica))
-        return ERR_CORRUPT;
-    return is_replica ? ERR_IO : ERR_MOVED;
+    if (!cluster_leaders_may_skip(leader->replica, damage, is_replica))
+        return is_replica ? ERR_IO : ERR_MOVED;
+    if (damage.next > leader->partition->high_watermark) {
+        bool is_first = leader->skipped_next == 0;
+        leader->skipped_first = is_first ? damage.first : MIN(leader->skipped_first, damage.first);
+        leader->skipped_next = MAX(leader->skipped_next, damage.next);
+    }
+    return ERR_CORRUPT;
 }
 
 static const struct broker_replication_ops replication_ops = {

@@ -29,6 +29,9 @@ struct broker_leader {
     uint64_t deadline_ns;    /* expiry of timer */
     struct list trims;       /* trims that a live follower has yet to apply, by broker_call.node */
     struct core_timer trim_timer;
+    /* These offsets enclose the damage that readers have skipped above the high watermark. */
+    int64_t skipped_first;
+    int64_t skipped_next;
     /* The partition epoch at which replication.version was last incremented. */
     int32_t partition_epoch;
     /* Of a side log: the calls of broker_stream_confirm(), by broker_call.node. */

@@ -380,3 +380,31 @@ static inline uint64_t number_of(const char *name, uint64_t otherwise)
     const char *text = getenv(name);
     return text ? strtoull(text, NULL, 10) : otherwise;
 }
+
+/* Prints the cluster's state, to explain why it has not recovered. */
+static inline void state_print(const struct trial *t)
+{
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        const struct model_broker *broker = &t->controller.brokers[id];
+        printf("broker %d: %s epoch=%lld fenced=%d leaving=%d seen=%lld of %lld\n", id,
+               is_up(&t->nodes[id]) ? "up" : "down", (long long)broker->epoch, broker->is_fenced,
+               broker->is_leaving, (long long)broker->seen, (long long)t->controller.end);
+    }
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        const struct model_partition *partition = &t->controller.partitions[i];
+        printf("partition %d: leader=%d epoch=%d,%d in sync=%x eligible=%x\n", i, partition->leader,
+               partition->leader_epoch, partition->partition_epoch, partition->in_sync,
+               partition->eligible);
+        for (int32_t id = 1; id <= BROKERS; id++) {
+            const struct store_log *log = log_of(&t->nodes[id], i);
+            if (log)
+                printf("  at %d: from %lld to %lld\n", id, (long long)store_log_start(log),
+                       (long long)store_log_end(log));
+        }
+    }
+    for (unsigned i = 0; i < WRITERS; i++)
+        printf("writer %u: partition=%d made=%u waits=%d leader=%d epoch=%d error=%d\n", i,
+               t->clients.writers[i].partition, t->clients.writers[i].made,
+               t->clients.writers[i].batch.size > 0, t->clients.writers[i].leader,
+               t->clients.writers[i].leader_epoch, t->clients.writers[i].code);
+}

@@ -44,34 +44,6 @@ static bool is_whole(const struct trial *t)
     return is_healed(t);
 }
 
-/* Prints the cluster's state, to explain why it has not recovered. */
-static void state_print(const struct trial *t)
-{
-    for (int32_t id = 1; id <= BROKERS; id++) {
-        const struct model_broker *broker = &t->controller.brokers[id];
-        printf("broker %d: %s epoch=%lld fenced=%d leaving=%d seen=%lld of %lld\n", id,
-               is_up(&t->nodes[id]) ? "up" : "down", (long long)broker->epoch, broker->is_fenced,
-               broker->is_leaving, (long long)broker->seen, (long long)t->controller.end);
-    }
-    for (int32_t i = 0; i < PARTITIONS; i++) {
-        const struct model_partition *partition = &t->controller.partitions[i];
-        printf("partition %d: leader=%d epoch=%d,%d in sync=%x eligible=%x\n", i, partition->leader,
-               partition->leader_epoch, partition->partition_epoch, partition->in_sync,
-               partition->eligible);
-        for (int32_t id = 1; id <= BROKERS; id++) {
-            const struct store_log *log = log_of(&t->nodes[id], i);
-            if (log)
-                printf("  at %d: from %lld to %lld\n", id, (long long)store_log_start(log),
-                       (long long)store_log_end(log));
-        }
-    }
-    for (unsigned i = 0; i < WRITERS; i++)
-        printf("writer %u: partition=%d made=%u waits=%d leader=%d epoch=%d error=%d\n", i,
-               t->clients.writers[i].partition, t->clients.writers[i].made,
-               t->clients.writers[i].batch.size > 0, t->clients.writers[i].leader,
-               t->clients.writers[i].leader_epoch, t->clients.writers[i].code);
-}
-
 static void run_until(struct trial *t, bool (*is_so)(const struct trial *t), uint64_t until_ns)
 {
     while (!is_so(t)) {
@@ -497,7 +469,7 @@ static void an_intact_replica_that_returns_too_late_keeps_its_records(void **sta
 /* --- replicas that cannot supply their last records ------------------------------------------- */
 
 /* Node 3 is elected first and hands over, so it is LOST when node 1 finds the damage. */
-static void uncommitted_damage_is_not_skipped_after_a_handover(void **state)
+static struct trial *trial_with_uncommitted_damage(void)
 {
     struct trial *t = trial_new(2);
     assert_false(t->clients.is_compacted); /* the check needs every record */
@@ -517,7 +489,31 @@ static void uncommitted_damage_is_not_skipped_after_a_handover(void **state)
     node_allow(t, 3);
     run_for(t, 2 * SESSION_MS - 2000);
     assert_int_equal(t->controller.partitions[0].leader, 3);
+    return t;
+}
+
+static void uncommitted_damage_is_not_skipped_after_a_handover(void **state)
+{
+    struct trial *t = trial_with_uncommitted_damage();
     (void)heal(t);
+    logs_check(t);
+    trial_free(t);
+}
+
+static void a_skipped_batch_is_not_acknowledged(void **state)
+{
+    struct trial *t = trial_with_uncommitted_damage();
+    default_add(&t->controller, "log.retention.bytes", "-1");
+    records_write(&t->controller);
+    node_allow(t, 1);
+    while (t->controller.partitions[0].leader != 1)
+        run_for(t, 1);
+    run_for(t, 20); /* for the first Fetch of node 3 */
+    node_hold(t, 3);
+    t->clients.is_compacted = true; /* consumers skip the batch */
+    run_for(t, 20000);
+    (void)heal(t);
+    t->clients.is_compacted = false;
     logs_check(t);
     trial_free(t);
 }
@@ -700,6 +696,7 @@ int main(void)
         cmocka_unit_test(the_only_intact_replica_is_awaited),
         cmocka_unit_test(an_intact_replica_that_returns_too_late_keeps_its_records),
         cmocka_unit_test(uncommitted_damage_is_not_skipped_after_a_handover),
+        cmocka_unit_test(a_skipped_batch_is_not_acknowledged),
         cmocka_unit_test(an_empty_follower_forgets_an_epoch_that_its_leader_lacks),
         cmocka_unit_test(a_leader_that_its_followers_cannot_reach_hands_over),
         cmocka_unit_test(a_leader_whose_followers_have_died_stays),
