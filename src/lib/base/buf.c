@@ -8,6 +8,10 @@
 // So memory never waits for a sleeping owner. Pieces given up are not cut again: that costs
 // addresses, not memory.
 //
+// Under load, the bytes in flight vary by more than the pool may keep, and faulting in a new page
+// costs more than receiving, checking and writing its bytes. A busy pool therefore keeps all its
+// buffers while the budget has ample room. Its owner then has a timer, which returns the excess.
+//
 // The kernel takes back only whole pages, which have 16 or 64 KiB on some machines. Buffers that
 // are smaller than a page therefore share a buffer of one page, which stays charged until the last
 // of them is given up.
@@ -28,8 +32,13 @@
 #define CLASS_COUNT_COARSE  (CLASS_SHIFT_FINE - CLASS_SHIFT_MIN + 1)
 #define CLASS_COUNT         (CLASS_COUNT_COARSE + 4 * (CLASS_SHIFT_MAX - CLASS_SHIFT_FINE))
 #define CLASS_NONE          CLASS_COUNT
+#define CLASS_STEPS_MAX     3 /* from the class that was asked for to a substitute */
 #define SLAB_SIZE           ((size_t)1 << 20)
 #define SLAB_PIECE_SIZE_MAX ((size_t)64 * 1024)
+#define BUSY_SIZE           ((size_t)1 << 20)  /* handed out between two ticks */
+#define UNUSED_TICKS        20                 /* after these, a free buffer is not needed */
+#define TICK_SIZE_MAX       ((size_t)16 << 20) /* given up in a tick, because that takes time */
+#define ROOM_EIGHTHS        5 /* of the budget: if more is in use, no excess is kept */
 
 /* refs: one a piece, one while the pool still cuts from it. */
 struct slab {
@@ -43,6 +52,7 @@ struct pool_buf {
     struct slab *slab; /* NULL: a mapping of its own */
     struct buf *page;  /* the shared page that has the data, or NULL */
     unsigned class;
+    uint32_t free_tick; /* of the pool, when the buffer entered a free list */
 };
 
 struct buf_pool {
@@ -57,7 +67,11 @@ struct buf_pool {
     struct buf *free[CLASS_COUNT];  /* owner only */
     uint64_t get_count;             /* owner only */
     uint64_t last_get[CLASS_COUNT]; /* owner only: get_count when the class was last asked for */
+    size_t handed_size;             /* owner only: since the last tick */
+    uint32_t tick;                  /* owner only */
+    uint32_t busy_tick;             /* owner only */
     _Alignas(64) struct buf *_Atomic returned;
+    _Atomic bool is_ticking;  /* the owner will call buf_pool_tick() again */
     _Atomic size_t size_free; /* in free and returned */
     _Atomic size_t refs;      /* one a buffer that has memory, one for the owner */
 };
@@ -174,9 +188,10 @@ static void drain(struct buf_pool *pool, struct buf *replacement)
     struct buf *buf = atomic_exchange_explicit(&pool->returned, replacement, memory_order_acq_rel);
     while (buf) {
         struct buf *next = buf->next;
-        unsigned class = CONTAINER_OF(buf, struct pool_buf, buf)->class;
-        buf->next = pool->free[class];
-        pool->free[class] = buf;
+        struct pool_buf *pooled = CONTAINER_OF(buf, struct pool_buf, buf);
+        pooled->free_tick = pool->tick;
+        buf->next = pool->free[pooled->class];
+        pool->free[pooled->class] = buf;
         buf = next;
     }
 }
@@ -199,12 +214,63 @@ static void give_up_free(struct buf_pool *pool)
         page_stop_cutting(pool);
 }
 
+static bool may_keep_excess(const struct buf_pool *pool)
+{
+    return atomic_load_explicit(&pool->is_ticking, memory_order_relaxed) &&
+           budget_total(pool->budget) <= pool->budget->size_max / 8 * ROOM_EIGHTHS;
+}
+
+static size_t excess_size(const struct buf_pool *pool)
+{
+    size_t size = atomic_load_explicit(&pool->size_free, memory_order_relaxed);
+    return size > pool->size_keep_max ? size - pool->size_keep_max : 0;
+}
+
+/* Gives up excess buffers that have been free for that many ticks, the largest first. */
+static void give_up_unused(struct buf_pool *pool, uint32_t tick_count)
+{
+    size_t size = 0;
+    for (unsigned class = CLASS_COUNT; class -- > 0;) {
+        struct buf **link = &pool->free[class];
+        while (*link && size < TICK_SIZE_MAX && excess_size(pool) > 0) {
+            struct buf *buf = *link;
+            if (pool->tick - CONTAINER_OF(buf, struct pool_buf, buf)->free_tick < tick_count) {
+                link = &buf->next;
+                continue;
+            }
+            *link = buf->next;
+            size += buf->capacity;
+            atomic_fetch_sub_explicit(&pool->size_free, buf->capacity, memory_order_relaxed);
+            give_up(buf);
+        }
+    }
+}
+
+bool buf_pool_is_busy(const struct buf_pool *pool)
+{
+    return pool->handed_size >= BUSY_SIZE && pool->size_keep_max > 0;
+}
+
+bool buf_pool_tick(struct buf_pool *pool)
+{
+    pool->tick++;
+    if (buf_pool_is_busy(pool))
+        pool->busy_tick = pool->tick;
+    pool->handed_size = 0;
+    /* Other cores stop adding to the excess one tick before the last. */
+    bool was_ticking = atomic_exchange_explicit(
+        &pool->is_ticking, pool->tick - pool->busy_tick < UNUSED_TICKS, memory_order_relaxed);
+    drain(pool, NULL);
+    give_up_unused(pool, may_keep_excess(pool) ? UNUSED_TICKS : 0);
+    return was_ticking || pool->busy_tick == pool->tick || excess_size(pool) > 0;
+}
+
 /* Makes room to keep a new buffer, at the expense of the classes that were asked for least
  * recently. The sizes of an earlier load could otherwise fill the pool for ever, and every buffer
  * of the present load would be mapped, faulted in and unmapped. */
 static void give_up_stale(struct buf_pool *pool, size_t size)
 {
-    while (size <= pool->size_keep_max &&
+    while (size <= pool->size_keep_max && !may_keep_excess(pool) &&
            atomic_load_explicit(&pool->size_free, memory_order_relaxed) + size >
                pool->size_keep_max) {
         unsigned oldest = CLASS_NONE;
@@ -344,7 +410,7 @@ static void come_home(struct buf *buf)
         return;
     }
     size_t before = atomic_fetch_add_explicit(&pool->size_free, size, memory_order_relaxed);
-    if (before + size > pool->size_keep_max) {
+    if (before + size > pool->size_keep_max && !may_keep_excess(pool)) {
         atomic_fetch_sub_explicit(&pool->size_free, size, memory_order_relaxed);
         give_up(buf);
         return;
@@ -371,6 +437,7 @@ struct buf_pool *buf_pool_new(struct budget *budget, size_t size_keep_max)
     pool->size_keep_max = size_keep_max;
     pool->page_size = (size_t)getpagesize();
     atomic_init(&pool->returned, NULL);
+    atomic_init(&pool->is_ticking, false);
     atomic_init(&pool->size_free, 0);
     atomic_init(&pool->refs, 1);
     return pool;
@@ -395,6 +462,20 @@ void buf_pool_free(struct buf_pool *pool)
     pool_unref(pool);
 }
 
+/* Requests of varying sizes would need a stock in each class. While memory is ample, a somewhat
+ * larger buffer is therefore better than a new one. A huge page has no substitute. */
+static unsigned class_with_free(const struct buf_pool *pool, unsigned class)
+{
+    if (pool->free[class] || class < CLASS_COUNT_COARSE || class_size(class) == BUF_HUGE_SIZE ||
+        !may_keep_excess(pool))
+        return class;
+    for (unsigned larger = class + 1; larger < MIN(class + CLASS_STEPS_MAX + 1, CLASS_COUNT);
+         larger++)
+        if (pool->free[larger])
+            return larger;
+    return class;
+}
+
 struct buf *buf_pool_get(struct buf_pool *pool, size_t size)
 {
     if (size > UINT32_MAX - PAGE_SIZE_BYTES)
@@ -405,8 +486,10 @@ struct buf *buf_pool_get(struct buf_pool *pool, size_t size)
     }
     unsigned class = class_of(size);
     pool->last_get[class] = ++pool->get_count;
+    pool->handed_size += size;
     if (!pool->free[class])
         drain(pool, NULL);
+    class = class_with_free(pool, class);
     if (!pool->free[class]) {
         give_up_stale(pool, class_size(class));
         return make(pool, class, class_size(class));

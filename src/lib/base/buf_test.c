@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "lib/base/buf_reclaim.h"
 #include "lib/base/poison.h"
 #include "lib/base/ring.h"
 
@@ -318,6 +319,47 @@ static void test_pressure_reaches_the_caches(void **state)
     buf_pool_free(pool);
 }
 
+/* Takes 24 MiB at once, which is three times what the pool may keep, and returns them. */
+static void burst(struct buf_pool *pool, size_t size)
+{
+    struct buf *bufs[24];
+    for (size_t i = 0; i < COUNT_OF(bufs); i++)
+        assert_non_null(bufs[i] = buf_pool_get(pool, size));
+    for (size_t i = 0; i < COUNT_OF(bufs); i++)
+        buf_unref(bufs[i]);
+}
+
+static void test_a_busy_pool_keeps_its_buffers_until_the_load_ends(void **state)
+{
+    struct fixture *fixture = *state;
+    assert_false(buf_pool_is_busy(fixture->pool));
+    burst(fixture->pool, MIB);
+    assert_true(buf_pool_is_busy(fixture->pool));
+    for (size_t i = 0; i < 50; i++) {
+        assert_true(buf_pool_tick(fixture->pool));
+        burst(fixture->pool, i % 2 ? MIB * 3 / 4 : MIB);
+        assert_int_equal(budget_used(&fixture->budget), 24 * MIB);
+    }
+    unsigned tick_count = 0;
+    while (buf_pool_tick(fixture->pool))
+        assert_true(++tick_count * BUF_TICK_MS < 3000);
+    assert_int_equal(budget_used(&fixture->budget), 8 * MIB);
+    burst(fixture->pool, MIB);
+    assert_int_equal(budget_used(&fixture->budget), 8 * MIB);
+}
+
+static void test_a_busy_pool_yields_to_other_uses(void **state)
+{
+    struct fixture *fixture = *state;
+    burst(fixture->pool, MIB);
+    assert_true(buf_pool_tick(fixture->pool));
+    burst(fixture->pool, MIB);
+    assert_true(budget_charge(&fixture->budget, 60 * MIB));
+    assert_true(buf_pool_tick(fixture->pool));
+    assert_int_equal(budget_used(&fixture->budget), 68 * MIB);
+    budget_release(&fixture->budget, 60 * MIB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -325,6 +367,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_references, setup, teardown),
         cmocka_unit_test_setup_teardown(test_freed_memory_is_used_again, setup, teardown),
         cmocka_unit_test_setup_teardown(test_memory_beyond_what_is_kept_goes_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_busy_pool_keeps_its_buffers_until_the_load_ends,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_busy_pool_yields_to_other_uses, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pressure_takes_what_is_kept, setup, teardown),
         cmocka_unit_test_setup_teardown(test_sizes_of_an_earlier_load_make_room, setup, teardown),
         cmocka_unit_test(test_large_capacities_waste_little),

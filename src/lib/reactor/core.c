@@ -4,13 +4,21 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 
+#include "lib/base/buf_reclaim.h"
 #include "lib/base/point.h"
 #include "lib/base/shrinkable.h"
+#include "lib/base/units.h"
 #include "lib/reactor/core_state.h"
 
 static void core_waker_run(struct core *core, struct core_watch *watch, uint32_t events)
 {
     core->os->ops->event_clear(core->os, watch->fd);
+}
+
+static void core_buffers_tick(struct core *core, struct core_timer *timer)
+{
+    if (buf_pool_tick(core->buffers))
+        core_timer_set(core, timer, core->now_ns + BUF_TICK_MS * NS_PER_MS);
 }
 
 enum err core_init(struct core *core, struct reactor *reactor, unsigned id)
@@ -33,6 +41,7 @@ enum err core_init(struct core *core, struct reactor *reactor, unsigned id)
     list_init(&core->tasks_end[0]);
     list_init(&core->tasks_end[1]);
     heap_init(&core->timers);
+    core_timer_init(&core->buffers_timer, core_buffers_tick);
     conn_core_init(core);
     core->buffers = buf_pool_new(reactor->options.budget, reactor->options.buffers_keep_bytes);
     core->out = calloc(count, sizeof(*core->out));
@@ -240,6 +249,8 @@ static void core_turn(struct core *core, int64_t timeout_ns)
     core_message_notify(core);
     core_run_phase(core, 0);
     core_run_phase(core, 1);
+    if (!core_timer_is_set(&core->buffers_timer) && buf_pool_is_busy(core->buffers))
+        core_buffers_tick(core, &core->buffers_timer);
 }
 
 void core_run_once(struct core *core, int64_t timeout_ns)

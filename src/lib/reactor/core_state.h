@@ -92,6 +92,7 @@ struct core {
     struct reactor *reactor;
     struct os *os;
     struct buf_pool *buffers;
+    struct core_timer buffers_timer;
     unsigned id;
     int poll_fd;
     struct core_watch waker; /* eventfd */
