@@ -63,28 +63,10 @@ static bool input_borrow(struct conn *conn)
     return fill.buf != NULL;
 }
 
-/* A place for the next frame: for one that is large, as the last was, a buffer that holds it whole.
- */
-static bool input_begin(struct conn *conn)
+/* Remembers the size of the recent frames. A small one between large ones changes little. */
+static void input_expect(struct conn *conn)
 {
-    if (conn->ahead == 0)
-        return input_borrow(conn);
-    conn->in_start = conn->in_end = 0;
-    if (input_may_guess(conn, conn->ahead))
-        conn->in = buf_pool_get(conn->core->buffers, conn->ahead);
-    if (conn->in)
-        return true;
-    conn->ahead = 0;
-    return input_borrow(conn);
-}
-
-/* The next frame is taken to be as large as the one that was just taken alone. */
-static void input_expect(struct conn *conn, size_t taken)
-{
-    if (conn->wanted > CONN_BUFFER_SIZE && conn->wanted <= CONN_AHEAD_MAX)
-        conn->ahead = conn->wanted;
-    else if (taken != conn->ahead)
-        conn->ahead = 0;
+    conn->large_size = MAX(conn->wanted, conn->large_size / 2);
 }
 
 /* Everything was taken: the buffer goes back, with what was handed out before it. */
@@ -131,8 +113,9 @@ static bool input_unstash(struct conn *conn, uint32_t need)
 }
 
 /* How many contiguous bytes to have room for. A size that a peer merely claims is believed up to a
- * bound; beyond it memory grows with what has arrived. If memory is scarce, a frame gets all or
- * nothing, because frames with a part each would wait for each other. */
+ * bound; beyond it memory grows with what has arrived, in this frame or a recent one. If memory is
+ * scarce, a frame gets all or nothing, because frames with a part each would wait for each other.
+ */
 static uint32_t input_need(const struct conn *conn)
 {
     uint32_t size = conn_input_size(conn);
@@ -143,7 +126,7 @@ static uint32_t input_need(const struct conn *conn)
     if (!input_may_guess(conn, conn->wanted))
         return size < CONN_STASH_SIZE ? size + 1 : conn->wanted;
     uint32_t need = conn->wanted;
-    while (need > MAX(CONN_AHEAD_MAX, (uint64_t)size * 4))
+    while (need > MAX(CONN_AHEAD_MAX, (uint64_t)MAX(size, conn->large_size) * 4))
         need = (need + 3) / 4;
     return need;
 }
@@ -151,7 +134,7 @@ static uint32_t input_need(const struct conn *conn)
 /* A place for at least one byte, and for the whole frame when it is known and not huge. */
 static bool input_make_room(struct conn *conn)
 {
-    if (!conn->in && conn->wanted <= CONN_BUFFER_SIZE && !input_begin(conn))
+    if (!conn->in && conn->wanted <= CONN_BUFFER_SIZE && !input_borrow(conn))
         return false;
     uint32_t size = conn_input_size(conn);
     uint32_t need = input_need(conn);
@@ -193,8 +176,9 @@ static size_t input_ask(const struct conn *conn)
     }
     if (conn->wanted > CONN_BUFFER_SIZE)
         return MIN(room, conn->wanted - conn_input_size(conn));
-    if (conn->ahead > 0 && conn_input_size(conn) == 0)
-        return MIN(room, conn->ahead);
+    /* What is read before a large frame's size is known must be copied. */
+    if (conn->large_size > CONN_BUFFER_SIZE && conn_input_size(conn) == 0)
+        return MIN(room, CONN_STASH_SIZE);
     return MIN(room, CONN_BUFFER_SIZE);
 }
 
@@ -274,7 +258,7 @@ void conn_input_process(struct conn *conn)
         CHECK(taken.consumed <= size && taken.wanted <= CONN_WANTED_MAX);
         conn->in_start += (uint32_t)taken.consumed;
         if (taken.consumed > 0)
-            input_expect(conn, taken.consumed);
+            input_expect(conn);
         conn->wanted = (uint32_t)taken.wanted;
         if (conn->tls && !conn->tls->in && !conn->tls->is_ready)
             conn_tls_take_input(conn);

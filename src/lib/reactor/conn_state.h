@@ -125,8 +125,8 @@ struct conn {
     uint32_t in_start;
     uint32_t in_end;
     uint32_t wanted;
-    uint32_t low_water; /* the socket's SO_RCVLOWAT; 0: the default */
-    uint32_t ahead;     /* size of the last frame if the next is probably as large; 0: small */
+    uint32_t low_water;  /* the socket's SO_RCVLOWAT; 0: the default */
+    uint32_t large_size; /* of a recent frame; it halves with each smaller one */
 
     struct conn_chunk *out_first;
     struct conn_chunk *out_last;
