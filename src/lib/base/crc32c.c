@@ -154,6 +154,18 @@ three_streams(uint32_t crc, const uint8_t *data, size_t size)
         const uint8_t *end = data + stride;
         uint64_t b = 0;
         uint64_t c = 0;
+        /* The processor does not load three short streams ahead by itself. */
+        const uint8_t *ahead = data + MIN(3 * stride, size - 3 * stride);
+        for (; end - data >= 64; data += 64, ahead += 192) {
+            for (size_t i = 0; i < 192; i += 64)
+                __builtin_prefetch(ahead + i, 0, 2);
+#pragma GCC unroll 8
+            for (size_t i = 0; i < 64; i += 8) {
+                a = _mm_crc32_u64(a, le64_get(data + i));
+                b = _mm_crc32_u64(b, le64_get(data + i + stride));
+                c = _mm_crc32_u64(c, le64_get(data + i + 2 * stride));
+            }
+        }
         for (; data < end; data += 8) {
             a = _mm_crc32_u64(a, le64_get(data));
             b = _mm_crc32_u64(b, le64_get(data + stride));
