@@ -37,6 +37,7 @@ struct cluster_channel {
     struct kafka_api_versions_response versions; /* api_keys is NULL until received */
     struct arena versions_arena;
     struct cluster_request outgoing; /* the pending request; done is NULL if idle */
+    struct buf *input;               /* has the response that is being handled; no reference */
     int32_t correlation_id;
     int16_t version; /* version of the request in flight */
     bool was_dropped;
@@ -265,6 +266,7 @@ static struct conn_taken on_input(struct conn *conn, struct buf_range range)
     if (input.size < LENGTH_SIZE + size)
         return (struct conn_taken){0, LENGTH_SIZE + size};
     struct slice frame = slice_make(input.data + LENGTH_SIZE, size);
+    channel->input = range.buf;
     channel->traffic.responses++;
     channel->traffic.bytes_in += LENGTH_SIZE + size;
     if (!channel->versions.api_keys)
@@ -407,4 +409,11 @@ bool cluster_channel_is_busy(const struct cluster_channel *channel)
 struct cluster_traffic cluster_channel_traffic(const struct cluster_channel *channel)
 {
     return channel->traffic;
+}
+
+struct buf_range cluster_channel_range(const struct cluster_channel *channel, struct slice part)
+{
+    struct buf *buf = channel->input;
+    CHECK(part.data >= buf->data && part.data + part.size <= buf->data + buf->capacity);
+    return (struct buf_range){buf, (uint32_t)(part.data - buf->data), (uint32_t)part.size};
 }

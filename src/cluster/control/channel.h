@@ -36,6 +36,9 @@ void cluster_channel_free(struct cluster_channel *channel);
 /* Sends a request to address, closing any connection to another node. The channel must be idle. */
 void cluster_channel_send(struct cluster_channel *channel, const struct cluster_address *address,
                           const struct cluster_request *outgoing);
+/* During a request's done callback, returns the place of bytes of the response in its buffer, so
+ * that the caller can take a reference instead of a copy. */
+struct buf_range cluster_channel_range(const struct cluster_channel *channel, struct slice part);
 /* Fails the pending request immediately. */
 void cluster_channel_abort(struct cluster_channel *channel, const char *why);
 /* Returns the broker epoch of the node that was last contacted. */

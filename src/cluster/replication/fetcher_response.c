@@ -258,14 +258,10 @@ static enum err batch_append(struct cluster_fetch_session *session, struct clust
 static enum err records_append(struct cluster_fetch_session *session,
                                struct cluster_replica *replica, struct slice records)
 {
-    struct core *core = session->all->options.home->core;
-    struct buf *buf = buf_pool_get(core_buffers(core), records.size);
-    enum err err = buf ? ERR_OK : ERR_NO_MEMORY;
+    enum err err = ERR_OK;
     size_t at = 0;
-    if (buf)
-        memcpy(buf->data, records.data, records.size);
     while (!err && records.size - at >= BATCH_HEADER_SIZE) {
-        struct slice rest = slice_make(buf->data + at, records.size - at);
+        struct slice rest = slice_make(records.data + at, records.size - at);
         struct batch_header header;
         err = batch_header_read(rest, &header);
         if (!err && header.size > rest.size)
@@ -274,12 +270,13 @@ static enum err records_append(struct cluster_fetch_session *session,
             err = batch_check(rest, &header);
         if (!err && header.leader_epoch > replica->leader_epoch)
             break; /* from a leader epoch that the metadata does not have yet */
-        struct buf_range range = {buf, (uint32_t)at, header.size};
-        if (!err)
-            err = batch_append(session, replica, range, &header);
+        if (err)
+            break;
+        struct slice batch = slice_make(rest.data, header.size);
+        err =
+            batch_append(session, replica, cluster_channel_range(session->channel, batch), &header);
         at += header.size;
     }
-    buf_unref(buf);
     return err == ERR_AGAIN ? ERR_OK : err;
 }
 
