@@ -8,7 +8,8 @@
 #include "kafka/state.h"
 #include "lib/base/point.h"
 
-#define HURRIED_WAIT_NS UINT64_C(20000000)
+#define HURRIED_WAIT_NS     UINT64_C(20000000)
+#define LARGE_RESPONSE_SIZE ((size_t)4 << 20)
 
 static void fetch_step(struct fetch *fetch);
 
@@ -81,11 +82,15 @@ static size_t part_counted(const struct fetch *fetch, const struct fetch_part *p
     return is_cut ? MAX(read->size, part->read.size_max) : read->size;
 }
 
-/* Whether the limit of a replica's response has cut this read. A search for batches that fit into
- * the rest would read every lagging partition from the disk, for each response. */
+/* Whether the limit of the response has cut this read. A search for batches that fit into the rest
+ * would read every lagging partition from the disk, for each response. A consumer gets that search
+ * as from Kafka, unless its response is large enough already. */
 static bool part_fills_response(const struct fetch *fetch, const struct fetch_part *part)
 {
-    return fetch->replica && fetch->size > 0 && part->size_max < part_size_max(part) &&
+    bool is_enough = fetch->replica ? fetch->size > 0
+                                    : fetch->size >= LARGE_RESPONSE_SIZE &&
+                                          fetch->counted >= (size_t)MAX(fetch->asked.min_bytes, 0);
+    return is_enough && part->size_max < part_size_max(part) &&
            MAX(part->read.offset, part->read.store.offset_next) < part_limit(fetch, part);
 }
 
