@@ -109,6 +109,65 @@ static void small_batches_do_not_keep_old_arenas(void **state)
     log_fixture_free(f);
 }
 
+/* Appends a request whose buffer has 16 batches: one for log 0, and `count` for log 1. Returns the
+ * buffer. */
+static struct buf *request_put(struct log_fixture *f, unsigned count)
+{
+    enum { BATCH_COUNT = 16 };
+    struct log_fixture_append appends[BATCH_COUNT] = {0};
+    uint32_t size;
+    struct buf *batch =
+        log_fixture_batch(&(struct log_fixture_batch){.count = 1, .size = 17000}, &size);
+    struct buf *request = buf_new((size_t)BATCH_COUNT * size);
+    for (unsigned i = 0; i <= count; i++) {
+        struct store_append *append = &appends[i].append;
+        memcpy(request->data + (size_t)i * size, batch->data, size);
+        append->batch = (struct buf_range){request, i * size, size};
+        append->done = log_fixture_append_done;
+        assert_int_equal(batch_check(buf_range_slice(append->batch), &append->header), ERR_OK);
+        assert_int_equal(store_log_append(f->logs[i > 0], append), ERR_OK);
+    }
+    log_fixture_turns(f, 20);
+    assert_true(appends[0].is_done && appends[count].is_done);
+    buf_unref(batch);
+    return request;
+}
+
+static struct log_fixture *fixture_without_checkpoints(void)
+{
+    struct log_fixture *f = log_fixture_new(1);
+    f->options.journal_size_max_bytes = 64 << 20;
+    f->options.journal_piece_bytes = 16 << 20;
+    f->config.segment_size_bytes = 64 << 20;
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    return f;
+}
+
+/* Log 0 would otherwise keep all these buffers until it has enough bytes for a write. */
+static void requests_are_not_copied_and_do_not_stay(void **state)
+{
+    struct log_fixture *f = fixture_without_checkpoints();
+    struct buf *requests[15];
+    for (size_t i = 0; i < COUNT_OF(requests); i++) {
+        requests[i] = request_put(f, 15);
+        assert_false(buf_is_exclusive(requests[i]));
+    }
+    assert_true(buf_is_exclusive(requests[0]));
+    for (size_t i = 0; i < COUNT_OF(requests); i++)
+        buf_unref(requests[i]);
+    log_fixture_free(f);
+}
+
+static void a_small_part_of_a_request_is_copied(void **state)
+{
+    struct log_fixture *f = fixture_without_checkpoints();
+    buf_unref(request_put(f, 1));
+    struct buf *request = request_put(f, 1);
+    assert_true(buf_is_exclusive(request));
+    buf_unref(request);
+    log_fixture_free(f);
+}
+
 /* A log that is not in use: nothing of it is elsewhere than in the budget. */
 static void closed_logs_are_small(void **state)
 {
@@ -222,6 +281,8 @@ int main(void)
         cmocka_unit_test(closed_logs_are_small),
         cmocka_unit_test(logs_at_rest_are_small),
         cmocka_unit_test(small_batches_do_not_keep_old_arenas),
+        cmocka_unit_test(requests_are_not_copied_and_do_not_stay),
+        cmocka_unit_test(a_small_part_of_a_request_is_copied),
         cmocka_unit_test(short_tails_leave_part_of_the_budget),
         cmocka_unit_test(large_checkpoints_take_turns_and_are_counted),
     };

@@ -133,6 +133,7 @@ static void home_init(struct store *store, unsigned id)
     core_task_init(&home->flush_task, log_flush_task);
     core_task_init(&home->finish_task, log_finish_task);
     log_turn_init(home);
+    read_ahead_init(home);
     log_delay_init(home);
     log_siblings_init(home);
     core_timer_init(&home->retry, retry_tick);
@@ -249,6 +250,8 @@ static void store_free(struct store *store)
         core_timer_cancel(home->core, &home->turn_timer);
         core_task_cancel(&home->flush_task);
         core_task_cancel(&home->finish_task);
+        core_timer_cancel(home->core, &home->ahead.timer);
+        read_ahead_drop(home);
         log_entries_free(home);
         buf_unref(home->arena);
         buf_pool_pressure_set(core_buffers(home->core), NULL, NULL);

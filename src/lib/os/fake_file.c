@@ -49,11 +49,16 @@ ssize_t os_fake_file_pread(struct os *os, int fd, void *data, size_t size, uint6
     int result = file_enter(os_fake_of(os), fd, OS_FAKE_READ, &node, NULL);
     if (result < 0)
         return result;
+    bool is_uncached =
+        os_fake_fd_get(os_fake_of(os), fd, OS_FAKE_FD_FILE)->flags & OS_OPEN_UNCACHED;
+    if (is_uncached && ((uintptr_t)data | size | offset) % OS_UNCACHED_BLOCK_SIZE != 0)
+        return -EINVAL;
     ssize_t able = read_size(node, offset, size);
     if (able <= 0)
         return able;
     os_fake_pages_read(&node->pages, OS_FAKE_CACHED, offset, (struct iovec){data, (size_t)able});
-    os_fake_pages_warm(&node->pages, offset, (uint64_t)able);
+    if (!is_uncached)
+        os_fake_pages_warm(&node->pages, offset, (uint64_t)able);
     return able;
 }
 

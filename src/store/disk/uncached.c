@@ -10,41 +10,16 @@
 #include "store/disk/uncached.h"
 
 #include <errno.h>
-#if defined(__SSE2__)
-#include <emmintrin.h>
-#endif
 
 #include "store/disk/write_all.h"
 
 #define COPY_SIZE_MIN 512
+#define COPY_AHEAD    2048
 
 typedef uint64_t lane __attribute__((vector_size(16), aligned(1), may_alias));
 struct lanes {
     lane lane[4];
 };
-
-#if defined(__SSE2__)
-/* to: a multiple of their size */
-static void lanes_put(uint8_t *to, const struct lanes *from)
-{
-    for (size_t i = 0; i < COUNT_OF(from->lane); i++)
-        _mm_stream_si128((__m128i *)(void *)to + i, (__m128i)from->lane[i]);
-}
-
-static void lanes_end(void)
-{
-    _mm_sfence();
-}
-#else
-static void lanes_put(uint8_t *to, const struct lanes *from)
-{
-    *(struct lanes *)to = *from;
-}
-
-static void lanes_end(void)
-{
-}
-#endif
 
 int uncached_open(struct os *os, const char *path)
 {
@@ -110,7 +85,6 @@ static enum err write_uncached(struct uncached *self, uint32_t to)
 static enum err flush(struct uncached *self)
 {
     const uint32_t mask = OS_UNCACHED_BLOCK_SIZE - 1;
-    lanes_end();
     uint32_t first = MIN((self->begin + mask) & ~mask, self->end);
     enum err err = first > self->begin ? write_cached(self, first) : ERR_OK;
     uint32_t last = MAX(self->end & ~mask, first);
@@ -122,8 +96,8 @@ static enum err flush(struct uncached *self)
 }
 
 /* The C library copies much with one instruction, which on some processors takes ten times as long
- * when the two places differ by a few bytes modulo a page. This does not. Whole lines of the buffer
- * go past the processor's caches, too: nobody but the disk reads them. */
+ * when the two places differ by a few bytes modulo a page. This does not. Both places have usually
+ * left the processor's caches by now, so they are loaded ahead. */
 static void copy(uint8_t *to, const uint8_t *from, size_t size)
 {
     if (size < COPY_SIZE_MIN) {
@@ -136,7 +110,9 @@ static void copy(uint8_t *to, const uint8_t *from, size_t size)
     from += first;
     size -= first;
     for (; size >= sizeof(struct lanes); size -= sizeof(struct lanes)) {
-        lanes_put(to, (const struct lanes *)from);
+        __builtin_prefetch(from + MIN(size, COPY_AHEAD), 0, 2);
+        __builtin_prefetch(to + MIN(size, COPY_AHEAD / 2), 1);
+        *(struct lanes *)to = *(const struct lanes *)from;
         to += sizeof(struct lanes);
         from += sizeof(struct lanes);
     }

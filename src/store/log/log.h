@@ -25,6 +25,7 @@
 #include "store/log/log_tier.h"
 #include "store/log/log_wake.h"
 #include "store/log/options.h"
+#include "store/log/read_ahead.h"
 #include "store/log/scrub.h"
 #include "store/log/tail.h"
 
@@ -73,9 +74,9 @@ struct segment_job;
 
 /* Reads of a log that are not answered yet. */
 struct log_readers {
-    struct list reads;   /* store_read that wait for the log to wake */
+    struct list reads;   /* store_read that wait for the log to wake, or for a span */
     struct list lookups; /* find_job, likewise */
-    struct list jobs;    /* read_job */
+    struct list jobs;    /* read_job, find_job and read_span */
 };
 
 /* Hot fields first: with many logs, cache misses dominate. */
@@ -90,6 +91,7 @@ struct store_log {
     bool is_direct_wanted; /* the next segment is to be opened and named */
     bool is_used;          /* written or read since turn_span began */
     bool keeps_records;    /* retention waits, because the bucket is held */
+    bool shares_buffers;   /* an unwritten batch may keep a whole request's buffer alive */
     uint8_t turn_span;
     struct log_commit commit;
     int64_t start;          /* durable: the first offset on this node's disk */
@@ -121,6 +123,15 @@ struct store_log {
     struct list all_node;
 };
 
+/* The buffer of the last large batch that a core has appended. */
+struct log_shared {
+    const struct buf *buf; /* no reference; it is only compared */
+    uint32_t capacity;
+    uint32_t used; /* by large batches */
+    uint32_t end;  /* of the last one */
+    bool is_kept;  /* they were not copied */
+};
+
 /* The logs of one core. */
 struct log_core {
     struct store *store;
@@ -147,6 +158,7 @@ struct log_core {
     unsigned checkpoint_count;
     struct checkpoint_group group;
     struct scrub scrub;
+    struct log_ahead ahead;
     uint64_t watched_group;       /* core 0 only: the journal's group in flight at the last check */
     uint32_t watched_s;           /* likewise: for how long that has been the same */
     uint64_t unreadable_quiet_ns; /* no failed read is logged before this time */
@@ -158,10 +170,11 @@ struct log_core {
     struct core_timer delay_timer; /* set while a log is delayed */
     uint64_t delay_due_ns;
     struct log_siblings siblings;
+    struct log_shared shared;
     struct buf *arena;
     uint32_t arena_used;
     uint16_t era;             /* see tail_cache_age(); it wraps around */
-    uint64_t era_bytes;       /* of the arenas that this era has begun */
+    uint64_t era_bytes;       /* of the arenas and shared buffers of this era */
     struct list entries_free; /* log_entry */
     unsigned entries_free_count;
     uint64_t queue_bytes;

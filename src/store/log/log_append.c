@@ -12,6 +12,7 @@
 /* A log whose start is in its active segment rolls at this size. The segments of a small stream or
  * queue thus stay small, and are removed without a rewrite. */
 #define TRIMMED_SEGMENT_SIZE SHRINKABLE("store: trimmed segment", 4u << 20, 1024)
+#define SHARED_USE_SHARE     4 /* of a request's buffer, which its large batches must fill */
 #define HUGE_BATCH_SIZE      (2u << 20) /* one such batch could take much of the disk's reserve */
 
 static enum err admit(const struct store_log *log, const struct store_append *append)
@@ -59,16 +60,39 @@ static enum err admit_new(const struct store_log *log, const struct store_append
     return ERR_OK;
 }
 
-/* A small batch must not keep a large buffer alive: it gets a copy. */
-static enum err keep(struct log_core *home, struct buf_range batch, struct buf_range *out)
+/* The batches of a request with many partitions can stay in its buffer, which then ages like an
+ * arena. That pays if they fill much of it, which the previous request shows. They do not if their
+ * partitions are spread over many cores. */
+static bool may_share(struct store_log *log, struct buf_range batch)
 {
-    if (batch.size >= LOG_COPY_SIZE_MAX && batch.size >= batch.buf->capacity / LOG_KEEP_SHARE) {
+    struct log_core *home = log->home;
+    struct log_shared *shared = &home->shared;
+    if (batch.buf != shared->buf || batch.offset < shared->end) {
+        bool pays = shared->used >= shared->capacity / SHARED_USE_SHARE &&
+                    batch.buf->capacity <= home->cached_bytes_max / 2;
+        *shared = (struct log_shared){batch.buf, batch.buf->capacity, .is_kept = pays};
+        if (pays)
+            tail_cache_age(home, shared->capacity);
+    }
+    shared->used += batch.size;
+    shared->end = batch.offset + batch.size;
+    log->shares_buffers |= shared->is_kept;
+    return shared->is_kept;
+}
+
+/* A small batch must not keep a large buffer alive: it gets a copy. */
+static enum err keep(struct store_log *log, struct buf_range batch, struct buf_range *out)
+{
+    struct log_core *home = log->home;
+    uint32_t size = batch.size;
+    bool is_large = size > LOG_ARENA_SIZE / 4;
+    if ((is_large && may_share(log, batch)) ||
+        (size >= LOG_COPY_SIZE_MAX && size >= batch.buf->capacity / LOG_KEEP_SHARE)) {
         *out = batch;
         buf_ref(batch.buf);
         return ERR_OK;
     }
-    uint32_t size = batch.size;
-    if (size > LOG_ARENA_SIZE / 4) {
+    if (is_large) {
         struct buf *own = buf_pool_get(core_buffers(home->core), size);
         if (!own)
             return ERR_BUSY;
@@ -83,7 +107,7 @@ static enum err keep(struct log_core *home, struct buf_range batch, struct buf_r
         buf_unref(home->arena);
         home->arena = arena;
         home->arena_used = 0;
-        tail_cache_age(home);
+        tail_cache_age(home, LOG_ARENA_SIZE);
         tail_unwritten_limit(home);
     }
     memcpy(home->arena->data + home->arena_used, batch.buf->data + batch.offset, size);
@@ -364,7 +388,7 @@ static enum err add(struct store_log *log, struct store_append *append,
 {
     struct buf_range bytes;
     stamp(log, append);
-    enum err err = keep(log->home, append->batch, &bytes);
+    enum err err = keep(log, append->batch, &bytes);
     if (err != ERR_OK)
         return err;
     const struct batch_header *header = &append->header;

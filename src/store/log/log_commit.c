@@ -105,53 +105,6 @@ static void copy_back(const struct log_entry *entry, uint8_t *out, uint32_t size
 
 /* --- the direct path --- */
 
-/* A direct commit has two syncs instead of one, but its bytes are written once instead of twice.
- * That pays from rule->bytes_min on, in batches of rule->batch_min or more, and only where the disk
- * needs at least DIRECT_NS for the bytes: a quick disk takes small commits sooner through the
- * journal. The sizes lie below what clients send: a batch of "64 KiB" is a little smaller. */
-#define DIRECT_NS 200000u
-static const struct rule {
-    uint32_t bytes_min;
-    uint32_t batch_min;
-} rules[] = {
-    {192u << 10, LOG_DIRECT_BATCH_MIN},
-    {48u << 10, 32u << 10},
-};
-
-static bool is_large(const struct log_entry *entry, uint32_t batch_min)
-{
-    return entry->kind == LOG_ENTRY_DATA && entry->size >= batch_min;
-}
-
-/* Bytes of the queue in batches of at least batch_min. */
-static uint64_t large_bytes(const struct store_log *log, uint32_t batch_min)
-{
-    uint64_t bytes = 0;
-    list_for_each (node, &log->commit.queue) {
-        const struct log_entry *entry = LIST_ENTRY(node, struct log_entry, node);
-        bytes += is_large(entry, batch_min) ? entry->size : 0;
-    }
-    return bytes;
-}
-
-/* The size from which on the queue's batches go direct; UINT32_MAX: none does. */
-static uint32_t direct_batch_min(const struct store_log *log)
-{
-    size_t bytes_min = log->store->options.direct_size_min_bytes;
-    if (bytes_min > 0)
-        return log->commit.queue_bytes >= bytes_min ? LOG_DIRECT_BATCH_MIN : UINT32_MAX;
-    const struct disk_speed *speed = journal_speed(log->home->journal);
-    for (const struct rule *rule = rules; rule < rules + COUNT_OF(rules); rule++) {
-        if (log->commit.queue_bytes < rule->bytes_min ||
-            disk_speed_time_ns(speed, log->commit.queue_bytes) < DIRECT_NS)
-            continue;
-        uint64_t bytes = large_bytes(log, rule->batch_min);
-        if (bytes >= rule->bytes_min && disk_speed_time_ns(speed, bytes) >= DIRECT_NS)
-            return rule->batch_min;
-    }
-    return UINT32_MAX;
-}
-
 /* How many large batches at the front of the queue go on where entry ends. */
 static uint32_t joinable_count(const struct store_log *log, const struct log_entry *entry,
                                uint32_t batch_min, uint32_t *out_size)
@@ -159,7 +112,7 @@ static uint32_t joinable_count(const struct store_log *log, const struct log_ent
     uint32_t count = 0;
     list_for_each (node, &log->commit.queue) {
         const struct log_entry *after = LIST_ENTRY(node, struct log_entry, node);
-        if (count + 1 == LOG_EXTENT_BATCH_MAX || !is_large(after, batch_min) ||
+        if (count + 1 == LOG_EXTENT_BATCH_MAX || !log_direct_is_large(after, batch_min) ||
             after->place.segment_base != entry->place.segment_base)
             break;
         count++;
@@ -271,7 +224,7 @@ static bool make_extent(struct log_entry *entry, struct segment *segment, uint32
 
 static bool go_direct(struct store_log *log, struct log_entry *entry, uint32_t batch_min)
 {
-    if (!is_large(entry, batch_min) || log->commit.must_carry ||
+    if (!log_direct_is_large(entry, batch_min) || log->commit.must_carry ||
         log->commit.carry_lsn > log->commit.lsn)
         return false;
     struct segment *segment = segment_find(log, entry->place.segment_base);
@@ -357,7 +310,7 @@ static void direct_prepare(struct store_log *log)
 }
 
 /* False: the journal has no room now. */
-static bool flush_log(struct store_log *log)
+static bool flush_log(struct store_log *log, bool is_among_many)
 {
     if (log->state != LOG_OPEN) {
         log_wake(log);
@@ -368,7 +321,7 @@ static bool flush_log(struct store_log *log)
     if (log->checkpoint.state == LOG_CP_CUT && log->commit.inflight_count == 0 && !log->job &&
         !log->compaction.is_swap_wanted)
         checkpoint_cut(log);
-    uint32_t batch_min = direct_batch_min(log);
+    uint32_t batch_min = log_direct_batch_min(log, is_among_many);
     if (batch_min < UINT32_MAX)
         direct_prepare(log);
     while (!list_empty(&log->commit.queue)) {
@@ -416,13 +369,13 @@ void log_flush_task(struct core *core, struct core_task *task)
     struct list dirty;
     list_init(&dirty);
     list_splice_back(&dirty, &home->dirty);
-    bool is_short = false;
+    bool is_short = false, has_many = log_direct_has_many(&dirty);
     struct list *node;
     while ((node = list_pop_front(&dirty))) {
         struct store_log *log = LIST_ENTRY(node, struct store_log, commit.dirty_node);
         log_prefetch_dirty(&dirty);
         log->commit.is_dirty = false;
-        bool is_flushed = flush_log(log);
+        bool is_flushed = flush_log(log, has_many);
         DCHECK(log_check(log));
         if (is_flushed)
             continue;

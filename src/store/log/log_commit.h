@@ -98,6 +98,13 @@ void log_delay_or_flush(struct store_log *log);
 /* Makes the delayed logs part of the next flush. The caller posts that flush. */
 void log_delay_end(struct log_core *home);
 
+/* --- log_direct.c --- */
+/* Whether so many logs of the list have batches that the syncs of their segments add up. */
+bool log_direct_has_many(const struct list *dirty);
+/* Returns the size from which the queue's batches are written directly, or UINT32_MAX. */
+uint32_t log_direct_batch_min(const struct store_log *log, bool is_among_many);
+bool log_direct_is_large(const struct log_entry *entry, uint32_t batch_min);
+
 /* --- log_wait.c --- */
 /* Call after a commit, or after the rollback that follows a failure. */
 void log_wait_finish(struct store_log *log, enum err failure);

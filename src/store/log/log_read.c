@@ -27,7 +27,7 @@ enum err store_log_read(struct store_log *log, struct store_read *read)
         return ERR_OUT_OF_RANGE;
     if (read->offset >= MIN(read->offset_limit, log->end))
         return ERR_OK;
-    if (read->offset < log->start && read->size_max == 0 && !read->want_one)
+    if (read->size_max < BATCH_HEADER_SIZE && !read->want_one)
         return ERR_OK;
     if (read->offset < log->start)
         return log->tier.state ? log->store->tier_ops->read(log, read) : ERR_IO;

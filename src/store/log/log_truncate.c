@@ -211,6 +211,8 @@ static void segments_forget(struct store_log *log)
             log->segments.sealed_bytes += segment->size;
             continue;
         }
+        if (segment->file) /* batches that were read ahead may be gone */
+            segment->file->id = 0;
         segment_index_clear(log, segment);
         segment->size = segment->index_from = log->place.size;
     }

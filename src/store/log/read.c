@@ -13,6 +13,7 @@
 
 #define READ_BUFFER_MIN SHRINKABLE("store: least read buffer", 64u << 10, 4096)
 #define READ_BUFFER_MAX SHRINKABLE("store: read buffer", 8u << 20, 4096)
+#define READ_STEP_SIZE  SHRINKABLE("store: read step", 128u << 10, 64)
 
 struct read_job {
     struct core_work work;
@@ -300,10 +301,10 @@ static enum err seek(struct read_job *job, struct batch_header *header)
     }
 }
 
-/* Fails only if the first batch, of first_size bytes, cannot be read. */
-static ssize_t buffer_fill(struct read_job *job, uint32_t size, uint32_t first_size)
+/* Extends the buffer's bytes from `have` to `size`. Fails only if the first batch, of first_size
+ * bytes, cannot be read. */
+static ssize_t buffer_fill(struct read_job *job, uint32_t have, uint32_t size, uint32_t first_size)
 {
-    uint32_t have = 0;
     struct os *os = job->window.os;
     while (have < size) {
         ssize_t got = os->ops->pread(os, job->window.fd, job->buffer->data + have, size - have,
@@ -321,31 +322,53 @@ static ssize_t buffer_fill(struct read_job *job, uint32_t size, uint32_t first_s
     return have;
 }
 
-/* Takes whole good batches from the buffer. */
-static void gather(struct read_job *job, uint32_t have)
+/* Takes whole good batches from the buffer. Returns the number of bytes that the buffer must have
+ * for the next batch or its header, or 0 if no further batch will be taken. */
+static uint64_t gather(struct read_job *job, uint32_t have)
 {
-    while (job->size < have) {
+    for (;;) {
         struct slice rest = slice_make(job->buffer->data + job->size, have - job->size);
         struct batch_header header;
-        if (batch_header_read(rest, &header) != ERR_OK)
-            return;
-        job->is_full =
-            header.size > rest.size &&
-            (have == job->buffer->capacity || (uint64_t)job->size + header.size > job->size_max);
-        if (header.size > rest.size || header.base_offset != job->step.expected ||
-            batch_last_offset(&header) >= job->scope.offset_end ||
-            !read_file_check(&job->scope, slice_make(rest.data, header.size)))
-            return;
-        if (batch_last_offset(&header) >= job->offset_limit)
-            return;
-        bool is_first = job->size == 0 && job->want_one;
-        if (!is_first && job->size + header.size > job->size_max) {
-            job->is_full = true;
-            return;
-        }
+        if (rest.size < BATCH_HEADER_SIZE)
+            return (uint64_t)job->size + BATCH_HEADER_SIZE;
+        if (batch_header_read(rest, &header) != ERR_OK ||
+            header.base_offset != job->step.expected ||
+            batch_last_offset(&header) >= MIN(job->scope.offset_end, job->offset_limit))
+            return 0;
+        uint64_t end = (uint64_t)job->size + header.size;
+        job->is_full = job->size > 0 && end > MIN(job->size_max, job->buffer->capacity);
+        if (job->is_full)
+            return 0;
+        if (end > have)
+            return end;
+        if (!read_file_check(&job->scope, slice_make(rest.data, header.size)))
+            return 0;
         job->size += header.size;
         job->step.expected = job->offset_next = batch_last_offset(&header) + 1;
     }
+}
+
+/* Reads in steps, so that a batch is verified while it is in the processor's cache, and little is
+ * read of a batch that does not fit. */
+static enum err buffer_gather(struct read_job *job, uint32_t first_size)
+{
+    /* The header after the last batch that fits shows whether more follow. */
+    uint64_t needed = (uint64_t)MAX(first_size, job->size_max) + BATCH_HEADER_SIZE;
+    uint32_t size_max = MIN(job->buffer->capacity, job->scope.limit - job->position);
+    uint64_t wanted = first_size;
+    for (uint32_t have = 0; wanted > have && wanted <= size_max;) {
+        uint64_t step = MAX(wanted + BATCH_HEADER_SIZE, (uint64_t)have + READ_STEP_SIZE);
+        uint32_t size = (uint32_t)MIN(MIN(step, needed), size_max);
+        ssize_t got = buffer_fill(job, have, size, first_size);
+        if (got < 0)
+            return err_from_errno((int)-got);
+        have = (uint32_t)got;
+        wanted = gather(job, have);
+        if (have < size)
+            break;
+    }
+    job->is_full |= wanted > job->buffer->capacity;
+    return ERR_OK;
 }
 
 static enum err read_batches(struct read_job *job, const struct batch_header *header)
@@ -360,17 +383,11 @@ static enum err read_batches(struct read_job *job, const struct batch_header *he
     }
     job->position = job->step.position;
     job->step.expected = header->base_offset;
-    uint32_t size = MIN(job->buffer->capacity, job->scope.limit - job->position);
-    /* The header after the last batch that fits shows whether more follow. */
-    uint64_t needed = (uint64_t)MAX(header->size, job->size_max) + BATCH_HEADER_SIZE;
-    ssize_t have = buffer_fill(job, (uint32_t)MIN(size, needed), header->size);
-    if (have < 0)
-        return err_from_errno((int)-have);
-    gather(job, (uint32_t)have);
-    if (job->size > 0)
-        return ERR_OK;
+    enum err err = buffer_gather(job, header->size);
+    if (err != ERR_OK || job->size > 0)
+        return err;
     /* it claimed offsets that were not its own: those wanted may come behind it */
-    enum err err = pass_damage(job);
+    err = pass_damage(job);
     return err == ERR_OK ? ERR_AGAIN : err;
 }
 
@@ -462,8 +479,11 @@ static enum err chunk_take(struct read_job *job)
 {
     struct store_read *read = job->read;
     uint32_t end = job->position + job->size;
-    if (job->is_full)
-        read_ahead(job->log->home, job->file, end, MIN(job->size_max, job->scope.limit - end));
+    struct segment *segment = segment_find(job->log, job->scope.base);
+    job->file->is_reread |= job->position < job->file->bypassed_end;
+    if (job->is_full && segment && segment->file == job->file)
+        read_ahead(job->log, read, segment, (struct read_place){end, job->offset_next},
+                   job->size_max);
     struct store_chunk chunk = {.size = job->size};
     uint8_t *data = job->buffer->data;
     bool is_shortened = read_gap_shorten(job->log, read, slice_make(data, job->size), data);
@@ -531,10 +551,18 @@ static void segment_done(struct core *core, struct core_work *work)
         finish(log, read, err);
 }
 
+uint32_t read_segment_limit(const struct store_log *log, const struct segment *segment)
+{
+    const struct tail *tail = &log->tail;
+    const struct tail_batch *first = tail->next > tail->first ? tail_at(tail, tail->first) : NULL;
+    return first && first->segment_base == segment->base ? MIN(segment->size, first->position)
+                                                         : segment->size;
+}
+
 bool read_scope_fill(struct store_log *log, const struct segment *segment, struct read_scope *scope)
 {
     scope->base = segment->base;
-    scope->limit = segment->size;
+    scope->limit = read_segment_limit(log, segment);
     scope->offset_end = log->committed;
     scope->index_interval = log_index_interval(log);
     const struct segment *next = segment_after(log, segment->base);
@@ -542,10 +570,8 @@ bool read_scope_fill(struct store_log *log, const struct segment *segment, struc
         scope->offset_end = MIN(scope->offset_end, next->base);
     if (log->tail.next > log->tail.first) {
         const struct tail_batch *first = tail_at(&log->tail, log->tail.first);
-        if (first->segment_base == segment->base) {
-            scope->limit = MIN(scope->limit, first->position);
+        if (first->segment_base == segment->base)
             scope->offset_end = first->base_offset;
-        }
     }
     for (uint32_t i = 0; i < log->epochs.count; i++) {
         const struct epochs_entry *entry = &log->epochs.entries[i];
@@ -620,9 +646,9 @@ enum err read_open(struct store_log *log, struct store_read *read)
         return ERR_CORRUPT;
     }
     DCHECK(!segment || !log->compaction.is_swapping); /* invariant 11 */
-    if (segment)
+    enum err err = segment ? read_ahead_take(log, read, segment) : read_from_tail(log, read);
+    if (err == ERR_NOT_FOUND)
         return from_segment(log, read, segment->base, 0);
-    enum err err = read_from_tail(log, read);
     if (err == ERR_OK && has_holes(log, read))
         err = rebuild_start(log, read);
     return err;

@@ -4,6 +4,8 @@
 
 #include "store/log/read_file.h"
 
+/* Returns the position below which a segment is read from its file; the tail has the rest. */
+uint32_t read_segment_limit(const struct store_log *log, const struct segment *segment);
 /* What may be read of a segment now. False: out of memory. */
 NODISCARD bool read_scope_fill(struct store_log *log, const struct segment *segment,
                                struct read_scope *out);
@@ -12,10 +14,6 @@ void read_index_install(struct store_log *log, struct segment *segment, struct i
                         uint32_t to);
 /* On a helper: a file for the path, with one reference. */
 NODISCARD enum err read_segment_open(struct os *os, const char *path, struct segment_file **out);
-/* --- read_ahead.c --- */
-/* A reader that has come to the position of the segment will want so many bytes more soon: a helper
- * asks the disk for them, while the reader's answer is on its way. */
-void read_ahead(struct log_core *home, struct segment_file *file, uint32_t position, uint32_t size);
 /* --- read_tail.c --- */
 /* One more piece of what was read; its reference becomes the read's. False: out of memory. */
 NODISCARD bool read_chunk_add(struct store_read *read, const struct store_chunk *take_chunk);

@@ -24,6 +24,10 @@ struct segment_file {
     /* Descriptor for uncached writes, used by the log's core; or UNCACHED_FD_NONE or
      * UNCACHED_FD_REFUSED. */
     int uncached_fd;
+    /* These belong to the log's core too; see read_ahead.c. */
+    uint64_t id;           /* by which its spans are found; 0 if it has none */
+    uint32_t bypassed_end; /* of the reads that bypassed the page cache */
+    bool is_reread;        /* an ordinary read began below that position */
 };
 
 struct segment {

@@ -280,9 +280,21 @@ void tail_cache_trim(struct log_core *home)
     tail_cache_shrink(home, is_full ? 0 : home->cached_bytes_max);
 }
 
-void tail_cache_age(struct log_core *home)
+static void shared_write(struct log_core *home)
 {
-    home->era_bytes += LOG_ARENA_SIZE;
+    list_for_each (node, &home->live) {
+        struct store_log *log = LIST_ENTRY(node, struct store_log, pieces.live_node);
+        const struct tail *tail = &log->tail;
+        log->shares_buffers = log->shares_buffers && tail->written < tail->next;
+        if (log->shares_buffers && tail->unwritten_bytes > 0 &&
+            tail_at(tail, tail->written)->era != home->era)
+            tail_write_start(log, false);
+    }
+}
+
+void tail_cache_age(struct log_core *home, size_t size)
+{
+    home->era_bytes += size;
     if (home->era_bytes < home->cached_bytes_max)
         return;
     list_for_each_safe (node, following, &home->cache) {
@@ -296,6 +308,7 @@ void tail_cache_age(struct log_core *home)
         if (tail->cached_bytes == 0)
             list_remove(node);
     }
+    shared_write(home);
     home->era++;
     home->era_bytes = 0;
 }
@@ -337,6 +350,7 @@ void tail_cache_pressure(void *arg, size_t size)
     struct log_core *home = arg;
     home->is_short = true;
     log_entries_free(home);
+    read_ahead_drop(home);
     uint64_t wanted = MAX(size, home->cached_bytes_max / TAIL_PRESSURE_SHARE);
     tail_cache_shrink(home, home->cached_bytes > wanted ? home->cached_bytes - wanted : 0);
     if (home->cached_bytes == 0)

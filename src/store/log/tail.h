@@ -70,10 +70,11 @@ bool tail_block_is_written(struct store_log *log);
 
 /* Shrinks the core's cache of written batches to its limit. */
 void tail_cache_trim(struct log_core *home);
-/* Call for each new arena. A small batch counts for little in the cache, but keeps its whole arena
- * alive. An era therefore ends when the new arenas would fill the cache, and the written batches of
- * all earlier eras are then evicted. */
-void tail_cache_age(struct log_core *home);
+/* Call for each new arena or shared buffer, with its size. A small batch counts for little in the
+ * cache, but keeps its whole buffer alive. An era therefore ends when the new buffers would fill
+ * the cache. The written batches of all earlier eras are then evicted, and logs that may keep
+ * shared buffers of those eras are written. */
+void tail_cache_age(struct log_core *home, size_t size);
 /* Call for each new arena. Writes all logs if their short tails are about to fill the budget. */
 void tail_unwritten_limit(struct log_core *home);
 /* The buf_pressure_fn of the core's buffers: evicts written batches from the cache. */
