@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "lib/base/units.h"
+#include "lib/reactor/conn_catch_up.h"
 #include "mqtt/state.h"
 
 #define ASSIGNED_ID_SIZE 40
@@ -147,6 +148,12 @@ static void release(void *owner, uint16_t id, enum wire_mqtt_reason reason)
                    wire_mqtt_put_ack(bytes, conn->version, WIRE_MQTT_PUBREL, id, (uint8_t)reason));
 }
 
+static bool read_rest(void *owner)
+{
+    struct mqtt_conn *conn = owner;
+    return !mqtt_state_is_open(conn) || conn_catch_up(conn->client.conn.conn);
+}
+
 static void ended(void *owner, enum wire_mqtt_reason reason)
 {
     mqtt_conn_fail(owner, reason,
@@ -165,6 +172,7 @@ static const struct mqtt_session_ops session_ops = {
     .deliver = mqtt_deliver_stored,
     .release = release,
     .caught_up = mqtt_deliver_held,
+    .read_rest = read_rest,
     .ended = ended,
 };
 

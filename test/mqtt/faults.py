@@ -312,6 +312,20 @@ class ClusterTest(unittest.TestCase):
                 self.assertGreaterEqual(sum(proxy.cuts for proxy in proxies.values()) - before, 3)
         load.finish()
 
+    def test_a_connect_does_not_overtake_a_disconnect_on_another_node(self):
+        _, ports = start_cluster(self)
+        watcher = device.Device(ports[1], "watcher").subscribe("w/#", 1)
+        self.addCleanup(watcher.close)
+        busy = (b"\x30\x07" + device.string("busy") + b"\0") * 4000
+        for number in range(30):
+            mover = device.Device(ports[NODES[number % 3]], "mover", will=("w/will", b"will", 0))
+            self.addCleanup(mover.close)
+            self.assertEqual((mover.connack.reason, mover.connack.is_present), (0, False))
+            mover.socket.sendall(busy + b"\xe0\x07\0\x05\x11\0\0\0\0")  # with an expiry of 0
+        with contextlib.closing(device.Device(ports[2], "mover")) as last:
+            last.publish("w/end", b"end")
+        self.assertEqual(watcher.take(1)[0].payload, b"end")
+
     def test_a_failover_keeps_connections_and_publishes_the_wills_of_the_dead_node(self):
         cluster, ports = start_cluster(self)
         device.Device(ports[1], "first").leave()

@@ -238,6 +238,23 @@ class MessagesTest(client.Case):
         self.connect().publish("left/2")
         self.assertEqual([each.topic for each in reader.take(2)], ["left/1", "left/2"])
 
+    def test_a_connect_does_not_overtake_the_disconnect_before_it(self):
+        reader = self.connect().subscribe("again/+", 1)
+        options = {"will": "again/will", "clean": False, "session_expiry": 60}
+        old = self.connect("again", **options)
+        for number in range(60):
+            new = self.dial()
+            # The old connection's core is still busy with these when CONNECT arrives.
+            busy = (b"\x30\x07" + string("busy") + b"\0") * (number % 3 * 2000)
+            old.socket.sendall(busy + b"\xe0\x07\0\x05\x11\0\0\0\0")  # with an expiry of 0
+            self.assertEqual(new.log_in("again", **options).reason, 0)
+            old.close()
+            old = new
+        old.publish("again/end")
+        self.assertEqual(reader.next().topic, "again/end")
+        self.connect("again", clean=False)
+        self.assertEqual((old.ending(), reader.next().topic), (0x8E, "again/will"))
+
     def test_a_filter_gets_no_live_copy_of_what_its_client_has_sent_before(self):
         own = self.connect()
         own.socket.sendall(b"\x31\x09" + string("own/1") + b"\0x"

@@ -8,6 +8,7 @@
 #include <errno.h>
 
 #include "lib/base/units.h"
+#include "lib/reactor/conn_catch_up.h"
 #include "lib/reactor/conn_half_close.h"
 #include "lib/reactor/conn_tls.h"
 
@@ -395,7 +396,8 @@ static size_t input_budget(struct core *core)
     return core->conns.input_in_turn < CONN_INPUT_CORE_MAX ? CONN_INPUT_TURN_MAX : 1;
 }
 
-void conn_input_read(struct conn *conn)
+/* Returns whether the next read may have more at once. */
+static bool input_read(struct conn *conn)
 {
     struct core *core = conn->core;
     size_t budget = input_budget(core);
@@ -432,6 +434,21 @@ void conn_input_read(struct conn *conn)
     input_set_low_water(conn);
     if (conn->in) /* the frame may have got a large buffer */
         conn_arm_timer(conn);
+    return has_more && got > 0;
+}
+
+void conn_input_read(struct conn *conn)
+{
+    (void)input_read(conn);
+}
+
+bool conn_catch_up(struct conn *conn)
+{
+    if (conn_input_is_running(conn))
+        conn_input_process(conn);
+    bool has_more = !conn_input_is_running(conn) || conn->is_starved || input_read(conn);
+    return conn->phase != CONN_OPEN ||
+           (!has_more && conn_input_is_running(conn) && !conn->is_starved);
 }
 
 /* Closing with unread input makes the kernel send a reset, which can overtake the last output. */

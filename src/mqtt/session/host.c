@@ -370,6 +370,7 @@ static void load_start(struct mqtt_service *service, const struct broker_topic *
         .slack_size = SLACK_SIZE,
         /* No connection survives the restart of a single server. */
         .grace_ms = service->peers || service->has_linked ? GRACE_MS : 0,
+        .takeover_ms = MQTT_TAKEOVER_MS,
     });
     if (!host->shard) {
         mqtt_host_complain(service, "load", ERR_NO_MEMORY, NULL);

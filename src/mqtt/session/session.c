@@ -7,6 +7,7 @@
 #include "mqtt/session/state.h"
 
 #define CHECK_MS      100
+#define YIELD_MS      1
 #define STALL_MS      30000
 #define CREDIT_SIZE   ((size_t)64 << 10)
 #define CONSUMED_SIZE ((size_t)1 << 20)
@@ -22,7 +23,8 @@ struct mqtt_session {
     void *owner;
     uint64_t token;
     uint64_t deadline_ns;
-    struct list connecting;
+    struct list waiting; /* in front.connecting or front.yielding, until deadline_ns */
+    struct text held;    /* its CONNECT, while that waits in the shard; charged to the budget */
     uint32_t pending_size;
     uint32_t taken_size; /* delivered, and not yet credited */
     uint32_t wait_ms;
@@ -31,8 +33,9 @@ struct mqtt_session {
     uint16_t window;
     bool is_anonymous;
     bool is_connected;
-    bool is_refused; /* its messages with QoS 1 or 2 no longer go to the shard */
-    bool has_left;   /* its DISCONNECT is among the requests */
+    bool is_refused;  /* its messages with QoS 1 or 2 no longer go to the shard */
+    bool has_left;    /* its DISCONNECT is among the requests */
+    bool is_yielding; /* the shard has announced a takeover */
     bool is_ended;
     bool is_congested;
     bool has_copies;
@@ -205,14 +208,14 @@ struct mqtt_session *mqtt_session_open(struct mqtt_service *service, struct core
     session->account_size = (uint32_t)options->account.size;
     session->is_anonymous = !options->connect;
     slice_put(session->account, options->account);
-    list_init(&session->connecting);
+    list_init(&session->waiting);
     if (!map_put_u64(&front->sessions, session->token, session, NULL)) {
         free(session);
         return NULL;
     }
     if (options->connect) {
         session->deadline_ns = core_now_ns(core) + options->timeout_ms * NS_PER_MS;
-        list_push_back(&front->connecting, &session->connecting);
+        list_push_back(&front->connecting, &session->waiting);
         connect_send(session, options);
     }
     return session;
@@ -234,19 +237,36 @@ void mqtt_session_disconnect(struct mqtt_session *session, const struct wire_mqt
     session->has_left = true;
 }
 
+static void held_drop(struct mqtt_session *session)
+{
+    if (session->held.capacity > 0)
+        budget_release(session->front->overhead.budget, session->held.capacity);
+    text_deinit(&session->held);
+    text_init(&session->held);
+}
+
+/* The shard counts a held CONNECT as done, and returns it so that a new link can repeat it. */
+static void held_keep(struct mqtt_session *session, const struct mqtt_item *connect)
+{
+    held_drop(session);
+    mqtt_item_write(&session->held, connect);
+    budget_charge_always(session->front->overhead.budget, session->held.capacity);
+}
+
 void mqtt_session_close(struct mqtt_session *take_session)
 {
     struct mqtt_session *session = take_session;
     mqtt_session_disconnect(session, NULL);
     map_remove_u64(&session->front->sessions, session->token);
-    list_remove(&session->connecting);
+    list_remove(&session->waiting);
+    held_drop(session);
     free(session);
 }
 
 static void session_end(struct mqtt_session *session, enum wire_mqtt_reason reason)
 {
     session->is_ended = true;
-    list_remove(&session->connecting);
+    list_remove(&session->waiting);
     session->ops->ended(session->owner, reason);
 }
 
@@ -314,6 +334,46 @@ static void delivery_take(struct mqtt_session *session, const struct mqtt_item *
     credit_send(session);
 }
 
+/* The first TAKEN_OVER asks for the connection's end, and a second means that the shard has not
+ * waited for it. A shard of release 0.5 never waits, and knows no more of the token. */
+static void end_take(struct mqtt_session *session, enum wire_mqtt_reason reason)
+{
+    struct mqtt_session_front *front = session->front;
+    if (reason != WIRE_MQTT_TAKEN_OVER || session->is_yielding || !session->is_connected) {
+        bool is_forgotten = session->is_yielding && reason == WIRE_MQTT_UNAVAILABLE;
+        session_end(session, is_forgotten ? WIRE_MQTT_TAKEN_OVER : reason);
+        return;
+    }
+    session->is_yielding = true;
+    session->deadline_ns = core_now_ns(front->core) + MQTT_TAKEOVER_MS * NS_PER_MS;
+    list_push_back(&front->yielding, &session->waiting);
+    core_timer_set(front->core, &front->yield_timer, 0);
+}
+
+static void yield_run(struct core *core, struct core_timer *timer)
+{
+    struct mqtt_session_front *front = CONTAINER_OF(timer, struct mqtt_session_front, yield_timer);
+    struct list batch, *node;
+    list_init(&batch);
+    list_splice_back(&batch, &front->yielding);
+    while ((node = list_pop_front(&batch))) {
+        struct mqtt_session *session = LIST_ENTRY(node, struct mqtt_session, waiting);
+        uint64_t token = session->token;
+        bool is_read = session->has_left || session->ops->read_rest(session->owner);
+        /* After DISCONNECT, the connection ends by itself when it has its results. */
+        if (!(session = session_of(front, token)) || session->has_left)
+            continue;
+        if (!is_read && core_now_ns(core) < session->deadline_ns) {
+            list_push_back(&front->yielding, node);
+            continue;
+        }
+        mqtt_session_disconnect(session, NULL); /* the socket may need seconds to close */
+        session_end(session, WIRE_MQTT_TAKEN_OVER);
+    }
+    if (!list_empty(&front->yielding))
+        core_timer_set(core, timer, core_now_ns(core) + YIELD_MS * NS_PER_MS);
+}
+
 static void event_take(struct mqtt_session *session, const struct mqtt_item *event)
 {
     const struct mqtt_session_ops *ops = session->ops;
@@ -328,16 +388,19 @@ static void event_take(struct mqtt_session *session, const struct mqtt_item *eve
                       &(struct mqtt_session_filter){.filter = event->topic,
                                                     .id = (uint32_t)event->subscription_id,
                                                     .options = (uint8_t)event->flags});
+    } else if (event->kind == MQTT_ITEM_CONNECT) {
+        held_keep(session, event);
     } else if (event->kind == MQTT_ITEM_CONNECTED) {
         session->is_connected = true;
+        held_drop(session);
         copies_note(session, event);
-        list_remove(&session->connecting);
+        list_remove(&session->waiting);
         ops->connected(session->owner, event->flags & MQTT_ITEM_WAS_PRESENT);
     } else if (event->kind == MQTT_ITEM_CAUGHT_UP && session->has_copies) {
         session->has_copies = false;
         caught_up_tell(session);
     } else if (event->kind == MQTT_ITEM_ENDED) {
-        session_end(session, (enum wire_mqtt_reason)event->flags);
+        end_take(session, (enum wire_mqtt_reason)event->flags);
     }
 }
 
@@ -432,6 +495,10 @@ static void requests_sift(struct mqtt_session_front *front)
             notify(session, &(struct mqtt_item){.kind = MQTT_ITEM_ATTACH,
                                                 .window = session->window,
                                                 .wait_ms = session->wait_ms});
+        struct slice held = text_slice(&session->held);
+        if (!mqtt_item_read(&held, &request))
+            notify(session, &request);
+        held_drop(session);
     }
     map_init(&refused, 0); /* tokens are random */
     for (struct slice marks = rest; !mqtt_item_read(&marks, &request);)
@@ -543,7 +610,8 @@ static void flush_run(struct core *core, struct core_task *task)
            parcel_send(front, parcel_size(front)))
         continue;
     budget_overhead_round(&front->overhead, front->requests.capacity);
-    if ((front->requests.size > front->done_size || front->requests.failed) &&
+    if ((front->requests.size > front->done_size || front->requests.failed ||
+         !list_empty(&front->connecting)) &&
         !core_timer_is_set(&front->timer))
         core_timer_set(core, &front->timer, core_now_ns(core) + CHECK_MS * NS_PER_MS);
 }
@@ -553,8 +621,8 @@ static void timer_run(struct core *core, struct core_timer *timer)
     struct mqtt_session_front *front = CONTAINER_OF(timer, struct mqtt_session_front, timer);
     struct list *node;
     while ((node = list_first(&front->connecting)) &&
-           LIST_ENTRY(node, struct mqtt_session, connecting)->deadline_ns <= core_now_ns(core))
-        session_end(LIST_ENTRY(node, struct mqtt_session, connecting), WIRE_MQTT_UNAVAILABLE);
+           LIST_ENTRY(node, struct mqtt_session, waiting)->deadline_ns <= core_now_ns(core))
+        session_end(LIST_ENTRY(node, struct mqtt_session, waiting), WIRE_MQTT_UNAVAILABLE);
     if (core_now_ns(core) - front->progress_ns >= STALL_MS * NS_PER_MS &&
         sessions_end(front, awaits_answer))
         front->progress_ns = core_now_ns(core);
@@ -568,14 +636,17 @@ void mqtt_session_front_init(struct mqtt_session_front *front, struct mqtt_servi
     front->overhead.budget = reactor_budget(core_reactor(core));
     map_init(&front->sessions, core_random(core));
     list_init(&front->connecting);
+    list_init(&front->yielding);
     core_task_init(&front->flush, flush_run);
     core_timer_init(&front->timer, timer_run);
+    core_timer_init(&front->yield_timer, yield_run);
 }
 
 void mqtt_session_front_stop(struct mqtt_session_front *front)
 {
     core_task_cancel(&front->flush);
     core_timer_cancel(front->core, &front->timer);
+    core_timer_cancel(front->core, &front->yield_timer);
     budget_overhead_set(&front->overhead, 0);
 }
 

@@ -101,6 +101,9 @@ struct mqtt_session_ops {
     void (*release)(void *owner, uint16_t id, enum wire_mqtt_reason reason);
     /* mqtt_session_is_catching_up() has become false. May be NULL. */
     void (*caught_up)(void *owner);
+    /* Another connection wants the session. Process the packets that have arrived, and return false
+     * if some may be left; the call is then repeated. Unless one is DISCONNECT, ended follows. */
+    bool (*read_rest)(void *owner);
     /* The connection must end, with CONNACK or DISCONNECT: TAKEN_OVER, ADMINISTRATIVE, QUOTA,
      * BAD_CLIENT_ID or UNAVAILABLE. This is the last callback; the owner still calls
      * mqtt_session_close(). */

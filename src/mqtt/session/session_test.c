@@ -105,11 +105,49 @@ static void test_a_subscriber_that_may_have_lost_a_retained_message_is_ended(voi
     assert_false(ends_with_link(WIRE_MQTT_OPTION_RETAINED_NEW, MQTT_ITEM_OF_SUBSCRIBE, false));
 }
 
+static void event_send(struct mqtt_service *service, struct core *core, struct mqtt_item event)
+{
+    struct mqtt_parcel *parcel = malloc(sizeof(*parcel));
+    assert_non_null(parcel);
+    *parcel = (struct mqtt_parcel){.service = service, .generation = 1};
+    mqtt_item_write(&parcel->bytes, &event);
+    mqtt_session_arrive(core, &parcel->message);
+}
+
+static void test_a_held_connect_is_repeated_once_on_a_new_link(void **state)
+{
+    struct app *app = app_new(NULL, 1);
+    struct mqtt_session_front front;
+    struct mqtt_service service = {.fronts = &front};
+    struct mqtt_item connect;
+    const struct wire_mqtt_connect packet = {.client_id = SLICE_LITERAL("a")};
+    const struct mqtt_session_options options = {.account = SLICE_LITERAL("$G"),
+                                                 .connect = &packet};
+    mqtt_session_front_init(&front, &service, app->core);
+    struct mqtt_session *session = mqtt_session_open(&service, app->core, &options);
+    link_begin(&service, app->core);
+    struct slice requests = text_slice(&front.requests);
+    size_t size = front.sent_size = requests.size;
+    assert_int_equal(mqtt_item_read(&requests, &connect), ERR_OK);
+    event_send(&service, app->core, connect);
+    event_send(&service, app->core, (struct mqtt_item){.kind = MQTT_ITEM_PROGRESS, .number = size});
+    assert_int_equal(front.requests.size, 0);
+    for (int i = 0; i < 2; i++) {
+        link_begin(&service, app->core);
+        assert_int_equal(front.requests.size, size);
+    }
+    mqtt_session_close(session);
+    mqtt_session_front_stop(&front);
+    mqtt_session_front_deinit(&front);
+    app_free(app);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_messages_behind_a_refusal_end_with_their_connection),
         cmocka_unit_test(test_a_subscriber_that_may_have_lost_a_retained_message_is_ended),
+        cmocka_unit_test(test_a_held_connect_is_repeated_once_on_a_new_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,6 +11,7 @@
 
 #define MQTT_REPLICAS_MAX 5
 #define MQTT_CACHE_LINE   64
+#define MQTT_TAKEOVER_MS  1000 /* for which a CONNECT waits for the previous connection */
 
 /* The sessions of one core. */
 struct mqtt_session_front {
@@ -18,6 +19,7 @@ struct mqtt_session_front {
     struct core *core;
     struct map sessions; /* by token */
     struct list connecting;
+    struct list yielding; /* sessions that read their last packets before a takeover */
     /* Requests: those before done_size are answered, and those before sent_size have left. */
     struct text requests;
     size_t done_size;
@@ -30,6 +32,7 @@ struct mqtt_session_front {
     bool has_asked;         /* for a link */
     struct core_task flush;
     struct core_timer timer;
+    struct core_timer yield_timer;
 } __attribute__((aligned(MQTT_CACHE_LINE)));
 
 /* One end of the ordered stream between a node's fronts and the shard. A generation names one
@@ -118,7 +121,7 @@ void mqtt_service_wake(struct mqtt_service *service);
 /* --- session.c --- */
 void mqtt_session_front_init(struct mqtt_session_front *front, struct mqtt_service *service,
                              struct core *core);
-/* Cancels the front's task and timer. */
+/* Cancels the front's task and timers. */
 void mqtt_session_front_stop(struct mqtt_session_front *front);
 void mqtt_session_front_deinit(struct mqtt_session_front *front);
 /* Handles a parcel on the front's core. */

@@ -410,14 +410,27 @@ static bool admits_connection(struct mqtt_shard *shard, const struct mqtt_client
                                      : mqtt_shard_admits_entries(shard, 1);
 }
 
-static struct mqtt_client *connection_begin(struct mqtt_shard *shard,
-                                            const struct mqtt_item *request,
+/* Only one CONNECT waits for a connection, so an earlier one takes the session first. */
+static struct mqtt_client *latest_client(struct mqtt_shard *shard, struct mqtt_account *account,
+                                         struct slice name)
+{
+    const struct mqtt_client *client = mqtt_client_find(&account->clients, name);
+    if (client && client->token)
+        mqtt_takeover_finish(shard, client->token);
+    return mqtt_client_find(&account->clients, name);
+}
+
+/* Returns NULL with the refusal OK if the request waits. */
+static struct mqtt_client *connection_begin(struct mqtt_shard *shard, struct mqtt_front *front,
+                                            const struct mqtt_item *request, bool has_waited,
                                             enum wire_mqtt_reason *out_refusal)
 {
     struct mqtt_account *account = mqtt_shard_account(shard, request->account);
-    struct mqtt_client *client =
-        account ? mqtt_client_find(&account->clients, request->name) : NULL;
     *out_refusal = WIRE_MQTT_QUOTA;
+    if (!account)
+        return NULL;
+    struct mqtt_client *client = has_waited ? mqtt_client_find(&account->clients, request->name)
+                                            : latest_client(shard, account, request->name);
     /* Another user must neither read nor delete the queue of a session that has not expired. */
     if (client && client->expiry_s > 0 && !slice_equal(client->user, request->user)) {
         if (client->token || absence_check(shard, client)) {
@@ -426,8 +439,13 @@ static struct mqtt_client *connection_begin(struct mqtt_shard *shard,
         }
         client = NULL;
     }
-    if (!account || !admits_connection(shard, client, request))
+    /* A request that has waited was admitted before, and its predecessor has ended for it. */
+    if (!has_waited && !admits_connection(shard, client, request))
         return NULL;
+    if (!has_waited && client && mqtt_takeover_hold(shard, front, request, client)) {
+        *out_refusal = WIRE_MQTT_OK;
+        return NULL;
+    }
     if (client)
         client = take_over(shard, client, request);
     bool is_present = client != NULL;
@@ -447,15 +465,17 @@ static struct mqtt_client *connection_begin(struct mqtt_shard *shard,
 }
 
 void mqtt_client_connect(struct mqtt_shard *shard, struct mqtt_front *front,
-                         const struct mqtt_item *request)
+                         const struct mqtt_item *request, bool has_waited)
 {
     /* A known token means that the front repeats a request whose answer was lost. */
     struct mqtt_client *client = map_get_u64(&shard->by_token, request->token);
     enum wire_mqtt_reason refusal;
-    if (!client && !(client = connection_begin(shard, request, &refusal))) {
-        mqtt_chunk_event(shard, front,
-                         &(struct mqtt_item){
-                             .kind = MQTT_ITEM_ENDED, .token = request->token, .flags = refusal});
+    if (!client && !(client = connection_begin(shard, front, request, has_waited, &refusal))) {
+        if (refusal != WIRE_MQTT_OK)
+            mqtt_chunk_event(shard, front,
+                             &(struct mqtt_item){.kind = MQTT_ITEM_ENDED,
+                                                 .token = request->token,
+                                                 .flags = refusal});
         return;
     }
     mqtt_client_attach(shard, client, front, request);

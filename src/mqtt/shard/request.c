@@ -220,13 +220,15 @@ static void serve(struct mqtt_shard *shard, struct mqtt_front *front,
         front->sent_size -= MIN(request->number, front->sent_size);
         mqtt_queue_wake_front(shard, front);
     } else if (request->kind == MQTT_ITEM_CONNECT && request->token) {
-        mqtt_client_connect(shard, front, request);
+        mqtt_takeover_cancel(shard, request->token); /* it may wait for an earlier link */
+        mqtt_client_connect(shard, front, request, false);
     } else if (request->kind == MQTT_ITEM_LIST) {
         result.payload = list_write(shard, request);
     } else if (request->kind == MQTT_ITEM_DELETE) {
         result.id = delete_run(shard, request);
     } else if (client && request->kind == MQTT_ITEM_ATTACH) {
         mqtt_client_attach(shard, client, front, request);
+        mqtt_takeover_announce(shard, client);
     } else if (client) {
         has_result = client_serve(shard, client, request, &result);
     } else if (request->kind == MQTT_ITEM_PUBLISH &&
@@ -238,6 +240,10 @@ static void serve(struct mqtt_shard *shard, struct mqtt_front *front,
         result.kind = MQTT_ITEM_ENDED;
         result.flags = WIRE_MQTT_UNAVAILABLE;
         has_result = true;
+    }
+    if (request->kind == MQTT_ITEM_DISCONNECT) {
+        mqtt_takeover_cancel(shard, request->token);
+        mqtt_takeover_finish(shard, request->token);
     }
     if (has_result)
         mqtt_chunk_event(shard, front, &result);

@@ -322,6 +322,10 @@ static void timers_run(struct mqtt_shard *shard)
         mqtt_sweep_release(shard);
         mqtt_chunk_boundary(shard);
     }
+    for (int i = 0; i < TIMERS_PER_RUN && first_ms(&shard->takeover_timers) <= shard->now_ms; i++) {
+        mqtt_takeover_expire(shard);
+        mqtt_chunk_boundary(shard);
+    }
     for (int i = 0; i < TIMERS_PER_RUN && first_ms(&shard->retained_timers) <= shard->now_ms; i++) {
         struct mqtt_retained *retained =
             CONTAINER_OF(heap_first(&shard->retained_timers), struct mqtt_retained, timer);
@@ -357,6 +361,7 @@ enum err mqtt_shard_run(struct mqtt_shard *shard, int64_t now_ms, int64_t *out_n
     if (shard->has_failed)
         return ERR_NO_MEMORY;
     int64_t next_ms = MIN(first_ms(&shard->timers), first_ms(&shard->retained_timers));
+    next_ms = MIN(next_ms, first_ms(&shard->takeover_timers));
     if (!list_empty(&shard->lazy))
         next_ms = MIN(next_ms, shard->lazy_ms);
     *out_next_ms = has_more ? now_ms : next_ms;
@@ -373,7 +378,7 @@ const struct mqtt_shard_stats *mqtt_shard_stats(const struct mqtt_shard *shard)
 #define MAPS(shard)                                                                                \
     {                                                                                              \
         &(shard)->accounts, &(shard)->by_number, &(shard)->by_token, &(shard)->subscriptions,      \
-            &(shard)->incoming, &(shard)->by_message, &(shard)->fronts                             \
+            &(shard)->incoming, &(shard)->by_message, &(shard)->fronts, &(shard)->takeovers        \
     }
 
 struct mqtt_shard *mqtt_shard_new(const struct mqtt_shard_options *options)
@@ -401,6 +406,7 @@ struct mqtt_shard *mqtt_shard_new(const struct mqtt_shard_options *options)
     list_init(&shard->backlog);
     heap_init(&shard->timers);
     heap_init(&shard->retained_timers);
+    heap_init(&shard->takeover_timers);
     mqtt_chunk_init(&shard->open);
     /* The trie is not charged, because a stored subscription must load whatever the budget. */
     shard->interest =
@@ -425,6 +431,8 @@ void mqtt_shard_free(struct mqtt_shard *take_shard)
     mqtt_sweep_release(shard);
     for (size_t position = 0; (value = map_next(&shard->fronts, &position));)
         mqtt_shard_detach(shard, ((struct mqtt_front *)value)->id, 0);
+    while (heap_first(&shard->takeover_timers)) /* without their fronts, they are only freed */
+        mqtt_takeover_expire(shard);
     list_splice_back(&shard->clients, &shard->stale_clients);
     list_for_each (link, &shard->clients)
         list_for_each_safe (one, following,

@@ -55,6 +55,7 @@ struct mqtt_shard_options {
     size_t cache_size_max; /* of the messages in memory; the others are read from the log */
     size_t slack_size;     /* the log is cleaned when it exceeds twice the state by this much */
     uint32_t grace_ms;     /* for a connection to be attached again after its front was lost */
+    uint32_t takeover_ms;  /* for which a CONNECT waits for the previous connection to end */
 };
 
 struct mqtt_shard_stats {

@@ -95,8 +95,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     while (!mqtt_item_read(&rest, &item) && item.kind < MQTT_ITEM_CONNECT)
         requests = rest;
     struct slice records = slice_make(data, size - requests.size);
-    const struct mqtt_shard_options options = {
-        .ops = &ops, .arg = &host, .budget = &budget, .cache_size_max = 1 << 20, .grace_ms = 5000};
+    const struct mqtt_shard_options options = {.ops = &ops,
+                                               .arg = &host,
+                                               .budget = &budget,
+                                               .cache_size_max = 1 << 20,
+                                               .grace_ms = 5000,
+                                               .takeover_ms = 1000};
     budget_init(&budget, (size_t)64 << 20);
     struct mqtt_shard *shard = mqtt_shard_new(&options);
     if (!mqtt_shard_load(shard, 0, records))

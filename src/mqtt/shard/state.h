@@ -184,9 +184,11 @@ struct mqtt_shard {
     struct map incoming;
     struct map by_message;
     struct map fronts;
+    struct map takeovers; /* each by the tokens of both its connections */
     struct budget_overhead overhead;
     struct heap timers;
     struct heap retained_timers;
+    struct heap takeover_timers;
     struct list clients;
     struct list retained;
     struct list messages; /* in the order of their offsets */
@@ -303,8 +305,9 @@ void mqtt_client_record(struct mqtt_shard *shard, struct mqtt_client *client, un
 /* Records the whole session again. */
 void mqtt_client_rewrite(struct mqtt_shard *shard, struct mqtt_client *client);
 void mqtt_client_end(struct mqtt_shard *shard, struct mqtt_client *take_client);
+/* Executes a CONNECT. Unless that has waited already, it waits for the previous connection. */
 void mqtt_client_connect(struct mqtt_shard *shard, struct mqtt_front *front,
-                         const struct mqtt_item *request);
+                         const struct mqtt_item *request, bool has_waited);
 void mqtt_client_attach(struct mqtt_shard *shard, struct mqtt_client *client,
                         struct mqtt_front *front, const struct mqtt_item *request);
 /* Returns the flags of RESULT and CONNECTED that describe the retained messages still to come. */
@@ -327,6 +330,19 @@ uint64_t mqtt_client_ticket(struct mqtt_shard *shard, const struct mqtt_client *
 /* Applies and records an INCOMING. */
 void mqtt_client_set_incoming(struct mqtt_shard *shard, struct mqtt_client *client,
                               const struct mqtt_item *item);
+
+/* --- takeover.c --- */
+/* Holds a CONNECT until the client's connection has ended. Returns false if it need not wait. */
+bool mqtt_takeover_hold(struct mqtt_shard *shard, struct mqtt_front *front,
+                        const struct mqtt_item *request, const struct mqtt_client *client);
+/* Asks the front of an attached client to end the connection, if a CONNECT waits for that. */
+void mqtt_takeover_announce(struct mqtt_shard *shard, const struct mqtt_client *client);
+/* Executes the CONNECT that waits for this connection, if there is one. */
+void mqtt_takeover_finish(struct mqtt_shard *shard, uint64_t token);
+/* Drops the CONNECT of this connection, if it waits. */
+void mqtt_takeover_cancel(struct mqtt_shard *shard, uint64_t token);
+/* Ends the wait that has the earliest deadline. There must be one. */
+void mqtt_takeover_expire(struct mqtt_shard *shard);
 
 /* --- match.c --- */
 static inline struct slice mqtt_state_filter(const struct mqtt_subscription *subscription)
