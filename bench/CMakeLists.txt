@@ -35,3 +35,11 @@ if(TARGET leat_lib_security)
   target_link_libraries(bench_guard PRIVATE leat_lib_security leat_lib_base)
   target_compile_options(bench_guard PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_DIR}")
 endif()
+
+pkg_check_modules(BENCH_RDKAFKA QUIET IMPORTED_TARGET rdkafka>=2.0)
+if(BENCH_RDKAFKA_FOUND)
+  add_executable(bench_rdflood rdflood.c stats.c)
+  target_link_libraries(bench_rdflood PRIVATE leat_lib_base PkgConfig::BENCH_RDKAFKA
+                                              Threads::Threads)
+  target_compile_options(bench_rdflood PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_DIR}")
+endif()

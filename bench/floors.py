@@ -1,8 +1,10 @@
 """Floors for the loads of real tools, which cannot talk to bench_floor themselves."""
 # SPDX-License-Identifier: Apache-2.0
+import os
 import pathlib
 import re
 import subprocess
+import time
 from typing import Any
 
 MIB = 1 << 20
@@ -43,6 +45,22 @@ def fetch_s_gb(bench: Any) -> float:
 def of_traffic(found: dict[str, Any], s_gb: float) -> dict[str, float]:
     """Returns the CPU time of a floor that moves as many bytes as the measured load did."""
     return {"cpu_s_m": found["wire_bytes"] * s_gb / found["records"] / 1e3}
+
+
+def disk(bench: Any, reads: bool = False) -> tuple[dict[str, float], dict[str, float]]:
+    """Returns the rates at which dd writes a new file and reads it, past the page cache."""
+    def rate(*command: str) -> dict[str, float]:
+        began_s = time.monotonic()
+        subprocess.run([*command, "bs=1M"], capture_output=True, check=False)
+        return {"mb_s": path.stat().st_size / 1e6 / (time.monotonic() - began_s)}
+
+    path = bench.folder / "dd.data"
+    os.sync()
+    written = rate("timeout", "-s", "INT", str(bench.arguments.seconds), "dd", "if=/dev/zero",
+                   f"of={path}", "oflag=direct")
+    read = rate("dd", f"if={path}", "of=/dev/null", "iflag=direct") if reads else {}
+    path.unlink()
+    return written, read
 
 
 def sync_s(bench: Any) -> float:

@@ -8,7 +8,8 @@ from typing import Any
 
 import warm
 
-VERSION = "4.3.0"
+VERSION = "4.4.0"
+CONTROLLER_VERSION = "4.3.0"  # of the controllers that Leat's own clusters run
 HEAP = "1g"
 # What bin/kafka-server-start.sh gives to java, but for the heap.
 JAVA_OPTIONS = ["-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
@@ -33,8 +34,8 @@ SIDES = {"kafka": "", "kafka+flush": "log.flush.interval.messages=1\n"}
 KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
 
 
-def jars_path(build):
-    return build.parent / "compat" / f"kafka-{VERSION}"
+def jars_path(build, version=VERSION):
+    return build.parent / "compat" / f"kafka-{version}"
 
 
 def fetch_peer(build):
@@ -45,11 +46,12 @@ def fetch_peer(build):
     tool = pathlib.Path(__file__).resolve().parent.parent / "tools/kafka_jars"
     folder = jars_path(build).parent
     folder.mkdir(parents=True, exist_ok=True)
-    done = subprocess.run([tool, folder, VERSION], stdout=subprocess.DEVNULL, check=False)
-    return done.returncode == 0
+    return all(subprocess.run([tool, folder, version], stdout=subprocess.DEVNULL,
+                              check=False).returncode == 0
+               for version in (VERSION, CONTROLLER_VERSION))
 
 
-def kafka(bench, settings, fresh=True, **ready):
+def kafka(bench, settings, fresh=True, pinned=False, **ready):
     """A broker; fresh: on a newly formatted folder."""
     jars = f"{jars_path(bench.arguments.build)}/*"
     file = bench.folder / "kafka.properties"
@@ -59,8 +61,7 @@ def kafka(bench, settings, fresh=True, **ready):
                         + settings)
         bench.run_tool(["java", "-cp", jars, "kafka.tools.StorageTool", "format", "--cluster-id",
                         "4L6g3nShT-eMCtK--X86sw", "--config", file])
-    return bench.start([*JAVA, "-cp", jars, "kafka.Kafka", file], pinned=False, wait_s=120,
-                       **ready)
+    return bench.start([*JAVA, "-cp", jars, "kafka.Kafka", file], pinned, wait_s=120, **ready)
 
 
 def leatd(bench, fresh=True, **ready):

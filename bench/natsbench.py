@@ -4,6 +4,7 @@
 # Nothing is pinned, and both servers may use every CPU. A fifth of the load runs first as a
 # warm-up. The rate is the one that the tool reports. CPU is the server's, from the tool's start to
 # its exit.
+import concurrent.futures
 import contextlib
 import csv
 import json
@@ -15,6 +16,7 @@ import socket
 import statistics
 import subprocess
 import time
+import urllib.request
 from typing import Any
 
 import disturbed
@@ -80,16 +82,18 @@ class Tool:
             raise self.bench.failed(f"{subject}: {response['error']}")
         return response
 
-    def load(self, arguments: str, count: int) -> float:
-        """Runs `nats bench` and returns its rate. The clients must have moved `count` messages."""
-        file = self.bench.folder / "natsbench.csv"
+    def load(self, arguments: str, count: int, copies: int = 1) -> float:
+        """Runs `nats bench` and returns its rate. The clients must have moved `count` messages,
+        each `copies` times."""
+        file = self.bench.folder / f"natsbench-{arguments.split()[0]}.csv"
         out = self.run("bench", *arguments.split(), "--msgs", str(count), "--size", "128B",
                        "--no-progress", "--csv", str(file))
         moved = sum(int(line["MsgCount"]) for line in csv.DictReader(file.read_text().splitlines()))
         rate = re.search(r"stats: ([\d,]+) msgs/sec", out)
-        if not rate or moved < count:
-            raise self.bench.failed(f"nats bench moved {moved} of {count} messages: {out[-300:]}")
-        return float(rate[1].replace(",", ""))
+        if not rate or moved < count * copies:
+            raise self.bench.failed(f"nats bench moved {moved} of {count * copies} messages: "
+                                    f"{out[-300:]}")
+        return float(rate[1].replace(",", "")) / copies
 
     def expect(self, what: str, found: int, wanted: int) -> None:
         if found != wanted:
@@ -276,6 +280,9 @@ class Routed:
     def __init__(self, count: int) -> None:
         self.count = count
 
+    def settings(self, side: str) -> str:
+        return self.leat_config if side == "leatd" else ""
+
     def start(self, bench: Any, side: str, ports: list[int]) -> list[Any]:
         """ports has those for clients, then those for routes."""
         servers = []
@@ -284,7 +291,7 @@ class Routed:
             cluster = (f"cluster {{ name: bench, listen: 127.0.0.1:{ports[self.nodes + node]}\n"
                        f'routes: ["nats://127.0.0.1:{ports[self.nodes]}"] }}\n')
             file.write_text(f"listen: 127.0.0.1:{ports[node]}\n{cluster if self.nodes > 1 else ''}"
-                            f"{self.leat_config if side == 'leatd' else ''}\n")
+                            f"{self.settings(side)}\n")
             command = ([bench.leatd_path, "nats-server", "-sd", bench.folder / f"data/{node}"]
                        if side == "leatd" else [nats.peer_path(bench.arguments.build)])
             servers.append(bench.launch([*command, "-c", file], pinned=False))
@@ -371,6 +378,49 @@ class SlowWorker(Routed):
         return first.load("service request bench --clients 16", count)
 
 
+class Fanout(Routed):
+    """One publisher on one server, and subscribers that must each receive every message. The rate
+    is measured at the subscribers. It and the CPU time count published messages."""
+
+    nodes = 1
+    http_port = 0
+
+    def __init__(self, count: int, subscribers: int) -> None:
+        super().__init__(count)
+        self.subscribers = subscribers
+
+    def settings(self, side: str) -> str:
+        return f"http: 127.0.0.1:{self.http_port}"
+
+    def measure(self, bench: Any) -> dict[str, dict[str, float]]:
+        self.http_port = bench.link_port
+        return super().measure(bench)
+
+    def prepare(self, first: Tool, last: Tool) -> None:
+        """No service is needed."""
+
+    def subscribed(self, subject: str) -> int:
+        with contextlib.suppress(OSError), urllib.request.build_opener(
+                urllib.request.ProxyHandler({})).open(
+                f"http://127.0.0.1:{self.http_port}/connz?subs=1", timeout=READY_S) as response:
+            return sum(subject in each.get("subscriptions_list", ())
+                       for each in json.load(response)["connections"])
+        return 0
+
+    def run(self, first: Tool, last: Tool, count: int) -> float:
+        subject = f"flow.{count}"  # the subscribers of the warm-up may still be listed
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            rate = pool.submit(last.load, f"sub {subject} --clients {self.subscribers}", count,
+                               self.subscribers)
+            until_s = time.monotonic() + READY_S
+            while self.subscribed(subject) < self.subscribers and not rate.done():
+                if time.monotonic() > until_s:
+                    raise first.bench.failed("nats bench sub does not subscribe")
+                time.sleep(0.02)
+            first.load(f"pub {subject}", count)
+            return rate.result()
+
+
 def spare_ports(count: int) -> list[int]:
     with contextlib.ExitStack() as stack:
         probes = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
@@ -418,6 +468,8 @@ ROWS = {
     "natsbench-request-1": ("service request, 1 client", Request("service request bench", 15_000)),
     "natsbench-request-16": ("service request, 16 clients",
                              Request("service request bench --clients 16", 80_000)),
+    "natsbench-core-1": ("pub and sub, 1 subscriber", Fanout(3_000_000, 1)),
+    "natsbench-core-10": ("pub and sub, 10 subscribers", Fanout(400_000, 10)),
     "natsbench-baseline": ("js pub async, one node", Baseline(ASYNC, 300_000)),
     "natsbench-route": ("pub and sub across a route", RoutedPublish(3_000_000)),
     "natsbench-route-request": ("service request across a route, 16 clients",

@@ -82,8 +82,8 @@ class Trio(cluster.Cluster):
             self.servers[node] = bench.launch([nats.peer_path(bench.arguments.build), "-c", file],
                                               False)
             return
-        variables = {"LEAT_KAFKA_JARS": str(kafka.jars_path(bench.arguments.build)),
-                     "LEAT_CONTROLLER": "external"}
+        jars = kafka.jars_path(bench.arguments.build, kafka.CONTROLLER_VERSION)
+        variables = {"LEAT_KAFKA_JARS": str(jars), "LEAT_CONTROLLER": "external"}
         leatd = bench.leatd_path if self.side == "leatd" else bench.arguments.baseline
         self.servers[node] = bench.launch(
             [leatd, "nats-server", "-c", file, "--cores", str(self.cores)], False, variables)
@@ -179,7 +179,6 @@ class Loads:
     metrics = natsbench.METRICS
     PARTS = {
         "js pub async": natsbench.Publish(f"{ASYNC} --replicas 3", 500_000),
-        "js pub async through a follower": natsbench.Publish(f"{ASYNC} --replicas 3", 500_000),
         "js pub sync, 1 client": natsbench.Publish(f"{SYNC} --replicas 3", 3000),
         "js pub sync, 32 clients": natsbench.Publish(f"{SYNC} --replicas 3 --clients 32", 40_000),
         "js consume": natsbench.Consume("js consume --acks explicit --batch 500", 300_000,
@@ -187,6 +186,8 @@ class Loads:
         "kv put, 16 clients": natsbench.Put(f"{PUT} --replicas 3", 20_000),
         "kv get, 16 clients": natsbench.Load("kv get --clients 16", 20_000, f"{PUT} --replicas 3"),
     }
+    PARTS |= {f"{name} through a follower": load for name, load in PARTS.items()
+              if name not in ("js pub sync, 1 client", "js consume")}
 
     @staticmethod
     def part(trio: Trio, name: str, load: natsbench.Load) -> dict[str, float]:

@@ -7,6 +7,7 @@ from collections.abc import Collection
 import corezero
 import edge
 import engines
+import flood
 import kafka
 import nats
 import natsbench
@@ -15,6 +16,7 @@ import results
 import steady
 
 NATS_TOOL = {*natsbench.ROWS, *natscluster.ROWS, *corezero.ROWS, *edge.ROWS}
+GO_CLIENT = {*steady.ROWS, *flood.FRANZ_ROWS}
 
 
 def fetch(arguments: argparse.Namespace, names: list[str], kafka_rows: Collection[str]) -> bool:
@@ -26,7 +28,7 @@ def fetch(arguments: argparse.Namespace, names: list[str], kafka_rows: Collectio
         nats.fetch_peer(build)
     steps = (({*kafka_rows, "kstreams-queries"}, kafka.fetch_peer),
              (NATS_TOOL, natsbench.fetch_tools), ({"streaming-queries"}, engines.fetch_flink),
-             (steady.ROWS, steady.build_client), (edge.MQTT_ROWS, edge.has_mosquitto))
+             (GO_CLIENT, steady.build_client), (edge.MQTT_ROWS, edge.has_mosquitto))
     return all(step(build) for rows, step in steps if chosen.intersection(rows))
 
 
@@ -45,6 +47,8 @@ def versions(build: pathlib.Path, names: list[str], kafka_rows: Collection[str])
         found.append("nats " + results.output(natsbench.tool_path(build), "--version").lstrip("v"))
     if chosen.intersection(edge.MQTT_ROWS):
         found.append(edge.mosquitto_version())
-    if chosen.intersection(steady.ROWS):
+    if chosen & GO_CLIENT:
         found.append(steady.client_version())
+    if "flood-rdkafka" in names:
+        found.append(flood.rdkafka_version())
     return found

@@ -34,7 +34,7 @@ def client_path(build: pathlib.Path) -> pathlib.Path:
 
 def build_client(build: pathlib.Path) -> bool:
     if not shutil.which("go"):
-        print("bench: the steady rows need go")
+        print("bench: the steady and flood-franz rows need go")
         return False
     return subprocess.run(["go", "build", "-buildvcs=false", "-o", client_path(build)], cwd=SOURCE,
                           check=False).returncode == 0

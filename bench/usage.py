@@ -34,6 +34,11 @@ def peak_mb(server: Any) -> float:
     return int(re.search(r"^VmHWM:\s*(\d+) kB", status, re.M)[1]) * 1024 / 1e6
 
 
+def minor_faults(servers: Sequence[Any]) -> int:
+    stats = (pathlib.Path(f"/proc/{server.pid}/stat").read_text() for server in servers)
+    return sum(int(stat.rpartition(")")[2].split()[7]) for stat in stats)
+
+
 class Meter:
     """Measures from its creation until stop(). The JIT compilers of brokers are not counted, and
     controllers only with `counts_controllers`."""
@@ -47,13 +52,14 @@ class Meter:
             pathlib.Path(f"/proc/{server.pid}/clear_refs").write_text("5")  # resets the peak
         self.kernel, self.compilers = kernel_s(), warm.compiler_s(servers)
         self.own_s, self.others_s = -warm.cpu_s(servers), -warm.cpu_s(self.counted)
-        self.wire_bytes = -floors.loopback_bytes()
+        self.wire_bytes, self.faults = -floors.loopback_bytes(), -minor_faults(servers)
         self.peaks: dict[str, float] = {}
 
     def stop(self) -> "Meter":
         self.own_s += warm.cpu_s(self.servers) - warm.compiled_s(self.servers, self.compilers)
         self.others_s += warm.cpu_s(self.counted)
         self.wire_bytes += floors.loopback_bytes()
+        self.faults += minor_faults(self.servers)
         if self.is_leat:
             self.others_s += sum(now_s - self.kernel.get(process, 0)
                                  for process, now_s in kernel_s().items())

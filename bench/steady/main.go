@@ -1,4 +1,4 @@
-// A Kafka client that produces at a fixed rate, consumes at the tail, and verifies every record.
+// A Kafka client that produces and consumes at a fixed rate or at full speed, and checks both.
 // SPDX-License-Identifier: Apache-2.0
 //
 // The mode "load" prints the line "measuring" after its lead-in. Every mode ends with one line of
@@ -28,7 +28,8 @@ const patience = 2 * time.Minute
 
 var (
 	mode = flag.String("mode", "load", "load: a fixed rate with consumers at the tail; "+
-		"fill: write a backlog; read: consume that backlog")
+		"fill: write a backlog; read: consume that backlog; flood: produce at full speed to a "+
+		"new, empty topic; flood-read: consume that; flood-tail: both at once")
 	brokers    = flag.String("brokers", "127.0.0.1:9092", "separated by commas")
 	topic      = flag.String("topic", "steady", "created if it does not exist")
 	partitions = flag.Int("partitions", 100, "of the topic")
@@ -189,6 +190,8 @@ func main() {
 		found = fill(kadm.NewClient(connect()))
 	case "read":
 		found = read()
+	case "flood", "flood-read", "flood-tail":
+		found = flood(*mode != "flood-read", *mode != "flood")
 	default:
 		fail("unknown mode %q", *mode)
 	}
