@@ -36,6 +36,22 @@ PUBLISHED = {
     ("replicated-loads", "js pub async"): True,
     ("replicated-loads", "js pub sync, 32 clients"): False,
     ("replicated-loads", "kv put, 16 clients"): False}
+# These loads are published in the same way, but results.json need not have them.
+OPTIONAL = {
+    ("flood-franz", "1 KB, 4 producers"): True, ("flood-franz", "100 B, 4 producers"): True,
+    ("flood-franz", "1 KB, a backlog just written"): True,
+    ("flood-franz", "1 KB, a backlog on disk"): False,
+    ("flood-franz", "1 KB, 200 waiting producers"): False,
+    ("flood-franz-more", "1 KB, 4 producers, 200 partitions"): False,
+    ("flood-franz-more", "100 B, 4 producers, 200 partitions"): False,
+    ("flood-franz-more", "1 KB, a consumer at the tail"): False,
+    ("flood-rdkafka", "1 KB, 4 producers"): False, ("flood-rdkafka", "100 B, 4 producers"): False,
+    ("flood-rdkafka", "1 KB, a backlog just written"): False,
+    ("natsbench-core-1", ""): False, ("natsbench-core-10", ""): False,
+    ("replicated-loads", "js pub sync, 32 clients through a follower"): False,
+    ("replicated-loads", "kv put, 16 clients through a follower"): False,
+    ("replicated-loads", "kv get, 16 clients through a follower"): False}
+PUBLISHED |= OPTIONAL
 REPETITIONS_MIN = 3
 SPREAD_MAX = 1.25  # a ratio repeats if no repetition differs from it by more than this factor
 LABEL_PX, PANEL_PX, LINE_PX, TOP_PX = 420, 290, 22, 58
@@ -190,6 +206,21 @@ def tables(pairs: Sequence[Pair]) -> list[str]:
     return out
 
 
+def flood_table(pairs: Sequence[Pair]) -> list[str]:
+    """Returns what only the loads at full speed measure, after a blank line."""
+    def beside(pair: Pair, side: str, key: str) -> str:
+        return next((ratio_cell(other, key) for other in pairs
+                     if (other.name, other.part, other.side) == (pair.name, pair.part, side)), "-")
+
+    lines = [[label(pair), both(pair, "mb_s"), beside(pair, "dd", "mb_s"),
+              beside(pair, "kafka+flush", RATE), beside(pair, "kafka+flush", CPU),
+              both(pair, "faults_mb"), both(pair, "client_busy")]
+             for pair in pairs if pair.side in PEERS and pair.name.startswith("flood-")]
+    head = ["load", "MB/s", "ratio to the disk's rate", "rate ratio to kafka+flush",
+            "CPU ratio to kafka+flush", "page faults per MB", "client's share of its CPU"]
+    return ["", *markdown(head, 1, lines)] if lines else []
+
+
 def summary(pairs: Sequence[Pair]) -> list[str]:
     def times(pair: Pair, key: str) -> str:
         if pair.ratio(key) is None:
@@ -259,7 +290,8 @@ def generate(root: pathlib.Path, new: Sequence[Run], old: Sequence[Run]) -> dict
     report, front = root / "bench/README.md", root / "README.md"
     return {root / "bench/results.json": json.dumps(merged, indent=1) + "\n",
             root / "bench/chart.svg": chart(pairs),
-            report: fill(report, {"figures": [*conditions(merged), *tables(pairs)]}),
+            report: fill(report, {"figures": [*conditions(merged), *tables(pairs),
+                                              *flood_table(pairs)]}),
             front: fill(front, {"ratios": summary(pairs)})}
 
 

@@ -13,6 +13,9 @@ from typing import Any
 from xml.etree import ElementTree
 
 sys.dont_write_bytecode = True
+import flood
+import natsbench
+import natscluster
 import report
 import results
 import rounds
@@ -159,6 +162,17 @@ class ReportTest(unittest.TestCase):
         self.assertIn("| kafka (not stable) | 1.00 / 2.00 | 8.00 / 4.00 | 10.0 / 50.0 |", content)
         self.assertNotIn("ratio", content)
 
+    def test_a_flood_is_beside_the_disk_and_a_flushing_kafka(self) -> None:
+        keys = ("mb_s", "records_s", "cpu_s_m", "faults_mb")
+        found = {"leatd": (300, 3e5, 1, 20), "kafka": (200, 2e5, 2, 0),
+                 "kafka+flush": (100, 1e5, 4, 0), "dd": (400,)}
+        self.publish(run_of("flood-franz", {f"{side}/1 KB, 4 producers": dict(zip(keys, values))
+                                            for side, values in found.items()}))
+        content = self.readme.read_text()
+        self.assertIn("| kafka | 300,000 / 200,000 | 1.50 [1.50, 1.50] |", content)
+        self.assertIn("| 300 / 200 | 0.75 [0.75, 0.75] | 3.00 [3.00, 3.00] | 0.25 [0.25, 0.25] | "
+                      "20.0 / 0 |", content)
+
     def test_a_later_run_replaces_a_failed_row(self) -> None:
         failed = run_of("a", failures={"a": "timed out"})
         self.assertEqual(self.publish(failed, run_of("a", sides(1, 1))).returncode, 0)
@@ -172,6 +186,11 @@ class WarmTest(unittest.TestCase):
             rounds = [{"cpu_s_m": cost, "compiler_share": share, "compiler_busy": 0.1}
                       for cost in costs]
             self.assertEqual(warm.is_stable(rounds), wanted, costs)
+
+    def test_floods_that_run_the_same_code_share_their_warm_up(self) -> None:
+        self.assertEqual([load.name for load in flood.for_warm_up(flood.MAIN)],
+                         ["100 B, 4 producers", "1 KB, a backlog just written",
+                          "1 KB, 200 waiting producers"])
 
     def test_a_cheap_load_is_stable_when_the_compiler_is_nearly_idle(self) -> None:
         for costs, busy, wanted in (([2, 2, 2], 0.01, True), ([2, 2, 2], 0.03, False),
@@ -188,8 +207,14 @@ class PublishedTest(unittest.TestCase):
 
     def test_every_published_load_is_measured(self) -> None:
         runs = json.loads((results.ROOT / "bench/results.json").read_text(encoding="utf-8"))
-        self.assertEqual({(pair.name, pair.part) for pair in report.published(runs)},
-                         set(report.PUBLISHED))
+        measured = {(pair.name, pair.part) for pair in report.published(runs)}
+        self.assertEqual(measured | set(report.OPTIONAL), set(report.PUBLISHED))
+
+    def test_every_optional_load_exists(self) -> None:
+        loads = {(name, load.name) for name, (_, row) in flood.ROWS.items() for load in row.loads}
+        loads |= {(name, "") for name in natsbench.ROWS}
+        loads |= {("replicated-loads", part) for part in natscluster.Loads.PARTS}
+        self.assertEqual(set(report.OPTIONAL) - loads, set())
 
 
 if __name__ == "__main__":
