@@ -170,7 +170,7 @@ class Side:
         return found
 
     def warm_up(self, loads: Sequence[Load]) -> None:
-        """All loads share one warm-up, which judges their total CPU time."""
+        """All loads share one warm-up, whose criterion uses their total CPU time."""
         def one_round() -> warm.Measurement:
             found = [each for load in for_warm_up(loads)
                      for each in self.run(load.scaled(1 / WARM_PART))]
