@@ -5,10 +5,16 @@
 #include "broker/refusals.h"
 #include "broker/state.h"
 #include "lib/base/shrinkable.h"
+#include "lib/reactor/core_work.h"
 
-#define RECODE_COUNT_MAX SHRINKABLE("broker: batches recoded at a time", 4u, 1)
-#define RECORD_SIZE_ANY  2147483639         /* the default of max.decompressed.message.bytes */
-#define RECODE_SIZE_MAX  ((size_t)64 << 20) /* of the records, decompressed */
+#define RECORD_SIZE_ANY 2147483639         /* the default of max.decompressed.message.bytes */
+#define RECODE_SIZE_MAX ((size_t)64 << 20) /* of the records, decompressed */
+/* With more than two worker threads, a batch is first tried as a small one, whose memory is charged
+ * to the budget. If it is not small or the budget is short, it is repeated as large work. */
+#define SMALL_SIZE_MAX    SHRINKABLE("broker: small recoded batch", (size_t)1 << 20, 64)
+#define SMALL_CHARGE_SIZE ((size_t)4 << 20)  /* the records, the output and the codec's state */
+#define ZSTD_CHARGE_SIZE  ((size_t)24 << 20) /* the same for zstd above its default level */
+#define ZSTD_LEVEL_USUAL  3
 
 /* What has to be done with a batch. */
 struct recode_plan {
@@ -37,6 +43,8 @@ struct broker_recode {
     enum batch_codec codec;
     int level;
     enum err err;
+    struct budget *budget;
+    bool is_large; /* it runs, or must be repeated, as large work */
 };
 
 /* What cannot come out small enough is not unpacked to its end. */
@@ -81,16 +89,42 @@ static enum err recode_records(struct broker_recode *recode, struct slice record
     return err;
 }
 
-static void recode_run(struct core_work *work)
+/* Returns false if the decompressed records exceed size_max. Only recode->err is then changed. */
+static bool recode_within(struct broker_recode *recode, size_t size_max)
 {
-    struct broker_recode *recode = CONTAINER_OF(work, struct broker_recode, work);
     struct codec_output scratch;
     struct slice records;
-    codec_output_init(&scratch, unpacked_size_max(recode));
-    recode->err = codec_batch_records(recode->in, &scratch, &records);
-    if (recode->err == ERR_OK)
-        recode->err = recode_records(recode, records);
+    codec_output_init(&scratch, MIN(unpacked_size_max(recode), size_max));
+    enum err err = codec_batch_records(recode->in, &scratch, &records);
+    recode->err = err ? err : recode_records(recode, records);
     codec_output_deinit(&scratch);
+    return err != ERR_TOO_LARGE;
+}
+
+static void large_run(struct core_work *work)
+{
+    (void)recode_within(CONTAINER_OF(work, struct broker_recode, work), RECODE_SIZE_MAX);
+}
+
+static size_t small_charge_size(const struct broker_recode *recode)
+{
+    bool is_costly = recode->plan.want_codec && recode->codec == BATCH_CODEC_ZSTD &&
+                     recode->level > ZSTD_LEVEL_USUAL;
+    return is_costly ? ZSTD_CHARGE_SIZE : SMALL_CHARGE_SIZE;
+}
+
+/* Leaves a quarter of the budget, so that no client is refused for the sake of parallelism. */
+static void small_run(struct core_work *work)
+{
+    struct broker_recode *recode = CONTAINER_OF(work, struct broker_recode, work);
+    struct budget *budget = recode->budget;
+    size_t size = small_charge_size(recode);
+    recode->is_large = budget_total(budget) + size > budget->size_max / 4 * 3 ||
+                       !budget_try(budget, size, BUDGET_PASSES);
+    if (recode->is_large)
+        return;
+    recode->is_large = !recode_within(recode, SMALL_SIZE_MAX);
+    budget_release(budget, size);
 }
 
 static uint64_t queue_key(const struct broker_partition *partition)
@@ -153,14 +187,28 @@ static void recode_free(struct broker_recode *recode)
     free(recode);
 }
 
+static void recode_submit(struct core *core, struct broker_recode *recode)
+{
+    recode->work.run = recode->is_large ? large_run : small_run;
+    if (recode->is_large)
+        core_work_submit_large(core, CORE_LANE_COMPUTE, &recode->work);
+    else
+        core_work_submit(core, CORE_LANE_COMPUTE, &recode->work);
+}
+
 static void recode_start(struct core *core)
 {
     struct broker_core *here = broker_core(core);
-    while (here->recode_count < RECODE_COUNT_MAX && !list_empty(&here->recodes)) {
+    unsigned thread_count = core_work_threads(core);
+    unsigned count_max = SHRINKABLE("broker: batches recoded at a time", 2 * thread_count, 1);
+    while (here->recode_count < count_max && !list_empty(&here->recodes)) {
         struct broker_recode *recode =
             LIST_ENTRY(list_pop_front(&here->recodes), struct broker_recode, node);
         here->recode_count++;
-        core_work_submit(core, CORE_LANE_COMPUTE, &recode->work);
+        recode->budget = reactor_budget(core_reactor(core));
+        recode->is_large =
+            thread_count == CORE_WORK_THREADS_MIN || recode->in.size > SMALL_SIZE_MAX;
+        recode_submit(core, recode);
     }
 }
 
@@ -200,6 +248,10 @@ static enum err recode_explain(const struct broker_recode *recode, enum err err)
 static void recode_done(struct core *core, struct core_work *work)
 {
     struct broker_recode *recode = CONTAINER_OF(work, struct broker_recode, work);
+    if (recode->is_large && work->run == small_run) {
+        recode_submit(core, recode);
+        return;
+    }
     struct broker_append *append = recode->append;
     struct recode_queue *queue = recode->queue;
     enum err err = recode->err ? recode->err : recode_adopt(core, recode);
@@ -254,7 +306,7 @@ static struct broker_recode *recode_new(struct broker_append *append,
     struct broker_recode *recode = calloc(1, sizeof(*recode));
     if (!recode)
         return NULL;
-    recode->work = (struct core_work){.run = recode_run, .done = recode_done};
+    recode->work = (struct core_work){.done = recode_done};
     list_init(&recode->node);
     recode->append = append;
     recode->plan = *plan;

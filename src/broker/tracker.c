@@ -5,6 +5,7 @@
 #include "broker/leader_state.h"
 #include "cluster/cluster.h"
 #include "lib/base/shrinkable.h"
+#include "lib/reactor/core_work.h"
 #include "lib/record/codec.h"
 
 #define READ_SIZE SHRINKABLE("broker: read of a tracker", (size_t)1 << 20, 128)
@@ -107,7 +108,7 @@ static void records_take(struct broker_tracker *tracker)
                                              : ERR_OK;
     tracker->work = (struct core_work){.run = batches_deliver, .done = batches_delivered};
     if (tracker->ops->uses_worker && tracker->batches.size > 0) {
-        core_work_submit(tracker->core, CORE_LANE_COMPUTE, &tracker->work);
+        core_work_submit_large(tracker->core, CORE_LANE_COMPUTE, &tracker->work);
         return;
     }
     batches_deliver(&tracker->work);

@@ -11,6 +11,7 @@
 #include "kafka/endpoint.h"
 #include "kafka/handlers.h"
 #include "kafka/state.h"
+#include "lib/reactor/core_work.h"
 #include "lib/wire/kafka_sasl_authenticate.h"
 #include "lib/wire/kafka_sasl_handshake.h"
 #include "state/users/scram.h"
@@ -675,7 +676,7 @@ static void work_done(struct core *core, struct core_work *work)
     struct kafka_request *request = sasl->request;
     sasl->is_working = false;
     sasl->request = NULL;
-    logins_of(core)->is_working = false;
+    logins_of(core)->working_count--;
     if (sasl->conn) {
         if (sasl->exchange->why != security_bearer_lacks_key || !keys_wait(sasl, request))
             advance(sasl, request, sasl->next);
@@ -688,12 +689,11 @@ static void work_done(struct core *core, struct core_work *work)
 
 static void work_next(struct core *core)
 {
-    struct kafka_sasl_core *logins = logins_of(core);
-    struct list *node = logins->is_working ? NULL : list_pop_front(&logins->waiting);
-    if (!node)
+    struct list *waiting = &logins_of(core)->waiting;
+    if (logins_of(core)->working_count >= core_work_threads(core) / 2 || list_empty(waiting))
         return;
-    struct kafka_sasl *sasl = LIST_ENTRY(node, struct kafka_sasl, waiting);
-    logins->is_working = true;
+    struct kafka_sasl *sasl = LIST_ENTRY(list_pop_front(waiting), struct kafka_sasl, waiting);
+    logins_of(core)->working_count++;
     sasl->is_working = true;
     sasl->request->cancel = NULL;
     sasl->work = (struct core_work){.run = work_run, .done = work_done};

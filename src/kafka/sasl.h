@@ -46,12 +46,12 @@ struct kafka_sasl;
 /* The logins of one core. */
 struct kafka_sasl_core {
     struct list open; /* logins in progress, oldest first */
-    /* Logins that wait for a worker thread. Only one runs at a time, so that the other worker
-     * threads stay free for other work. */
+    /* Logins that wait for a worker thread. Those of one core use at most half of the threads,
+     * so that the others stay free for other work. */
     struct list waiting;
     unsigned open_count;
     unsigned open_max;
-    bool is_working;
+    unsigned working_count;
     struct security_throttle throttle;
     struct metric_counter done;
     struct metric_counter failed;

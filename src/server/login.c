@@ -10,6 +10,7 @@
 #include "kafka/users.h"
 #include "lib/base/base64.h"
 #include "lib/base/hash.h"
+#include "lib/reactor/core_work.h"
 #include "nats/client/stored_user.h"
 #include "server/login_attempt.h"
 #include "server/settings/settings.h"
@@ -144,13 +145,14 @@ static void attempt_run(struct core_work *work)
             attempt->config, nats_login_authenticate(attempt->config, &attempt->given));
 }
 
-/* Runs one check at a time: hashing is slow, and other work shares the worker threads. */
+/* Uses at most half of the worker threads: hashing is slow, and other work shares them. */
 static void work_next(struct core *core, struct server_login *login)
 {
-    struct list *node = login->is_working ? NULL : list_pop_front(&login->waiting);
+    bool is_full = login->working_count >= core_work_threads(core) / 2;
+    struct list *node = is_full ? NULL : list_pop_front(&login->waiting);
     if (!node)
         return;
-    login->is_working = true;
+    login->working_count++;
     core_work_submit(core, CORE_LANE_COMPUTE,
                      &LIST_ENTRY(node, struct server_login_attempt, node)->work);
 }
@@ -159,7 +161,8 @@ static void attempt_done(struct core *core, struct core_work *work)
 {
     struct server_login_attempt *attempt = CONTAINER_OF(work, struct server_login_attempt, work);
     struct server_login *login = attempt->login;
-    login->is_working = attempt->is_checking = false;
+    login->working_count--;
+    attempt->is_checking = false;
     work_next(core, login);
     if (attempt->reloads != login->reloads && attempt->ops->repeat)
         attempt->ops->repeat(attempt);

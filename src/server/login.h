@@ -20,10 +20,10 @@ struct server_login {
     bool has_nats;
     bool has_kafka;
     uint32_t failure_delay_ms; /* time from a request to its 401 response */
-    struct list waiting;       /* attempts queued for the worker thread, one at a time */
+    struct list waiting;       /* attempts queued for a worker thread */
     struct list delayed;       /* failed attempts whose response is not due yet */
     uint64_t reloads;          /* counts the changes of the configuration */
-    bool is_working;
+    unsigned working_count;
     bool is_stopping;
     struct security_throttle throttle;
     uint8_t secret[32]; /* random; gives the SCRAM salts of users without stored keys */

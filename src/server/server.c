@@ -11,6 +11,7 @@
 #include "kafka/kafka.h"
 #include "lib/base/text.h"
 #include "lib/reactor/balance.h"
+#include "lib/reactor/core_work.h"
 #include "nats/leaf/leaf.h"
 #include "nats/nats.h"
 #include "ops/monitor/system.h"
@@ -36,7 +37,6 @@
 #include "store/crypt/crypt.h"
 #include "store/loss.h"
 
-#define SERVER_HELPERS 2
 /* Shares of the memory budget. */
 #define SERVER_FILES_SHARE         4  /* of the descriptors: for segments and key indexes */
 #define SERVER_FILES_CORE          64 /* of each core, for its journal */
@@ -111,7 +111,7 @@ static enum err open_reactor(struct server *server, struct diag *diag)
         .logger = options->logger,
         .budget = &server->budget,
         .core_count = options->core_count,
-        .helper_count = SERVER_HELPERS,
+        .helper_count = core_work_threads_for(options->core_count, options->settings->memory_bytes),
         .buffers_keep_bytes =
             options->settings->memory_bytes / SERVER_BUFFERS_SHARE / options->core_count,
         .connections_max = connections_max(options),

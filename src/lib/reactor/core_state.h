@@ -141,7 +141,12 @@ enum { REACTOR_LANE_NONE, REACTOR_LANE_STARTING, REACTOR_LANE_ON, REACTOR_LANE_O
 /* The threads of a lane that all cores share. */
 struct reactor_lane {
     struct os_pool pool;
+    const char *name;
+    unsigned thread_count_max;
     _Atomic int state;
+    _Atomic unsigned work_count;   /* queued or running */
+    _Atomic unsigned thread_count; /* includes failed starts, which are not repeated */
+    _Atomic bool is_growing;       /* a core is starting a thread */
 };
 
 /* Counts and drains all connections; core 0, except the flags. */
@@ -166,9 +171,9 @@ struct reactor {
     struct core **cores;
     bool is_open;
     _Atomic bool stopping;
-    _Atomic bool over; /* the loops have ended: work runs inline */
-    struct reactor_lane bulk;
-    struct reactor_lane compute;
+    _Atomic bool over;           /* the loops have ended: work runs inline */
+    struct reactor_lane bulk[2]; /* the second of each is for core_work_submit_large() */
+    struct reactor_lane compute[2];
     struct reactor_conns conns;
     struct balance *balance; /* balance.c */
 };

@@ -1,5 +1,6 @@
 // Tests of a core's loop: tasks, timers, messages, work.
 // SPDX-License-Identifier: Apache-2.0
+#include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +12,7 @@
 
 #include "lib/os/fake.h"
 #include "lib/reactor/core_state.h"
+#include "lib/reactor/core_work.h"
 
 /* The posix table with a clock that the test moves. */
 struct fake_os {
@@ -538,7 +540,7 @@ static void many_start(struct core *core, struct core_task *task)
 
 static void work_comes_back_from_helpers(void **state)
 {
-    struct fixture *f = fixture_new(2, 2, false);
+    struct fixture *f = fixture_new(2, 8, false);
     static struct many_works m[2];
     _Atomic unsigned left = 2;
     for (unsigned i = 0; i < 2; i++) {
@@ -553,6 +555,62 @@ static void work_comes_back_from_helpers(void **state)
     assert_int_equal(m[0].done, 10000);
     assert_int_equal(m[1].done, 10000);
     fixture_free(f);
+}
+
+/* Works that stay on their threads until the test releases them. */
+struct held_work {
+    struct core_work work;
+    sem_t *begun;
+    sem_t *released;
+};
+
+static void held_run(struct core_work *work)
+{
+    struct held_work *held = CONTAINER_OF(work, struct held_work, work);
+    sem_post(held->begun);
+    sem_wait(held->released);
+}
+
+static void held_done(struct core *core, struct core_work *work)
+{
+}
+
+/* Submits more works than there may be threads. Exactly `count` of them must run together. */
+static void held_check(enum core_lane lane, bool is_large, unsigned count)
+{
+    struct fixture *f = fixture_new(1, 8, false);
+    struct reactor_lane *shared = lane == CORE_LANE_BULK ? f->reactor->bulk : f->reactor->compute;
+    struct held_work held[12];
+    sem_t begun, released;
+    sem_init(&begun, 0, 0);
+    sem_init(&released, 0, 0);
+    for (unsigned i = 0; i < COUNT_OF(held); i++) {
+        held[i] = (struct held_work){{.run = held_run, .done = held_done}, &begun, &released};
+        (is_large ? core_work_submit_large : core_work_submit)(f->core, lane, &held[i].work);
+        assert_int_equal(shared[is_large].pool.thread_count, MIN(MAX(i + 1, 2), count));
+    }
+    for (unsigned i = 0; i < count; i++)
+        sem_wait(&begun);
+    for (unsigned i = 0; i < COUNT_OF(held); i++)
+        sem_post(&released);
+    fixture_free(f);
+}
+
+static void shared_lanes_grow_on_demand(void **state)
+{
+    held_check(CORE_LANE_BULK, false, 8);
+    held_check(CORE_LANE_COMPUTE, false, 8);
+    held_check(CORE_LANE_BULK, true, 2);
+    held_check(CORE_LANE_COMPUTE, true, 2);
+}
+
+static void threads_follow_cores_and_memory(void **state)
+{
+    assert_int_equal(core_work_threads_for(1, (size_t)512 << 20), 2);
+    assert_int_equal(core_work_threads_for(2, (size_t)512 << 20), 2);
+    assert_int_equal(core_work_threads_for(8, (size_t)512 << 20), 8);
+    assert_int_equal(core_work_threads_for(64, (size_t)512 << 20), 16);
+    assert_int_equal(core_work_threads_for(64, (size_t)16 << 20), 2);
 }
 
 static void submit_and_stop(struct core *core, struct core_task *task)
@@ -588,6 +646,8 @@ int main(void)
         cmocka_unit_test(messages_keep_order_between_cores),
         cmocka_unit_test(no_wake_up_is_lost),
         cmocka_unit_test(work_comes_back_from_helpers),
+        cmocka_unit_test(shared_lanes_grow_on_demand),
+        cmocka_unit_test(threads_follow_cores_and_memory),
         cmocka_unit_test(work_submitted_before_the_end_is_done),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,12 +4,11 @@
 #include <stdlib.h>
 
 #include "lib/base/shrinkable.h"
+#include "lib/reactor/core_work.h"
 #include "lib/record/build.h"
 #include "schema/mask/state.h"
 #include "state/audit/audit.h"
 
-/* Further jobs wait, so that they do not delay the logins that share the worker threads. */
-#define RUNNING_MAX     2
 #define BATCH_SIZE_MAX  ((size_t)64 << 20) /* uncompressed; a larger batch is unparsable */
 #define OUTPUT_SIZE_MAX ((size_t)4 << 20)  /* unless the first batch is larger */
 #define PLAIN_SIZE_MIN  ((size_t)16 << 10)
@@ -213,8 +212,27 @@ static bool is_oversized(const struct mask_job *job)
     return COPY_COUNT * job->rewrite.plain_size_max > reserve_size_max(job->masks);
 }
 
+static size_t reserve_size(const struct mask_job *job)
+{
+    return MIN(COPY_COUNT * job->rewrite.plain_size_max, reserve_size_max(job->masks));
+}
+
+/* No more jobs run than there are worker threads, so that they do not delay the logins that share
+ * them. Jobs beyond the first two must not take the memory that the rest of the server needs. */
+static bool can_start(const struct mask_job *job)
+{
+    const struct masks *masks = job->masks;
+    if (masks->has_oversized && is_oversized(job))
+        return false;
+    if (masks->running_count < CORE_WORK_THREADS_MIN)
+        return true;
+    return masks->running_count < core_work_threads(masks->core) &&
+           masks->reserved_size + reserve_size(job) <= reserve_size_max(masks);
+}
+
 static void job_leave(struct mask_job *job)
 {
+    job->masks->reserved_size -= reserve_size(job);
     job->masks->running_count--;
     job->masks->has_oversized &= !is_oversized(job);
     buf_unref(job->reserve);
@@ -287,23 +305,28 @@ static void job_ran(struct core *core, struct core_work *work)
 static void jobs_start(struct masks *masks)
 {
     struct list *node;
-    while (masks->running_count < RUNNING_MAX && (node = list_first(&masks->jobs))) {
+    while ((node = list_first(&masks->jobs))) {
         struct mask_job *job = LIST_ENTRY(node, struct mask_job, node);
-        if (masks->has_oversized && is_oversized(job))
+        if (!can_start(job))
             return;
         list_remove(node);
         if (!job->rewriter && !masks->is_stopping)
             job->rewriter = rewriter_take(job);
         /* Unlike a plain charge, a buffer makes the caches shrink if the budget is short. */
-        size_t size = MIN(COPY_COUNT * job->rewrite.plain_size_max, reserve_size_max(masks));
+        size_t size = reserve_size(job);
         job->reserve = job->rewriter && !masks->is_stopping
                            ? buf_pool_get(core_buffers(masks->core), size)
                            : NULL;
+        if (!job->reserve && !masks->is_stopping && masks->running_count >= CORE_WORK_THREADS_MIN) {
+            list_push_front(&masks->jobs, &job->node); /* a running job will release memory */
+            return;
+        }
         if (!job->reserve) {
             job_end(job, masks->is_stopping ? ERR_CLOSED : ERR_BUSY);
             continue;
         }
         masks->running_count++;
+        masks->reserved_size += size;
         masks->has_oversized |= is_oversized(job);
         job->work = (struct core_work){.run = job_run, .done = job_ran};
         core_work_submit(masks->core, CORE_LANE_COMPUTE, &job->work);

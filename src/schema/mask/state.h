@@ -31,6 +31,7 @@ struct masks {
     struct broker_masker masker;
     struct list jobs; /* of struct mask_job, waiting for a worker thread */
     unsigned running_count;
+    size_t reserved_size;  /* by the running jobs */
     bool has_oversized;    /* a running job needs more memory than it has reserved */
     struct list rewriters; /* idle, the most recently used first */
     unsigned rewriter_count;

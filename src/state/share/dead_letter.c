@@ -15,6 +15,7 @@
 #include "broker/mask_letters.h"
 #include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
+#include "lib/reactor/core_work.h"
 #include "state/share/share_state.h"
 
 #define NO_TIMESTAMP  (-1)
@@ -253,7 +254,7 @@ static void build_start(struct share_letters *letters, const struct store_read *
     letters->batch.size_max = (size_t)letters->target->config->max_message_bytes;
     letters->batch.needs_key = strstr(letters->target->config->cleanup_policy, "compact") != NULL;
     letters->work = (struct core_work){.run = build_run, .done = build_done};
-    core_work_submit(core_of(letters), CORE_LANE_COMPUTE, &letters->work);
+    core_work_submit_large(core_of(letters), CORE_LANE_COMPUTE, &letters->work);
 }
 
 static void read_done(struct broker_call *call)

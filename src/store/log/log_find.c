@@ -9,6 +9,7 @@
 // does, and completes with ERR_CORRUPT and the result for the other records.
 #include <stdlib.h>
 
+#include "lib/reactor/core_work.h"
 #include "lib/record/codec.h"
 #include "store/log/read.h"
 
@@ -302,7 +303,7 @@ static bool ask_segment(struct find_job *job, struct segment *segment)
     segment_path(log, segment->base, ".log", job->path);
     job->work.run = segment_run;
     job->work.done = segment_done;
-    core_work_submit(log->home->core, CORE_LANE_BULK, &job->work);
+    core_work_submit_large(log->home->core, CORE_LANE_BULK, &job->work);
     return true;
 }
 
@@ -351,7 +352,7 @@ static bool ask_tail(struct find_job *job)
         job->next = batch->last_offset + 1;
         job->work.run = batch_run;
         job->work.done = batch_done;
-        core_work_submit(job->log->home->core, CORE_LANE_BULK, &job->work);
+        core_work_submit_large(job->log->home->core, CORE_LANE_BULK, &job->work);
         return true;
     }
     return false;
