@@ -26,7 +26,6 @@
 #define EVENTS_MAX            256
 #define ANSWER_WAIT_MS        60000
 #define SESSION_MS            45000
-#define BEAT_NS               3000000000ull
 #define FIND_TRIES_MAX        3000
 #define CORRELATION_END       4
 #define GROUP_NAME_SIZE       32
@@ -319,12 +318,18 @@ static void run_beat(struct groups *groups)
         members_pretend(groups);
     stats_run_start(&groups->run, (int)options->pid);
     uint64_t end_ns = groups->run.started_ns + options->seconds * 1000000000u, next = 0;
+    uint64_t gap_ns = options->beat_ms * 1000000u / groups->count;
     for (uint64_t now_ns = stats_now_ns(); now_ns < end_ns; now_ns = stats_now_ns()) {
-        uint64_t due_ns = groups->run.started_ns + next * (BEAT_NS / groups->count);
+        uint64_t due_ns = groups->run.started_ns + next * gap_ns;
+        if (options->beat_ms == 0 && groups->members[next % groups->count].state != MEMBER_RESTS) {
+            members_read(groups, ANSWER_WAIT_MS, member_answered);
+            continue;
+        }
         if (now_ns >= due_ns) {
             struct member *member = &groups->members[next++ % groups->count];
             if (member->state != MEMBER_RESTS)
-                stats_die_of("no answer to a heartbeat for %llu s", BEAT_NS / 1000000000u);
+                stats_die_of("no answer to a heartbeat for %llu ms",
+                             (unsigned long long)options->beat_ms);
             member->state = MEMBER_BEATS;
             send_frame(member, member->beat);
             continue;

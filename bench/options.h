@@ -30,6 +30,9 @@
     NUMBER(warm, 0, "requests before the measurement")                                             \
     NUMBER(groups, 1, "beat: consumer groups; commit: a connection each")                          \
     NUMBER(members, 3, "beat, join: of a group, a connection each")                                \
+    NUMBER(beat_ms, 3000, "beat: between two of a member; 0: the next follows the response")       \
+    TEXT(transactional_id, "bench", "exact: of the producer")                                      \
+    NUMBER(transaction_requests, 0, "exact: Produce requests in each, instead of transaction-ms")  \
     NUMBER(transaction_ms, 0, "exact: how long each is; 0: idempotent without any")                \
     TEXT(file, "fsync.data", "fsync: the file that is written")                                    \
     NUMBER(json, 0, "1: print JSON")

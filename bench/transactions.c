@@ -25,7 +25,6 @@
 #define TIMEOUT_MS              60000
 #define PARTITION_HEAD_SIZE     8
 #define CORRELATION_END         4
-#define TRANSACTIONAL_ID        "bench"
 
 /* Codes that mean: ask again. */
 #define COORDINATOR_LOADING       14
@@ -47,7 +46,7 @@ struct exact {
 
 static bool is_transactional(const struct exact *exact)
 {
-    return exact->options->transaction_ms > 0;
+    return exact->options->transaction_ms > 0 || exact->options->transaction_requests > 0;
 }
 
 /* Decodes one answer; its error code. */
@@ -84,7 +83,7 @@ static void find_coordinator(struct exact *exact)
 {
     struct kafka_find_coordinator_request request;
     kafka_find_coordinator_request_init(&request);
-    request.key = SLICE_LITERAL(TRANSACTIONAL_ID);
+    request.key = slice_text(exact->options->transactional_id);
     request.key_type = FIND_TRANSACTIONS;
     struct wire_writer w;
     frames_start(&w, KAFKA_API_FIND_COORDINATOR, FIND_VERSION);
@@ -107,7 +106,7 @@ static void producer_init(struct exact *exact)
     struct kafka_init_producer_id_request request;
     kafka_init_producer_id_request_init(&request);
     if (is_transactional(exact))
-        request.transactional_id = SLICE_LITERAL(TRANSACTIONAL_ID);
+        request.transactional_id = slice_text(exact->options->transactional_id);
     request.transaction_timeout_ms = TIMEOUT_MS;
     struct wire_writer w;
     frames_start(&w, KAFKA_API_INIT_PRODUCER_ID, INIT_VERSION);
@@ -144,7 +143,7 @@ static void transaction_begin(struct exact *exact)
         topic.partitions[i] = (int32_t)i;
     struct kafka_add_partitions_to_txn_request request;
     kafka_add_partitions_to_txn_request_init(&request);
-    request.v3_and_below_transactional_id = SLICE_LITERAL(TRANSACTIONAL_ID);
+    request.v3_and_below_transactional_id = slice_text(exact->options->transactional_id);
     request.v3_and_below_producer_id = exact->header.producer_id;
     request.v3_and_below_producer_epoch = exact->header.producer_epoch;
     request.v3_and_below_topics = &topic;
@@ -168,7 +167,7 @@ static void transaction_end(struct exact *exact)
 {
     struct kafka_end_txn_request request;
     kafka_end_txn_request_init(&request);
-    request.transactional_id = SLICE_LITERAL(TRANSACTIONAL_ID);
+    request.transactional_id = slice_text(exact->options->transactional_id);
     request.producer_id = exact->header.producer_id;
     request.producer_epoch = exact->header.producer_epoch;
     request.committed = true;
@@ -235,7 +234,12 @@ static void exact_run(struct exact *exact)
         produce_until(exact, end_ns);
     while (is_transactional(exact) && stats_now_ns() < end_ns) {
         transaction_begin(exact);
-        produce_until(exact, stats_now_ns() + options->transaction_ms * 1000000u);
+        for (uint64_t i = 0; i < options->transaction_requests; i++) {
+            send_one(exact);
+            take_one(exact);
+        }
+        if (options->transaction_requests == 0)
+            produce_until(exact, stats_now_ns() + options->transaction_ms * 1000000u);
         transaction_end(exact);
     }
     stats_run_end(&exact->run);
@@ -253,7 +257,7 @@ bool transactions_run(const struct options *options)
         stats_die("connect");
     struct frames_shape shape = {
         .topic = options->topic,
-        .transactional_id = is_transactional(&exact) ? TRANSACTIONAL_ID : NULL,
+        .transactional_id = is_transactional(&exact) ? options->transactional_id : NULL,
         .spread = (uint32_t)options->partitions,
         .record_bytes = (uint32_t)options->record_bytes,
         .batch_bytes = (uint32_t)options->batch_bytes,
