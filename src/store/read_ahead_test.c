@@ -127,10 +127,11 @@ static void damage_is_reported(void **state)
 static void truncated_batches_are_not_served(void **state)
 {
     struct log_fixture *f = *state;
+    bool is_done = false;
     span_prepare(f);
-    store_log_truncate(f->logs[0], FETCH_COUNT + 1, log_fixture_fact_done, f);
+    store_log_truncate(f->logs[0], FETCH_COUNT + 1, log_fixture_fact_done, &is_done);
     log_fixture_turns(f, 50);
-    assert_int_equal(store_log_end(f->logs[0]), FETCH_COUNT + 1);
+    assert_true(is_done);
     fill(f, 1000, FETCH_COUNT);
     assert_int_equal(fetch(f, FETCH_COUNT, FETCH_COUNT, FETCH_SIZE), 1);
     assert_int_equal(fetch(f, FETCH_COUNT + 1, 1000, FETCH_SIZE), FETCH_COUNT);

@@ -8,6 +8,7 @@
 
 #include "lib/base/endian.h"
 #include "lib/base/shrinkable.h"
+#include "lib/reactor/core_work.h"
 #include "lib/record/build.h"
 #include "store/log/read.h"
 
@@ -209,7 +210,7 @@ static enum err rebuild_start(struct store_log *log, struct store_read *read)
     job->hole_count = count;
     job->work.run = rebuild_run;
     job->work.done = rebuild_done;
-    core_work_submit(log->home->core, CORE_LANE_BULK, &job->work);
+    core_work_submit_large(log->home->core, CORE_LANE_BULK, &job->work);
     return ERR_AGAIN;
 }
 
