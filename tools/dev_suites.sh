@@ -48,7 +48,7 @@ Suites, which test/SUITES assigns to CI or to the rotation:
   iceberg-test [TEST]      Iceberg tables after 100 kills, read by pyiceberg, DuckDB and Iceberg's
                            Java library, which pip and Maven fetch; and their manual against MinIO.
                            TEST can be "sample", which is short and needs no Java
-  downgrade-test           the releases 0.2 to 0.4, built from git, on this version's directories
+  downgrade-test           the releases 0.2 to 0.5, built from git, on this version's directories
   docs-test [TEST]         run all examples of the quick start and the task pages, with Go, Java,
                            Kafka, MinIO and nats-server; read masked records with Java and nats.go
   deploy-test [TEST]       lint the Dockerfile, the compose files and the Helm chart, and found a
@@ -62,8 +62,10 @@ build_release() {
     old="$root/build/$1"
     [ -f "$old/CMakeLists.txt" ] ||
         { mkdir -p "$old" && git -C "$root" archive "$1" | tar -x -C "$old"; }
+    # Only the downgrade to 0.5 uses the release's console.
+    case $1 in 6c12011a) console=ON ;; *) console=OFF ;; esac
     cmake -S "$old" -B "$old/build" -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS=-w \
-        -DWITH_CONSOLE=OFF >/dev/null
+        -DWITH_CONSOLE="$console" >/dev/null
     ninja -C "$old/build" leatd
 }
 
