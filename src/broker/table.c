@@ -14,6 +14,8 @@
 #define TABLE_WRITES_MAX SHRINKABLE("broker: writes of a table in flight", 128u, 1)
 /* A smaller table is copied for each change. */
 #define BASE_COUNT_MIN SHRINKABLE("broker: entries of a copied table", 1024u, 1)
+/* A table may grow to this size on a full server, so that an operator can still add a rule. */
+#define ADMITTED_COUNT 1024u
 /* A table with more additions is merged with its base. */
 #define ADDITIONS_MAX SHRINKABLE("broker: additions to a table", 256u, 1)
 
@@ -410,8 +412,12 @@ enum err broker_table_change_put(struct broker_table_change *change, struct tabl
 {
     size_t count = table_count(change_base(change)) - change->dropped.count;
     enum err err = ERR_OK;
-    if (count >= change->kind->count_max && !broker_table_change_find(change, take_entry->key))
+    bool is_new = !broker_table_change_find(change, take_entry->key);
+    if (is_new && count >= change->kind->count_max)
         err = ERR_LIMIT;
+    /* The catalogue's copy of an entry is overhead, which fails no charge. */
+    else if (is_new && count >= ADMITTED_COUNT && !budget_admits(take_entry->budget))
+        err = ERR_NO_MEMORY;
     /* A request may have very many entries, so validation alone does not copy the table. */
     if (!err && !change->validate_only)
         err = change_note(change, take_entry->key, take_entry);

@@ -11,6 +11,7 @@ import struct
 import unittest
 import urllib.request
 
+from lib import api
 from lib import case
 from lib import jetstream
 from lib import leatd
@@ -264,6 +265,19 @@ class MemoryBound(unittest.TestCase):
                 if client.create_topic(f"u{first}")[0] != 0:
                     break
             self.assertEqual(client.delete_topic("t0"), 0)
+        self.check(self.state("messages"), 0)
+
+    def test_scram_users(self):
+        credential = {"mechanism": 1, "iterations": 4096, "salt": b"salt",
+                      "salted_password": bytes(32)}
+        with api.Client(self.server.port, TIMEOUT_S) as client:
+            for first in itertools.count(0, 200):
+                results = client.ask("AlterUserScramCredentials", upsertions=[
+                    {"name": f"{i:01000}", **credential} for i in range(first, first + 200)])
+                if any(each["error_code"] for each in results["results"]):
+                    break
+        self.assertLess(self.used(), MEMORY_BYTES)
+        self.server.restart(kill=True)  # the allocator keeps memory of the requests
         self.check(self.state("messages"), 0)
 
     def test_groups(self):
