@@ -217,10 +217,19 @@ static struct entry *entry_find(struct tier_log *state, enum kind kind, int64_t 
     return NULL;
 }
 
+/* A share group reads a block again if it has acquired only a part. It must not then wait for the
+ * blocks that were loaded ahead of it. */
+static bool is_only_ahead(const struct entry *entry, const struct tier_log *state)
+{
+    return entry->work.owner == state && entry->is_sequential && !entry->is_read &&
+           !entry->is_loading;
+}
+
 /* One block is always admitted, whatever its size. A core cannot evict the blocks of other cores,
  * so a core without a block may exceed the limit. Its readers could otherwise starve. */
-static bool room_make(struct tier_core *home, size_t size, bool is_ahead)
+static bool room_make(const struct tier_log *state, size_t size, bool is_ahead)
 {
+    struct tier_core *home = state->home;
     struct tier *tier = home->tier;
     size_t size_max = is_ahead ? tier->cache_size_max / 4 * 3 : tier->cache_size_max;
     bool has_block = false;
@@ -228,7 +237,8 @@ static bool room_make(struct tier_core *home, size_t size, bool is_ahead)
         struct entry *entry = LIST_ENTRY(node, struct entry, use_node);
         if (atomic_load(&tier->cache_size) + size <= size_max)
             return true;
-        if (entry->kind == KIND_BLOCK && is_unused(entry, core_now_ns(home->core)))
+        if (entry->kind == KIND_BLOCK && (is_unused(entry, core_now_ns(home->core)) ||
+                                          (!is_ahead && is_only_ahead(entry, state))))
             entry_drop(entry);
         else if (entry->kind == KIND_BLOCK)
             has_block = true;
@@ -246,7 +256,7 @@ static enum err block_load(struct entry *index, int64_t offset, bool is_ahead, i
     *out_next = MIN(block.end, index->next);
     index->is_consumed = false;
     struct entry *entry =
-        room_make(state->home, block.size, is_ahead)
+        room_make(state, block.size, is_ahead)
             ? entry_new(state, KIND_BLOCK, MAX(block.base, index->first), *out_next)
             : NULL;
     if (!entry)
