@@ -381,6 +381,8 @@ static void the_disk_reads_while_a_reader_sends(void **state)
     segment_path(f->logs[0], 0, ".log", path);
     (void)first_reading(f, 0);
     assert_int_equal(os_fake_drop_cache(f->fake, path), 0);
+    f->logs[0]->segments.items[0]->file->is_reread =
+        true; /* read_ahead_test.c has the first reader */
     assert_int_equal(log_fixture_read(f, 0, 0, 300000, &read), ERR_OK);
     log_fixture_turns(f, 5);
     int fd = f->logs[0]->segments.items[0]->file->file.fd;

@@ -177,7 +177,7 @@ static size_t input_ask(const struct conn *conn)
     }
     if (conn->wanted > CONN_BUFFER_SIZE)
         return MIN(room, conn->wanted - conn_input_size(conn));
-    /* What is read before a large frame's size is known must be copied. */
+    /* The bytes that are read before a large frame's size is known must be copied. */
     if (conn->large_size > CONN_BUFFER_SIZE && conn_input_size(conn) == 0)
         return MIN(room, CONN_STASH_SIZE);
     return MIN(room, CONN_BUFFER_SIZE);

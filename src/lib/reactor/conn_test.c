@@ -73,23 +73,19 @@ static size_t asked_for(struct app *app, int fd, uint32_t payload_size)
     return app->asked;
 }
 
-/* Straight into a buffer of its own, without a first part that would be copied there. */
+/* The first read is short, because its bytes are copied into the frame's own buffer. */
 static void a_frame_is_expected_to_be_as_large_as_the_last(void **state)
 {
     struct app *app = app_new(NULL, 1);
     int fd = client_connect(app);
     size_t idle = budget_used(&app->budget);
-    assert_in_range(asked_for(app, fd, 70000), 1, CONN_BUFFER_SIZE);
-    assert_int_equal(asked_for(app, fd, 70000), 70004);
-    assert_int_equal(asked_for(app, fd, 70000), 70004);
-    assert_int_equal(asked_for(app, fd, 90000), 70004);
-    assert_int_equal(asked_for(app, fd, 90000), 90004);
-    assert_int_equal(asked_for(app, fd, 80000), 90004);
-    (void)asked_for(app, fd, 80000);
-    assert_int_equal(asked_for(app, fd, 100), 80004);
-    assert_in_range(asked_for(app, fd, 100), 1, CONN_BUFFER_SIZE);
-    (void)asked_for(app, fd, 3000000); /* more than is expected of anybody */
-    assert_in_range(asked_for(app, fd, 100), 1, CONN_BUFFER_SIZE);
+    assert_in_range(asked_for(app, fd, 70000), CONN_BUFFER_REST_MIN, CONN_BUFFER_SIZE);
+    assert_int_equal(asked_for(app, fd, 90000), CONN_STASH_SIZE);
+    assert_int_equal(asked_for(app, fd, 100), CONN_STASH_SIZE);
+    assert_in_range(asked_for(app, fd, 100), CONN_BUFFER_REST_MIN, CONN_BUFFER_SIZE);
+    (void)asked_for(app, fd, 3000000);
+    assert_int_equal(asked_for(app, fd, 100), CONN_STASH_SIZE);
+    assert_int_equal(asked_for(app, fd, 100), CONN_STASH_SIZE);
     PUMP_UNTIL(app, budget_used(&app->budget) <= idle + (5 << 20)); /* what a pool keeps, or less */
     close(fd);
     app_free(app);

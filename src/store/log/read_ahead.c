@@ -7,8 +7,8 @@
 // into a pooled buffer, verifies them, and keeps them until they are asked for.
 //
 // A file that is read a second time uses the page cache from then on, and the kernel is asked to
-// read ahead. So it is if memory is scarce. Both kinds are only hints: after any failure, the
-// ordinary read finds and reports the cause.
+// read ahead. The same applies while memory is scarce. Both kinds are only hints: after any
+// failure, the ordinary read finds and reports the cause.
 #include <stdlib.h>
 
 #include "lib/base/point.h"
