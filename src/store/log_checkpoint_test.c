@@ -205,6 +205,8 @@ static void drain_without_time(void **state)
     for (unsigned i = 0; i < MANY; i++)
         count += logs[i]->checkpoint.lsn > 0;
     assert_in_range(count, 1, LOG_CHECKPOINT_PARALLEL);
+    for (unsigned i = 0; i < MANY; i++) /* the caller may free the logs now */
+        assert_false(tail_write_start(logs[i], false));
     log_fixture_close(f);
     os_fake_crash(f->fake, 1, OS_FAKE_CRASH_LOSE_ALL);
     /* what has no checkpoint is found in the journal */

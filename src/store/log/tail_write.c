@@ -421,6 +421,9 @@ static bool may_start(const struct store_log *log, bool for_checkpoint)
 {
     if (log->job || log->compaction.is_swap_wanted || log->state != LOG_OPEN || log_is_offline(log))
         return false;
+    /* A drain that timed out has left the batches in the journal, and the log may be freed now. */
+    if (log->home->is_drained)
+        return false;
     /* the cut waits for nothing to be on its way, and writes all the same */
     return for_checkpoint || log->checkpoint.state != LOG_CP_CUT;
 }
