@@ -264,7 +264,9 @@ static int16_t fetched(struct caller *caller, const void *message)
         locks_take(sharer, response->responses->partitions);
         code = response->responses->partitions->error_code;
     }
-    caller->rests = sharer->lock_count == 0 || sim_dice(caller->sim, 4) == 0;
+    /* With the least window, a member that rests with a lock stops the whole group. */
+    caller->rests =
+        sharer->lock_count == 0 || (sim_dice(caller->sim, 4) == 0 && !caller->sim->is_ending);
     return session_continue(sharer, code);
 }
 
