@@ -99,7 +99,7 @@ void log_delay_or_flush(struct store_log *log);
 void log_delay_end(struct log_core *home);
 
 /* --- log_direct.c --- */
-/* Whether so many logs of the list have batches that the syncs of their segments add up. */
+/* Returns true if the list has so many logs with batches that their syncs would add up. */
 bool log_direct_has_many(const struct list *dirty);
 /* Returns the size from which the queue's batches are written directly, or UINT32_MAX. */
 uint32_t log_direct_batch_min(const struct store_log *log, bool is_among_many);
