@@ -15,6 +15,7 @@
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
+#include "lib/base/buf_reclaim.h"
 #include "lib/base/units.h"
 
 #define RETRY_NS          UINT64_C(100000000)
@@ -72,10 +73,18 @@ static bool awaits_removals(const struct jetstream_stream *stream)
            (schedule && schedule->due_ns <= jetstream_state_now_ns(stream->js));
 }
 
+/* A replica must hold all that its leader has admitted, so its free buffers and caches yield. */
+static void memory_reclaim(const struct jetstream_stream *stream)
+{
+    if (budget_is_full(stream->js->budget))
+        buf_pool_reclaim(core_buffers(stream->js->core), 0);
+}
+
 /* The memory of the current cut must not keep that cut from being applied. */
 static bool has_room(const struct jetstream_stream *stream)
 {
     const struct budget *budget = stream->js->budget;
+    memory_reclaim(stream);
     return budget_admits(budget) ||
            (budget_is_full(budget) && budget_total(budget) - stream->replica->follow.overhead.size <
                                           budget->size_max - budget->spare_size);
@@ -180,6 +189,7 @@ static enum err add_ids(struct jetstream_stream *stream, struct jetstream_cut_it
     int64_t from_ms =
         core_wall_ms(stream->js->core) - stream->config->duplicate_window_ns / NS_PER_MS_SIGNED;
     for (unsigned i = 1; jetstream_cut_next_id(&next, &id); i++) {
+        memory_reclaim(stream);
         if (id.seq > stream->dedup.last_seq && id.time_ms >= from_ms &&
             jetstream_dedup_add(&stream->dedup, id.id, id.seq, id.time_ms))
             return ERR_NO_MEMORY;
