@@ -47,7 +47,9 @@ class StreamMemoryTest(placed.Case):
         for node in (2, 1):
             client = self.lead(node)
             for number in range(0, count, 97):
-                answer = json.loads(client.burst([with_id(number)])[0])
+                # A full node may respond with status 503, after which clients repeat a message.
+                answer = json.loads(trio.until(
+                    lambda client=client, number=number: client.burst([with_id(number)])[0]))
                 self.assertEqual(answer, {"stream": "S", "seq": number + 1, "duplicate": True})
         if not leatd.SANITIZER:
             self.assertLess(max(node.rss_peak_bytes() for node in self.cluster),
