@@ -202,11 +202,13 @@ static bool span_start(struct store_log *log, struct segment *segment, struct re
     struct log_core *home = log->home;
     struct buf *buffer = span_buffer_get(home, size);
     struct read_span *span = buffer ? calloc(1, sizeof(*span)) : NULL;
-    if (span)
-        epochs_init(&span->scope.epochs);
-    if (!span || !read_scope_fill(log, segment, &span->scope)) {
-        if (span)
-            epochs_deinit(&span->scope.epochs);
+    if (!span) {
+        buf_unref(buffer);
+        return false;
+    }
+    epochs_init(&span->scope.epochs);
+    if (!read_scope_fill(log, segment, &span->scope)) {
+        epochs_deinit(&span->scope.epochs);
         free(span);
         buf_unref(buffer);
         return false;
@@ -247,7 +249,7 @@ void read_ahead(struct store_log *log, const struct store_read *read, struct seg
     uint32_t limit = read_segment_limit(log, segment);
     uint8_t last;
     size = MIN(MIN(size, SPAN_SIZE_MAX), limit - MIN(next.position, limit));
-    if (!file || size < AHEAD_SIZE_MIN ||
+    if (size < AHEAD_SIZE_MIN ||
         os->ops->pread_cached(os, file->file.fd, &last, 1, next.position + size - 1) == 1)
         return;
     /* A move, a truncation, a swap of files and a stop wait for the log's jobs. */

@@ -21,7 +21,8 @@ struct read_place {
 void read_ahead_init(struct log_core *home);
 /* Frees the batches that were read ahead. Reads in progress continue. */
 void read_ahead_drop(struct log_core *home);
-/* The reader of a completed read will soon want that many bytes from the place `next`. */
+/* The reader of a completed read will soon want that many bytes from the place `next`. The
+ * segment's file must be open. */
 void read_ahead(struct store_log *log, const struct store_read *read, struct segment *segment,
                 struct read_place next, uint32_t size);
 /* Serves a read from the batches that were read ahead. ERR_NOT_FOUND: there are none for it.
