@@ -46,8 +46,8 @@ struct kafka_sasl;
 /* The logins of one core. */
 struct kafka_sasl_core {
     struct list open; /* logins in progress, oldest first */
-    /* Logins that wait for a worker thread. Those of one core use at most half of the threads,
-     * so that the others stay free for other work. */
+    /* Logins that wait for a worker thread. A core uses at most half of the worker threads for
+     * logins, so that other work is not delayed. */
     struct list waiting;
     unsigned open_count;
     unsigned open_max;

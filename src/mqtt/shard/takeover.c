@@ -2,9 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The two connections may have different fronts, so a CONNECT can overtake the DISCONNECT that its
-// client has sent before. The old front therefore gets ENDED while its token is still valid. Every
-// front, also one of release 0.5, responds with a DISCONNECT: that of the client, or else one that
-// keeps the will. Nothing is recorded, because the new front repeats the CONNECT on a new link.
+// client has sent before. The old front therefore gets ENDED while its token is still valid. The
+// front responds with the client's DISCONNECT if it has one. Otherwise it sends a DISCONNECT that
+// keeps the will. Fronts of release 0.5 respond too. Nothing is recorded, because the new front
+// repeats the CONNECT on a new link.
 #include "mqtt/shard/state.h"
 
 struct takeover {

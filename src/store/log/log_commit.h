@@ -99,7 +99,7 @@ void log_delay_or_flush(struct store_log *log);
 void log_delay_end(struct log_core *home);
 
 /* --- log_direct.c --- */
-/* Returns true if the list has so many logs with batches that their syncs would add up. */
+/* Returns true if many logs in the list have queued batches. Direct writes need a sync for each. */
 bool log_direct_has_many(const struct list *dirty);
 /* Returns the size from which the queue's batches are written directly, or UINT32_MAX. */
 uint32_t log_direct_batch_min(const struct store_log *log, bool is_among_many);
