@@ -220,9 +220,12 @@ class BackupTest(Case):
 
     def test_a_purged_topic_continues_after_the_backup(self):
         self.delete(self.log)
+        self.old.kill()
         self.age("/trash/")
-        self.old.restart()
+        # The old server may repeat its deletion after the purge, and write a new marker.
+        other = self.node().start()
         case.eventually_equal(self.bucket.remains, [], tiered.WAIT_S)
+        other.kill()
         server = self.replace(*RECOVER).start()
         with self.log.client() as client:
             self.log.fetch(0, client)
