@@ -39,13 +39,22 @@ static void timer_set(struct broker_leader *leader, uint64_t deadline_ns)
     core_timer_set(leader->core, &leader->timer, deadline_ns);
 }
 
-/* A producer's retry can be the duplicate of a batch that the followers have skipped. A stream
- * would take the failure of a new batch for its removal from the log, so it gets no error. */
+static bool overlaps(const struct broker_append *append, struct cluster_span span)
+{
+    return append->base_offset < span.next && append_end(append) > span.first;
+}
+
+/* A producer's retry can be the duplicate of a batch that the followers have skipped, also under an
+ * earlier leadership of this replica. A stream would take the failure of a new batch for its
+ * removal from the log, so it gets no error. */
 static bool is_skipped(const struct broker_leader *leader, const struct broker_append *append)
 {
-    return append->base_offset < leader->skipped_next &&
-           append_end(append) > leader->skipped_first &&
-           (append->store.result == ERR_DUPLICATE || !leader->replica->partner);
+    const struct cluster_replica *replica = leader->replica;
+    bool is_retry = append->store.result == ERR_DUPLICATE;
+    if (is_retry && !replica->mark.is_unreadable && overlaps(append, cluster_marks_damage(replica)))
+        return true;
+    return (is_retry || !replica->partner) &&
+           overlaps(append, (struct cluster_span){leader->skipped_first, leader->skipped_next});
 }
 
 /* If too few replicas are in sync now, the append fails: it is written but may still be lost. An
@@ -278,6 +287,8 @@ static enum err replication_damaged(struct broker_replication *replication,
     if (!cluster_leaders_may_skip(leader->replica, damage, is_replica))
         return is_replica ? ERR_IO : ERR_MOVED;
     if (damage.next > leader->partition->high_watermark) {
+        if (is_replica && !cluster_marks_damage_keep(leader->replica, damage))
+            return ERR_IO; /* is_skipped() needs the damage after a restart, too */
         bool is_first = leader->skipped_next == 0;
         leader->skipped_first = is_first ? damage.first : MIN(leader->skipped_first, damage.first);
         leader->skipped_next = MAX(leader->skipped_next, damage.next);

@@ -500,7 +500,7 @@ static void uncommitted_damage_is_not_skipped_after_a_handover(void **state)
     trial_free(t);
 }
 
-static void a_skipped_batch_is_not_acknowledged(void **state)
+static void skipped_batch_check(bool restarts)
 {
     struct trial *t = trial_with_uncommitted_damage();
     default_add(&t->controller, "log.retention.bytes", "-1");
@@ -511,11 +511,22 @@ static void a_skipped_batch_is_not_acknowledged(void **state)
     run_for(t, 20); /* for the first Fetch of node 3 */
     node_hold(t, 3);
     t->clients.is_compacted = true; /* consumers skip the batch */
+    while (t->controller.partitions[0].in_sync == 1 << 1)
+        run_for(t, 1);
+    for (int32_t id = 2; restarts && id >= 1; id--)
+        node_hold(t, id);
+    node_allow(t, 1);
     run_for(t, 20000);
     (void)heal(t);
     t->clients.is_compacted = false;
     logs_check(t);
     trial_free(t);
+}
+
+static void a_skipped_batch_is_not_acknowledged(void **state)
+{
+    skipped_batch_check(false);
+    skipped_batch_check(true);
 }
 
 static void start_stored(void *arg, enum err err)

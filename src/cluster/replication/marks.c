@@ -134,6 +134,7 @@ void cluster_marks_truncated(struct cluster_replica *replica)
     int64_t end = store_log_end(replica->log);
     high_set(replica, MIN(mark->high_watermark, end));
     mark->damage.next = MIN(mark->damage.next, end);
+    mark->kept = (struct cluster_span){0, 0};
     damage_copy(replica, true);
     changed(replica);
 }
@@ -152,7 +153,7 @@ struct cluster_span cluster_marks_damage(const struct cluster_replica *replica)
 
 void cluster_marks_damage_clear(struct cluster_replica *replica)
 {
-    replica->mark.damage = (struct cluster_span){0, 0};
+    replica->mark.damage = replica->mark.kept = (struct cluster_span){0, 0};
     damage_copy(replica, true);
     changed(replica);
 }
@@ -185,6 +186,31 @@ void cluster_marks_damage_add(struct cluster_replica *replica, struct cluster_sp
     replica->mark.is_damage_reported = false;
     changed(replica);
     damaged_add(marks_of(replica), replica);
+}
+
+static void damage_kept(void *arg, enum err err)
+{
+    struct cluster_replica *replica = arg;
+    replica->mark.is_keeping = false;
+    if (err)
+        replica->mark.kept = (struct cluster_span){0, 0};
+    replica->in_flight--;
+    cluster_replicas_rest(replica);
+}
+
+bool cluster_marks_damage_keep(struct cluster_replica *replica, struct cluster_span span)
+{
+    struct cluster_mark *mark = &replica->mark;
+    if (mark->is_keeping)
+        return false;
+    if (mark->kept.first <= span.first && span.next <= mark->kept.next)
+        return true;
+    cluster_marks_damage_add(replica, span);
+    mark->kept = mark->damage;
+    mark->is_keeping = true;
+    replica->in_flight++;
+    cluster_marks_save(replica, damage_kept, replica);
+    return false;
 }
 
 void cluster_marks_distrust(struct cluster_replica *replica)

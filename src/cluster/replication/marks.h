@@ -19,6 +19,8 @@ struct cluster_mark {
     int64_t high_watermark;     /* the records below it are known to be committed in the cluster */
     struct cluster_span damage; /* contains all known damage */
     struct cluster_span copied; /* the damage of which core 0 has been told */
+    struct cluster_span kept;   /* the damage that cluster_marks_damage_keep() has written */
+    bool is_keeping;            /* that write is not durable yet */
     bool is_truncated; /* a repair has truncated the log, and the replica has not caught up yet */
     bool is_damage_found;    /* found by this process, not only by an earlier run */
     bool is_unreadable;      /* the damage is only a failed read, and may go away */
@@ -62,6 +64,8 @@ void cluster_marks_truncated(struct cluster_replica *replica);
 /* Returns the part of the known damage that is within the log. */
 struct cluster_span cluster_marks_damage(const struct cluster_replica *replica);
 void cluster_marks_damage_add(struct cluster_replica *replica, struct cluster_span span);
+/* Returns true if the catalogue has this damage durably. Otherwise, begins to store it. */
+bool cluster_marks_damage_keep(struct cluster_replica *replica, struct cluster_span span);
 /* Treats all records of the log as damaged, so that a repair copies them again. */
 void cluster_marks_distrust(struct cluster_replica *replica);
 /* Makes repairs.c examine the replica. */
