@@ -24,6 +24,11 @@
 /* Bytes of requests outstanding on one connection, unless it is a single one. */
 #define KAFKA_CONN_BYTES_MAX                                                                       \
     SHRINKABLE("kafka: bytes in flight on a connection", (size_t)32 << 20, 256)
+/* A request's first arena bytes are not charged, and a produce request needs many times the size
+ * of its frame if its batches are tiny. While pending requests hold this part of the memory,
+ * a connection has only as many in flight as an idempotent producer may send. */
+#define KAFKA_PENDING_SHARE     32
+#define KAFKA_CONN_REQUESTS_MIN 5
 /* For the handshake, from the connection on. */
 #define KAFKA_TLS_TIMEOUT_MS 10000
 
@@ -267,6 +272,15 @@ void kafka_conn_advance(struct kafka_conn *conn)
     kafka_conn_unblock(conn);
 }
 
+static bool is_crowded(struct core *core)
+{
+    struct reactor *reactor = core_reactor(core);
+    size_t size_max = reactor_budget(reactor)->size_max / KAFKA_PENDING_SHARE;
+    return kafka_core(core)->pending_size >
+           SHRINKABLE("kafka: memory of pending requests", size_max, 256) /
+               reactor_core_count(reactor);
+}
+
 /* Kafka starts a request when the one before it is answered. Those that may overlap start earlier,
  * but never one of another kind in between. */
 static bool kafka_conn_may_start(const struct kafka_conn *conn, const struct kafka_handler *handler,
@@ -279,6 +293,8 @@ static bool kafka_conn_may_start(const struct kafka_conn *conn, const struct kaf
     if (conn->request_count >= SHRINKABLE("kafka: requests in flight on a connection",
                                           (size_t)KAFKA_CONN_REQUESTS_MAX, 1) ||
         !handler || !handler->overlap || conn->request_bytes + size > KAFKA_CONN_BYTES_MAX)
+        return false;
+    if (conn->request_count >= KAFKA_CONN_REQUESTS_MIN && is_crowded(conn_core(conn->conn)))
         return false;
     const struct kafka_request *last = LIST_ENTRY(conn->requests.prev, struct kafka_request, node);
     const struct kafka_handler *before = kafka_handlers_find(last->frame.api->key);
@@ -374,6 +390,11 @@ static enum kafka_taken kafka_conn_take(struct kafka_conn *conn, struct buf_rang
     request->frame.body = moved(frame.body, parsed, request->bytes.data);
     request->frame.header.client_id = moved(frame.header.client_id, parsed, request->bytes.data);
     request_start(request, handler);
+    /* If it was not answered meanwhile, it is still the newest. */
+    if (handler && handler->overlap && conn->requests.prev == &request->node) {
+        request->pending_size = sizeof(*request) + request->arena.size_total;
+        kafka_core(request->core)->pending_size += request->pending_size;
+    }
     return KAFKA_TAKEN;
 }
 

@@ -32,6 +32,10 @@
 /* Of one batch; records beyond have the partition's words, as clients take it. */
 #define PRODUCE_FAULT_WORDS_MAX 1000
 
+/* Parts of up to this size are charged only with the response, so that a server at its memory limit
+ * does not close the connections of ordinary producers. */
+#define PRODUCE_UNCHARGED_SIZE_MAX ((size_t)1 << 20)
+
 #define PRODUCE_PREFETCH_COUNT ((size_t)16)  /* partitions at a time */
 #define PRODUCE_PREFETCH_AHEAD 2             /* parts: their appends take as long as a cache miss */
 #define PRODUCE_PREFETCH_SIZE  ((size_t)256) /* of a batch */
@@ -386,6 +390,18 @@ static void parts_prefetch(const struct kafka_request *request, const struct bro
     prefetch_range((const uint8_t *)next + rest, sizeof(*next) - rest);
 }
 
+/* Returns uninitialized parts, or NULL if the memory is lacking. */
+static struct produce_part *parts_new(struct kafka_request *request, size_t count)
+{
+    CHECK(count <= SIZE_MAX / sizeof(struct produce_part)); /* decoded from fewer bytes than that */
+    size_t size = count * sizeof(struct produce_part);
+    if (size <= PRODUCE_UNCHARGED_SIZE_MAX)
+        return arena_alloc(&request->arena, size);
+    kafka_request_arena_bound(request);
+    struct produce_part *parts = arena_alloc(&request->arena, size);
+    return kafka_request_arena_charge(request) ? parts : NULL;
+}
+
 void kafka_produce_handle(struct kafka_request *request)
 {
     size_t count;
@@ -400,8 +416,7 @@ void kafka_produce_handle(struct kafka_request *request)
                                              &kafka_produce_response_codec, &state->asked))
         return;
     state->part_count = count;
-    CHECK(count <= SIZE_MAX / sizeof(struct produce_part)); /* decoded from fewer bytes than that */
-    struct produce_part *part = arena_alloc(&request->arena, count * sizeof(*part));
+    struct produce_part *part = parts_new(request, count);
     if (!part) {
         kafka_request_reject_memory(request);
         return;

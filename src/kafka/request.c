@@ -78,6 +78,8 @@ void kafka_request_free(struct kafka_request *request)
     if (request->charged)
         budget_release(reactor_budget(core_reactor(request->core)), request->charged);
     struct kafka_core *core = kafka_core(request->core);
+    DCHECK(core->pending_size >= request->pending_size);
+    core->pending_size -= request->pending_size;
     arena_reset(&request->arena);
     if (core->free_count <
         SHRINKABLE("kafka: spare requests", (size_t)KAFKA_FREE_REQUESTS_MAX, 1)) {

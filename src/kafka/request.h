@@ -51,6 +51,7 @@ struct kafka_request {
     /* the conversation's */
     size_t charged;       /* of the budget */
     size_t arena_charged; /* of that, for the arena */
+    size_t pending_size;  /* of a request that may overlap: its memory without the frame */
     bool cancelled;
     bool answered;
     bool silent; /* no response (acks=0) */

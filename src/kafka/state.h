@@ -57,7 +57,8 @@ struct kafka_core {
     struct kafka *kafka;
     struct list free_requests;
     unsigned free_count;
-    struct list usages; /* struct kafka_usage: of each connection */
+    size_t pending_size; /* the sum of kafka_request.pending_size */
+    struct list usages;  /* struct kafka_usage: of each connection */
     uint64_t usage_last;
     struct kafka_sessions sessions;
     struct broker_topic_listener cluster_topics;

@@ -8,10 +8,12 @@ import json
 import pathlib
 import re
 import struct
+import threading
 import unittest
 import urllib.request
 
 from lib import api
+from lib import batch
 from lib import case
 from lib import jetstream
 from lib import leatd
@@ -266,6 +268,23 @@ class MemoryBound(unittest.TestCase):
                     break
             self.assertEqual(client.delete_topic("t0"), 0)
         self.check(self.state("messages"), 0)
+
+    def test_pipelined_requests_with_tiny_batches(self):
+        count = 1000
+        body = raw.Client.produce_body("t", range(300), batch.build([(None, b"x", ())], 0))
+        with raw.Client(self.server.port, TIMEOUT_S) as client:
+            self.assertEqual(client.create_topic("t", 300)[0], 0)
+            threading.Thread(target=client.socket.sendall,
+                             args=[raw.frame(raw.PRODUCE, 7, 0, body) * count]).start()
+            for offset in range(count):
+                self.assertEqual(client.produce_answer(client.receive()[1])[:2], (0, offset))
+        self.check_resident()
+
+    def test_a_request_with_very_many_empty_batches(self):
+        with raw.Client(self.server.port, TIMEOUT_S) as client:
+            client.send(raw.PRODUCE, 7, client.produce_body("t", range(120_000), b""))
+            self.assertEqual(client.socket.recv(1), b"")
+        self.check_resident()
 
     def test_scram_users(self):
         credential = {"mechanism": 1, "iterations": 4096, "salt": b"salt",
