@@ -1,5 +1,6 @@
 """JetStream background work whose creator loses subject permissions or can no longer log in."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import signal
 import time
 import unittest
@@ -152,6 +153,30 @@ class MakersTest(unittest.TestCase):
         self.assertIsNone(case.within(lambda: ticks() > count, 1.5), "it goes on")
         self.reload(server, USERS.format(alice=ALICE.format("")))
         self.assertTrue(case.eventually(lambda: ticks() > count, TIMEOUT_S))
+
+    def test_tokens_that_arrive_together_are_all_stored(self):
+        server = self.start("jetstream: enabled\n"
+                            + configuration(ACCOUNT=account(ACCOUNT, **UNLIMITED)))
+        keys = [nkey.Key("U", 10 + i) for i in range(20)]
+        makers = [Token(self.port, user(key), key) for key in keys]
+        makers[0].must("STREAM.CREATE.s", {"name": "s"})
+        sids = [maker.subscribe(f"done.{i}") for i, maker in enumerate(makers)]
+        for i, maker in enumerate(makers):
+            self.addCleanup(maker.close)
+            body = {"stream_name": "s", "config": {"durable_name": f"c{i}",
+                                                   "deliver_subject": f"to.{i}"}}
+            maker.send(maker.encode(f"$JS.API.CONSUMER.CREATE.s.c{i}", json.dumps(body),
+                                    reply=f"done.{i}"))
+        for maker, sid in zip(makers, sids):
+            self.assertNotIn("error", maker.next(sid).json())
+        for name in "tuvw":  # The tokens need two commits of the catalogue, and a stream needs one.
+            makers[0].must(f"STREAM.CREATE.{name}", {"name": name})
+        server.restart()
+        reader = Token(self.port, user(USER), USER)
+        self.addCleanup(reader.close)
+        sids = [reader.subscribe(f"to.{i}") for i in range(len(keys))]
+        reader.request("s", b"x")
+        self.assertEqual([reader.next(each).data for each in sids], [b"x"] * len(keys))
 
     def test_tokens(self):
         """The user's newest JWT applies, together with the account JWT's claims about the user."""

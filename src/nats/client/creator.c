@@ -24,6 +24,7 @@
 #define CREATORS_MAX    100000
 #define EXPIRY_GRACE_MS 60000
 #define TOKEN_ARENA_MAX ((size_t)16 << 20)
+#define GROUP_SIZE_MAX  ((size_t)512 << 10) /* of the tokens in one change */
 /* The table takes new creators up to this fraction of the budget. The catalogue or the registry
  * holds as much again. No token is deleted, because any message on any node may be a schedule that
  * needs it. */
@@ -98,10 +99,10 @@ static enum err table_compile(struct core *core, const struct map *entries, cons
     return ERR_OK;
 }
 
-static bool table_is_full(struct core *core)
+static bool table_is_full(struct core *core, size_t added_size)
 {
     const size_t *size = broker_table_now(core, BROKER_TABLE_MAKER)->compiled;
-    return *size >= reactor_budget(core_reactor(core))->size_max / MEMORY_SHARE;
+    return *size + added_size >= reactor_budget(core_reactor(core))->size_max / MEMORY_SHARE;
 }
 
 /* The creator may have logged in at another node with fewer permissions. */
@@ -172,16 +173,51 @@ static int64_t issued_s(struct slice value)
     return found;
 }
 
+static bool is_stored(const struct broker_table_change *change, const struct pending *pending)
+{
+    const struct creator *known = broker_table_change_find(change, pending->key);
+    return known && slice_equal(known->value, pending->value);
+}
+
+/* A known creator's newer token is always stored, because it may grant less. */
+static bool is_admitted(const struct broker_table_change *change, const struct pending *pending,
+                        size_t added_size)
+{
+    return broker_table_change_find(change, pending->key) ||
+           !table_is_full(broker_table_change_core(change), added_size);
+}
+
+static enum err token_put(struct broker_table_change *change, const struct pending *pending,
+                          size_t *added_size)
+{
+    struct table_entry *entry;
+    enum err err =
+        entry_new(broker_table_change_core(change), pending->key, pending->value, &entry);
+    if (err)
+        return err;
+    *added_size += entry->size_bytes;
+    return broker_table_change_put(change, entry);
+}
+
+/* A change also stores the later tokens, whose own calls then have nothing to do. With a sync for
+ * each token, they would wait in memory without a bound. */
 static enum err save_prepare(struct broker_table_change *change, struct broker_call *call)
 {
-    const struct pending *pending = CONTAINER_OF(call, struct pending, call);
-    struct core *core = broker_table_change_core(change);
-    struct table_entry *entry;
-    /* A known creator's newer token is always stored, because it may grant less. */
-    if (table_is_full(core) && !broker_table_change_find(change, pending->key))
+    const struct pending *own = CONTAINER_OF(call, struct pending, call);
+    size_t added_size = 0;
+    if (is_stored(change, own))
+        return ERR_OK;
+    if (!is_admitted(change, own, 0))
         return ERR_NO_MEMORY;
-    enum err err = entry_new(core, pending->key, pending->value, &entry);
-    return err ? err : broker_table_change_put(change, entry);
+    enum err err = token_put(change, own, &added_size);
+    for (const struct list *node = own->node.prev;
+         !err && own->nats && node != &own->nats->creators->pending && added_size < GROUP_SIZE_MAX;
+         node = node->prev) {
+        const struct pending *later = LIST_ENTRY(node, const struct pending, node);
+        if (!is_stored(change, later) && is_admitted(change, later, added_size))
+            err = token_put(change, later, &added_size);
+    }
+    return err;
 }
 
 static void save_serve(struct core *core, struct broker_call *call)
