@@ -229,9 +229,10 @@ static void allocate_scratch(struct operator_task *task)
 {
     const struct operator_plan *plan = task->plan;
     bool has_memory = true;
+    /* The values are not cleared, so that only the pages of the query's columns become resident. */
+    size_t size = (OPERATOR_COLUMNS_MAX + 2) * sizeof(struct query_value);
     for (size_t i = 0; i < COUNT_OF(task->values); i++)
-        has_memory &=
-            (task->values[i] = calloc(OPERATOR_COLUMNS_MAX + 2, sizeof(*task->values[i]))) != NULL;
+        has_memory &= (task->values[i] = malloc(size)) != NULL;
     if (!has_memory)
         operator_file_fail(task, ERR_NO_MEMORY, NULL);
     if (task->options.stage == OPERATOR_KEYED)
