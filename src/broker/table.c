@@ -59,12 +59,10 @@ static const void *table_find(const struct broker_table *table, struct slice key
 
 static enum err table_put(struct broker_table *table, struct table_entry *take_entry)
 {
-    /* Remove the old entry first, since the map's key points into it. */
-    broker_table_entry_unref(map_remove(&table->entries, take_entry->key));
-    if (map_put(&table->entries, take_entry->key, take_entry, NULL))
-        return ERR_OK;
-    broker_table_entry_unref(take_entry);
-    return ERR_NO_MEMORY;
+    void *old = NULL;
+    bool is_put = map_put(&table->entries, take_entry->key, take_entry, &old);
+    broker_table_entry_unref(is_put ? old : take_entry);
+    return is_put ? ERR_OK : ERR_NO_MEMORY;
 }
 
 /* `except` has keys to omit, and may be NULL. */
@@ -145,11 +143,12 @@ static struct broker_table *table_join(struct core *core, const struct broker_ta
     for (size_t i = 0; i < COUNT_OF(parts); i++) {
         const struct table_entry *entry;
         size_t position = 0;
+        bool is_first = !err && table->entries.count == 0; /* a part has each key once */
         while (!err && parts[i] && (entry = map_next(&parts[i]->entries, &position))) {
             bool is_kept = i < BROKER_TABLE_SOURCES ||
                            (!entry->is_adopted &&
                             (!parts[0] || kind->keeps_local || kind->is_shared(core, entry)));
-            if (is_kept && !map_get(&table->entries, entry->key))
+            if (is_kept && (is_first || !map_get(&table->entries, entry->key)))
                 err = table_put(table, broker_table_entry_ref(entry));
         }
     }
