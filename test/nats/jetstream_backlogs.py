@@ -9,9 +9,11 @@ import re
 import threading
 import unittest
 
+from lib import batch
 from lib import case
 from lib import jetstream
 from lib import leatd
+from lib import raw
 
 BATCH = 10  # messages of 1 KB that are published together
 HOUR_NS = 3600 * 10**9
@@ -176,6 +178,19 @@ class Counters(Backlog):
         before = self.file_io("rchar")
         self.assertEqual(self.increment(random.Random(4).sample(range(self.COUNT), 500)), {"2"})
         self.assertLess(self.file_io("rchar") - before, 500 * 1000)
+
+    def test_increments_that_miss_the_cache_share_batches(self):
+        self.talk.must("STREAM.CREATE.C", {"name": "C", "subjects": ["c.>"],
+                                           "allow_msg_counter": True})
+        for i in range(200):
+            self.assertEqual(self.increment([i]), {"1"})
+        self.restart()
+        self.talk.must("STREAM.INFO.C")
+        self.assertEqual(self.increment(random.Random(4).sample(range(200), 100)), {"2"})
+        with raw.Client(self.server.port) as client:
+            batches = list(batch.split(client.fetch("C", 0, 200)[2]))
+        self.assertEqual(batches[-1].offset + batches[-1].last_delta, 299)
+        self.assertLess(len(batches), 40)
 
 
 class Acknowledgements(Backlog):

@@ -19,6 +19,7 @@
 #define CACHE_SHARE    8
 #define TRIM_COUNT_MAX SHRINKABLE("jetstream/publish: counters evicted in a turn", (size_t)4096, 1)
 #define TRIM_WAIT_NS   NS_PER_S
+#define AHEAD_COUNT    24 /* the cache of windows must keep them all */
 #define SIZE_STEP      16
 #define SOURCES        "Nats-Counter-Sources"
 
@@ -211,6 +212,17 @@ bool jetstream_counters_fetch(struct jetstream_stream *stream, struct slice subj
     else if (err == ERR_NOT_FOUND)
         (void)remember(stream, subject, seq, SLICE_NULL, SLICE_NULL);
     return err != ERR_AGAIN;
+}
+
+void jetstream_counters_fetch_ahead(struct jetstream_stream *stream, size_t at)
+{
+    size_t end = MIN(at + 1 + AHEAD_COUNT, stream->publishing->inbox_count);
+    while (++at < end) {
+        struct slice subject = stream->publishing->inbox[at].subject;
+        uint64_t seq = find(stream, subject) ? 0 : last_seq(stream, subject);
+        if (seq > 0 && !jetstream_read_prepare(stream, seq))
+            return;
+    }
 }
 
 enum err jetstream_counters_last(const struct jetstream_stream *stream, struct slice subject,

@@ -7,6 +7,9 @@
 /* Returns true if the subject's last value is known or cannot be determined. Returns false while it
  * is being read from the log; publishing resumes afterwards. */
 bool jetstream_counters_fetch(struct jetstream_stream *stream, struct slice subject);
+/* After jetstream_counters_fetch() has returned false for this message of the inbox, begins to read
+ * the values that the following ones need, so that they can share its commit. */
+void jetstream_counters_fetch_ahead(struct jetstream_stream *stream, size_t at);
 /* Rewrites an increment into the message that is stored. On error, sets api_error and returns
  * false. */
 NODISCARD bool jetstream_counters_apply(struct jetstream_stream *stream,

@@ -222,8 +222,10 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_ba
         deny(stream, at, err_text(ERR_OFFLINE));
         return true;
     }
-    if (!has_counters(stream, item))
+    if (!has_counters(stream, item)) {
+        jetstream_counters_fetch_ahead(stream, at);
         return false;
+    }
     if (is_atomic(item)) {
         jetstream_atomic_batch_receive(stream, item,
                                        buf_range_slice(stream->publishing->inbox[at].payload));

@@ -126,6 +126,15 @@ enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool 
     return message_get(stream, &options, wait, out);
 }
 
+bool jetstream_read_prepare(struct jetstream_stream *stream, uint64_t seq)
+{
+    const struct jetstream *js = stream->js;
+    const struct jetstream_window_key key = {.stream = stream, .first = (int64_t)seq - 1};
+    return seq <= stream->durable_seq && !js->is_draining && js->windows &&
+           !jetstream_window_is_congested(js) && !jetstream_window_find(&key) &&
+           jetstream_window_open(&key, 1);
+}
+
 enum err jetstream_read_masked(struct jetstream_stream *stream,
                                const struct jetstream_read_options *options,
                                struct jetstream_wait *wait, struct jetstream_read_result *out)

@@ -18,6 +18,9 @@ struct jetstream_read_result {
 NODISCARD enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool is_ahead,
                                       struct jetstream_wait *wait,
                                       struct jetstream_read_result *out);
+/* Begins to read a message for a later jetstream_read_get(). Returns false if it is being read or
+ * has been read, or if no further read may begin now. */
+bool jetstream_read_prepare(struct jetstream_stream *stream, uint64_t seq);
 struct jetstream_read_options {
     uint64_t seq;
     bool is_ahead;
