@@ -12,9 +12,10 @@
 #include "lib/record/build.h"
 #include "store/log/read.h"
 
-#define READ_BUFFER_MIN SHRINKABLE("store: least read buffer", 64u << 10, 4096)
-#define READ_BUFFER_MAX SHRINKABLE("store: read buffer", 8u << 20, 4096)
-#define READ_STEP_SIZE  SHRINKABLE("store: read step", 128u << 10, 64)
+#define READ_BUFFER_MIN     SHRINKABLE("store: least read buffer", 64u << 10, 4096)
+#define READ_BUFFER_MAX     SHRINKABLE("store: read buffer", 8u << 20, 4096)
+#define READ_STEP_SIZE      SHRINKABLE("store: read step", 128u << 10, 64)
+#define READ_LIGHT_SIZE_MAX SHRINKABLE("store: batch rebuilt on the core", 32u << 10, 64)
 
 struct read_job {
     struct core_work work;
@@ -164,9 +165,10 @@ static struct read_job *job_new(struct store_log *log, struct store_read *read)
     return job;
 }
 
-static void rebuild_done(struct core *core, struct core_work *work)
+/* Replaces the read's chunks with the result, and frees the job. */
+static enum err rebuild_end(struct read_job *job)
 {
-    struct read_job *job = CONTAINER_OF(work, struct read_job, work);
+    struct core *core = job->log->home->core;
     struct store_read *read = job->read;
     enum err err = job->err;
     store_read_release(read);
@@ -184,12 +186,29 @@ static void rebuild_done(struct core *core, struct core_work *work)
             err = ERR_BUSY;
         }
     }
-    struct store_log *log = job->log;
     job_free(job);
-    finish(log, read, err);
+    return err;
 }
 
-/* The chunks are in memory. */
+static void rebuild_done(struct core *core, struct core_work *work)
+{
+    struct read_job *job = CONTAINER_OF(work, struct read_job, work);
+    struct store_read *read = job->read;
+    struct store_log *log = job->log;
+    finish(log, read, rebuild_end(job));
+}
+
+/* Whether the read has one small uncompressed batch, for which a worker thread costs more than the
+ * work. */
+static bool is_light(const struct store_read *read)
+{
+    struct batch_header header;
+    return read->size <= READ_LIGHT_SIZE_MAX &&
+           batch_header_read(buf_range_slice(read->chunks[0].bytes), &header) == ERR_OK &&
+           header.size == read->size && batch_codec(&header) == BATCH_CODEC_NONE;
+}
+
+/* The chunks are in memory. Returns ERR_AGAIN if a worker thread does the work. */
 static enum err rebuild_start(struct store_log *log, struct store_read *read)
 {
     struct read_job *job = job_new(log, read);
@@ -208,6 +227,10 @@ static enum err rebuild_start(struct store_log *log, struct store_read *read)
     }
     holes_list(&log->holes, from, job->holes, count);
     job->hole_count = count;
+    if (is_light(read)) {
+        rebuild_run(&job->work);
+        return rebuild_end(job);
+    }
     job->work.run = rebuild_run;
     job->work.done = rebuild_done;
     core_work_submit_large(log->home->core, CORE_LANE_BULK, &job->work);
