@@ -74,7 +74,8 @@ static bool is_of_topic(const struct schemas_state *state, const struct schemas_
 /* Prefers a version of the topic's subject, then the default context. Returns NULL if no context
  * has the id, or if equally ranked contexts have different schemas for it. */
 static const struct schemas_schema *schema_choose(const struct schemas_state *state,
-                                                  const struct schemas_reader_find *find)
+                                                  const struct schemas_reader_find *find,
+                                                  bool *out_is_of_topic)
 {
     const struct schemas_schema *best = NULL;
     const struct schemas_context *context;
@@ -85,8 +86,10 @@ static const struct schemas_schema *schema_choose(const struct schemas_state *st
         const struct schemas_schema *schema = schema_of(context, &find->id);
         if (!schema)
             continue;
-        int rank = 2 * is_of_topic(state, schema, find) + slice_equal_text(context->name, ".");
+        bool is_own = is_of_topic(state, schema, find);
+        int rank = 2 * is_own + slice_equal_text(context->name, ".");
         if (rank > best_rank) {
+            *out_is_of_topic = is_own;
             best = schema;
             best_rank = rank;
             is_ambiguous = false;
@@ -116,14 +119,15 @@ static const struct schemas_schema *version_choose(const struct schemas_state *s
 static void find_run(struct schemas_job *job, struct schemas_state *state)
 {
     struct schemas_reader_find *find = CONTAINER_OF(job, struct schemas_reader_find, job);
+    bool is_own = false;
     const struct schemas_schema *schema =
-        find->subject.data ? version_choose(state, find) : schema_choose(state, find);
+        find->subject.data ? version_choose(state, find) : schema_choose(state, find, &is_own);
     struct schemas_reader *reader = schema ? calloc(1, sizeof(*reader)) : NULL;
     find->has_failed = schema && !reader;
     if (!reader)
         return;
     arena_init(&reader->arena, 0);
-    reader->is_of_topic = is_of_topic(state, schema, find);
+    reader->is_of_topic = find->subject.data ? is_of_topic(state, schema, find) : is_own;
     enum err err = reader_fill(reader, state, schema);
     find->has_failed = err == ERR_NO_MEMORY;
     if (!err)
