@@ -1,5 +1,6 @@
 // The JSON tokenizer and the decoding of strings.
 // SPDX-License-Identifier: Apache-2.0
+#include "lib/base/endian.h"
 #include "lib/base/hex.h"
 #include "lib/json/json.h"
 
@@ -76,10 +77,28 @@ static int32_t read_escape(struct json_reader *reader)
     return unit;
 }
 
+/* Passes groups of eight ASCII bytes without a control character, a quote or a backslash. */
+static void skip_plain(struct json_reader *reader)
+{
+    const uint64_t ones = UINT64_MAX / 255;
+    size_t at = reader->position;
+    for (; reader->input.size - at >= sizeof(uint64_t); at += sizeof(uint64_t)) {
+        uint64_t word = le64_get(reader->input.data + at);
+        /* Among ASCII bytes, a subtraction sets a high bit only if a byte is less than its operand.
+         */
+        uint64_t special =
+            (word - ones * ' ') | ((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones);
+        if ((word | special) & ones * 0x80)
+            break;
+    }
+    reader->position = at;
+}
+
 static bool read_string(struct json_reader *reader, struct json_token *token)
 {
     size_t start = ++reader->position;
     int all_bits = 0;
+    skip_plain(reader);
     for (int byte; (byte = peek(reader)) != '"'; all_bits |= byte) {
         if (byte < 0x20)
             return fail(reader, "in string literal");

@@ -133,12 +133,32 @@ static void test_unescape(void **state)
     arena_deinit(&arena);
 }
 
+/* Strings are scanned eight bytes at a time. */
+static void test_each_byte_at_each_place(void **state)
+{
+    for (unsigned byte = 0; byte <= UINT8_MAX; byte++) {
+        for (size_t place = 1; place <= 17; place++) {
+            uint8_t input[] = "\"xxxxxxxxxxxxxxxxxxxxxxxxx\"";
+            struct json_reader reader;
+            struct json_token token;
+            input[place] = (uint8_t)byte;
+            json_reader_init(&reader, slice_make(input, sizeof(input) - 1));
+            bool is_valid = byte >= ' ' && byte != '\\';
+            assert_int_equal(json_read(&reader, &token) == ERR_OK, is_valid);
+            if (!is_valid)
+                continue;
+            assert_int_equal(token.raw.size, byte == '"' ? place - 1 : sizeof(input) - 3);
+            assert_int_equal(token.escaped, byte >= 0x80);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tokens),   cmocka_unit_test(test_errors),
         cmocka_unit_test(test_depth),    cmocka_unit_test(test_find),
-        cmocka_unit_test(test_unescape),
+        cmocka_unit_test(test_unescape), cmocka_unit_test(test_each_byte_at_each_place),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
