@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "lib/base/text_reserve.h"
+
 #define TEXT_CAPACITY_MIN 64
 
 /* Room for more bytes and a NUL; sets failed when there is none. */
@@ -32,6 +34,12 @@ static bool reserve(struct text *text, size_t more)
     text->data = data;
     text->capacity = capacity;
     return true;
+}
+
+void text_reserve(struct text *text, size_t size)
+{
+    if (size > text->size && reserve(text, size - text->size))
+        text->data[text->size] = 0;
 }
 
 void text_init(struct text *text)

@@ -6,7 +6,11 @@
 
 #include "lib/base/base64.h"
 #include "lib/base/slice_prefix.h"
+#include "lib/base/text_reserve.h"
 #include "lib/s3/request.h"
+
+/* The size of a range may come from a damaged object, so only this much is allocated in advance. */
+#define RESERVED_SIZE_MAX ((size_t)4 << 20)
 
 /* Separates an error in reading the body from network errors, which are retried. */
 struct upload {
@@ -99,6 +103,7 @@ enum err s3_get_range(struct s3_client *client, const char *key, uint64_t offset
         .count = &client->counts.gets,
         .exchange = {.method = "GET", .response_size_max = size, .response = out},
     };
+    text_reserve(out, MIN(size, RESERVED_SIZE_MAX));
     enum err err = s3_request_send(client, &request);
     if (err && err != ERR_TOO_LARGE)
         return err;
