@@ -5,11 +5,15 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 
+#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "lib/reactor/conn_tls.h"
 #include "lib/reactor/dns_cache.h"
 
 static void conn_event_run(struct core *core, struct core_watch *watch, uint32_t events);
+/* So many connections end in a turn, even if its time is up. */
+#define CONN_FINISHED_MIN SHRINKABLE("reactor: connections that end in a turn", 16u, 1)
+
 static void conn_task_run(struct core *core, struct core_task *task);
 static void conn_timer_run(struct core *core, struct core_timer *timer);
 
@@ -44,6 +48,7 @@ void conn_core_deinit(struct core *core)
 void conn_core_turn(struct core *core)
 {
     core->conns.had_input = false;
+    core->conns.finished_count = 0;
     if (list_empty(&core->conns.flush_later))
         return;
     list_splice_back(&core->conns.flush, &core->conns.flush_later);
@@ -256,7 +261,12 @@ static void conn_task_run(struct core *core, struct core_task *task)
 {
     struct conn *conn = CONTAINER_OF(task, struct conn, task);
     if (conn->phase == CONN_CLOSED) {
-        conn_finish(conn);
+        /* Closing a socket is slow. When thousands end at once, the input of the others, which is
+         * behind theirs in the kernel's queue of events, must not wait for that. */
+        if (core->conns.finished_count++ >= CONN_FINISHED_MIN && core_time_is_up(core))
+            core_task_post_long(core, task);
+        else
+            conn_finish(conn);
         return;
     }
     if (conn->paused > 0 || conn->phase != CONN_OPEN || !list_empty(&conn->late_node))

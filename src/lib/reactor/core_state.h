@@ -61,6 +61,7 @@ struct core_fill {
 struct core_conns {
     struct list all;
     struct list flush;       /* output to send at the end of this turn */
+    unsigned finished_count; /* connections that have ended in this turn */
     struct list flush_later; /* output over this turn's budget */
     struct core_task flush_task;
     struct list late;    /* input delayed to a later turn */
