@@ -20,10 +20,15 @@
 #include "lib/base/shrinkable.h"
 #include "lib/base/slice_prefix.h"
 
+/* Most keys begin with a random id, so their first bytes decide without a call. */
 static int entry_compare(const struct tree_node *a, const struct tree_node *b)
 {
-    return slice_compare(CONTAINER_OF(a, struct cluster_entry, node)->key,
-                         CONTAINER_OF(b, struct cluster_entry, node)->key);
+    struct slice left = CONTAINER_OF(a, struct cluster_entry, node)->key;
+    struct slice right = CONTAINER_OF(b, struct cluster_entry, node)->key;
+    if (MIN(left.size, right.size) >= sizeof(uint64_t) &&
+        be64_get(left.data) != be64_get(right.data))
+        return be64_get(left.data) < be64_get(right.data) ? -1 : 1;
+    return slice_compare(left, right);
 }
 
 static struct cluster_entry *entry_of(struct tree_node *node)
@@ -200,8 +205,11 @@ enum err cluster_image_put_bytes(struct cluster_image *image, struct slice value
     *entry = (struct cluster_entry){.key = slice_make(bytes, key.size),
                                     .value = slice_make(bytes + key.size, value.size)};
     list_init(&entry->here);
-    cluster_image_remove(image, cluster_image_find(image, key));
-    CHECK(!tree_insert(&image->entries, &entry->node));
+    struct cluster_entry *old = entry_of(tree_insert(&image->entries, &entry->node));
+    if (old) {
+        cluster_image_remove(image, old);
+        CHECK(!tree_insert(&image->entries, &entry->node));
+    }
     image->counts[bytes[0]]++;
     return ERR_OK;
 }
