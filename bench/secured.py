@@ -70,7 +70,8 @@ def start(bench: Any, side: str) -> perf.Brokers:
         server, _ = kafka.kafka(
             bench, settings(controller=f",CONTROLLER://127.0.0.1:{bench.nats_port}"))
     brokers = perf.Brokers(bench, side, [server], [bench.port])
-    brokers.run("kafka.admin.ConfigCommand", f"--alter --entity-type users --entity-name {USER} "
+    brokers.run(f"{perf.TOOLS}.ConfigCommand",
+                f"--alter --entity-type users --entity-name {USER} "
                 f"--add-config SCRAM-SHA-256=[password={PASSWORD}]")
     brokers.run(f"{perf.TOOLS}.AclCommand", f"--add --allow-principal User:{USER} --producer "
                 "--consumer --topic json- --group bench- --resource-pattern-type prefixed")
