@@ -17,43 +17,47 @@ from results import Run
 
 RATE, CPU = "records_s", "cpu_s_m"  # CPU seconds per million messages are microseconds per message
 P99 = "p99_ms"
-PEERS = ("kafka", "nats-server")  # with their defaults
-# The row and part of each load in bench/README.md, and whether the project's README repeats it.
-PUBLISHED = {
-    ("perf-1-node", "produce, 1 partition"): True, ("perf-1-node", "consume"): True,
-    ("perf-secured", "produce"): True, ("perf-secured", "produce, lz4"): False,
-    ("perf-secured", "produce, zstd"): False, ("perf-secured", "consume"): True,
-    ("perf-secured", "3 groups"): False,
-    ("perf-copy", "transactional copy"): False, ("perf-slow-sync", "produce, 1 partition"): False,
-    ("perf-neighbour", "produce, 1 partition"): False,
-    ("perf-3-nodes", "produce, 1 partition"): False,
-    ("steady-1-node", "20,000/s, 100 partitions"): True,
-    ("steady-1-node", "1,000/s, 100 partitions"): False,
-    ("natsbench-async", ""): True, ("natsbench-async-slow-sync", ""): False,
-    ("natsbench-async-neighbour", ""): False, ("natsbench-sync-1", ""): True,
-    ("natsbench-sync-32", ""): False, ("natsbench-consume", ""): True,
-    ("natsbench-kv-put", ""): True, ("natsbench-kv-get", ""): True,
-    ("replicated-loads", "js pub async"): True,
-    ("replicated-loads", "js pub sync, 32 clients"): False,
-    ("replicated-loads", "kv put, 16 clients"): False}
+PEERS = ("kafka", "nats-server", "flink")  # with their defaults
+# The sections of bench/README.md, with the prefixes of their rows. Each is measured at one commit.
+SECTIONS = {"Kafka clients at full speed": ("flood-",),
+            "Kafka's tools and a steady load": ("perf-", "steady-"),
+            "NATS on one node": ("natsbench-",), "NATS with three replicas": ("replicated-",),
+            "Continuous queries": ("streaming-",)}
+# The row and part of each load in bench/README.md.
+REQUIRED = (
+    ("perf-1-node", "produce, 1 partition"), ("perf-1-node", "consume"),
+    ("perf-secured", "produce"), ("perf-secured", "produce, lz4"),
+    ("perf-secured", "produce, zstd"), ("perf-secured", "consume"), ("perf-secured", "3 groups"),
+    ("perf-copy", "transactional copy"), ("perf-slow-sync", "produce, 1 partition"),
+    ("perf-neighbour", "produce, 1 partition"), ("perf-3-nodes", "produce, 1 partition"),
+    ("steady-1-node", "20,000/s, 100 partitions"), ("steady-1-node", "1,000/s, 100 partitions"),
+    ("natsbench-async", ""), ("natsbench-async-slow-sync", ""), ("natsbench-async-neighbour", ""),
+    ("natsbench-sync-1", ""), ("natsbench-sync-32", ""), ("natsbench-consume", ""),
+    ("natsbench-kv-put", ""), ("natsbench-kv-get", ""),
+    ("replicated-loads", "js pub async"), ("replicated-loads", "js pub sync, 32 clients"),
+    ("replicated-loads", "kv put, 16 clients"),
+    ("streaming-queries", "filter"), ("streaming-queries", "sum"), ("streaming-queries", "join"),
+    ("streaming-queries", "tables"))
 # These loads are published in the same way, but results.json need not have them.
-OPTIONAL = {
-    ("flood-franz", "1 KB, 4 producers"): True, ("flood-franz", "100 B, 4 producers"): True,
-    ("flood-franz", "1 KB, a backlog just written"): True,
-    ("flood-franz", "1 KB, a backlog on disk"): False,
-    ("flood-franz", "1 KB, 200 waiting producers"): False,
-    ("flood-franz-more", "1 KB, 4 producers, 200 partitions"): False,
-    ("flood-franz-more", "100 B, 4 producers, 200 partitions"): False,
-    ("flood-franz-more", "1 KB, a consumer at the tail"): False,
-    ("flood-rdkafka", "1 KB, 4 producers"): False, ("flood-rdkafka", "100 B, 4 producers"): False,
-    ("flood-rdkafka", "1 KB, a backlog just written"): False,
-    ("natsbench-core-1", ""): False, ("natsbench-core-10", ""): False,
-    ("replicated-loads", "js pub sync, 32 clients through a follower"): False,
-    ("replicated-loads", "kv put, 16 clients through a follower"): False,
-    ("replicated-loads", "kv get, 16 clients through a follower"): False}
-PUBLISHED |= OPTIONAL
+OPTIONAL = (
+    ("flood-franz", "1 KB, 4 producers"), ("flood-franz", "100 B, 4 producers"),
+    ("flood-franz", "1 KB, a backlog just written"), ("flood-franz", "1 KB, a backlog on disk"),
+    ("flood-franz", "1 KB, 200 waiting producers"),
+    ("flood-franz-more", "1 KB, 4 producers, 200 partitions"),
+    ("flood-franz-more", "100 B, 4 producers, 200 partitions"),
+    ("flood-franz-more", "1 KB, a consumer at the tail"),
+    ("flood-rdkafka", "1 KB, 4 producers"), ("flood-rdkafka", "100 B, 4 producers"),
+    ("flood-rdkafka", "1 KB, a backlog just written"),
+    ("natsbench-core-1", ""), ("natsbench-core-10", ""),
+    ("replicated-loads", "js pub sync, 32 clients through a follower"),
+    ("replicated-loads", "kv put, 16 clients through a follower"),
+    ("replicated-loads", "kv get, 16 clients through a follower"))
+PUBLISHED = (*REQUIRED, *OPTIONAL)
+# The loads that the project's README repeats.
+FRONT = (("flood-franz", "1 KB, 4 producers"), ("flood-franz", "1 KB, a backlog just written"),
+         ("perf-secured", "produce"), ("natsbench-async", ""), ("natsbench-sync-1", ""),
+         ("streaming-queries", "sum"))
 REPETITIONS_MIN = 3
-SPREAD_MAX = 1.25  # a ratio repeats if no repetition differs from it by more than this factor
 LABEL_PX, PANEL_PX, LINE_PX, TOP_PX = 420, 290, 22, 58
 BAR_PX = PANEL_PX - 60  # leaves room for the value
 WIN_COLOR, LOSS_COLOR = "#0072b2", "#d55e00"
@@ -87,9 +91,10 @@ def merge(runs: Sequence[Run]) -> list[Run]:
     return [run for run in reduced if run["rows"]]
 
 
-def published(runs: Sequence[Run]) -> list[Pair]:
-    """Returns the pairs of the published loads in their order, with every side."""
-    found = [pair for run in runs for pair in results.pairs(run["rows"], run["commit"])]
+def section(runs: Sequence[Run], prefixes: tuple[str, ...]) -> list[Pair]:
+    """Returns the pairs of a section's loads in their order, with every side."""
+    found = [pair for run in runs for pair in results.pairs(run["rows"], run["commit"])
+             if pair.name.startswith(prefixes)]
     pairs = [pair for load in PUBLISHED for pair in found if (pair.name, pair.part) == load]
     for pair in pairs:
         if pair.commit != pairs[0].commit:
@@ -100,7 +105,13 @@ def published(runs: Sequence[Run]) -> list[Pair]:
     return pairs
 
 
+def published(runs: Sequence[Run]) -> list[Pair]:
+    return [pair for prefixes in SECTIONS.values() for pair in section(runs, prefixes)]
+
+
 def label(pair: Pair) -> str:
+    if pair.name.startswith("streaming-"):  # the row's text describes all its queries
+        return f"continuous query: {pair.part}"
     name = ("nats bench " if pair.name.startswith("natsbench-") else "") + pair.row["text"]
     return f"{name}: {pair.part}" if pair.part else name
 
@@ -132,13 +143,9 @@ def ratio_cell(pair: Pair, key: str) -> str:
     return f"{mark}{pair.ratio(key):.2f}{mark} [{min(ratios):.2f}, {max(ratios):.2f}]"
 
 
-def repeats(pair: Pair, key: str) -> bool:
-    ratio = pair.ratio(key) or 0
-    return all(ratio / SPREAD_MAX <= each <= ratio * SPREAD_MAX for each in pair.ratios(key))
-
-
 def both(pair: Pair, key: str) -> str:
-    return " / ".join(map(figure, pair.medians(key)))
+    medians = pair.medians(key)
+    return "-" if medians == (None, None) else " / ".join(map(figure, medians))
 
 
 def memory(pair: Pair) -> str:
@@ -150,10 +157,9 @@ def memory(pair: Pair) -> str:
                       zip(pair.medians("peak_mb"), pair.medians("controllers_mb")))
 
 
-def conditions(runs: Sequence[Run]) -> list[str]:
-    """Returns a line for each machine on which a published load ran."""
-    names = {name for name, _ in PUBLISHED}
-    commits = {pair.commit for pair in published(runs)}
+def conditions(runs: Sequence[Run], pairs: Sequence[Pair]) -> list[str]:
+    """Returns a line for each machine on which one of the pairs was measured."""
+    names, commits = {pair.name for pair in pairs}, {pair.commit for pair in pairs}
     runs = [{**run, "rows": {name: run["rows"][name] for name in run["rows"] if name in names}}
             for run in runs if run["commit"] in commits and names & set(run["rows"])]
     lines = []
@@ -190,7 +196,7 @@ def floor_cell(pair: Pair, pairs: Sequence[Pair]) -> str:
 
 
 def tables(pairs: Sequence[Pair]) -> list[str]:
-    """Returns the loads with a rate, and those with a latency, with a blank line before each."""
+    """Returns the loads with a latency, and the others, with a blank line before each table."""
     compared = [pair for pair in pairs if pair.side in PEERS]
     kinds = ((RATE, ["msg/s", "rate ratio"], [RATE]),
              (P99, ["p50, ms", "p99, ms", "p99 ratio"], ["p50_ms", P99]))
@@ -199,7 +205,7 @@ def tables(pairs: Sequence[Pair]) -> list[str]:
         lines = [[label(pair), peer(pair), *(both(pair, each) for each in shown),
                   ratio_cell(pair, key), both(pair, CPU), ratio_cell(pair, CPU),
                   floor_cell(pair, pairs), memory(pair)]
-                 for pair in compared if pair.medians(key)[0]]
+                 for pair in compared if bool(pair.medians(P99)[0]) == (key == P99)]
         if lines:
             out += ["", *markdown(["load", "beside", *head, "µs CPU", "CPU ratio",
                                    "beside the floor", "peak RSS, MB"], 2, lines)]
@@ -221,16 +227,21 @@ def flood_table(pairs: Sequence[Pair]) -> list[str]:
     return ["", *markdown(head, 1, lines)] if lines else []
 
 
-def summary(pairs: Sequence[Pair]) -> list[str]:
-    def times(pair: Pair, key: str) -> str:
-        if pair.ratio(key) is None:
-            return "-"
-        return f"{pair.ratio(key):.2f} times" if repeats(pair, key) else "varies"
+def figures(runs: Sequence[Run]) -> list[str]:
+    lines = []
+    for title, prefixes in SECTIONS.items():
+        if pairs := section(runs, prefixes):
+            lines += ["", f"### {title}", "", *conditions(runs, pairs), *tables(pairs),
+                      *flood_table(pairs)]
+    return lines[1:]
 
+
+def summary(pairs: Sequence[Pair]) -> list[str]:
     return markdown(
-        ["load", "beside", "Leat's rate", "Leat's CPU per message", "Leat's p99 latency"], 2,
-        [[label(pair), peer(pair), *(times(pair, key) for key in (RATE, CPU, P99))]
-         for pair in pairs if PUBLISHED[pair.name, pair.part] and pair.side in PEERS])
+        ["load", "beside", "messages/s", "rate ratio", "CPU ratio", "peak memory, MB"], 2,
+        [[label(pair), peer(pair), both(pair, RATE), ratio_cell(pair, RATE), ratio_cell(pair, CPU),
+          memory(pair)]
+         for pair in pairs if (pair.name, pair.part) in FRONT and pair.side in PEERS])
 
 
 def text(x: float, y: float, content: str, attributes: str = "") -> str:
@@ -290,8 +301,7 @@ def generate(root: pathlib.Path, new: Sequence[Run], old: Sequence[Run]) -> dict
     report, front = root / "bench/README.md", root / "README.md"
     return {root / "bench/results.json": json.dumps(merged, indent=1) + "\n",
             root / "bench/chart.svg": chart(pairs),
-            report: fill(report, {"figures": [*conditions(merged), *tables(pairs),
-                                              *flood_table(pairs)]}),
+            report: fill(report, {"figures": figures(merged)}),
             front: fill(front, {"ratios": summary(pairs)})}
 
 

@@ -80,9 +80,20 @@ class ReportTest(unittest.TestCase):
         self.assertEqual([(float(bar.get("width")) / report.BAR_PX, bar.get("fill"))
                           for bar in bars], [(0.2, report.WIN_COLOR), (0.5, report.LOSS_COLOR)])
 
-    def test_the_front_page_has_only_ratios_that_repeat(self) -> None:
+    def test_the_front_page_has_rates_and_ranges(self) -> None:
         self.publish(run_of("natsbench-async", sides(390, 1.7), sides(500, 2), sides(510, 2.4)))
-        self.assertIn("| varies | 0.20 times |", (self.root / "README.md").read_text())
+        self.assertIn("| 500 / 1,000 | **0.50** [0.39, 0.51] | 0.20 [0.17, 0.24] |",
+                      (self.root / "README.md").read_text())
+
+    def test_each_section_names_its_commit(self) -> None:
+        query = {"leatd/sum": {"cpu_s_m": 1}, "flink/sum": {"cpu_s_m": 4}}
+        self.publish(run_of("natsbench-async", sides(1, 1)),
+                     run_of("streaming-queries", query, commit="def"))
+        content = self.readme.read_text()
+        self.assertEqual(re.findall(r"### (\w+).*\n\nCommit `(\w+)`", content),
+                         [("NATS", "abc"), ("Continuous", "def")])
+        self.assertIn("| continuous query: sum | flink | 1.00 / 4.00 | 0.25 [0.25, 0.25] |",
+                      content)
 
     def test_the_floor_is_beside_the_peer(self) -> None:
         self.publish(run_of("natsbench-async", {**sides(500, 2), "floor": {"cpu_s_m": 0.5}}),
@@ -154,7 +165,6 @@ class ReportTest(unittest.TestCase):
         content = self.readme.read_text()
         self.assertIn("| kafka | 1.00 / 2.00 | 8.00 / 4.00 | **2.00** [2.00, 2.00] | 10.0 / 50.0 | "
                       "0.20 [0.20, 0.20] | 40.0 + 100 / 900 |", content)
-        self.assertIn("| kafka | 0.20 times | 2.00 times |", (self.root / "README.md").read_text())
 
     def test_no_ratio_without_a_steady_state(self) -> None:
         self.publish(steady_run("steady-1-node", is_stable=False, is_comparable=False))
