@@ -10,6 +10,8 @@
 #define ERROR_SIZE_MAX ((size_t)64 << 10)
 #define FIRST_PAUSE_MS 100
 #define PAUSE_MS_MAX   5000
+/* R2 and GCS allow one write a second for each key, and respond with status 429 beyond that. */
+#define THROTTLED_PAUSE_MS 1000
 
 /* The error codes for which the HTTP status alone is not specific enough. */
 static const struct {
@@ -118,13 +120,15 @@ static enum err attempt(struct s3_client *client, struct s3_request *request)
 }
 
 /* The jitter keeps the nodes of a cluster from retrying at the same moment. */
-static bool pause_after(struct s3_client *client, uint32_t earlier_failures)
+static bool pause_after(struct s3_client *client, int status, uint32_t earlier_failures)
 {
     struct os *os = client->options.os;
     uint32_t limit_ms = (uint32_t)backoff_delay(FIRST_PAUSE_MS, PAUSE_MS_MAX, earlier_failures);
     uint32_t random;
     os->ops->random(os, &random, sizeof(random));
-    return client->session->ops->pause(client->session, limit_ms / 2 + random % (limit_ms / 2));
+    uint32_t pause_ms = limit_ms / 2 + random % (limit_ms / 2);
+    return client->session->ops->pause(client->session,
+                                       pause_ms + (status == 429 ? THROTTLED_PAUSE_MS : 0));
 }
 
 enum err s3_request_send(struct s3_client *client, struct s3_request *request)
@@ -142,7 +146,7 @@ enum err s3_request_send(struct s3_client *client, struct s3_request *request)
         } else if ((err != ERR_OFFLINE && err != ERR_TIMEOUT) ||
                    ++failures == client->options.attempt_count) {
             break;
-        } else if (!pause_after(client, failures - 1)) {
+        } else if (!pause_after(client, exchange->status, failures - 1)) {
             err = ERR_CANCELLED;
             break;
         }

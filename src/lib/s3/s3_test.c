@@ -173,6 +173,16 @@ static void test_put_is_retried(void **state)
     assert_int_equal(s3_put(script->client, "a", &body), ERR_EXISTS);
 }
 
+static void test_a_throttled_request_waits_for_a_second(void **state)
+{
+    struct script *script = *state;
+    struct os *os = os_fake_os(script->fake);
+    uint64_t before_ns = os->ops->mono_ns(os);
+    PLAY(script, {"", 429, ERROR_OF("SlowDown"), ""}, {"", 204, "", ""});
+    assert_int_equal(s3_delete(script->client, "a"), ERR_OK);
+    assert_in_range((os->ops->mono_ns(os) - before_ns) / 1000000, 1000, 1200);
+}
+
 static void test_only_no_such_key_means_missing(void **state)
 {
     struct script *script = *state;
@@ -325,6 +335,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_published_signatures),
         TEST(test_put_is_retried),
+        TEST(test_a_throttled_request_waits_for_a_second),
         TEST(test_only_no_such_key_means_missing),
         TEST(test_other_bytes_than_the_range_are_refused),
         TEST(test_listing),

@@ -128,6 +128,15 @@ static struct curl_slist *list_headers(const struct library *lib, const char *li
     return list;
 }
 
+/* libcurl before 7.85 has only an option that later headers mark as deprecated. */
+static bool protocols_limit(struct session *session)
+{
+    const CURLoption old_option = (CURLoption)(CURLOPTTYPE_LONG + 181); /* CURLOPT_PROTOCOLS */
+    const long protocols = CURLPROTO_HTTP | CURLPROTO_HTTPS;
+    return !session->lib->curl_easy_setopt(session->easy, CURLOPT_PROTOCOLS_STR, "http,https") ||
+           !session->lib->curl_easy_setopt(session->easy, old_option, protocols);
+}
+
 static bool configure(struct session *session, const struct curl_slist *headers)
 {
     const struct s3_exchange *exchange = session->exchange;
@@ -135,7 +144,7 @@ static bool configure(struct session *session, const struct curl_slist *headers)
 #define SET(name, value) (!session->lib->curl_easy_setopt(session->easy, CURLOPT_##name, value))
     return SET(URL, exchange->url) && SET(CUSTOMREQUEST, exchange->method) &&
            SET(HTTPHEADER, headers) && SET(PROXY, "") && SET(PATH_AS_IS, 1L) && SET(NOSIGNAL, 1L) &&
-           SET(PROTOCOLS_STR, "http,https") && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
+           protocols_limit(session) && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
            SET(ERRORBUFFER, session->message) && SET(BUFFERSIZE, BUFFER_SIZE) &&
            SET(WRITEFUNCTION, on_write) && SET(WRITEDATA, session) &&
            SET(HEADERFUNCTION, on_header) && SET(HEADERDATA, session) &&
