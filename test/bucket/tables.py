@@ -274,6 +274,16 @@ class RowsTest(TableCase):
         self.assertEqual((table.garbage(), table.versions, table.objects[
             "metadata/version-hint.text"]), (set(), [*range(7, 27)], b"26"))
 
+    def test_a_metadata_file_lasts_as_long_as_its_snapshot(self):
+        self.make_topic()
+        self.create()
+        for _ in range(24):
+            self.commit(1)
+        self.until_files(1 + 8)
+        table = self.table()
+        self.assertGreaterEqual(len(table.versions), len(table.snapshots))
+        self.assertGreater(len(table.snapshots), 24)
+
     def test_a_join_with_a_table_after_a_restart(self):
         self.make_topic()
         self.make_topic("names")
@@ -638,6 +648,7 @@ class CatalogueTest(TableCase):
                 ("namespaces/other", "GET", 404, "NoSuchNamespace"),
                 ("namespaces?parent=other", "GET", 404, "NoSuchNamespace"),
                 ("namespaces/default/tables/u", "GET", 404, "NoSuchTable"),
+                ("namespaces/default%1Ft/tables/snapshots", "GET", 404, "NoSuchTable"),
                 ("namespaces/default/tables/..", "GET", 404, "NoSuchTable"),
                 ("namespaces/default/tables/t/more", "GET", 404, "NotFound"),
                 ("namespaces/default/tables/t", "DELETE", 403, "Forbidden"),

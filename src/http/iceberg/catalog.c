@@ -260,7 +260,10 @@ static void serve(void *arg, struct slice query, struct admin_call *call)
                           ? SLICE_LITERAL("{\"namespaces\":[[\"" ICEBERG_NAMESPACE "\"]]}")
                           : SLICE_LITERAL("{\"namespaces\":[]}"));
     else if (!has_namespace || !slice_equal_text(count == 1 ? parent : path[1], ICEBERG_NAMESPACE))
-        refuse(call, 404, "NoSuchNamespaceException", "There is no such namespace.");
+        /* For default.t.snapshots, clients first ask for a table in the namespace default.t. */
+        refuse(call, 404,
+               count == SEGMENTS_MAX ? "NoSuchTableException" : "NoSuchNamespaceException",
+               "There is no such namespace.");
     else if (count == 1)
         respond(call, SLICE_LITERAL("{\"namespaces\":[]}"));
     else if (count == 2)

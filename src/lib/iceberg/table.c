@@ -11,7 +11,7 @@
 
 #define OBJECT_SIZE_MAX ((size_t)64 << 20)
 #define OBJECT_COPIES   8   /* an object, its tree and its successor take about this much memory */
-#define VERSIONS_KEPT   20  /* for readers that have just read the hint */
+#define VERSIONS_MIN    20  /* are kept, for readers that have just read the hint */
 #define NAME_SIZE_MAX   100 /* of the last segment of a key */
 #define MERGED          "merged-"
 #define SWEEP_COUNT_MAX 1000 /* further objects are left for the next commit */
@@ -373,6 +373,13 @@ static bool is_attempt(const struct iceberg_metadata *metadata, struct slice nam
            number == metadata->file_number && named.id != metadata->file_id;
 }
 
+/* Another catalogue may refer to a version by its file, so that lasts as long as its snapshot. */
+static bool is_outdated(const struct iceberg_table *table, int64_t version)
+{
+    int64_t kept_count = MAX((int64_t)table->metadata.snapshot_count, (int64_t)VERSIONS_MIN);
+    return version > 0 && version <= table->version - kept_count;
+}
+
 static bool is_garbage(const struct iceberg_table *table, struct slice key)
 {
     const struct iceberg_metadata *metadata = &table->metadata;
@@ -383,7 +390,7 @@ static bool is_garbage(const struct iceberg_table *table, struct slice key)
         return list.size == 0 && is_expired(metadata, &named);
     if (!pair_take(&manifest, &named))
         return is_attempt(metadata, name_between(key, "", ".parquet")) ||
-               (version_of(key) > 0 && version_of(key) <= table->version - VERSIONS_KEPT);
+               is_outdated(table, version_of(key));
     if (iceberg_table_is_sealed(key))
         return has_failed(metadata, &named);
     return (manifest.size == 0 || slice_equal_text(manifest, ICEBERG_METADATA_OPEN) ||
