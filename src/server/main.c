@@ -19,6 +19,7 @@
 #include "server/nats.h"
 #include "server/private_folder.h"
 #include "server/server.h"
+#include "server/settings/cgroup.h"
 #include "server/settings/cpus.h"
 #include "server/settings/settings_changes.h"
 #include "server/settings/settings_print.h"
@@ -163,6 +164,18 @@ static void say_open(struct program *program, const struct server_settings *sett
         log_warn(&program->logger, "server",
                  "only the system account has users: NATS clients without credentials have all "
                  "rights in the account $G; add authorization { users: [...] } to require a login");
+}
+
+/* The process needs a quarter more than `memory`, and the kernel kills it at the cgroup's limit. */
+static void say_cramped(struct program *program, const struct server_settings *settings)
+{
+    uint64_t fitting_size = server_cgroup_memory(program->os) / 5 * 4;
+    if (fitting_size > 0 && settings->memory_bytes > fitting_size)
+        log_warn(&program->logger, "server",
+                 "'memory' (%llu MiB) does not fit the memory limit of this container or service, "
+                 "so the kernel may kill the server; set at most %llu MiB, or raise that limit",
+                 (unsigned long long)settings->memory_bytes >> 20,
+                 (unsigned long long)fitting_size >> 20);
 }
 
 /* Certificates are no settings, but a server that cannot read them does not start. */
@@ -494,6 +507,7 @@ static int serve(struct program *program, const struct server_settings *settings
         log_warn(&program->logger, "server", "%s", notice);
     say_idle(program, settings);
     say_open(program, settings);
+    say_cramped(program, settings);
     if (!has_controller(program, settings) || !find_data(program, settings, data_dir))
         return 1;
     struct server_private_os private_os;

@@ -1,5 +1,6 @@
 // Tests reading cgroup CPU quotas from the kernel's files.
 // SPDX-License-Identifier: Apache-2.0
+#include "server/settings/cgroup.h"
 #include "server/settings/cpus.h"
 
 // clang-format off
@@ -59,8 +60,22 @@ static void the_least_quota_counts(void **state)
     }
 }
 
+static void the_least_memory_limit_counts(void **state)
+{
+    struct os_fake *fake = os_fake_new(1);
+    struct os *os = os_fake_os(fake);
+    file_put(os, "/proc/self/cgroup", "0::/a/b\n");
+    file_put(os, "/sys/fs/cgroup/a/b/memory.max", "max\n");
+    assert_int_equal(server_cgroup_memory(os), 0);
+    file_put(os, "/sys/fs/cgroup/memory.max", "17179869184\n");
+    file_put(os, "/sys/fs/cgroup/a/memory.max", "8589934592\n");
+    assert_int_equal(server_cgroup_memory(os), UINT64_C(8) << 30);
+    os_fake_free(fake);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_least_quota_counts)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(the_least_quota_counts),
+                                       cmocka_unit_test(the_least_memory_limit_counts)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
