@@ -14,10 +14,6 @@
 #define QUOTED_SIZE_MAX 60                  /* of a value in an error message */
 #define CHUNK_SIZE      4096
 
-#ifndef SQLITE_RESULT_SUBTYPE /* SQLite requires this flag since 3.45; older versions lack it */
-#define SQLITE_RESULT_SUBTYPE 0
-#endif
-
 /* In the order of function_at(). */
 static const struct implementation {
     void (*scalar)(struct function_call *call);
@@ -27,6 +23,7 @@ static const struct implementation {
 #define ALIAS(...)                                    {NULL, NULL},
 #define SCALAR(name, arguments, result, flags, id)    {function_##id, NULL},
 #define AGGREGATE(name, arguments, result, flags, id) {NULL, &function_aggregate_##id},
+#include "sql/function/flags.h"
 #include "sql/function/function.def"
 };
 

@@ -9,6 +9,7 @@
 // A stage that fails on a row of a changing input, which a later row of the same epoch may retract,
 // counts it in the state of the output: 'f', the reason, the message and the row, as values.
 // 'L', an input and partition, and an offset notes that a record of this epoch was late.
+#include "sql/function/flags.h"
 #include "sql/operator/chain_core.h"
 #include "sql/operator/chain_group.h"
 
@@ -261,8 +262,9 @@ static void column_call(sqlite3_context *context, int count, sqlite3_value **arg
 
 int operator_chain_add_sql(struct operator_connection *connection)
 {
-    int result = sqlite3_create_function(connection->db, PLAN_CHAIN_COLUMN, 1, SQLITE_UTF8,
-                                         connection, column_call, NULL, NULL);
+    int result = sqlite3_create_function(connection->db, PLAN_CHAIN_COLUMN, 1,
+                                         SQLITE_UTF8 | SQLITE_RESULT_SUBTYPE, connection,
+                                         column_call, NULL, NULL);
     return result ? result : operator_chain_partition_add_table(connection);
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sql/function/flags.h"
 #include "sql/function/function.h"
 
 /* The cost of a call is its number of byte comparisons in the worst case. */
@@ -14,10 +15,6 @@
 #define COST_CHECKED (UINT64_C(1) << 20)
 #define REPEATS_MAX  (UINT64_C(1) << 28) /* repeated characters in a printf call; a few seconds */
 #define JSON_SUBTYPE 'J'                 /* SQLite's subtype of JSON values */
-
-#ifndef SQLITE_RESULT_SUBTYPE /* SQLite requires this flag since 3.45; older versions lack it */
-#define SQLITE_RESULT_SUBTYPE 0
-#endif
 
 /* --- allowed functions ------------------------------------------------------------------------ */
 
