@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/query/sandbox.h"
 
+#include "sql/function/fixed.h"
 #include "sql/function/function.h"
 #include "sql/query/functions.h"
 #include "sql/syntax/syntax.h"
@@ -65,5 +66,8 @@ int query_sandbox_apply(struct query_sandbox *sandbox, sqlite3 *db)
         result = query_functions_bound(db, sandbox->meter);
     if (!result)
         result = function_register(db, &host);
+    if (!result && !sandbox->keeps_functions &&
+        !function_fixed_is_reference(sqlite3_libversion_number()))
+        result = function_fixed_register(db);
     return result;
 }
