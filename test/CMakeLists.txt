@@ -15,7 +15,7 @@ function(leat_client target source library)
   target_link_options(${target} PRIVATE -fno-sanitize=all)
 endfunction()
 
-foreach(folder cluster kafka nats package server sim)
+foreach(folder cluster kafka nats package server sim sql)
   add_subdirectory(${folder})
 endforeach()
 

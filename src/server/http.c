@@ -235,6 +235,7 @@ static enum err open_query(struct server_http *http, const struct monitor_pages_
         .bucket = pages->bucket ? bucket_client_options(pages->bucket) : NULL,
         .has_bucket_key = settings->bucket.key_file != NULL,
         .is_encrypted = store_crypt_is_on(core_os(reactor_core(pages->reactor, 0))),
+        .earlier_sqlite = settings->earlier_sqlite,
         .creator_find = server_login_find_creator,
         .creator_arg = &http->login,
     };

@@ -295,6 +295,7 @@ struct server_settings {
         struct server_address address;
     } postgres;
     bool has_postgres_dialect;  /* sql_dialect */
+    int64_t earlier_sqlite;     /* 3.46.1 is 3046001; 0 if it is not set */
     const char *pid_file;       /* NULL: none */
     const char *log_file;       /* what is said goes there; NULL: to stderr */
     const char *ports_file_dir; /* NULL: none */

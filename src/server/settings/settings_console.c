@@ -170,6 +170,25 @@ static enum err read_dialect(const struct server_field_walk *walk, const struct 
     return ERR_OK;
 }
 
+static enum err read_earlier_sqlite(const struct server_field_walk *walk,
+                                    const struct conf_value *value)
+{
+    struct slice rest = slice_or_empty(value->text);
+    int64_t version = 0;
+    for (int i = 0; i < 3; i++) {
+        const uint8_t *dot = i < 2 ? memchr(rest.data, '.', rest.size) : NULL;
+        size_t size = dot ? (size_t)(dot - rest.data) : rest.size;
+        uint64_t part;
+        if (!text_parse_u64(slice_make(rest.data, size), &part) || part > 999 ||
+            (i == 0 && part < 3))
+            return server_field_reject(walk, value, "a version of SQLite, such as \"3.46.1\"");
+        version = version * 1000 + (int64_t)part;
+        rest = dot ? slice_make(dot + 1, rest.size - size - 1) : SLICE_LITERAL("");
+    }
+    walk->settings->earlier_sqlite = version;
+    return ERR_OK;
+}
+
 enum err server_settings_console(struct server_settings *settings, const struct conf_pair *pair,
                                  struct diag *diag)
 {
@@ -178,6 +197,7 @@ enum err server_settings_console(struct server_settings *settings, const struct 
         {{"monitoring"}, .read = read_monitoring},
         {{"postgres"}, .read = read_postgres},
         {{"sql_dialect"}, .read = read_dialect},
+        {{"earlier_sqlite"}, .read = read_earlier_sqlite},
         {.names = {NULL}},
     };
     return server_field_read_pair(&(struct server_field_walk){settings, .diag = diag}, fields,

@@ -44,6 +44,7 @@ struct continuous_options {
     const struct s3_options *bucket; /* for Iceberg tables; NULL without a bucket */
     bool has_bucket_key;
     bool is_encrypted;
+    int64_t earlier_sqlite; /* the version that ran the queries of releases before 0.6, or 0 */
     /* Returns a reference to the creator's current principal, or NULL if the user is gone. */
     const struct security_principal *(*creator_find)(void *arg,
                                                      const struct continuous_creator *creator);

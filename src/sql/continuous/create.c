@@ -217,6 +217,21 @@ static enum err plan_make(struct planning *planning, const struct operator_plan_
     return operator_plan_new(request, &change->plan, error);
 }
 
+/* A replacement that keeps the state also keeps its fingerprint, unless that state is as valid as
+ * if this server had computed it. */
+static enum err library_record(struct continuous_change *change)
+{
+    const struct continuous_query *query = change->query;
+    enum operator_library_verdict verdict = OPERATOR_LIBRARY_VALID;
+    if (query && query->plan && !continuous_replace_rebuilds(change) &&
+        continuous_definition_judge(query->definition, query->plan, &change->continuous->options,
+                                    &verdict, NULL))
+        return ERR_NO_MEMORY;
+    if (verdict == OPERATOR_LIBRARY_VALID)
+        change->draft.library = operator_library_probe();
+    return ERR_OK;
+}
+
 static enum err plan_run(struct continuous_job *job)
 {
     struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
@@ -249,6 +264,8 @@ static enum err plan_run(struct continuous_job *job)
         err = operator_plan_inherit(&change->plan, change->query->plan, &job->meter);
         change->diag = job->meter.diag;
     }
+    if (!err)
+        err = library_record(change);
     if (!err && sink->planned)
         err = sink->planned(change, planning.typed);
     continuous_follow_plan_release(planning.typed);

@@ -8,6 +8,7 @@
 //    "login":"kafka", "account":"$G", "user":"alice", "address":BASE64,
 //    "paused":true, "serial":N, "defaults":N, "skips":N, "plan":BASE64, "partitions":N,
 //    "revision":N, "generations":[N, ...], "former":[STORED_NAME, ...],
+//    "library":{"version":N, "conversions":N, "mathematics":N, "icu":true},
 //    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "by_key":TOPIC, "inputs":[TOPIC, ...],
 //    "schema":{"id":N, "type":"AVRO", "text":TEXT, "imports":[{"name":NAME, "text":TEXT,
 //              "direct":true}, ...]}}
@@ -22,8 +23,8 @@
 // 0.3, and 2 for version 0.4, in which on_idle is 'wait'. Neither version writes the field, but 0.3
 // also writes no "serial" and no "frontier".
 //
-// Versions before 0.6 neither write nor keep "former". Without it, the earlier inputs of a query
-// with "generations" are unknown.
+// Versions before 0.6 neither write nor keep "former" and "library". Without the first, the earlier
+// inputs of a query with "generations" are unknown. Without the second, a setting names the SQLite.
 //
 // A source has only the first two lines. Progress is the record 'r' of a state topic:
 //
@@ -68,6 +69,18 @@ const char *continuous_definition_newer_part(const struct continuous_definition 
            : options->has_adopt                        ? "The option adopt"
            : continuous_definition_follows(definition) ? "Types from the schema registry"
                                                        : NULL;
+}
+
+enum err continuous_definition_judge(const struct continuous_definition *definition,
+                                     const struct operator_plan *plan,
+                                     const struct continuous_options *options,
+                                     enum operator_library_verdict *out, struct diag *diag)
+{
+    struct operator_library library = definition->library;
+    if (library.version == 0)
+        library.version =
+            options->earlier_sqlite ? options->earlier_sqlite : OPERATOR_LIBRARY_DEBIAN_12;
+    return operator_library_judge(plan, &library, out, diag);
 }
 
 /* --- writing ---------------------------------------------------------------------------------- */
@@ -140,6 +153,18 @@ static void former_encode(struct json_writer *w, const struct continuous_definit
     json_end(w);
 }
 
+static void library_encode(struct json_writer *w, const struct operator_library *library)
+{
+    if (library->version == 0)
+        return;
+    json_object(w, "library");
+    json_int(w, "version", library->version);
+    json_int(w, "conversions", library->conversions);
+    json_int(w, "mathematics", library->mathematics);
+    json_flag(w, "icu", library->has_icu);
+    json_end(w);
+}
+
 void continuous_definition_encode(const struct continuous_definition *definition, struct text *out)
 {
     const struct continuous_creator *creator = &definition->creator;
@@ -166,6 +191,7 @@ void continuous_definition_encode(const struct continuous_definition *definition
             json_end(w);
         }
         former_encode(w, definition);
+        library_encode(w, &definition->library);
         plan_encode(w, definition, out);
         json_int(w, "partitions", definition->partition_count);
         topic_encode(w, "target", &definition->target);
@@ -336,7 +362,7 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
 {
     struct arena *arena = &out->arena;
     const struct json_node *inputs = json_get(root, "inputs"), *dead = json_get(root, "dead");
-    const struct json_node *by_key = json_get(root, "by_key");
+    const struct json_node *by_key = json_get(root, "by_key"), *library = json_get(root, "library");
     int64_t partition_count = json_get_int(root, "partitions");
     if (!json_is(inputs, JSON_ARRAY) || inputs->count > OPERATOR_INPUTS_MAX ||
         partition_count < 1 || partition_count > INT32_MAX)
@@ -348,6 +374,11 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
     out->has_old_defaults = defaults ? defaults == DEFAULTS_OLD : out->serial == 0;
     out->revision = MIN(json_get_int(root, "revision"), INT64_MAX / 2);
     out->partition_count = (int32_t)partition_count;
+    out->library =
+        (struct operator_library){.version = json_get_int(library, "version"),
+                                  .conversions = json_get_int(library, "conversions"),
+                                  .mathematics = json_get_int(library, "mathematics"),
+                                  .has_icu = json_is(json_get(library, "icu"), JSON_TRUE)};
     out->inputs = arena_alloc_array(arena, inputs->count, sizeof(*out->inputs));
     enum err err = out->inputs ? bytes_decode(json_get_string(root, "plan"), arena, &out->plan)
                                : ERR_NO_MEMORY;

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "sql/continuous/continuous.h"
-#include "sql/operator/operator.h"
+#include "sql/operator/library.h"
 
 /* The first byte of a key of __queries. */
 #define CONTINUOUS_KEY_SOURCE 's'
@@ -47,7 +47,8 @@ struct continuous_definition {
     int64_t *generations;
     int64_t revision;  /* counts the replacements after which the rows must be computed again */
     struct slice plan; /* for operator_plan_load() */
-    int32_t partition_count; /* of a view's topic */
+    struct operator_library library; /* that has computed the state; zero if none is recorded */
+    int32_t partition_count;         /* of a view's topic */
     struct continuous_topic target;
     struct continuous_topic dead;
     struct continuous_topic state;
@@ -71,6 +72,12 @@ NODISCARD enum err continuous_definition_decode(struct slice value,
  * run nor be stored. Errors: ERR_CORRUPT if the key names no definition, ERR_NO_MEMORY. */
 NODISCARD enum err continuous_definition_salvage(struct slice key, struct slice value,
                                                  struct continuous_definition **out);
+/* Judges the state of a query with operator_library_judge(). Errors: ERR_NO_MEMORY. */
+NODISCARD enum err continuous_definition_judge(const struct continuous_definition *definition,
+                                               const struct operator_plan *plan,
+                                               const struct continuous_options *options,
+                                               enum operator_library_verdict *out,
+                                               struct diag *diag);
 /* Returns true if version 0.3 can load the definition, its plan and its state. */
 bool continuous_definition_is_legacy(const struct continuous_definition *definition);
 /* Returns true if an input has is_followed, which needs version 0.5. */

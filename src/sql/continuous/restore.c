@@ -146,6 +146,21 @@ static int64_t table_age_max_ms(const struct continuous_task *task)
     return age_ms;
 }
 
+static enum err library_check(struct continuous_task *task, bool *out_keeps_functions)
+{
+    const struct continuous_query *query = task->query;
+    enum operator_library_verdict verdict;
+    struct diag diag;
+    enum err err = continuous_definition_judge(query->definition, query->plan,
+                                               &query->continuous->options, &verdict, &diag);
+    if (err)
+        return err;
+    if (verdict == OPERATOR_LIBRARY_INVALID)
+        return continuous_task_fail(task, CONTINUOUS_HALT_ERROR, "%s", diag.text);
+    *out_keeps_functions = verdict == OPERATOR_LIBRARY_VALID_AS_IS;
+    return ERR_OK;
+}
+
 static enum err file_open(struct continuous_task *task)
 {
     struct os *os = task->job.meter.os;
@@ -164,6 +179,9 @@ static enum err file_open(struct continuous_task *task)
         .cache_size = task->cache_size,
         .step_size = task->step_size,
         .record_size_max = (size_t)MAX(size_max - RECORD_OVERHEAD, 1)};
+    enum err err = library_check(task, &options.keeps_functions);
+    if (err)
+        return err;
     struct diag diag;
     struct text path;
     os->ops->random(os, &options.seed, sizeof(options.seed));
@@ -173,7 +191,7 @@ static enum err file_open(struct continuous_task *task)
     text_clear(&path);
     path_add(task->query, task->index, &path);
     options.path = path.data;
-    enum err err = result ? err_from_errno(-result) : path.failed ? ERR_NO_MEMORY : ERR_OK;
+    err = result ? err_from_errno(-result) : path.failed ? ERR_NO_MEMORY : ERR_OK;
     diag_set(&diag, "%s", err_text(err));
     if (!err)
         err = operator_open(&options, &task->evaluator, &diag);

@@ -329,7 +329,9 @@ void operator_file_open(struct operator_task *task)
 {
     struct operator_connection *connection = &task->connection;
     *connection = (struct operator_connection){
-        .sandbox.meter = task->options.meter, .plan = task->plan, .task = task};
+        .sandbox = {.meter = task->options.meter, .keeps_functions = task->options.keeps_functions},
+        .plan = task->plan,
+        .task = task};
     int result = sqlite3_open_v2(task->options.path, &connection->db,
                                  SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
                                  task->options.vfs);

@@ -154,6 +154,7 @@ struct operator_options {
     size_t record_size_max; /* of an output record's key, value and headers together */
     size_t generation;      /* a file of another one is replaced */
     bool may_revise;        /* steps may have a revision */
+    bool keeps_functions;   /* see library.h */
     uint64_t seed;          /* for hash tables */
 };
 
