@@ -211,6 +211,21 @@ class FilesTest(Case):
                     for index, name in enumerate(machines)}
             self.assertEqual(apart({"global": pods}, chart=chart), wanted)
 
+    def test_an_update_needs_ready_pods(self):
+        chart = shutil.copytree(declared.CHART, self.folder() / "leat")
+        rules = chart / "templates/_scheduling.tpl"
+        rules.write_text(rules.read_text().replace(
+            'lookup "apps/v1" "StatefulSet" $.Release.Namespace', "get $.Values.global"))
+
+        def render(status, **more):
+            installed = {"leat": {"spec": {"replicas": 3}, "status": status}}
+            return declared.render({**values("# Zones"), "global": installed, **more}, chart=chart)
+        self.assertIn("kind: StatefulSet", render({"readyReplicas": 3}))
+        self.assertIn("kind: StatefulSet", render({"readyReplicas": 2}, allowUnready=True))
+        for status, count in ({"readyReplicas": 2}, 2), ({}, 0):
+            with self.assertRaisesRegex(AssertionError, f"Only {count} of 3 pods are ready"):
+                render(status)
+
     def test_zones_are_racks(self):
         release = release_of(values("# Zones"))
         self.assertEqual([(rule["topologyKey"], rule["whenUnsatisfiable"], rule["minDomains"])

@@ -103,6 +103,9 @@ userId: 65532
 # Use ScheduleAnyway to try the chart on fewer machines.
 spread: DoNotSchedule
 
+# Lets helm upgrade proceed while a pod is not ready. A second pod may then stop.
+allowUnready: false
+
 zones:
   # ScheduleAnyway prefers different zones. DoNotSchedule requires an even spread over three or more.
   spread: ScheduleAnyway

@@ -8,6 +8,16 @@
 {{- if lt (len (uniq $machines)) (len $machines) }}true{{ end }}
 {{- end }}
 
+{{/* With the policy Parallel, Kubernetes may stop a pod for an update while another is down. */}}
+{{- define "leat.requireReady" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" $.Release.Namespace (include "leat.name" $) }}
+{{- $ready := ($set.status).readyReplicas | int }}
+{{- $wanted := ($set.spec).replicas | int }}
+{{- if and (lt $ready $wanted) (not .Values.allowUnready) }}
+{{- fail (printf "Only %d of %d pods are ready, so an update could stop the cluster. Wait for them, or add --set allowUnready=true if the update is the repair." $ready $wanted) }}
+{{- end }}
+{{- end }}
+
 {{/* The chart's rules, followed by those of the value affinity. A spread constraint alone would
      accept several pods on a machine if there are few machines. */}}
 {{- define "leat.affinity" -}}

@@ -1,5 +1,6 @@
 {{- $name := include "leat.name" . }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.tls.secretName) }}
+{{- include "leat.requireReady" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
