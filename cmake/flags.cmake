@@ -1,7 +1,12 @@
-# Compiler and linker flags of every target: warnings are errors, release builds are hardened.
+# Compiler and linker flags of every target. Release builds are hardened.
+# A newer compiler has new warnings, which must not stop a user's build. CI sets LEAT_WERROR.
+set(werror "")
+if("$ENV{LEAT_WERROR}")
+  set(werror -Werror)
+endif()
 add_compile_definitions(_GNU_SOURCE LEAT_VERSION="${PROJECT_VERSION}")
 add_compile_options(
-  -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wformat=2
+  -Wall -Wextra ${werror} -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wformat=2
   -Wimplicit-fallthrough -Wpointer-arith -Wno-unused-parameter -fno-strict-aliasing -g)
 
 if(LEAT_FUZZ)
@@ -17,7 +22,9 @@ elseif(CMAKE_BUILD_TYPE STREQUAL "Release")
   # The same bytes in every folder: no path of the machine gets into a program.
   add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}=.
                       -ffile-prefix-map=${CMAKE_BINARY_DIR}=build)
-  add_compile_options(-D_FORTIFY_SOURCE=2 -fstack-protector-strong -fstack-clash-protection -fPIE)
+  # Ubuntu's compilers define _FORTIFY_SOURCE themselves.
+  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+  add_compile_options(-fstack-protector-strong -fstack-clash-protection -fPIE)
   add_link_options(-pie -Wl,-z,relro,-z,now,-z,noexecstack -Wl,--as-needed)
 endif()
 if(LEAT_COVERAGE)
