@@ -347,6 +347,25 @@ static void fetch_wave(struct fetch *fetch)
     }
 }
 
+/* The first batch may exceed its partition's limit, which the other reads of its wave could not
+ * know. If the response is then too large, they are repeated with the room that is left. */
+static void fetch_rewind(struct fetch *fetch)
+{
+    if (fetch->size <= fetch->size_max || fetch->is_rewound)
+        return;
+    struct fetch_part *first = fetch->parts;
+    while (first->chunks.count == 0)
+        first++;
+    if (first->read.store.size == fetch->size)
+        return;
+    for (struct fetch_part *part = first + 1; part < fetch->parts + fetch->next; part++)
+        kafka_fetch_read_drop(part);
+    fetch->size = first->read.store.size;
+    fetch->counted = part_counted(fetch, first);
+    fetch->next = (size_t)(first - fetch->parts) + 1;
+    fetch->is_rewound = true;
+}
+
 /* Nothing fits the limits, but there is something: one batch comes whatever its size. */
 static bool fetch_force(struct fetch *fetch)
 {
@@ -394,7 +413,7 @@ static void fetch_reads_begin(struct fetch *fetch)
         kafka_fetch_refill(fetch);
     fetch->size = fetch->counted = 0;
     fetch->next = 0;
-    fetch->forced = fetch->is_full = false;
+    fetch->forced = fetch->is_rewound = fetch->is_full = false;
     fetch_step(fetch);
 }
 
@@ -514,6 +533,7 @@ static void fetch_wait(struct fetch *fetch)
 
 static void fetch_step(struct fetch *fetch)
 {
+    fetch_rewind(fetch);
     fetch_wave(fetch);
     if (fetch->reading > 0)
         return;

@@ -84,13 +84,14 @@ struct fetch {
     size_t topic_count;
     /* reading */
     size_t size_max;
-    size_t size;    /* found so far */
-    size_t counted; /* of what the client waits for: size, and what the limits left out */
-    size_t next;    /* part to be read next */
-    size_t reading; /* reads in flight */
-    bool forced;    /* the one read that may exceed the limits has been made */
-    bool is_full;   /* the remaining parts only report their offsets */
-    bool cut_short; /* an error, a divergence: do not wait */
+    size_t size;     /* found so far */
+    size_t counted;  /* of what the client waits for: size, and what the limits left out */
+    size_t next;     /* part to be read next */
+    size_t reading;  /* reads in flight */
+    bool forced;     /* the one read that may exceed the limits has been made */
+    bool is_rewound; /* the parts after a first batch beyond its limit have been read again */
+    bool is_full;    /* the remaining parts only report their offsets */
+    bool cut_short;  /* an error, a divergence: do not wait */
     /* waiting */
     uint64_t deadline_ns;
     struct core_timer timer;

@@ -281,6 +281,28 @@ static void limits_are_soft_by_one_batch(void **state)
     peer_free(p);
 }
 
+static void a_first_batch_beyond_its_limit_counts_in_full(void **state)
+{
+    struct peer *p = peer_new();
+    struct ask ask;
+    struct kafka_fetch_response response;
+    peer_create(p, "t", 3);
+    ask_make(&ask, "t", 3);
+    for (int32_t i = 0; i < 3; i++) {
+        produce(p, "t", i, i == 0 ? 5000 : 600);
+        ask.parts[i].partition_max_bytes = 1000;
+    }
+    for (size_t fitting_count = 0; fitting_count <= 2; fitting_count++) {
+        ask.request.max_bytes = (int32_t)(5300 + 700 * fitting_count);
+        struct kafka_fetch_response_partition *part = fetch_one(p, &ask, 11, &response);
+        for (size_t i = 0; i < 3; i++) {
+            assert_int_equal(part[i].records.bytes.size > 0, i <= fitting_count);
+            assert_int_equal(part[i].high_watermark, 1);
+        }
+    }
+    peer_free(p);
+}
+
 static void a_session_tells_only_what_is_new(void **state)
 {
     struct peer *p = peer_new();
@@ -439,6 +461,7 @@ int main(void)
         cmocka_unit_test(waiting_peers_may_leave),
         cmocka_unit_test(errors_are_told_at_once),
         cmocka_unit_test(limits_are_soft_by_one_batch),
+        cmocka_unit_test(a_first_batch_beyond_its_limit_counts_in_full),
         cmocka_unit_test(a_session_tells_only_what_is_new),
         cmocka_unit_test(offsets_have_special_names),
         cmocka_unit_test(metadata_makes_topics_when_allowed),
