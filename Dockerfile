@@ -35,8 +35,7 @@ RUN install -D -s -t /image/usr/bin build/release/leatd build/release/leat \
 FROM debian:12-slim AS runtime
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates tzdata wget libcrypt1 libcurl4 \
-        libedit2 liblz4-1 librdkafka1 libroaring0 libsnappy1v5 libsodium23 libsqlite3-0 libssl3 \
-        libzstd1 zlib1g \
+        libedit2 liblz4-1 librdkafka1 libroaring0 libsnappy1v5 libsodium23 libssl3 libzstd1 zlib1g \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 65532 leat \
     && useradd --uid 65532 --gid leat --home-dir /var/lib/leat --no-log-init leat \

@@ -35,8 +35,8 @@ run_tests() {
         ;;
     *) die "test: expected 'all' or options of ctest, such as -R $1" ;;
     esac
-    echo "dev: step 1 of 3: checking the packages and clients"
-    provide_tests check browser
+    [ -n "$only_lists" ] || echo "dev: step 1 of 3: checking the packages and clients"
+    provide_tests layout browser
     echo "dev: step 2 of 3: building into build/dev"
     build dev $targets || die "FAILED: the build has errors, so no test was run"
     echo "dev: step 3 of 3: running the tests"
@@ -80,7 +80,7 @@ run_coverage() {
 }
 
 run_cost() {
-    provide_tests check browser
+    provide_tests layout browser
     build dev
     exec "$python" "$root/tools/suites_run.py" cost "$@"
 }

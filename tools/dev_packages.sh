@@ -62,8 +62,15 @@ need_for_leat() {
     need_header histedit.h libedit-dev
 }
 
+# Snappy needs the C++ library, whose package has the version of gcc in its name.
+cxx_package() {
+    version=$(apt-cache depends gcc | sed -n 's/^ *Depends: gcc-\([0-9]*\)$/\1/p')
+    echo "libstdc++-$version-dev"
+}
+
 need_for_package() {
     need_for_leat
+    need_file "/usr/lib/gcc/*/*/libstdc++.a" "$(cxx_package)"
     need_command git git
     need_command dpkg-shlibdeps dpkg-dev
 }
@@ -79,6 +86,18 @@ need_for_image() {
 
 need_for_debootstrap() {
     need_command debootstrap debootstrap
+}
+
+need_for_systems() {
+    need_for_debootstrap
+    need_command git git
+    need_command ip iproute2
+}
+
+need_for_arm() {
+    need_command qemu-system-aarch64 qemu-system-arm
+    need_command cpio cpio
+    need_file /sbin/mke2fs e2fsprogs
 }
 
 need_for_life() {
@@ -103,11 +122,15 @@ need_for_fuzz() {
     need_fuzzer_runtime
 }
 
+need_for_layout() {
+    need_command ctags universal-ctags
+}
+
 need_for_check() {
     need_for_unit_tests
+    need_for_layout
     need_command clang-format-14 clang-format-14
     need_command clang-tidy-14 clang-tidy-14
-    need_command ctags universal-ctags
 }
 
 need_for_lint() {
@@ -170,28 +193,33 @@ need_for_browser() {
     need_command chromium chromium
 }
 
-# provide NEED...: installs what the named needs miss.
+# provide NEED...: installs what the named needs miss. It never asks, not even for a password.
 provide() {
     missing=
     for need in "$@"; do "need_for_$need"; done
-    [ -n "$missing" ] || return 0
     # shellcheck disable=SC2086  # the list of packages is meant to be split
-    packages=$(printf '%s\n' $missing | sort -u | tr '\n' ' ')
+    packages=$(printf '%s\n' $missing | sort -u | paste -s -d ' ' -)
+    if [ -n "$only_lists" ]; then
+        [ -z "$packages" ] || echo "$packages"
+        exit 0
+    fi
+    [ -n "$packages" ] || return 0
     line="apt-get install -y --no-install-recommends $packages"
-    have apt-get || die "missing, by Debian's names: $packages"
+    have apt-get ||
+        die "install this system's equivalents of these Debian packages, and repeat: $packages"
     if [ "$(id -u)" -eq 0 ]; then
         as=
-    elif have sudo; then
-        as=sudo
+    elif have sudo && sudo -n true 2>/dev/null; then
+        as="sudo -n"
     else
-        echo "dev: some packages are missing; as root, run:" >&2
+        echo "dev: some packages are missing. Run sudo -v and repeat the command, or as root:" >&2
         echo "apt-get update && $line" >&2
         exit 1
     fi
     echo "dev: installing $packages"
-    $as apt-get update || echo "dev: apt-get update failed; trying what is known" >&2
+    $as apt-get update </dev/null || echo "dev: apt-get update failed; trying what is known" >&2
     # shellcheck disable=SC2086  # the list of packages is meant to be split
-    $as env DEBIAN_FRONTEND=noninteractive $line || die "could not install: $packages"
+    $as env DEBIAN_FRONTEND=noninteractive $line </dev/null || die "could not install: $packages"
     missing=
     for need in "$@"; do "need_for_$need"; done
     [ -z "$missing" ] || die "still missing after the installation:$missing"

@@ -51,6 +51,15 @@ def output(*command: str) -> str:
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
 
 
+def configure_cross(architecture: str, sysroot: image_packages.Sysroot,
+                    build: pathlib.Path) -> pathlib.Path:
+    run("cmake", "-S", str(ROOT), "--preset", "release", "-B", str(build),
+        "--toolchain", str(ROOT / "cmake/cross.cmake"),
+        f"-DLEAT_TRIPLET={image_packages.TRIPLETS[architecture]}",
+        f"-DLEAT_SYSROOT={sysroot.folder}")
+    return build
+
+
 class Builder:
     """Builds the image of one architecture."""
 
@@ -63,16 +72,13 @@ class Builder:
         packages = image_packages.download(architecture, names, self.folder / "apt")
         self.sysroot = image_packages.Sysroot(self.folder / "root", packages)
         self.stage = self.folder / "stage"
-        self.owners: set[str] = {"base-files"}
+        self.owners: set[str] = {"base-files", "libsqlite3-0"}  # leatd contains SQLite
 
     def install(self) -> None:
         """Installs the stripped programs into the stage, from the native build or a cross build."""
         build = self.options.build
         if self.architecture != self.options.native:
-            build = self.folder / "build"
-            run("cmake", "-S", str(ROOT), "--preset", "release", "-B", str(build),
-                "--toolchain", str(ROOT / "cmake/cross.cmake"), f"-DLEAT_TRIPLET={self.triplet}",
-                f"-DLEAT_SYSROOT={self.sysroot.folder}")
+            build = configure_cross(self.architecture, self.sysroot, self.folder / "build")
             run("cmake", "--build", str(build), "--target", "leatd", "leat")
         shutil.rmtree(self.stage, ignore_errors=True)
         run("cmake", "--install", str(build), "--prefix", "/usr", "--strip",

@@ -75,6 +75,8 @@ rm "$tree/usr/share/doc/leat/LICENSE"
 gzip -9n "$tree/usr/share/doc/leat/CHANGELOG.md"
 mv "$tree/usr/share/doc/leat/CHANGELOG.md.gz" "$tree/usr/share/doc/leat/changelog.gz"
 add_documents leat
+printf '# An upgrade of SQLite must not change the results of stored queries.\n%s\n' \
+    'leat: embedded-library *sqlite*' >>"$tree/usr/share/lintian/overrides/leat"
 echo /etc/leat/leat.conf >"$tree/DEBIAN/conffiles"
 for script in postinst prerm postrm; do
     install -m 0755 "$root/etc/debian/$script" "$tree/DEBIAN/$script"
