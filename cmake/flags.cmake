@@ -1,7 +1,11 @@
 # Compiler and linker flags of every target. Release builds are hardened.
-# A newer compiler has new warnings, which must not stop a user's build. CI sets LEAT_WERROR.
+# A newer compiler has new warnings, which must not stop a user's build. CI sets the variable
+# LEAT_WERROR, and the build directory remembers it, because a change rebuilds everything.
+if(DEFINED ENV{LEAT_WERROR})
+  set(LEAT_WERROR "$ENV{LEAT_WERROR}" CACHE BOOL "make warnings errors" FORCE)
+endif()
 set(werror "")
-if("$ENV{LEAT_WERROR}")
+if(LEAT_WERROR)
   set(werror -Werror)
 endif()
 add_compile_definitions(_GNU_SOURCE LEAT_VERSION="${PROJECT_VERSION}")
