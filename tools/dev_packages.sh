@@ -100,6 +100,11 @@ need_for_arm() {
     need_file /sbin/mke2fs e2fsprogs
 }
 
+need_for_engine() {
+    need_command podman podman
+    need_command crun crun
+}
+
 need_for_life() {
     need_for_image
     need_for_filter

@@ -54,6 +54,9 @@ Suites, which test/SUITES assigns to CI or to the rotation:
   deploy-test [TEST]       lint the Dockerfile, the compose files and the Helm chart, and found a
                            cluster in each way; the test DockerfileTest builds in a clean Debian
   life                     install packages, image and sources, use, upgrade and remove them
+  systems-test [TEST]      the README's commands and the archive on clean systems of Debian 12 and 13
+  arm-test                 the archive and the store's tests under QEMU, with pages of 16 KiB
+  podman-test              build the Dockerfile with Podman, and run its image
 HELP
 }
 
@@ -84,6 +87,15 @@ run_life() {
     wait "$child" || status=$?
     rmdir "$root/build/life"
     return "$status"
+}
+
+# run_on_systems SCRIPT [TEST...]: the script has the name of its need.
+run_on_systems() {
+    [ "$(id -u)" -eq 0 ] || die "$command: needs root, to run a Debian of its own"
+    provide systems "$1"
+    script=$1
+    shift
+    "$python" -B "$root/test/package/$script.py" -v "$@"
 }
 
 run_compat() {
@@ -407,6 +419,9 @@ run_suite() {
     shift
     case $suite in
     life) run_life "$@" ;;
+    systems-test) run_on_systems systems "$@" ;;
+    arm-test) run_on_systems arm "$@" ;;
+    podman-test) run_on_systems engine "$@" ;;
     measure) run_tests -C measure -L '^measure$' "$@" ;;
     explore) run_explore "$@" ;;
     compat) run_compat "$@" ;;

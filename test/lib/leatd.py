@@ -161,7 +161,8 @@ class Server:
         self.encryption = ENCRYPTION if os.environ.get("LEAT_TEST_ENCRYPTED") else ""
         self.memory = memory
         self.placement = os.environ.get("LEAT_TEST_PLACEMENT")  # the setting core_placement
-        self.cores = cores or (3 if self.placement else None)
+        self.cores = (cores or int(os.environ.get("LEAT_TEST_CORES", "0"))
+                      or (3 if self.placement else None))
         self.process = None
         self.reader = None
         self.ready = threading.Event()

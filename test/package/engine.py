@@ -1,0 +1,63 @@
+"""Podman builds the Dockerfile, and runs its image. It needs root."""
+# SPDX-License-Identifier: Apache-2.0
+#
+# The base image comes from debootstrap, so that no registry is needed.
+import json
+import subprocess
+import unittest
+
+import roots
+import systems
+from roots import ROOT
+from roots import run
+
+FOLDER = roots.FOLDER / "podman"
+PODMAN = ("podman", "--root", FOLDER / "storage", "--runroot", "/run/leat-podman",
+          "--cgroup-manager", "cgroupfs", "--events-backend", "none")
+# A container can be given no higher limits than this process has.
+LIMITS = ("--ulimit", "host")
+
+
+def import_base():
+    """Like Debian's own image, it has no manual pages. A mirror may need this machine's CAs."""
+    base = roots.System(12, "base")
+    base.run("rm -r /usr/share/man")
+    FOLDER.mkdir(exist_ok=True)
+    run("tar", "-cf", FOLDER / "base.tar", "-C", base.folder, ".")
+    run(*PODMAN, "import", "--change", "ENV NODE_EXTRA_CA_CERTS=/etc/mirror.crt",
+        "--change", f"ENV PATH={roots.machine.PATH}", FOLDER / "base.tar",
+        "docker.io/library/debian:12-slim")
+    (FOLDER / "base.tar").unlink()
+    base.remove()
+
+
+class EngineTest(unittest.TestCase):
+    def start(self):
+        name = run(*PODMAN, "run", "--detach", "--network", "none", *LIMITS, "--volume",
+                   "data:/var/lib/leat", "leat").split()[-1]
+        self.addCleanup(run, *PODMAN, "rm", "--force", name)
+        self.inside(name, "until leat topic list; do sleep 0.1; done")
+        return name
+
+    def inside(self, name, script):
+        return run(*PODMAN, "exec", name, "sh", "-ec", systems.PRELUDE + script, timeout=300)
+
+    def test_the_image_keeps_its_records_in_a_volume(self):
+        self.addCleanup(run, *PODMAN, "rmi", "--all", "--force")
+        self.addCleanup(run, *PODMAN, "volume", "rm", "--all")
+        import_base()
+        run(*PODMAN, "build", "--pull=never", "--network", "host", "--tag", "leat", ROOT,
+            stdin=subprocess.DEVNULL)
+        first = self.start()
+        self.assertEqual(self.inside(first, "id -u"), "65532\n")
+        self.assertIn("ok", self.inside(first, "wget -qO- http://127.0.0.1:8222/healthz"))
+        self.inside(first, "leat produce greetings hello")
+        run(*PODMAN, "stop", first)
+        self.assertEqual(json.loads(run(*PODMAN, "inspect", first))[0]["State"]["ExitCode"], 0)
+        second = self.start()
+        self.assertEqual(self.inside(second, "leat consume greetings --exit --quiet"), "hello\n")
+        self.inside(second, "becomes 'SELECT count(*) FROM greetings' 1")
+
+
+if __name__ == "__main__":
+    unittest.main()

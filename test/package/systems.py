@@ -1,0 +1,124 @@
+"""The README's commands and the archive work on clean systems of Debian 12 and 13."""
+# SPDX-License-Identifier: Apache-2.0
+import unittest
+
+import roots
+from roots import ROOT
+from roots import run
+
+# These scripts need only a POSIX shell, so that they also run under BusyBox.
+PRELUDE = """
+start() {
+    "$@" >>leatd.log 2>&1 &
+    server=$!
+    until leat topic list >/dev/null 2>&1; do kill -0 $server || { cat leatd.log; exit 1; }; done
+}
+stop() { kill $server; wait $server; }
+becomes() {
+    for attempt in $(seq 600); do
+        [ "$(leat sql --format csv "$1" | tail -n 1 | tr -d '\\r')" = "$2" ] && return
+        sleep 0.2
+    done
+    echo "$1 does not give $2"; leat sql "$1"; leat sql "SELECT * FROM sys.queries"; exit 1
+}
+"""
+# A view whose later retractions must equal its present results in every bit.
+FILL = PRELUDE + r"""
+start leatd
+leat topic create greetings
+leat produce greetings --quiet 'hello from Kafka'
+[ "$(leat consume greetings --exit --quiet)" = 'hello from Kafka' ]
+leat topic create items --set cleanup.policy=compact
+leat sql 'CREATE SOURCE items (id INT PRIMARY KEY, price REAL)'
+leat sql 'CREATE MATERIALIZED VIEW total AS
+          SELECT count(*) AS n, sum(round(price * 1.5, 2)) AS v FROM items'
+for n in $(seq 100 199); do echo "$n={\"id\": $n, \"price\": 1.${n#1}}"; done |
+    leat produce items --quiet --fmt '%k=%v\n'
+becomes 'SELECT n FROM total' 100
+stop
+"""
+RETRACT = PRELUDE + r"""
+start leatd
+[ "$(leat consume greetings --exit --quiet)" = 'hello from Kafka' ]
+for n in $(seq 101 199); do echo "$n={\"id\": $n, \"price\": 0}"; done |
+    leat produce items --quiet --fmt '%k=%v\n'
+becomes 'SELECT v FROM total' 1.5
+stop
+"""
+HAS_CONSOLE = """
+bash -c 'exec 3<>/dev/tcp/127.0.0.1/8222
+         printf "GET / HTTP/1.0\\r\\nAccept: text/html\\r\\nHost: localhost\\r\\n\\r\\n" >&3
+         grep -qi "<script" <&3'
+"""
+
+
+def archive(architecture):
+    return run(ROOT / "dev", "package", architecture).split()[-1]
+
+
+class ArchiveTest(unittest.TestCase):
+    def test_a_data_directory_moves_from_debian_12_to_13(self):
+        path = archive(run("dpkg", "--print-architecture").strip())
+        old, new = (roots.System(version, "archive") for version in roots.RELEASES)
+        for system in old, new:
+            run("tar", "-xf", path, "-C", system.folder / "opt", "--strip-components=1")
+        prefix = "PATH=/opt/bin:$PATH"
+        old.run(prefix + FILL + "start leatd" + HAS_CONSOLE, has_network=False)
+        run("cp", "-a", old.folder / "root/leat-data", new.folder / "root")
+        new.run(prefix + RETRACT, has_network=False)
+
+        # The system's libcurl needs a newer OpenSSL than the one in leatd. The endpoint is leatd's
+        # own plain port, so a handshake begins and fails.
+        new.install("libcurl4t64")
+        (new.folder / "root/bucket.conf").write_text(
+            'bucket { url: "s3://b", endpoint: "https://127.0.0.1:8222", path_style: true\n'
+            "access_key_id: a, secret_access_key: s }\n")
+        said = new.run(prefix + PRELUDE + "start leatd --data other --config bucket.conf\n"
+                       "leat doctor --http 127.0.0.1:8222 || true; stop", has_network=False)
+        self.assertRegex(said, "the bucket .* fails: .*(SSL|TLS)")
+        for system in old, new:
+            system.remove()
+
+
+class SourceTest(unittest.TestCase):
+    def system(self, version):
+        system = roots.System(version, self.id().rpartition(".")[2])
+        system.install("sudo")
+        (system.folder / "etc/sudoers.d/user").write_text("user ALL=(ALL) NOPASSWD: ALL\n")
+        system.run("useradd --create-home user")
+        run("git", "clone", "--quiet", ROOT, system.folder / "home/user/leat")
+        system.run("chown -R user: /home/user")
+        return system
+
+    def check_commands(self, version):
+        system = self.system(version)
+        listed = system.run("leat/dev --packages run", "user").split()
+        self.assertIn("libsqlite3-dev", listed)
+        self.assertFalse((system.folder / "usr/bin/gcc").exists())
+        system.run("leat/dev run --version; leat/dev leat --version", "user")
+        self.assertEqual(system.run("leat/dev --packages run", "user"), "")
+        system.run("PATH=$HOME/leat/build/release:$PATH" + FILL + RETRACT + "start leat/dev run" +
+                   HAS_CONSOLE, "user", has_network=False)
+        system.run("leat/dev test", "user")
+        system.run("/home/user/leat/dev run --version; /home/user/leat/dev test")
+        return system
+
+    def test_debian_12(self):
+        self.check_commands(12).remove()
+
+    def test_debian_13(self):
+        system = self.check_commands(13)
+        # These open the samples of earlier releases, and compare their views with an oracle.
+        system.run("/home/user/leat/dev test -R '^talk_(sql|upgrade)'")
+        system.remove()
+
+    def test_the_newest_clang(self):
+        system = self.system(13)
+        system.install("clang", *system.run("leat/dev --packages leat", "user").split())
+        system.run("cd leat; CC=clang cmake --preset release; cmake --build --preset release\n"
+                   "PATH=$PWD/build/release:$PATH" + FILL + RETRACT, "user", has_network=False)
+        system.remove()
+
+
+if __name__ == "__main__":
+    unittest.main()
