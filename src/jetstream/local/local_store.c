@@ -58,7 +58,8 @@ static void flush_apply(struct jetstream_flush *flush, enum err err)
     jetstream_flush_release(flush);
 }
 
-/* On a full disk, only the deletion can make room for the ids. The next flushes store them. */
+/* On a full disk, only the deletion can make room for the ids. The next flushes store them, which
+ * they cannot do if the log is offline until a restart. */
 static void ids_are_stored(void *arg, enum err err)
 {
     struct jetstream_flush *flush = arg;
@@ -67,7 +68,7 @@ static void ids_are_stored(void *arg, enum err err)
     if (err && stream->stage != JETSTREAM_STAGE_CLOSED) {
         jetstream_flush_schedule(stream);
         broker_space(stream->js->core, &total_bytes, &free_bytes);
-        if (err == ERR_DISK_FULL || (total_bytes > 0 && free_bytes == 0))
+        if (err == ERR_DISK_FULL || (err != ERR_OFFLINE && total_bytes > 0 && free_bytes == 0))
             err = ERR_OK;
         if (!err && flush->has_work)
             log_warn(
