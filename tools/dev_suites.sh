@@ -54,7 +54,7 @@ Suites, which test/SUITES assigns to CI or to the rotation:
   deploy-test [TEST]       lint the Dockerfile, the compose files and the Helm chart, and found a
                            cluster in each way; the test DockerfileTest builds in a clean Debian
   life                     install packages, image and sources, use, upgrade and remove them
-  systems-test [TEST]      the README's commands and the archive on clean systems of Debian 12 and 13
+  systems-test [TEST]      the README's commands and the archive on a clean Debian 12 and 13
   arm-test                 the archive and the store's tests under QEMU, with pages of 16 KiB
   podman-test              build the Dockerfile with Podman, and run its image
 HELP

@@ -46,6 +46,15 @@ class MergesTest(tables.TableCase):
         self.assertEqual([(each["summary"]["operation"], len(table.rows(each)))
                           for each in table.snapshots[-2:]], [("append", 16), ("replace", 16)])
 
+    def test_a_metadata_file_lasts_as_long_as_its_snapshot(self):
+        self.make_topic()
+        self.create()
+        self.fill(24)
+        self.until_files(1 + 8)
+        table = self.table()
+        self.assertGreater(len(table.snapshots), 24)
+        self.assertGreaterEqual(len(table.versions), len(table.snapshots))
+
     def test_replaced_files_pass_through_the_trash(self):
         self.configure(self.bucket.config(trash='"1h"'))
         self.server.restart()

@@ -274,16 +274,6 @@ class RowsTest(TableCase):
         self.assertEqual((table.garbage(), table.versions, table.objects[
             "metadata/version-hint.text"]), (set(), [*range(7, 27)], b"26"))
 
-    def test_a_metadata_file_lasts_as_long_as_its_snapshot(self):
-        self.make_topic()
-        self.create()
-        for _ in range(24):
-            self.commit(1)
-        self.until_files(1 + 8)
-        table = self.table()
-        self.assertGreaterEqual(len(table.versions), len(table.snapshots))
-        self.assertGreater(len(table.snapshots), 24)
-
     def test_a_join_with_a_table_after_a_restart(self):
         self.make_topic()
         self.make_topic("names")

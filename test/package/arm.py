@@ -86,8 +86,8 @@ def boot_files():
 def build_tests():
     build = CROSS / "build"
     run("cmake", "-DLEAT_TESTS=ON", "-DLEAT_MOLD=", build)
-    names = re.findall(rf"(?m)^((?:{TESTS})_test): phony", run("ninja", "-C", build, "-t", "targets",
-                                                               "all"))
+    targets = run("ninja", "-C", build, "-t", "targets", "all")
+    names = re.findall(rf"(?m)^((?:{TESTS})_test): phony", targets)
     run("ninja", "-C", build, *names)
     return [next(build.rglob(name)) for name in names]
 
@@ -118,8 +118,9 @@ class ArmTest(unittest.TestCase):
         tests = fill_disk(FOLDER / "disk")
         run("mke2fs", "-q", "-t", "ext4", "-d", FOLDER / "disk", FOLDER / "disk.img", "8G")
         console = FOLDER / "console.log"
-        run("qemu-system-aarch64", "-machine", "virt", "-cpu", "cortex-a76", "-smp", "2", "-m", "2G",
-            "-nic", "none", "-display", "none", "-no-reboot", "-serial", f"file:{console}",
+        run("qemu-system-aarch64", "-machine", "virt", "-cpu", "cortex-a76", "-smp", "2",
+            "-m", "2G", "-nic", "none", "-display", "none", "-no-reboot",
+            "-serial", f"file:{console}",
             "-drive", f"file={FOLDER}/disk.img,format=raw,if=virtio,cache=unsafe",
             "-kernel", kernel, "-initrd", initrd, "-append", "console=ttyAMA0 quiet panic=-1",
             stdin=subprocess.DEVNULL, timeout=DEADLINE_S)

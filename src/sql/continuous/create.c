@@ -224,8 +224,8 @@ static enum err library_record(struct continuous_change *change)
     const struct continuous_query *query = change->query;
     enum operator_library_verdict verdict = OPERATOR_LIBRARY_VALID;
     if (query && query->plan && !continuous_replace_rebuilds(change) &&
-        continuous_definition_judge(query->definition, query->plan, &change->continuous->options,
-                                    &verdict, NULL))
+        continuous_definition_check_library(query->definition, query->plan,
+                                            &change->continuous->options, &verdict, NULL))
         return ERR_NO_MEMORY;
     if (verdict == OPERATOR_LIBRARY_VALID)
         change->draft.library = operator_library_probe();

@@ -71,16 +71,16 @@ const char *continuous_definition_newer_part(const struct continuous_definition 
                                                        : NULL;
 }
 
-enum err continuous_definition_judge(const struct continuous_definition *definition,
-                                     const struct operator_plan *plan,
-                                     const struct continuous_options *options,
-                                     enum operator_library_verdict *out, struct diag *diag)
+enum err continuous_definition_check_library(const struct continuous_definition *definition,
+                                             const struct operator_plan *plan,
+                                             const struct continuous_options *options,
+                                             enum operator_library_verdict *out, struct diag *diag)
 {
     struct operator_library library = definition->library;
     if (library.version == 0)
         library.version =
             options->earlier_sqlite ? options->earlier_sqlite : OPERATOR_LIBRARY_DEBIAN_12;
-    return operator_library_judge(plan, &library, out, diag);
+    return operator_library_check(plan, &library, out, diag);
 }
 
 /* --- writing ---------------------------------------------------------------------------------- */

@@ -72,12 +72,12 @@ NODISCARD enum err continuous_definition_decode(struct slice value,
  * run nor be stored. Errors: ERR_CORRUPT if the key names no definition, ERR_NO_MEMORY. */
 NODISCARD enum err continuous_definition_salvage(struct slice key, struct slice value,
                                                  struct continuous_definition **out);
-/* Judges the state of a query with operator_library_judge(). Errors: ERR_NO_MEMORY. */
-NODISCARD enum err continuous_definition_judge(const struct continuous_definition *definition,
-                                               const struct operator_plan *plan,
-                                               const struct continuous_options *options,
-                                               enum operator_library_verdict *out,
-                                               struct diag *diag);
+/* Checks the state of a query with operator_library_check(). Errors: ERR_NO_MEMORY. */
+NODISCARD enum err
+continuous_definition_check_library(const struct continuous_definition *definition,
+                                    const struct operator_plan *plan,
+                                    const struct continuous_options *options,
+                                    enum operator_library_verdict *out, struct diag *diag);
 /* Returns true if version 0.3 can load the definition, its plan and its state. */
 bool continuous_definition_is_legacy(const struct continuous_definition *definition);
 /* Returns true if an input has is_followed, which needs version 0.5. */

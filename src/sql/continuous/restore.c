@@ -151,8 +151,8 @@ static enum err library_check(struct continuous_task *task, bool *out_keeps_func
     const struct continuous_query *query = task->query;
     enum operator_library_verdict verdict;
     struct diag diag;
-    enum err err = continuous_definition_judge(query->definition, query->plan,
-                                               &query->continuous->options, &verdict, &diag);
+    enum err err = continuous_definition_check_library(
+        query->definition, query->plan, &query->continuous->options, &verdict, &diag);
     if (err)
         return err;
     if (verdict == OPERATOR_LIBRARY_INVALID)

@@ -92,8 +92,8 @@ static uint32_t element_find(struct place *place, uint32_t index)
     return count;
 }
 
-/* The two steps return the rest of the path, or NULL if the step is not valid. What they find
- * decides whether the rest is checked at all. */
+/* The two steps return the rest of the path, or NULL if the step is not valid. The rest is
+ * not checked after a step has found nothing. */
 static const char *member_step(struct place *place, const char *step)
 {
     if (*place->at != '{') {

@@ -5,7 +5,7 @@
 // result has changed, a sum is wrong from then on, without an error. Probes alone could miss such a
 // change, so any other version of SQLite counts as different, except in the operations listed here.
 //
-// The generated SQL shows the functions, including those that the binder has added. Only the bound
+// The generated SQL shows the functions, including the binder's own calls. Only the bound
 // statement has the types, which show where SQLite converts between a real and its text.
 #include "sql/operator/library.h"
 
@@ -20,7 +20,7 @@
 
 #define PROBE_COUNT 256
 
-/* What differs between two fingerprints. */
+/* The differences between two fingerprints. */
 enum difference {
     DIFFERS_SQLITE = 1 << 0,
     DIFFERS_FIXED = 1 << 1, /* the state has SQLite's results where Leat now has its own */
@@ -230,7 +230,7 @@ static void explain(const struct search *search, int64_t earlier, int64_t now, s
              (int)(now / 1000000), (int)(now / 1000 % 1000), (int)(now % 1000), search->found);
 }
 
-enum err operator_library_judge(const struct operator_plan *plan,
+enum err operator_library_check(const struct operator_plan *plan,
                                 const struct operator_library *earlier,
                                 enum operator_library_verdict *out, struct diag *diag)
 {

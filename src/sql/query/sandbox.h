@@ -9,7 +9,7 @@
 struct query_sandbox {
     struct query_meter *meter;
     unsigned progress_count;
-    bool keeps_functions; /* SQLite's are not replaced by those of function/fixed.h */
+    bool keeps_functions; /* function/fixed.h does not replace SQLite's functions */
 };
 /* Sets the limits, functions and modules of a new connection, and makes its statements stop when
  * the meter says so. The sandbox must outlive db. Returns SQLite's result code. */
