@@ -152,10 +152,10 @@ static void read_done(struct broker_tracker *tracker, enum err err)
     } else if (host->is_serving) {
         mqtt_body_filled(host->shard, tracker->offset);
         mqtt_host_wake(service);
-    } else if (tracker->offset < tracker->end) {
-        broker_tracker_read(tracker, host->topic);
-    } else {
+    } else if (tracker->offset >= tracker->end) {
         serving_begin(service);
+    } else if (!service->is_stopping) { /* a long load would outlast the broker */
+        broker_tracker_read(tracker, host->topic);
     }
 }
 
