@@ -37,6 +37,21 @@ bool jetstream_follow_is_final(const struct jetstream_stream *stream)
            messages.committed == messages.end && side.committed == side.end;
 }
 
+/* Only the cuts that the side log has now are awaited, because a busy stream always has an
+ * uncommitted one. A follower that lags can also learn the leader's log start before the cut that
+ * has removed the earlier messages. Its last cut then has messages that no replica could supply. */
+bool jetstream_follow_awaits_cuts(struct jetstream_stream *stream, bool has_lasted)
+{
+    struct jetstream_follow *follow = &stream->replica->follow;
+    int64_t end = position_of(stream, BROKER_STREAM_SIDE).end;
+    int64_t start = position_of(stream, BROKER_STREAM_MESSAGES).start;
+    bool is_outdated = !follow->has_gap && follow->cut.head.messages > 0 &&
+                       follow->cut.head.first_seq <= (uint64_t)start;
+    int64_t awaited_end = follow->awaited_end > 0 ? MIN(follow->awaited_end, end) : end;
+    follow->awaited_end = has_lasted ? awaited_end : 0;
+    return follow->offset < follow->awaited_end || (has_lasted && is_outdated);
+}
+
 static void retry_later(struct jetstream_stream *stream, enum err err)
 {
     struct jetstream_follow *follow = &stream->replica->follow;

@@ -16,5 +16,7 @@ void jetstream_follow_wake(struct jetstream_stream *stream);
 void jetstream_follow_wake_after(struct jetstream_stream *stream, uint64_t delay_ns);
 /* Whether the term is a leader's, and all records of both its logs are committed. */
 bool jetstream_follow_is_final(const struct jetstream_stream *stream);
+/* Returns true while a cut that is yet to be applied may remove a difference that has lasted. */
+bool jetstream_follow_awaits_cuts(struct jetstream_stream *stream, bool has_lasted);
 /* Call when the stream begins to lead, or is closed. */
 void jetstream_follow_stop(struct jetstream_stream *stream);

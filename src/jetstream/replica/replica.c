@@ -468,15 +468,6 @@ static void report_found(struct jetstream_slot *slot)
     text_deinit(&json);
 }
 
-/* Returns true until the cuts in the side log are applied, because one of them may remove the
- * difference. Later cuts are not awaited, because a busy stream always has an uncommitted cut. */
-static bool awaits_cuts(struct jetstream_follow *follow, int64_t end, bool has_lasted)
-{
-    int64_t awaited_end = follow->awaited_end > 0 ? MIN(follow->awaited_end, end) : end;
-    follow->awaited_end = has_lasted ? awaited_end : 0;
-    return follow->offset < follow->awaited_end;
-}
-
 void jetstream_replica_followed(struct jetstream_stream *stream)
 {
     struct jetstream_slot *slot = stream->replica->slot;
@@ -496,7 +487,7 @@ void jetstream_replica_followed(struct jetstream_stream *stream)
     report_found(slot);
     if (!differs && stream->replica->number > 0)
         slot->repair = REPAIR_NONE;
-    if (awaits_cuts(follow, end, differs && !is_final && age_ns >= DIFFERS_NS))
+    if (jetstream_follow_awaits_cuts(stream, differs && !is_final && age_ns >= DIFFERS_NS))
         return;
     if (differs && !is_final && age_ns < DIFFERS_NS)
         jetstream_follow_wake_after(stream, DIFFERS_NS - age_ns);
