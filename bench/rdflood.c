@@ -155,6 +155,7 @@ static void consume(const struct flood *flood)
         stats_die("calloc");
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     set(conf, "fetch.max.bytes", flood->fetch_bytes);
+    set(conf, "message.max.bytes", flood->fetch_bytes); /* it must not be the greater one */
     set(conf, "check.crcs", "true");
     /* The client stops fetching for a second whenever its queue is full. */
     set(conf, "queued.min.messages", "10000000");
