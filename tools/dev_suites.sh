@@ -89,13 +89,13 @@ run_life() {
     return "$status"
 }
 
-# run_on_systems SCRIPT [TEST...]: the script has the name of its need.
+# run_on_systems NEED SCRIPT [TEST...]
 run_on_systems() {
     [ "$(id -u)" -eq 0 ] || die "$command: needs root, to run a Debian of its own"
     provide systems "$1"
-    script=$1
-    shift
-    "$python" -B "$root/test/package/$script.py" -v "$@"
+    script=$2
+    shift 2
+    "$python" -B "$root/$script" -v "$@"
 }
 
 run_compat() {
@@ -419,9 +419,9 @@ run_suite() {
     shift
     case $suite in
     life) run_life "$@" ;;
-    systems-test) run_on_systems systems "$@" ;;
-    arm-test) run_on_systems arm "$@" ;;
-    podman-test) run_on_systems engine "$@" ;;
+    systems-test) run_on_systems systems test/package/systems.py "$@" ;;
+    arm-test) run_on_systems arm test/package/arm.py "$@" ;;
+    podman-test) run_on_systems engine test/package/engine.py "$@" ;;
     measure) run_tests -C measure -L '^measure$' "$@" ;;
     explore) run_explore "$@" ;;
     compat) run_compat "$@" ;;
