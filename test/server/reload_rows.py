@@ -108,7 +108,7 @@ SERVER = within("plain", {
     "http_base_path": alone("/one", "/two"),
     "schema_registry": alone(*addresses()), "leat_view": ("one", "two"),
     "postgres": alone(*addresses()), "sql_dialect": ("postgres", "sqlite"),
-    "earlier_sqlite": ('"3.46.1"', '"3.45.1"'),
+    "earlier_sqlite": ("3.46.1", "3.45.1"),
     "console": ({"read_only": True}, {"trusted_networks": "10.0.0.0/8"}),
     "encryption": alone({"key": "1" * 32}, {"key": "2" * 32}),
     "bucket": alone(*({**BUCKET_KEYS, "url": f"s3://{name}"} for name in ("one", "two"))),
