@@ -39,8 +39,10 @@ static long double x87(long double value)
 static long double power_of_ten(int exponent)
 {
     long double result = 1, square = 10;
-    for (; exponent > 0; exponent /= 2, square = x87(square * square))
+    for (; exponent > 0; exponent /= 2) {
         result = exponent % 2 ? x87(result * square) : result;
+        square = x87(square * square);
+    }
     return result;
 }
 
