@@ -187,8 +187,10 @@ class Counters(Backlog):
         self.restart()
         self.talk.must("STREAM.INFO.C")
         self.assertEqual(self.increment(random.Random(4).sample(range(200), 100)), {"2"})
-        with raw.Client(self.server.port) as client:
-            batches = list(batch.split(client.fetch("C", 0, 200)[2]))
+        batches = []
+        for node in self.nodes:  # only the leader returns records
+            with raw.Client(node.port) as client:
+                batches += batch.split(client.fetch("C", 0, 200)[2])
         self.assertEqual(batches[-1].offset + batches[-1].last_delta, 299)
         self.assertLess(len(batches), 40)
 
