@@ -34,7 +34,9 @@ class StreamMemoryTest(placed.Case):
         self.cluster.wait_in_sync()
         self.cluster.lead(node, "S")
         client = self.client(node)
-        trio.until(lambda: client.must("STREAM.INFO.S")["cluster"].get("leader") == f"n{node}")
+        # A full node may report the stream as offline until its next attempt to read it.
+        trio.until(lambda: client.api("STREAM.INFO.S").get("cluster", {}).get("leader")
+                   == f"n{node}")
         return client
 
     def test_a_full_cut_does_not_copy_the_ids(self):
@@ -52,8 +54,9 @@ class StreamMemoryTest(placed.Case):
                     lambda client=client, number=number: client.burst([with_id(number)])[0]))
                 self.assertEqual(answer, {"stream": "S", "seq": number + 1, "duplicate": True})
         if not leatd.SANITIZER:
-            self.assertLess(max(node.rss_peak_bytes() for node in self.cluster),
-                            MEMORY_BYTES * 1.25)
+            for node in self.cluster:  # the program's own pages are a sixth of so little memory
+                mapped_bytes = node.rss_bytes() - node.anonymous_bytes()
+                self.assertLess(node.rss_peak_bytes() - mapped_bytes, MEMORY_BYTES * 1.25)
 
     def test_followers_keep_the_timers_of_live_messages_only(self):
         def used_bytes():
