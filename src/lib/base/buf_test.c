@@ -6,6 +6,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -142,18 +143,19 @@ static void test_sizes_of_an_earlier_load_make_room(void **state)
 
 static void test_given_up_pages_of_a_slab_are_gone(void **state)
 {
+    size_t page_size = (size_t)getpagesize();
     struct budget budget;
     budget_init(&budget, MIB);
     struct buf_pool *pool = buf_pool_new(&budget, 0);
-    struct buf *buf = buf_pool_get(pool, 4 * KIB);
-    struct buf *holds_slab = buf_pool_get(pool, 4 * KIB);
+    struct buf *buf = buf_pool_get(pool, page_size);
+    struct buf *holds_slab = buf_pool_get(pool, page_size);
     uint8_t *data = buf->data;
-    memset(data, 'x', 4 * KIB);
+    memset(data, 'x', page_size);
     buf_unref(buf);
     /* mapped still, because its slab is: but the kernel has taken the page */
     assert_int_equal(data[0], 0);
-    assert_int_equal(data[4 * KIB - 1], 0);
-    assert_int_equal(budget_used(&budget), 4 * KIB);
+    assert_int_equal(data[page_size - 1], 0);
+    assert_int_equal(budget_used(&budget), page_size);
     buf_unref(holds_slab);
     buf_pool_free(pool);
 }
@@ -199,7 +201,7 @@ static void test_pool_outlives_its_buffers(void **state)
     struct buf *big = buf_pool_get(pool, MIB);
     buf_unref(buf_pool_get(pool, 8 * KIB));
     buf_pool_free(pool);
-    assert_int_equal(budget_used(&budget), MIB + 4 * KIB);
+    assert_int_equal(budget_used(&budget), MIB + (size_t)getpagesize());
     small->data[0] = 1;
     buf_unref(small);
     buf_unref(big);
