@@ -12,6 +12,7 @@ import image
 import image_packages
 
 TARGETS = ("leatd_archive", "leat_archive")
+TEST_PACKAGES = ("libcmocka-dev", "libnats-dev")  # ./dev arm-test builds tests in the same root
 
 
 def write(build: pathlib.Path, architecture: str, folder: pathlib.Path) -> pathlib.Path:
@@ -53,7 +54,7 @@ def main() -> int:
     try:
         if architecture != image.output("dpkg", "--print-architecture"):
             work = options.work.resolve() / architecture
-            names = [*options.packages, "base-files", "libcmocka-dev"]  # the last is for the tests
+            names = [*options.packages, "base-files", *TEST_PACKAGES]
             sysroot = image_packages.Sysroot(
                 work / "root", image_packages.download(architecture, names, work / "apt"))
             build = image.configure_cross(architecture, sysroot, work / "build")

@@ -22,7 +22,7 @@ INIT = """#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t devtmpfs dev /dev
 depmod
-for module in virtio_pci virtio_mmio virtio_blk crc32c_generic ext4; do modprobe $module; done
+for module in virtio_blk crc32c_generic ext4; do modprobe $module; done
 until [ -e /dev/vda ]; do sleep 0.1; done
 mount -t ext4 /dev/vda /disk
 mount -t proc proc /disk/proc

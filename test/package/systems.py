@@ -69,7 +69,7 @@ class ArchiveTest(unittest.TestCase):
 
         # The system's libcurl needs a newer OpenSSL than the one in leatd. The endpoint is leatd's
         # own plain port, so a handshake begins and fails.
-        new.install("libcurl4t64")
+        new.install("libcurl4t64", "ca-certificates")
         (new.folder / "root/bucket.conf").write_text(
             'bucket { url: "s3://b", endpoint: "https://127.0.0.1:8222", path_style: true\n'
             "access_key_id: a, secret_access_key: s }\n")
