@@ -276,7 +276,7 @@ class SourceTest(LifeTest):
                              name)
 
     def test_lintian(self):
-        packages = sorted(files.new.iterdir())
+        packages = sorted(files.new.glob("*.deb"))
         self.assertEqual(run("lintian", "--allow-root", "--fail-on=error,warning", *packages), "")
 
     def test_cmake_install(self):
