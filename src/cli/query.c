@@ -258,7 +258,8 @@ const struct json_node *cli_query_warnings(struct cli *cli)
 {
     const struct slice request = SLICE_LITERAL(
         "{\"sql\":\"SELECT json_group_array(name || ': ' || rtrim(reason, '.')) AS warnings "
-        "FROM sys.queries WHERE state = 'running' AND reason <> ''\"}");
+        "FROM sys.queries WHERE state IN ('running', 'paused') "
+        "AND reason NOT IN ('', 'A user paused the query.')\"}");
     struct cli_http http;
     struct slice body;
     struct json_node *row;

@@ -11,6 +11,8 @@ import changing
 import continuous
 
 from lib import case
+from lib import command
+from lib import tiered
 
 OTHER = ({"LD_LIBRARY_PATH": os.environ["LEAT_NEWER_SQLITE"]} if "LEAT_NEWER_SQLITE" in os.environ
          else {"LD_PRELOAD": os.environ["LEAT_VERSION_LIBRARY"]})
@@ -100,6 +102,20 @@ class UpgradeTest(LibraryCase):
         self.assertEqual(self.rows(select), [{"r": 1.01, "j": 7, "s": 0}])
         self.restart_with_other_library()
         self.assertEqual(self.rows(select), [{"r": 1.01, "j": 7, "s": 0}])
+
+
+class ReportTest(LibraryCase):
+    def test_healthz_and_doctor_report_a_waiting_query(self):
+        self.fill({name: WAITING[name] for name in ("printed", "texts")})
+        self.rows("ALTER MATERIALIZED VIEW texts PAUSE")
+        self.assertEqual(tiered.warning(self.http_port), "")
+        self.restart_with_other_library()
+        self.waits("printed", "printf")
+        self.assertIn("paused themselves: 1;", tiered.warning(self.http_port))
+        said = command.run(self.server.address, "doctor", "--http",
+                           f"127.0.0.1:{self.http_port}").out
+        self.assertRegex(said, "warning +query printed: .*the function printf")
+        self.assertNotIn("query texts", said)
 
 
 class UnrecordedTest(LibraryCase):

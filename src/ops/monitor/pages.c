@@ -16,6 +16,7 @@
 #include "nats/report/report.h"
 #include "ops/bucket/bucket.h"
 #include "ops/monitor/metrics.h"
+#include "sql/continuous/report.h"
 
 #define CONNZ_LIMIT_DEFAULT 1024
 #define DAMAGE_NAMED_MAX    5
@@ -389,8 +390,8 @@ static void damage_name(void *arg, struct slice topic, uint32_t partition, int64
                     (int)topic.size, (const char *)topic.data, partition, first, next - 1);
 }
 
-/* Lost records, full memory and a failing bucket are warnings: the server still serves, and a
- * restart fixes none of them. */
+/* Lost records, full memory, a failing bucket and paused queries are warnings: the server still
+ * serves, and a restart fixes none of them. */
 static void add_warning(const struct monitor_pages *pages, struct json_writer *w)
 {
     struct core *core = reactor_core(pages->options.reactor, 0);
@@ -416,6 +417,13 @@ static void add_warning(const struct monitor_pages *pages, struct json_writer *w
     if (store_lacks_space(pages->options.store))
         text_add_format(&damages.words, "%s" FULL_DISK_REASON, damages.words.size > 0 ? "; " : "");
     bucket_report_warning(pages->options.bucket, &damages.words);
+    /* The page needs no login, so it gives neither the names nor the reasons. */
+    struct continuous *continuous = pages->options.continuous;
+    size_t halted_count = continuous ? continuous_report_count_halted(continuous) : 0;
+    if (halted_count > 0)
+        text_add_format(&damages.words,
+                        "%squeries that have paused themselves: %zu; leat doctor gives the reasons",
+                        damages.words.size > 0 ? "; " : "", halted_count);
     json_string_nonempty(w, "warning", text_slice(&damages.words));
     w->out->failed |= damages.words.failed;
     text_deinit(&damages.words);

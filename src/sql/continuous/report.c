@@ -309,6 +309,22 @@ static void samples_add(struct text *out, enum family family, struct continuous_
     }
 }
 
+size_t continuous_report_count_halted(struct continuous *continuous)
+{
+    size_t count = 0;
+    list_for_each (node, &continuous->queries) {
+        struct continuous_query *query = LIST_ENTRY(node, struct continuous_query, node);
+        if (is_source(query) || query->definition->is_paused)
+            continue;
+        /* After a RESUME, the tasks have the user's pause as their reason until they start. */
+        struct summary summary = summary_of(query);
+        if (summary.state == CONTINUOUS_STATE_PAUSED &&
+            strcmp(summary.reason, CONTINUOUS_TASK_PAUSED) != 0)
+            count++;
+    }
+    return count;
+}
+
 void continuous_report_metrics(struct continuous *continuous, struct text *out)
 {
     for (size_t i = 0; i < COUNT_OF(families) && !list_empty(&continuous->queries); i++) {

@@ -16,5 +16,7 @@
 /* Fill sys.queries and sys.sources, which have the columns above. */
 void continuous_report_queries(struct continuous *continuous, struct query_rows *rows);
 void continuous_report_sources(struct continuous *continuous, struct query_rows *rows);
+/* Counts the queries that are paused although no user has paused them. */
+size_t continuous_report_count_halted(struct continuous *continuous);
 /* Appends the metrics of all queries in the Prometheus text format. */
 void continuous_report_metrics(struct continuous *continuous, struct text *out);
