@@ -7,6 +7,7 @@
 #define WATCH_MS 50
 
 static struct cleanup_topic retained, compacted;
+static void (*grown_pass)(struct controller *c);
 
 /* --- settings --------------------------------------------------------------------------------- */
 
@@ -57,6 +58,14 @@ static void late_change_note(struct cleanup_topic *topic)
         return;
     limits_set(topic, stored);
     admin_unsettle(&topic->admin);
+}
+
+/* Several late requests may arrive together, and a node may apply each of them. */
+static void metadata_grown(struct controller *c)
+{
+    grown_pass(c);
+    if (!retained.is_deleted)
+        late_change_note(&retained);
 }
 
 static void watch(struct core *core, struct core_timer *timer)
@@ -216,6 +225,10 @@ static void retention_configure(struct sim *sim)
 static void retention_start(struct sim *sim)
 {
     topic_start(&retained, "");
+    if (sim->hub_count == 1)
+        return;
+    grown_pass = sim->site.controller.on_grown;
+    sim->site.controller.on_grown = metadata_grown;
 }
 
 static void retention_step(struct sim *sim)
