@@ -18,6 +18,7 @@ from lib import case
 from lib import leatd
 from lib import masked
 from lib import raw
+from modes import nodes
 
 TIMEOUT_S = 20 * case.SLOWER
 CLIENTS = 16
@@ -26,8 +27,11 @@ SASL_HANDSHAKE, SASL_AUTHENTICATE, GZIP = 17, 36, 1
 
 
 def threads(server, lane="cpu"):
-    return sum(bool(re.fullmatch(rf"{lane}-\d+\n", path.read_text()))
-               for path in pathlib.Path(f"/proc/{server.process.pid}/task").glob("*/comm"))
+    """In a cluster, it counts those of the node that has most."""
+    peers = nodes.clusters[server.folder].peers.values() if leatd.IS_FOUNDED else ()
+    return max(sum(bool(re.fullmatch(rf"{lane}-\d+\n", path.read_text()))
+                   for path in pathlib.Path(f"/proc/{each.process.pid}/task").glob("*/comm"))
+               for each in (server, *peers))
 
 
 def await_threads(server, load, count):
@@ -42,10 +46,13 @@ def login_send(client, user, password):
     client.send(SASL_AUTHENTICATE, 0, struct.pack(">i", len(token)) + token)
 
 
-def connect(port):
-    client = raw.Client(port, TIMEOUT_S)
+def handshake(client):
     client.call(SASL_HANDSHAKE, 1, raw.string("PLAIN"))
     return client
+
+
+def connect(port):
+    return handshake(raw.Client(port, TIMEOUT_S))
 
 
 class LoginsTest(unittest.TestCase):
@@ -122,9 +129,12 @@ class MasksTest(masked.MaskedCase):
     settings = "cores: 8"  # The memory of this server allows three threads.
 
     def client(self, user):
-        client = self.enterContext(connect(int(self.kafka.rpartition(":")[2])))
-        login_send(client, user, user)
-        self.assertEqual(client.receive()[1].take("h"), 0)
+        def login(client):
+            login_send(handshake(client), user, user)
+            self.assertEqual(client.receive()[1].take("h"), 0)
+        client = self.enterContext(raw.Client(int(self.kafka.rpartition(":")[2]), TIMEOUT_S))
+        login(client)
+        client.repeat_login = login
         return client
 
     def test_reads(self):
