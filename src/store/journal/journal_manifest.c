@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "store/disk/sync_dir.h"
 #include "store/disk/sync_recovered.h"
 #include "store/journal/journal_group.h"
 
@@ -74,8 +75,10 @@ enum err journal_manifest_open(struct manifest *manifest, struct os *os, const c
     }
     if (manifest->fd < 0)
         return err_from_errno(-manifest->fd);
-    if (manifest->stop == MANIFEST_CLEAN)
-        (void)os->ops->unlink(os, stopped); /* "running" takes precedence if this fails */
+    /* A power cut must leave one of the files, because a directory with neither counts as a backup.
+     * If both stay, "running" takes precedence. */
+    if (manifest->stop == MANIFEST_CLEAN && sync_dir(os, dir) >= 0)
+        (void)os->ops->unlink(os, stopped);
     return ERR_OK;
 }
 

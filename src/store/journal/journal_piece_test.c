@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "store/disk/sync_dir.h"
 #include "store/journal/journal_manifest.h"
 #include "store/journal/journal_state.h"
 
@@ -154,6 +155,29 @@ static void the_manifest_is_durable_after_a_start_whose_sync_failed(void **state
     os_fake_free(fake);
 }
 
+/* A directory without a manifest would count as a backup. */
+static void a_power_cut_during_a_start_leaves_a_manifest(void **state)
+{
+    for (uint64_t seed = 1; seed <= 50; seed++) {
+        struct os_fake *fake = os_fake_new(1);
+        struct os *os = os_fake_os(fake);
+        struct manifest manifest = {0};
+        assert_int_equal(os->ops->mkdir(os, "/data"), 0);
+        assert_int_equal(journal_manifest_open(&manifest, os, "/data"), ERR_OK);
+        journal_manifest_close(&manifest, "/data", true);
+        assert_int_equal(sync_dir(os, "/"), 0);
+        assert_int_equal(sync_dir(os, "/data"), 0);
+        assert_int_equal(journal_manifest_open(&manifest, os, "/data"), ERR_OK);
+        journal_manifest_close(&manifest, "/data", false);
+
+        os_fake_crash(fake, seed, OS_FAKE_CRASH_RANDOM);
+        assert_int_equal(journal_manifest_open(&manifest, os, "/data"), ERR_OK);
+        assert_int_not_equal(manifest.stop, MANIFEST_UNKNOWN);
+        journal_manifest_close(&manifest, "/data", false);
+        os_fake_free(fake);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +186,7 @@ int main(void)
 
         cmocka_unit_test(a_slot_that_lacks_only_zeros_counts),
         cmocka_unit_test(the_manifest_is_durable_after_a_start_whose_sync_failed),
+        cmocka_unit_test(a_power_cut_during_a_start_leaves_a_manifest),
         cmocka_unit_test(small_groups_bypass_the_cache_in_filled_pieces),
         cmocka_unit_test(a_refused_bypass_goes_through_the_cache),
     };
