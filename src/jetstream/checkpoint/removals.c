@@ -188,6 +188,10 @@ void jetstream_removals_apply(struct jetstream_stream *stream)
                 break;
             state = slice_make(state.data + size, state.size - size);
             offset += distance;
+            /* The record was meant for a later checkpoint, which was not completed. The index gets
+             * this message from the log if it is still there, so the log must then keep it. */
+            if ((uint64_t)offset + 1 >= checkpoint->seq)
+                continue;
             if (!jetstream_limits_remove(stream, (uint64_t)offset + 1))
                 jetstream_limits_queue_delete(stream, (uint64_t)offset + 1);
         }
