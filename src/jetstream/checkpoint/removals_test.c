@@ -1,4 +1,4 @@
-// Tests of the replay of recorded removals, with one record and without an index.
+// Tests of the recording and the replay of removals, without an index or a log.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/checkpoint/removals.h"
 
@@ -55,10 +55,38 @@ static void a_message_after_the_checkpoint_stays_in_the_log(void **state)
     assert_int_equal(checkpoint.removals_next, 1);
 }
 
+static void put(struct jetstream_stream *stream, const struct jetstream_state_record *record,
+                jetstream_state_done_fn done, void *arg)
+{
+    assert_true(slice_equal(record->state, jetstream_state_store_get(stream, record->name)));
+    assert_true(record->is_for_opening);
+    done(arg, ERR_OK);
+}
+
+static void recorded(void *arg, size_t count, enum err err)
+{
+    assert_int_equal(err, ERR_OK);
+    *(size_t *)arg = count;
+}
+
+/* After a failed write, a stream loads its checkpoint again, and needs the record from memory. */
+static void a_record_has_the_offsets_of_the_checkpoint_and_stays_in_memory(void **state)
+{
+    static const struct jetstream_store_ops ops = {.put = put};
+    static const int64_t offsets[] = {3, 8, 10, 9, 4};
+    struct jetstream_checkpoint checkpoint = {.seq = 11};
+    struct jetstream_stream stream = {.checkpoint = &checkpoint, .store = &ops};
+    size_t count = 0;
+    jetstream_removals_record(&stream, offsets, COUNT_OF(offsets), recorded, &count);
+    assert_int_equal(count, COUNT_OF(offsets));
+    assert_int_equal(checkpoint.removals_next, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_message_after_the_checkpoint_stays_in_the_log),
+        cmocka_unit_test(a_record_has_the_offsets_of_the_checkpoint_and_stays_in_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
