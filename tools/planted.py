@@ -18,7 +18,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 PATCHES = ROOT / "test/sim/server/planted"
 TARGET = "sim_server_test"
 FIRST_SEED = int(os.environ.get("LEAT_SEED", "1"))
-LAST_SEED = FIRST_SEED + int(os.environ.get("LEAT_SEEDS", "500")) - 1
+SEED_COUNT = 500
 
 
 def with_output(words: list[str], path: pathlib.Path) -> list[str]:
@@ -67,20 +67,26 @@ def first_new_failure(program: pathlib.Path, unpatched: pathlib.Path, first: int
     return None
 
 
+def last_seed(patch: pathlib.Path) -> int:
+    own = re.search(r"^Seeds: (\d+)", patch.read_text(), re.MULTILINE)
+    return FIRST_SEED + int(os.environ.get("LEAT_SEEDS", own[1] if own else SEED_COUNT)) - 1
+
+
 def is_found(patch: pathlib.Path, build: pathlib.Path) -> bool:
     """The seed of the last run is tried first, so that a run is cheap to repeat."""
     note = build / "planted" / patch.stem
     known = int(note.read_text()) if note.exists() else -1
+    last = last_seed(patch)
     with tempfile.TemporaryDirectory() as work:
         program = build_with(patch, build, pathlib.Path(work))
         unpatched = build / "test/sim" / TARGET
-        failure = (FIRST_SEED <= known <= LAST_SEED
+        failure = (FIRST_SEED <= known <= last
                    and first_new_failure(program, unpatched, known, known, patch)
-                   ) or first_new_failure(program, unpatched, FIRST_SEED, LAST_SEED, patch)
+                   ) or first_new_failure(program, unpatched, FIRST_SEED, last, patch)
     if failure:
         note.parent.mkdir(exist_ok=True)
         note.write_text(str(failure[0]))
-    print(f"{patch.stem}: {failure[1] if failure else f'NOT FOUND up to {LAST_SEED}'}", flush=True)
+    print(f"{patch.stem}: {failure[1] if failure else f'NOT FOUND up to {last}'}", flush=True)
     return bool(failure)
 
 
