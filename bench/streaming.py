@@ -298,7 +298,7 @@ class Queries:
     def measure(self, bench: Any) -> dict[str, warm.Measurement]:
         out = {}
         loads = [load_of(bench, query) for query in self.names]
-        for peer in (None, self.peer):
+        for peer in (None,) if bench.arguments.alone else (None, self.peer):
             broker = engines.Leat(bench)
             engine = peer(bench) if peer else broker
             try:
