@@ -75,8 +75,8 @@ enum err journal_manifest_open(struct manifest *manifest, struct os *os, const c
     }
     if (manifest->fd < 0)
         return err_from_errno(-manifest->fd);
-    /* A power cut must leave one of the files, because a directory with neither counts as a backup.
-     * If both stay, "running" takes precedence. */
+    /* A directory without either file counts as a backup, so the new name must be durable first.
+     * If both files stay, "running" takes precedence. */
     if (manifest->stop == MANIFEST_CLEAN && sync_dir(os, dir) >= 0)
         (void)os->ops->unlink(os, stopped);
     return ERR_OK;
