@@ -109,6 +109,7 @@ PREFIXES_ALLOWED = {
     ("src/ops/monitor/pages_fixture", "postgres"): "replaces the room below",
     ("src/ops/monitor/pages_fixture", "jetstream"): "stands in for the room below",
     ("src/ops/monitor/pages_fixture", "bucket"): "replaces the room below",
+    ("src/jetstream/checkpoint/removals_fixture", "jetstream"): "replaces the stream's state",
     ("src/store/tier/tier_test", "s3"): "replaces the room below",
     ("src/store/tier/state", "tier_state"): "the structures that the room's files share",
     ("src/kafka/state", "kafka_core"): "the room's own state on a core",
