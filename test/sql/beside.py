@@ -12,7 +12,7 @@ from lib import case
 from lib import measure
 from lib import sql
 
-QUERIES = 3  # the server's number of query threads
+QUERIES = 3
 # reads the topic repeatedly and never returns a row
 ENDLESS = ("WITH n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n) SELECT sum((SELECT count(*) "
            "FROM old WHERE _offset >= i % 9 AND _value LIKE '%nothing%')) AS sum FROM n")
@@ -74,7 +74,7 @@ class BesideTest(sql.SqlCase):
                 query.close()
         threads = self.threads()
         own = min(nice for name, each in threads.items() if name != "query" for nice, _ in each)
-        self.assertEqual([nice for nice, _ in threads["query"]], [min(own + 10, 19)] * QUERIES)
+        self.assertEqual({nice for nice, _ in threads["query"]}, {min(own + 10, 19)})
         median, most = statistics.median(beside), 4 * statistics.median(alone) + 10 * case.SLOWER
         measure.below(median, most, f"alone: {sorted(alone)}, beside: {sorted(beside)}")
 

@@ -14,7 +14,16 @@
 
 #define CHUNK_SIZE    SHRINKABLE("query: output chunk", (size_t)64 << 10, 1)
 #define CHUNK_TIME_NS UINT64_C(100000000)
-#define SLICE_NS      UINT64_C(50000000) /* time slice before other queries run */
+#define SLICE_NS      UINT64_C(50000000) /* after it, a query yields to one without a thread */
+
+/* Why a turn has ended. */
+enum pause {
+    PAUSE_NONE, /* all rows of the query or of its round have been produced */
+    PAUSE_FOR_CLIENT,
+    PAUSE_FOR_THREAD,
+    PAUSE_FOR_RECORDS,
+    PAUSE_FOR_GOOD,
+};
 
 static enum err call_fail(struct query_call *call, enum err err, const char *reason)
 {
@@ -108,18 +117,7 @@ static bool chunk_send(struct query_call *call)
     call->end.has_begun = true;
     atomic_store(&call->chunk_state, QUERY_CALL_OUT);
     call->chunk_message = (struct core_message){.run = chunk_arrives};
-    core_send_from_outside(call->replies->core, &call->chunk_message);
-    return true;
-}
-
-/* Sends the pending output. Returns false if the query has to wait for its client; core 0 may then
- * requeue the query at any moment. */
-static bool chunk_flush(struct query_call *call)
-{
-    int out = QUERY_CALL_OUT;
-    while (!chunk_send(call))
-        if (atomic_compare_exchange_strong(&call->chunk_state, &out, QUERY_CALL_AWAITED))
-            return false;
+    core_send_from_outside(call->replies.core, &call->chunk_message);
     return true;
 }
 
@@ -140,7 +138,7 @@ static enum err begin(struct query_call *call)
     struct slice sql = call->request.sql;
     call->is_tail = call->is_subscription || query_tail_strip(&sql);
     take_limits(call);
-    call->engine.replies = call->replies;
+    call->engine.replies = &call->replies;
     call->engine.meter = &call->meter;
     call->engine.caller = &call->caller;
     call->engine.is_tail = call->is_tail;
@@ -273,51 +271,45 @@ static bool step(struct query_call *call)
 }
 
 /* Sends pending output periodically, so that finished rows do not wait for slow ones. */
-static void send_soon(struct query_meter *meter, uint64_t now_ns)
+static void send_soon(struct query_call *call, uint64_t now_ns)
 {
-    struct query_call *call = CONTAINER_OF(meter, struct query_call, meter);
     if (call->output.text.size > 0 && now_ns - call->sent_ns >= CHUNK_TIME_NS && chunk_send(call))
         call->sent_ns = now_ns;
 }
 
-/* Produces rows. Returns false if the query has to wait for its client or its next time slice. */
-static bool produce_rows(struct query_call *call)
+static void tick(struct query_meter *meter, uint64_t now_ns)
+{
+    struct query_call *call = CONTAINER_OF(meter, struct query_call, meter);
+    send_soon(call, now_ns);
+    query_schedule_check(&call->turn, now_ns);
+}
+
+static enum pause produce_rows(struct query_call *call)
 {
     struct os *os = call->meter.os;
     uint64_t start_ns = os->ops->mono_ns(os);
     while (step(call)) {
         uint64_t now_ns = os->ops->mono_ns(os);
         if (call->output.text.size < CHUNK_SIZE)
-            send_soon(&call->meter, now_ns);
-        else if (chunk_flush(call))
+            send_soon(call, now_ns);
+        else if (chunk_send(call))
             call->sent_ns = now_ns;
         else
-            return false;
-        if (now_ns - start_ns >= SLICE_NS) {
-            os_pool_submit(call->pool, &call->work);
-            return false;
-        }
+            return PAUSE_FOR_CLIENT;
+        if (now_ns - start_ns >= SLICE_NS && query_schedule_is_crowded(&call->turn))
+            return PAUSE_FOR_THREAD;
     }
-    return true;
+    return PAUSE_NONE;
 }
 
-/* Returns false if the client has not yet consumed all output. */
-static bool drain(struct query_call *call)
-{
-    int out = QUERY_CALL_OUT;
-    if (call->output.text.size > 0 && call->meter.err != ERR_CANCELLED && !chunk_flush(call))
-        return false;
-    return !atomic_compare_exchange_strong(&call->chunk_state, &out, QUERY_CALL_AWAITED);
-}
-
-/* Runs the query for one time slice. Returns false if it has more to do. */
-static bool run_slice(struct query_call *call)
+/* Begins or continues the statement, and accounts for the time. */
+static enum pause evaluate(struct query_call *call)
 {
     struct os *os = call->meter.os;
     uint64_t start_ns = os->ops->mono_ns(os);
     enum err err = ERR_OK;
     call->meter.deadline_ns = start_ns + call->left_ns;
-    call->meter.on_tick = send_soon;
+    call->meter.on_tick = tick;
     if (call->phase == QUERY_CALL_NEW)
         err = begin(call);
     else if (call->phase == QUERY_CALL_SUSPENDED)
@@ -325,33 +317,52 @@ static bool run_slice(struct query_call *call)
     if (!err && call->phase == QUERY_CALL_SUSPENDED && call->subscription)
         query_subscription_resume(call);
     call->phase = QUERY_CALL_RUNNING;
-    bool is_done = err || only_describes(call) || produce_rows(call);
-    uint64_t spent_ns = os->ops->mono_ns(os) - start_ns;
-    call->spent_ns += spent_ns;
+    enum pause pause = err || only_describes(call) ? PAUSE_NONE : produce_rows(call);
+    uint64_t end_ns = os->ops->mono_ns(os);
+    call->spent_ns += end_ns - start_ns;
     if (!call->is_tail)
-        call->left_ns -= MIN(spent_ns, call->left_ns);
-    return is_done;
+        call->left_ns = call->meter.deadline_ns - MIN(end_ns, call->meter.deadline_ns);
+    return pause;
 }
 
-void query_call_run(struct query_call *call)
+static enum pause advance(struct query_call *call)
 {
     if (call->phase < QUERY_CALL_FLUSHING || call->phase == QUERY_CALL_SUSPENDED) {
-        if (!run_slice(call))
-            return;
+        enum pause pause = evaluate(call);
+        if (pause != PAUSE_NONE)
+            return pause;
         bool goes_on = call->is_tail && !call->meter.err && !only_describes(call);
         call->phase = goes_on ? QUERY_CALL_FLUSHING : QUERY_CALL_ENDING;
         if (!goes_on)
             finish(call);
     }
-    if (call->phase == QUERY_CALL_FLUSHING) {
-        if (call->output.text.size > 0 && !chunk_flush(call))
-            return;
+    if (call->output.text.size > 0 && call->meter.err != ERR_CANCELLED && !chunk_send(call))
+        return PAUSE_FOR_CLIENT;
+    if (call->phase == QUERY_CALL_FLUSHING)
+        return PAUSE_FOR_RECORDS;
+    return atomic_load(&call->chunk_state) == QUERY_CALL_FREE ? PAUSE_FOR_GOOD : PAUSE_FOR_CLIENT;
+}
+
+/* Passes the query to whoever continues it. Another thread may run or free it from then on. */
+static void hand_over(struct query_call *call, enum pause pause)
+{
+    int out = QUERY_CALL_OUT;
+    if (pause == PAUSE_FOR_GOOD) {
+        query_output_deinit(&call->output);
+        core_send_from_outside(call->replies.core, &call->end_message);
+    } else if (pause == PAUSE_FOR_RECORDS) {
         call->phase = QUERY_CALL_SUSPENDED;
         query_tail_suspend(call);
-        return;
+    } else if (pause == PAUSE_FOR_THREAD ||
+               !atomic_compare_exchange_strong(&call->chunk_state, &out, QUERY_CALL_AWAITED)) {
+        query_schedule_requeue(&call->turn);
     }
-    if (!drain(call))
-        return;
-    query_output_deinit(&call->output);
-    core_send_from_outside(call->replies->core, &call->end_message);
+}
+
+void query_call_run(struct query_call *call)
+{
+    query_schedule_begin(&call->turn);
+    enum pause pause = advance(call);
+    query_schedule_end(&call->turn);
+    hand_over(call, pause);
 }

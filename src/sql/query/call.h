@@ -1,11 +1,11 @@
-// The execution of one query, in time slices on a query thread.
+// The execution of one query, in turns on the query threads.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "lib/base/list.h"
-#include "lib/os/pool.h"
 #include "sql/query/engine.h"
 #include "sql/query/output.h"
+#include "sql/query/schedule.h"
 
 enum query_call_phase {
     QUERY_CALL_NEW,
@@ -23,9 +23,7 @@ enum query_call_chunk {
 };
 
 struct query_call {
-    struct os_work work;     /* queued for the thread, or running on it */
-    struct os_pool *pool;    /* has only that thread */
-    size_t *worker_count;    /* core 0: number of queries on the thread */
+    struct query_turn turn;
     bool has_chunk_arrived;  /* core 0: a chunk is waiting for query_continue() */
     bool has_dropped_output; /* core 0: a chunk was dropped after cancellation */
     bool is_subscription;
@@ -40,7 +38,7 @@ struct query_call {
     struct text chunk;
     struct query_end end;
     /* owned by the query thread */
-    struct query_reply_queue *replies;
+    struct query_reply_queue replies;
     struct query_meter meter;
     struct query_engine engine;
     struct query_output output;
@@ -58,6 +56,6 @@ struct query_call {
     struct query_tail *tail; /* core 0: set while the query waits for new records */
 };
 
-/* Runs the query until it ends, has to wait for its client, or uses up its time slice. Runs on the
- * query thread. */
+/* Runs one turn of the query on a query thread: until it ends, has to wait for its client or for
+ * new records, or yields the thread to another query. */
 void query_call_run(struct query_call *call);

@@ -4,7 +4,7 @@
 
 #include "lib/reactor/reactor.h"
 
-/* The reply queue of one query thread. */
+/* The reply queue of one query or one thread. Only one thread at a time uses it. */
 struct query_reply_queue {
     struct core *core;        /* the core that runs the calls */
     struct os_queue *queue;   /* holds the reply member of each finished struct query_core_call */

@@ -359,11 +359,13 @@ static enum err hits_find(struct query_key_lookup *lookup, const struct hit *sta
         if (entry && (int64_t)entry->value == stale->offset)
             query_key_index_clear(index, stale->partition);
         stale = NULL;
+        engine->meter->has_key_index = true;
         err = index_update(lookup, index);
         if (!err) {
             events_take(lookup->topic, index);
             err = index_search(lookup, index);
         }
+        engine->meter->has_key_index = false;
         query_key_index_return(index, source);
     }
     engine->note = note;

@@ -86,17 +86,35 @@ bool query_meter_check_current(void)
             is_wanted(query_current, query_current->os->ops->mono_ns(query_current->os)));
 }
 
+static void heap_count(void *memory, int sign)
+{
+    if (query_current && memory)
+        query_current->heap_growth += (int64_t)sign * query_allocator.xSize(memory);
+}
+
 static void *allocate(int size)
 {
-    return size < WATCH_SIZE_MIN || query_meter_check_current() ? query_allocator.xMalloc(size)
-                                                                : NULL;
+    if (size >= WATCH_SIZE_MIN && !query_meter_check_current())
+        return NULL;
+    void *memory = query_allocator.xMalloc(size);
+    heap_count(memory, 1);
+    return memory;
 }
 
 static void *reallocate(void *old, int size)
 {
-    return size < WATCH_SIZE_MIN || query_meter_check_current()
-               ? query_allocator.xRealloc(old, size)
-               : NULL;
+    if (size >= WATCH_SIZE_MIN && !query_meter_check_current())
+        return NULL;
+    heap_count(old, -1);
+    void *memory = query_allocator.xRealloc(old, size);
+    heap_count(memory ? memory : old, 1);
+    return memory;
+}
+
+static void release(void *memory)
+{
+    heap_count(memory, -1);
+    query_allocator.xFree(memory);
 }
 
 void query_meter_watch_allocations(void)
@@ -108,5 +126,6 @@ void query_meter_watch_allocations(void)
     query_allocator = methods;
     methods.xMalloc = allocate;
     methods.xRealloc = reallocate;
+    methods.xFree = release;
     (void)sqlite3_config(SQLITE_CONFIG_MALLOC, &methods);
 }

@@ -13,18 +13,10 @@
 
 #define ABANDON_NS UINT64_C(2000000000) /* how long shutdown waits for cancelled queries */
 
-/* A query thread and its queries. A query never moves to another thread, so each has its own pool.
- */
-struct worker {
-    struct query_reply_queue replies;
-    struct os_pool pool;
-    size_t count; /* number of queries on the thread */
-};
-
 struct query {
     struct query_options options;
     struct core *core;
-    struct worker workers[QUERY_THREADS_MAX];
+    struct query_schedule schedule;
     struct query_memory memory;
     struct query_sort sort;
     struct query_key_cache keys;
@@ -43,6 +35,11 @@ static const struct query_end cancelled = {
 
 static void abandon(struct core *core, struct core_timer *timer);
 
+static void call_run(void *context, struct os_work *work)
+{
+    query_call_run(CONTAINER_OF(work, struct query_call, turn.work));
+}
+
 enum err query_open(const struct query_options *options, struct query **out)
 {
     struct query *query = calloc(1, sizeof(*query));
@@ -51,6 +48,10 @@ enum err query_open(const struct query_options *options, struct query **out)
     query->options = *options;
     query->core = reactor_core(options->reactor, 0);
     query->memory.budget = reactor_budget(options->reactor);
+    if (query_schedule_open(&query->schedule, options->reactor, &query->memory, call_run)) {
+        free(query);
+        return ERR_NO_MEMORY;
+    }
     list_init(&query->calls);
     query_tail_open(&query->tails, query->core);
     query_key_index_open(&query->keys, query->core, query->memory.budget, &query->sort,
@@ -60,24 +61,7 @@ enum err query_open(const struct query_options *options, struct query **out)
     return ERR_OK;
 }
 
-/* --- threads ---------------------------------------------------------------------------------- */
-
-static void call_run(void *context, struct os_work *work)
-{
-    query_call_run(CONTAINER_OF(work, struct query_call, work));
-}
-
-static enum err worker_start(struct worker *worker, struct core *core)
-{
-    enum err err = query_core_call_queue_open(&worker->replies, core);
-    if (err)
-        return err;
-    worker->pool = (struct os_pool){.os = core_os(core), .run = call_run, .has_low_priority = true};
-    if (os_pool_start_thread(&worker->pool, "query", NULL) == ERR_OK)
-        return ERR_OK;
-    query_core_call_queue_stop(&worker->replies);
-    return query_core_call_queue_close(&worker->replies) ? ERR_NO_MEMORY : ERR_BUSY;
-}
+/* --- SQLite ----------------------------------------------------------------------------------- */
 
 void query_host_reserve(const struct query_memory *memory, size_t size)
 {
@@ -104,29 +88,13 @@ bool query_host_get(struct query *query, struct query_host *out)
     return sqlite_start(query);
 }
 
-/* Returns the thread with the fewest queries, and starts another one if all are busy. Returns NULL
- * if no thread can be started. */
-static struct worker *worker_find(struct query *query)
-{
-    struct worker *best = NULL;
-    if (!sqlite_start(query))
-        return NULL;
-    for (size_t i = 0; i < COUNT_OF(query->workers); i++) {
-        struct worker *worker = &query->workers[i];
-        if (best && best->count == 0)
-            break;
-        if (worker->pool.thread_count == 0 && worker_start(worker, query->core))
-            break;
-        if (!best || worker->count < best->count)
-            best = worker;
-    }
-    return best;
-}
-
 /* --- queries ---------------------------------------------------------------------------------- */
 
 static void call_free(struct query_call *call)
 {
+    query_core_call_queue_stop(&call->replies);
+    bool is_closed = query_core_call_queue_close(&call->replies);
+    CHECK(is_closed);
     security_principal_unref(call->caller.principal);
     free((void *)call->request.sql.data);
     free((void *)call->request.parameters.data);
@@ -145,7 +113,6 @@ static void call_has_ended(struct core *core, struct core_message *message)
     if (--call->query->count == 0 && call->query->is_refusing)
         core_timer_cancel(core, &call->query->abandon_timer);
     call->query->subscription_count -= call->is_subscription;
-    (*call->worker_count)--;
     /* A query that had finished may still have lost its last rows to the cancellation. */
     bool is_cut = call->end.err == ERR_CANCELLED || call->has_dropped_output;
     call->request.done(call->request.arg, is_cut ? &cancelled : &call->end);
@@ -179,8 +146,7 @@ struct query_call *query_start(struct query *query, const struct query_request *
     bool has_room = is_subscription ? query->subscription_count < subscriptions_max(query)
                                     : query->count - query->subscription_count < QUERY_COUNT_MAX;
     bool may_start = !query->is_refusing && has_room;
-    struct worker *worker = may_start ? worker_find(query) : NULL;
-    struct query_call *call = worker ? calloc(1, sizeof(*call)) : NULL;
+    struct query_call *call = may_start && sqlite_start(query) ? calloc(1, sizeof(*call)) : NULL;
     if (!call)
         return NULL;
     *call = (struct query_call){
@@ -190,14 +156,18 @@ struct query_call *query_start(struct query *query, const struct query_request *
         .request = *request,
         .caller = *request->caller,
         .end_message.run = call_has_ended,
-        .pool = &worker->pool,
-        .worker_count = &worker->count,
-        .replies = &worker->replies,
+        .turn = {.schedule = &query->schedule, .meter = &call->meter, .replies = &call->replies},
         .meter = {.os = core_os(query->core), .memory = &query->memory},
         .engine.options = &query->options,
         .engine.keys = &query->keys,
         .left_ns = QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000),
     };
+    enum query_lane_kind lane = is_subscription ? QUERY_LANE_SNAPSHOT : QUERY_LANE_AD_HOC;
+    if (!query_schedule_assign(&call->turn, lane) ||
+        query_core_call_queue_open(&call->replies, query->core)) {
+        free(call);
+        return NULL;
+    }
     security_principal_ref(call->caller.principal);
     text_init(&call->chunk);
     text_init(&call->output.text);
@@ -211,9 +181,8 @@ struct query_call *query_start(struct query *query, const struct query_request *
     list_push_back(&query->calls, &call->node);
     query->count++;
     query->subscription_count += is_subscription;
-    worker->count++;
     broker_hold(query->core);
-    os_pool_submit(&worker->pool, &call->work);
+    query_schedule_submit(&call->turn);
     return call;
 }
 
@@ -234,12 +203,13 @@ void query_continue(struct query_call *call)
         return;
     call->has_chunk_arrived = false;
     if (atomic_exchange(&call->chunk_state, QUERY_CALL_FREE) == QUERY_CALL_AWAITED)
-        os_pool_submit(call->pool, &call->work);
+        query_schedule_submit(&call->turn);
 }
 
 void query_cancel(struct query_call *call)
 {
     atomic_store(&call->meter.is_cancelled, true);
+    query_schedule_cancel(&call->turn);
     query_tail_wake(call);
     query_continue(call);
 }
@@ -250,16 +220,16 @@ void query_cancel(struct query_call *call)
 static void abandon(struct core *core, struct core_timer *timer)
 {
     struct query *query = CONTAINER_OF(timer, struct query, abandon_timer);
-    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
-        if (query->workers[i].replies.running_count > 0) { /* the broker is still in use */
+    for (struct list *node = query->calls.next; node != &query->calls; node = node->next)
+        if (CONTAINER_OF(node, struct query_call, node)->replies.running_count > 0) {
+            /* The broker is still in use. */
             core_timer_set(core, timer, core_now_ns(core) + ABANDON_NS);
             return;
         }
     query->is_abandoned = true;
-    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
-        query->workers[i].replies.is_abandoned = true;
     for (struct list *node = query->calls.next; node != &query->calls; node = node->next) {
-        const struct query_call *call = CONTAINER_OF(node, struct query_call, node);
+        struct query_call *call = CONTAINER_OF(node, struct query_call, node);
+        call->replies.is_abandoned = true;
         call->request.done(call->request.arg, &cancelled);
         broker_release(core);
     }
@@ -284,16 +254,6 @@ void query_refuse(struct query *query)
     cancel_all(query);
 }
 
-/* Returns false if the thread's memory is still in use. */
-static bool worker_stop(struct worker *worker)
-{
-    if (worker->pool.thread_count == 0)
-        return true;
-    query_core_call_queue_stop(&worker->replies);
-    os_pool_stop(&worker->pool);
-    return query_core_call_queue_close(&worker->replies);
-}
-
 void query_close(struct query *query)
 {
     bool may_free = true;
@@ -302,8 +262,12 @@ void query_close(struct query *query)
     cancel_all(query);
     if (core_timer_is_set(&query->abandon_timer))
         core_timer_cancel(query->core, &query->abandon_timer);
-    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
-        may_free &= worker_stop(&query->workers[i]);
+    for (struct list *node = query->calls.next; node != &query->calls; node = node->next)
+        query_core_call_queue_stop(&CONTAINER_OF(node, struct query_call, node)->replies);
+    query_schedule_close(&query->schedule);
+    for (struct list *node = query->calls.next; node != &query->calls; node = node->next)
+        may_free &=
+            query_core_call_queue_close(&CONTAINER_OF(node, struct query_call, node)->replies);
     budget_release(query->memory.budget, atomic_load(&query->memory.sqlite));
     query_tail_close(&query->tails);
     query_sort_close(&query->sort);

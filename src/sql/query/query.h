@@ -13,10 +13,11 @@ struct query_options;
 struct query_postgres;
 
 enum query_limit {
-    QUERY_WORK_SECONDS_MAX = 300,   /* time limit of a query, excluding waits for its client */
+    QUERY_WORK_SECONDS_MAX = 300,   /* time limit of a query, excluding waits for its client or its turn */
     QUERY_COUNT_MAX = 64,           /* concurrent queries */
     QUERY_SUBSCRIPTIONS_MAX = 1000, /* these do not count as queries */
-    QUERY_THREADS_MAX = 3,          /* another thread starts only when all running ones are busy */
+    QUERY_ROUND_THREADS_MAX = 16,   /* threads for snapshots, and as many for later changes */
+    QUERY_GRANTS_MAX = 3,           /* queries that may use much memory at the same time */
     QUERY_MEMORY_SHARE = 8,         /* all queries together may use 1/n of the memory budget */
     QUERY_FILES_SHARE = 64,         /* key indexes may use 1/n of the descriptors */
 };

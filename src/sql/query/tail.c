@@ -233,7 +233,9 @@ static void tail_wake(struct query_tail *tail)
         topic->source.looked_ms += waited_ms;
     call->tail = NULL;
     free(tail);
-    os_pool_submit(call->pool, &call->work);
+    /* If that lane gets no thread, the query stays in its present one. */
+    (void)query_schedule_assign(&call->turn, QUERY_LANE_CHANGES);
+    query_schedule_submit(&call->turn);
 }
 
 static void watch_done(struct broker_call *done)
@@ -387,12 +389,12 @@ void query_tail_suspend(struct query_call *call)
     struct query_tail *tail = calloc(1, sizeof(*tail) + count * sizeof(*tail->watches));
     if (!tail) {
         fail_for_memory(call);
-        os_pool_submit(call->pool, &call->work);
+        query_schedule_requeue(&call->turn);
         return;
     }
     tail->message.run = tail_arrives;
     tail->call = call;
-    core_send_from_outside(call->replies->core, &tail->message);
+    core_send_from_outside(call->replies.core, &tail->message);
 }
 
 enum err query_tail_resume(struct query_call *call)
