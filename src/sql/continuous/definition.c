@@ -14,7 +14,7 @@
 //              "direct":true}, ...]}}
 //   TOPIC: {"name":STORED_NAME, "id":UUID, "starts":[OFFSET, ...]}
 //
-// If an input is followed, two values (operator/values.c) precede the plan: FOLLOWED_MARK, and a
+// If an input is followed, two values (query/values.c) precede the plan: FOLLOWED_MARK, and a
 // bit for each such input. Version 0.4 would run the sink without the fields of later schemas. It
 // takes the mark for an unknown version of the plan instead, and keeps it when it stores the
 // definition.
@@ -38,7 +38,7 @@
 #include "lib/base/base64.h"
 #include "lib/json/json.h"
 #include "schema/schemas/reader.h"
-#include "sql/operator/values.h"
+#include "sql/query/values.h"
 
 #define VERSION          1
 #define DEFAULTS_OLD     1
@@ -134,8 +134,8 @@ static void plan_encode(struct json_writer *w, const struct continuous_definitio
 {
     struct text plan = {0};
     if (continuous_definition_follows(definition)) {
-        operator_values_put_integer(&plan, FOLLOWED_MARK);
-        operator_values_put_integer(&plan, followed_bits(definition));
+        query_values_put_integer(&plan, FOLLOWED_MARK);
+        query_values_put_integer(&plan, followed_bits(definition));
         text_add(&plan, definition->plan);
     }
     json_base64(w, "plan", plan.size > 0 ? text_slice(&plan) : definition->plan);
@@ -349,9 +349,9 @@ static enum err former_decode(const struct json_node *list, struct continuous_de
 static enum err followed_decode(struct continuous_definition *out)
 {
     struct slice rest = out->plan;
-    if (operator_values_take_integer(&rest) != FOLLOWED_MARK)
+    if (query_values_take_integer(&rest) != FOLLOWED_MARK)
         return ERR_OK;
-    uint64_t bits = (uint64_t)operator_values_take_integer(&rest);
+    uint64_t bits = (uint64_t)query_values_take_integer(&rest);
     for (size_t i = 0; i < out->input_count; i++)
         out->inputs[i].is_followed = bits >> i & 1;
     out->plan = rest;

@@ -16,7 +16,7 @@
 //
 // A partitioned table gets one file for each partition in a commit, and the record names them all.
 //
-// The record CONTINUOUS_TASK_KEY_FILES is a list of values (operator/values.c): the version, the
+// The record CONTINUOUS_TASK_KEY_FILES is a list of values (query/values.c): the version, the
 // number and the id of the files, and then the rows, the size and the metrics of each. Version 1
 // has one file without a partition. In version 2, each file begins with its specification and
 // partition.
@@ -30,7 +30,7 @@
 #include "lib/base/units.h"
 #include "sql/continuous/lake_parts.h"
 #include "sql/continuous/task.h"
-#include "sql/operator/values.h"
+#include "sql/query/values.h"
 
 #define VERSION_PLAIN       1
 #define VERSION_PARTITIONED 2
@@ -220,7 +220,7 @@ static enum err record_encode(struct continuous_lake *lake)
         query_value_integer(is_plain ? VERSION_PLAIN : VERSION_PARTITIONED),
         query_value_integer(lake->last->number), query_value_integer(lake->last->id)};
     text_clear(&lake->record);
-    operator_values_put(&lake->record, head, COUNT_OF(head));
+    query_values_put(&lake->record, head, COUNT_OF(head));
     for (size_t i = 0; i < lake->writer.last_count; i++) {
         const struct iceberg_file *file = &lake->last[i];
         const struct query_value values[] = {
@@ -228,7 +228,7 @@ static enum err record_encode(struct continuous_lake *lake)
             query_value_integer(file->row_count), query_value_integer(file->size),
             query_value_blob(text_slice(&file->metrics))};
         size_t first = is_plain ? 2 : 0;
-        operator_values_put(&lake->record, values + first, COUNT_OF(values) - first);
+        query_values_put(&lake->record, values + first, COUNT_OF(values) - first);
         lake->record.failed |= file->metrics.failed;
     }
     return lake->record.failed ? ERR_NO_MEMORY : ERR_OK;
@@ -241,20 +241,20 @@ static enum err lake_restore(struct continuous_task *task, struct slice key, str
     last_clear(lake);
     if (!value.data)
         return ERR_OK;
-    int64_t version = operator_values_take_integer(&value);
-    head.number = operator_values_take_integer(&value);
-    head.id = operator_values_take_integer(&value);
+    int64_t version = query_values_take_integer(&value);
+    head.number = query_values_take_integer(&value);
+    head.id = query_values_take_integer(&value);
     do {
         struct iceberg_file *file = last_add(lake, head);
         if (!file)
             return ERR_NO_MEMORY;
         if (version == VERSION_PARTITIONED) {
-            file->spec_id = operator_values_take_integer(&value);
-            file->partition = operator_values_take_integer(&value);
+            file->spec_id = query_values_take_integer(&value);
+            file->partition = query_values_take_integer(&value);
         }
-        file->row_count = operator_values_take_integer(&value);
-        file->size = operator_values_take_integer(&value);
-        text_add(&file->metrics, operator_values_take_bytes(&value));
+        file->row_count = query_values_take_integer(&value);
+        file->size = query_values_take_integer(&value);
+        text_add(&file->metrics, query_values_take_bytes(&value));
     } while (version == VERSION_PARTITIONED && value.size > 0);
     bool is_known =
         version == VERSION_PLAIN || (version == VERSION_PARTITIONED && lake->last->spec_id > 0);

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "sql/operator/values.h"
+#include "sql/query/values.h"
 
 void continuous_lake_parts_clear(struct continuous_lake_parts *parts)
 {

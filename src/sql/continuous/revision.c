@@ -8,7 +8,7 @@
 // Each rebuild begins a generation. From generation 1 on, the operator's keys in the state topic
 // follow 'G' and the generation as 4 big-endian bytes, so that a new plan never sees old state.
 //
-// The member "revision" of the progress is a list of values (operator/values.c): the numbers of
+// The member "revision" of the progress is a list of values (query/values.c): the numbers of
 // struct continuous_revision, and the boundary. The boundary has the id of the time column, the
 // watermark, a blob with the ids of the streams, and for each stream a count and its positions.
 #include "sql/continuous/revision.h"
@@ -17,8 +17,8 @@
 #include "lib/base/units.h"
 #include "lib/json/json.h"
 #include "sql/continuous/task.h"
-#include "sql/operator/values.h"
 #include "sql/query/skim.h"
+#include "sql/query/values.h"
 
 #define PREFIX_SIZE 5
 #define RECHECK_MS  100 /* while a phase waits for another query or for a marker */
@@ -48,11 +48,11 @@ static enum err revision_decode(struct slice text, struct arena *arena,
         return ERR_NO_MEMORY;
     if (text.data && !base64_read(text, BASE64_PADDED, memory, &bytes.size))
         return ERR_CORRUPT;
-    out->generation = operator_values_take_integer(&bytes);
-    out->number = operator_values_take_integer(&bytes);
-    int64_t phase = operator_values_take_integer(&bytes);
-    out->partition = operator_values_take_integer(&bytes);
-    out->offset = operator_values_take_integer(&bytes);
+    out->generation = query_values_take_integer(&bytes);
+    out->number = query_values_take_integer(&bytes);
+    int64_t phase = query_values_take_integer(&bytes);
+    out->partition = query_values_take_integer(&bytes);
+    out->offset = query_values_take_integer(&bytes);
     if ((text.data && !bytes.data) || phase < 0 || phase > CONTINUOUS_REVISION_RELEASE ||
         out->generation < 0 || out->partition < 0)
         return ERR_CORRUPT;
@@ -167,7 +167,7 @@ static void boundary_set(struct continuous_task *task)
                                                      count, &positions)),
         query_value_blob(slice_make(ids, count * sizeof(*ids)))};
     text_clear(&revision->boundary);
-    operator_values_put(&revision->boundary, head, COUNT_OF(head));
+    query_values_put(&revision->boundary, head, COUNT_OF(head));
     text_add(&revision->boundary, text_slice(&positions));
     revision->boundary.failed |=
         positions.failed || revision->last[0].failed || revision->last[1].failed;
@@ -322,29 +322,28 @@ static enum err compare(struct continuous_task *task, struct continuous_reads *r
 static int64_t limits_find(const struct continuous_task *task, int64_t *limits)
 {
     struct slice boundary = text_slice(&task->revision.boundary);
-    int64_t time_id = operator_values_take_integer(&boundary);
-    int64_t watermark_ms = operator_values_take_integer(&boundary);
-    struct slice ids = operator_values_take_bytes(&boundary);
+    int64_t time_id = query_values_take_integer(&boundary);
+    int64_t watermark_ms = query_values_take_integer(&boundary);
+    struct slice ids = query_values_take_bytes(&boundary);
     for (size_t i = 0; i < task->partition_count; i++)
         limits[i] = -1;
     for (size_t at = 0; at + sizeof(struct uuid) <= ids.size; at += sizeof(struct uuid)) {
         struct slice positions = boundary;
-        int64_t count = operator_values_take_integer(&positions);
+        int64_t count = query_values_take_integer(&positions);
         for (size_t i = 0; i < task->partition_count; i++) {
             const struct continuous_partition *partition = &task->partitions[i];
             if (partition->index == 0) { /* the partitions of an input are consecutive */
                 positions = boundary;
-                (void)operator_values_take_integer(&positions);
+                (void)query_values_take_integer(&positions);
             }
-            int64_t offset =
-                partition->index < count ? operator_values_take_integer(&positions) : 0;
+            int64_t offset = partition->index < count ? query_values_take_integer(&positions) : 0;
             /* A topic that was also looked up in has been read further as that input. */
             if (memcmp(&partition->input->source.topic->id, ids.data + at, sizeof(struct uuid)) ==
                 0)
                 limits[i] = MAX(limits[i] < 0 ? offset : MIN(limits[i], offset), (int64_t)0);
         }
         for (int64_t i = 0; i <= count && boundary.data; i++)
-            (void)operator_values_take_integer(&boundary);
+            (void)query_values_take_integer(&boundary);
     }
     return time_id != 0 && time_id == operator_revise_time_id(task->query->plan) ? watermark_ms
                                                                                  : OPERATOR_NEVER;
@@ -470,7 +469,7 @@ enum err continuous_revision_end(struct continuous_task *task, struct continuous
     bool needs_prefix = revision->generation > 0 && phase != CONTINUOUS_REVISION_PURGE;
     text_clear(&revision->encoded);
     for (size_t i = 0; i < COUNT_OF(numbers) && !is_plain; i++)
-        operator_values_put_integer(&revision->encoded, numbers[i]);
+        query_values_put_integer(&revision->encoded, numbers[i]);
     text_add(&revision->encoded, text_slice(&revision->boundary));
     task->progress.revision = text_slice(&revision->encoded);
     if (revision->encoded.failed || revision->boundary.failed)

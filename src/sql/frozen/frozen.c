@@ -28,7 +28,7 @@ static void input_add(struct operator_planner *planner, struct syntax_table *tab
                         "JOIN LATEST(%s). A view with EMIT FINAL can be read as a stream.",
                         (const char *)name.data);
     }
-    name = !planner->request ? slice_or_empty(operator_values_take_bytes(&planner->saved))
+    name = !planner->request ? slice_or_empty(query_values_take_bytes(&planner->saved))
            : topic.name.data ? topic.name
                              : name;
     while (table->tag < summary->input_count &&

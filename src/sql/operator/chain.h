@@ -33,7 +33,7 @@ static inline int64_t operator_chain_source(const struct operator_origin *origin
 /* A row that a stage takes. It is valid during the call. */
 struct operator_delta {
     const struct query_value *values;
-    struct slice bytes; /* the same values, as operator_values_put() writes them */
+    struct slice bytes; /* the same values, as query_values_put() writes them */
     struct slice name;  /* of its row in a table, if the input has has_names */
     int64_t weight;     /* the number of copies, negative to retract them; never 0 */
     size_t side;        /* the index in stage->inputs */

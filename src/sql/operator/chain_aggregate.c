@@ -44,8 +44,8 @@ static bool group_decode(struct operator_node *node, struct slice name, struct s
                           .keys = SLICE_LITERAL(""),
                           .time_ms = OPERATOR_NO_TIME};
     if (stored.data) {
-        out->row_count = operator_values_take_integer(&stored);
-        out->keys = operator_values_take_bytes(&stored);
+        out->row_count = query_values_take_integer(&stored);
+        out->keys = query_values_take_bytes(&stored);
         operator_chain_check(node, out->keys);
     }
     return !node->task->err && operator_chain_totals_take(&out->totals, &stored);
@@ -69,7 +69,7 @@ static struct slice row_of(struct group *group, const struct operator_origin *or
     for (size_t i = 0; i < node->stage->call_count && !problem; i++) {
         struct query_value result;
         problem = operator_chain_totals_result(&group->totals, i, &result);
-        operator_values_put(&own->row, &result, 1);
+        query_values_put(&own->row, &result, 1);
     }
     if (problem && origin)
         operator_chain_reject(
@@ -92,8 +92,8 @@ static struct group *group_get(struct operator_node *node, struct slice name)
     group->keys = keep(node, group->keys);
     struct slice mark = writes_changes(node) ? operator_chain_load(node, 'd', name) : SLICE_NULL;
     if (mark.data) {
-        group->timestamp_ms = operator_values_take_integer(&mark);
-        group->old_row = keep(node, operator_values_take_bytes(&mark));
+        group->timestamp_ms = query_values_take_integer(&mark);
+        group->old_row = keep(node, query_values_take_bytes(&mark));
         operator_chain_check(node, mark);
     } else if (stored.data && writes_changes(node)) {
         group->old_row = keep(node, row_of(group, NULL));
@@ -113,7 +113,7 @@ static void group_store(struct operator_node *node, struct group *group)
         query_value_integer(group->row_count), query_value_blob(group->keys),
         query_value_integer(group->timestamp_ms), query_value_blob(group->old_row)};
     text_clear(&node->value);
-    operator_values_put(&node->value, values, 2);
+    query_values_put(&node->value, values, 2);
     operator_chain_totals_put(&group->totals, &node->value);
     operator_chain_store(node, 'g', group->totals.group,
                          exists(group) ? operator_file_bytes(node->task, &node->value)
@@ -123,7 +123,7 @@ static void group_store(struct operator_node *node, struct group *group)
     if (!writes_changes(node))
         return;
     text_clear(&node->value);
-    operator_values_put(&node->value, values + 2, 2);
+    query_values_put(&node->value, values + 2, 2);
     operator_chain_store(node, 'd', group->totals.group,
                          operator_file_bytes(node->task, &node->value));
 }
@@ -151,7 +151,7 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
         return true;
     if (group->row_count == 0) {
         text_clear(&node->value);
-        operator_values_put(&node->value, row->values, stage->key_count);
+        query_values_put(&node->value, row->values, stage->key_count);
         group->keys = keep(node, operator_file_bytes(node->task, &node->value));
     }
     if (__builtin_add_overflow(group->row_count, row->weight, &group->row_count))
@@ -178,8 +178,8 @@ static struct operator_origin origin_at(int64_t timestamp_ms)
 static bool write_change(struct operator_node *node, struct slice name, struct slice mark)
 {
     struct aggregate *own = node->own;
-    const struct operator_origin origin = origin_at(operator_values_take_integer(&mark));
-    struct slice old_row = operator_values_take_bytes(&mark), row = SLICE_NULL;
+    const struct operator_origin origin = origin_at(query_values_take_integer(&mark));
+    struct slice old_row = query_values_take_bytes(&mark), row = SLICE_NULL;
     struct group group;
     operator_chain_check(node, mark);
     if (group_decode(node, name, operator_chain_load(node, 'g', name), &group))

@@ -1,10 +1,10 @@
 // Stores where a chain is in its epoch, so that a step can end at any point.
 // SPDX-License-Identifier: Apache-2.0
 //
-// These keys are in the state of the output. The value of 'e' is a list of values (values.c): the
-// members of struct operator_epoch, and for each stage its watermark, its sequence, the size of its
-// queue, how much it has taken of each input, and its member checked. 'r' and the number of a stage
-// has its member resume. 'q', the number of a stage and a position has a piece of its queue
+// These keys are in the state of the output. The value of 'e' is a list of values (query/values.c):
+// the members of struct operator_epoch, and for each stage its watermark, its sequence, the size of
+// its queue, how much it has taken of each input, and its member checked. 'r' and the number of a
+// stage has its member resume. 'q', the number of a stage and a position has a piece of its queue
 // (chain_row.c).
 #include "sql/operator/chain_core.h"
 
@@ -76,7 +76,7 @@ void operator_chain_save_epoch(struct operator_task *task)
                             epoch->rereads};
     text_clear(&chain->value);
     for (size_t i = 0; i < COUNT_OF(head); i++)
-        operator_values_put_integer(&chain->value, head[i]);
+        query_values_put_integer(&chain->value, head[i]);
     for (size_t i = 0; i < chain->node_count && !task->err; i++) {
         struct operator_node *node = &chain->nodes[i];
         if (node->queue.size > 0 && is_queue_taken(chain, i))
@@ -91,7 +91,7 @@ void operator_chain_save_epoch(struct operator_task *task)
                                    node->checked[0],
                                    node->checked[1]};
         for (size_t j = 0; j < COUNT_OF(numbers); j++)
-            operator_values_put_integer(&chain->value, numbers[j]);
+            query_values_put_integer(&chain->value, numbers[j]);
     }
     update(task, SLICE_LITERAL("e"), operator_file_bytes(task, &chain->value));
 }
@@ -101,9 +101,9 @@ static bool node_load(struct operator_node *node, struct slice *bytes)
 {
     struct operator_task *task = node->task;
     struct operator_node *output = operator_chain_output(task);
-    node->watermark_ms = bytes->data ? operator_values_take_integer(bytes) : OPERATOR_NO_TIME;
-    node->sequence = operator_values_take_integer(bytes);
-    node->queue_stored_size = (size_t)operator_values_take_integer(bytes);
+    node->watermark_ms = bytes->data ? query_values_take_integer(bytes) : OPERATOR_NO_TIME;
+    node->sequence = query_values_take_integer(bytes);
+    node->queue_stored_size = (size_t)query_values_take_integer(bytes);
     text_deinit(&node->queue);
     text_deinit(&node->resume);
     text_add(&node->resume, operator_chain_get(output, key_of(node, "r", 0)));
@@ -112,12 +112,12 @@ static bool node_load(struct operator_node *node, struct slice *bytes)
     (void)operator_file_bytes(task, &node->resume);
     bool fits = operator_file_bytes(task, &node->queue).size == node->queue_stored_size;
     for (size_t side = 0; side < 2; side++) {
-        node->taken_sizes[side] = (size_t)operator_values_take_integer(bytes);
+        node->taken_sizes[side] = (size_t)query_values_take_integer(bytes);
         fits &= side >= operator_chain_input_count(node->stage) ||
                 node->taken_sizes[side] <= task->chain->nodes[node->stage->inputs[side]].queue.size;
     }
     for (size_t i = 0; i < COUNT_OF(node->checked); i++)
-        node->checked[i] = operator_values_take_integer(bytes);
+        node->checked[i] = query_values_take_integer(bytes);
     return fits;
 }
 
@@ -127,14 +127,14 @@ void operator_chain_load_epoch(struct operator_task *task)
     struct operator_epoch *epoch = &chain->epoch;
     struct slice bytes = operator_chain_get(operator_chain_output(task), SLICE_LITERAL("e"));
     bool is_stored = bytes.data != NULL;
-    uint64_t phase = (uint64_t)operator_values_take_integer(&bytes);
+    uint64_t phase = (uint64_t)query_values_take_integer(&bytes);
     epoch->phase = (enum operator_phase)(phase % (OPERATOR_CLOSING + 1));
-    epoch->node_index = (size_t)operator_values_take_integer(&bytes);
-    epoch->timestamp_ms = operator_values_take_integer(&bytes);
-    epoch->is_first = operator_values_take_integer(&bytes) || !is_stored;
-    epoch->has_tables = operator_values_take_integer(&bytes);
-    epoch->is_unsettled = operator_values_take_integer(&bytes) || !is_stored;
-    epoch->rereads = (uint32_t)operator_values_take_integer(&bytes);
+    epoch->node_index = (size_t)query_values_take_integer(&bytes);
+    epoch->timestamp_ms = query_values_take_integer(&bytes);
+    epoch->is_first = query_values_take_integer(&bytes) || !is_stored;
+    epoch->has_tables = query_values_take_integer(&bytes);
+    epoch->is_unsettled = query_values_take_integer(&bytes) || !is_stored;
+    epoch->rereads = (uint32_t)query_values_take_integer(&bytes);
     bool fits = phase <= OPERATOR_CLOSING && epoch->node_index < chain->node_count;
     for (size_t i = 0; i < chain->node_count; i++)
         fits &= node_load(&chain->nodes[i], &bytes);

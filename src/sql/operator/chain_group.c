@@ -85,7 +85,7 @@ int64_t operator_chain_count(struct operator_node *node, struct slice key, int64
     struct slice stored = node->task->err ? SLICE_NULL : operator_chain_get(node, key);
     int64_t count = weight;
     if (stored.data) {
-        if (__builtin_add_overflow(operator_values_take_integer(&stored), weight, &count))
+        if (__builtin_add_overflow(query_values_take_integer(&stored), weight, &count))
             count = -1;
         operator_chain_check(node, stored);
         rest = stored;
@@ -93,7 +93,7 @@ int64_t operator_chain_count(struct operator_node *node, struct slice key, int64
     if (count < 0)
         operator_file_fail(node->task, ERR_CORRUPT, NULL);
     text_clear(&node->value);
-    operator_values_put_integer(&node->value, count);
+    query_values_put_integer(&node->value, count);
     text_add(&node->value, rest);
     struct slice value = operator_file_bytes(node->task, &node->value);
     if (!node->task->err)
@@ -104,32 +104,32 @@ int64_t operator_chain_count(struct operator_node *node, struct slice key, int64
 void operator_chain_mark(struct operator_node *node, struct slice group, int64_t timestamp_ms)
 {
     struct slice stored = operator_chain_load(node, 'd', group);
-    if (stored.data && operator_values_take_integer(&stored) >= timestamp_ms)
+    if (stored.data && query_values_take_integer(&stored) >= timestamp_ms)
         return;
     text_clear(&node->value);
-    operator_values_put_integer(&node->value, timestamp_ms);
+    query_values_put_integer(&node->value, timestamp_ms);
     operator_chain_store(node, 'd', group, operator_file_bytes(node->task, &node->value));
 }
 
 void operator_chain_put_waiting(struct text *out, const struct operator_delta *row)
 {
     const struct operator_origin *origin = &row->origin;
-    operator_values_put_integer(out, row->weight);
-    operator_values_put_integer(out, (int64_t)origin->input);
-    operator_values_put_integer(out, origin->partition);
-    operator_values_put_integer(out, origin->offset);
-    operator_values_put_integer(out, origin->timestamp_ms);
+    query_values_put_integer(out, row->weight);
+    query_values_put_integer(out, (int64_t)origin->input);
+    query_values_put_integer(out, origin->partition);
+    query_values_put_integer(out, origin->offset);
+    query_values_put_integer(out, origin->timestamp_ms);
     text_add(out, row->bytes);
 }
 
 void operator_chain_take_waiting(struct operator_node *node, struct slice bytes,
                                  struct operator_delta *out)
 {
-    *out = (struct operator_delta){.weight = operator_values_take_integer(&bytes)};
-    out->origin.input = (size_t)operator_values_take_integer(&bytes);
-    out->origin.partition = (uint32_t)operator_values_take_integer(&bytes);
-    out->origin.offset = operator_values_take_integer(&bytes);
-    out->origin.timestamp_ms = operator_values_take_integer(&bytes);
+    *out = (struct operator_delta){.weight = query_values_take_integer(&bytes)};
+    out->origin.input = (size_t)query_values_take_integer(&bytes);
+    out->origin.partition = (uint32_t)query_values_take_integer(&bytes);
+    out->origin.offset = query_values_take_integer(&bytes);
+    out->origin.timestamp_ms = query_values_take_integer(&bytes);
     out->origin.watermark_ms = OPERATOR_NO_TIME;
     out->bytes = slice_or_empty(bytes);
     if (!bytes.data || out->weight <= 0 ||

@@ -101,7 +101,7 @@ static bool has_memory(struct operator_node *node)
     for (size_t side = 0; side < 2; side++) {
         text_deinit(&join->nulls[side]);
         for (size_t i = 0; i < node->input_counts[side]; i++)
-            operator_values_put(&join->nulls[side], &null, 1);
+            query_values_put(&join->nulls[side], &null, 1);
     }
     if (!join->nulls[0].failed && !join->nulls[1].failed)
         join->values =
@@ -137,10 +137,10 @@ static bool is_alone(const struct plan_stage *stage, int64_t match_count)
 
 static struct stored stored_take(struct operator_node *node, size_t side, struct slice value)
 {
-    struct stored stored = {.count = operator_values_take_integer(&value)};
-    stored.match_count = operator_values_take_integer(&value);
+    struct stored stored = {.count = query_values_take_integer(&value)};
+    stored.match_count = query_values_take_integer(&value);
     if (is_numbered(node, side))
-        stored.timestamp_ms = operator_values_take_integer(&value);
+        stored.timestamp_ms = query_values_take_integer(&value);
     stored.row = value;
     operator_chain_check(node, value);
     return stored;
@@ -149,10 +149,10 @@ static struct stored stored_take(struct operator_node *node, size_t side, struct
 static struct slice stored_put(struct operator_node *node, size_t side, const struct stored *stored)
 {
     text_clear(&node->value);
-    operator_values_put_integer(&node->value, stored->count);
-    operator_values_put_integer(&node->value, stored->match_count);
+    query_values_put_integer(&node->value, stored->count);
+    query_values_put_integer(&node->value, stored->match_count);
     if (is_numbered(node, side))
-        operator_values_put_integer(&node->value, stored->timestamp_ms);
+        query_values_put_integer(&node->value, stored->timestamp_ms);
     text_add(&node->value, stored->row);
     return operator_file_bytes(node->task, &node->value);
 }
@@ -178,7 +178,7 @@ static void expiry_add(struct operator_node *node, size_t side, struct slice key
     struct expiry *expiry = &((struct join *)node->own)->expiries[side];
     const struct query_value value = query_value_blob(key);
     expiry->time_ms = expiry->keys.size > 0 ? MAX(expiry->time_ms, time_ms) : time_ms;
-    operator_values_put(&expiry->keys, &value, 1);
+    query_values_put(&expiry->keys, &value, 1);
     if (is_deferred(node->stage, side) || expiry->keys.size >= EXPIRY_LIST_SIZE)
         expiry_store(node, side);
 }
@@ -192,7 +192,7 @@ static void expiries_store(struct operator_node *node)
 static void expire(struct operator_node *node, size_t side, struct slice keys)
 {
     while (keys.size > 0 && !node->task->err) {
-        struct slice key = operator_values_take_bytes(&keys);
+        struct slice key = query_values_take_bytes(&keys);
         operator_chain_check(node, key.size > 0 ? key : SLICE_NULL);
         if (node->task->err)
             return;
@@ -270,7 +270,7 @@ static bool matches(const struct probe *probe, const struct stored *partner)
     if (result != SQLITE_ERROR)
         return result == SQLITE_ROW;
     text_clear(&node->value);
-    operator_values_put(&node->value, join->values, left_count + node->input_counts[1]);
+    query_values_put(&node->value, join->values, left_count + node->input_counts[1]);
     const struct operator_delta pair = {.bytes = operator_file_bytes(node->task, &node->value),
                                         .weight = product(node, probe->weight, partner->count),
                                         .origin = probe->origin};
@@ -331,7 +331,7 @@ static bool probe_run(struct probe *probe, struct slice prefix)
     bool needs_one = is_filter(stage) && side == 0 && (stage->is_lookup || is_numbered(node, 1));
     if (node->resume.size > 0) {
         cursor.from = text_slice(&node->resume);
-        probe->match_count = operator_values_take_integer(&cursor.from);
+        probe->match_count = query_values_take_integer(&cursor.from);
     } else if (has_span(stage)) {
         text_clear(&node->key);
         text_add(&node->key, prefix);
@@ -346,7 +346,7 @@ static bool probe_run(struct probe *probe, struct slice prefix)
             break;
         if (count > 0 && operator_chain_must_yield(node)) {
             text_clear(&node->resume);
-            operator_values_put_integer(&node->resume, probe->match_count);
+            query_values_put_integer(&node->resume, probe->match_count);
             text_add(&node->resume, cursor.key);
             (void)operator_file_bytes(node->task, &node->resume);
             is_done = false;

@@ -2,10 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The changes of an epoch are in the state: 'o', the record key (chain_key.c), a byte and the row
-// (values.c) have the net weight of that row. At the end of the epoch a key has its old row with a
-// negative weight, its new one with a positive weight, or both. The result itself is not stored.
-// A wide row follows its weight instead (chain_reference.c). Most epochs end in the step in which
-// they begin, so changes are first listed in memory, and stored only if the step ends before that.
+// (query/values.c) have the net weight of that row. At the end of the epoch a key has its old row
+// with a negative weight, its new one with a positive weight, or both. The result itself is not
+// stored. A wide row follows its weight instead (chain_reference.c). Most epochs end in the step in
+// which they begin, so changes are first listed in memory, and stored only if the step ends before
+// that.
 //
 // A number and the text that spells it have the same record key. If a single key has no type and
 // spells a number, 'k' and the record key therefore have a byte for the number and one for the
@@ -122,13 +123,13 @@ static bool append(struct operator_node *node, const struct operator_delta *row)
     struct slice resume = text_slice(&node->resume);
     if (row->weight <= 0) /* only a damaged queue has this */
         operator_file_fail(node->task, ERR_CORRUPT, NULL);
-    for (int64_t i = operator_values_take_integer(&resume); i < row->weight; i++) {
+    for (int64_t i = query_values_take_integer(&resume); i < row->weight; i++) {
         struct build_record *record = record_add(node->task, row->values, &row->origin, false);
         if (record && has_envelope(node->task))
             envelop(node->task, record, SLICE_NULL, record->value);
         if (i + 1 < row->weight && operator_chain_must_yield(node)) {
             text_clear(&node->resume);
-            operator_values_put_integer(&node->resume, i + 1);
+            query_values_put_integer(&node->resume, i + 1);
             return false;
         }
     }
@@ -216,8 +217,8 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
         (keys->type == SQLITE_TEXT || keys->type == SQLITE_BLOB))
         text_add(&node->value, keys->bytes);
     else
-        operator_values_add_record_key(&node->value, keys, count,
-                                       column >= 0 ? NULL : plan->key_types, false);
+        query_values_add_record_key(&node->value, keys, count, column >= 0 ? NULL : plan->key_types,
+                                    false);
     const struct query_value key = query_value_blob(operator_file_bytes(task, &node->value));
     (void)operator_chain_name(node, &node->key, 'o', SLICE_NULL);
     operator_chain_put_ordered(&node->key, &key, NULL);
@@ -225,7 +226,7 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
     for (size_t i = 0; i < node->stage->column_count; i++)
         node->results[i] = is_written(plan, i) ? row->values[i] : QUERY_VALUE_NULL;
     size_t name_size = node->key.size;
-    operator_values_put(&node->key, node->results, node->stage->column_count);
+    query_values_put(&node->key, node->results, node->stage->column_count);
     list_add(node, name_size, row->weight);
     return true;
 }

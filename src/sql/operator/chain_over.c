@@ -77,7 +77,7 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
     struct operator_delta copy = *row;
     copy.weight = 1;
     text_clear(&node->value);
-    operator_values_put_integer(&node->value, (int64_t)keys.size);
+    query_values_put_integer(&node->value, (int64_t)keys.size);
     operator_chain_put_waiting(&node->value, &copy);
     for (int64_t i = 0; i < row->weight && !node->task->err; i++) {
         (void)operator_chain_name(node, &node->key, 'w',
@@ -117,13 +117,13 @@ static bool series_load(struct operator_node *node, struct slice keys, struct se
     }
     struct slice stored = operator_chain_load(node, 'k', keys);
     if (stored.data) {
-        out->entered_count = operator_values_take_integer(&stored);
-        out->written_count = operator_values_take_integer(&stored);
-        out->deleted_count = operator_values_take_integer(&stored);
-        out->expiry = operator_values_take_integer(&stored);
-        out->tie_next = operator_values_take_bytes(&stored);
+        out->entered_count = query_values_take_integer(&stored);
+        out->written_count = query_values_take_integer(&stored);
+        out->deleted_count = query_values_take_integer(&stored);
+        out->expiry = query_values_take_integer(&stored);
+        out->tie_next = query_values_take_bytes(&stored);
         for (size_t i = 0; i < count; i++)
-            out->firsts[i] = operator_values_take_integer(&stored);
+            out->firsts[i] = query_values_take_integer(&stored);
         operator_chain_check(node, stored);
     }
     return !node->task->err && operator_chain_totals_take(&out->totals, &stored);
@@ -137,10 +137,10 @@ static void series_store(struct series *series)
     const struct query_value tie = query_value_blob(series->tie_next);
     text_clear(&node->value);
     for (size_t i = 0; i < COUNT_OF(numbers); i++)
-        operator_values_put_integer(&node->value, numbers[i]);
-    operator_values_put(&node->value, &tie, 1);
+        query_values_put_integer(&node->value, numbers[i]);
+    query_values_put(&node->value, &tie, 1);
     for (size_t i = 0; i < node->stage->call_count; i++)
-        operator_values_put_integer(&node->value, series->firsts[i]);
+        query_values_put_integer(&node->value, series->firsts[i]);
     operator_chain_totals_put(&series->totals, &node->value);
     operator_chain_store(node, 'k', series->totals.group,
                          operator_file_bytes(node->task, &node->value));
@@ -159,7 +159,7 @@ static int64_t row_load(const struct series *series, int64_t number, size_t call
                         struct query_value *out_argument)
 {
     struct slice stored = operator_chain_get(series->node, row_name(series, number));
-    int64_t time = operator_values_take_integer(&stored);
+    int64_t time = query_values_take_integer(&stored);
     for (size_t i = 0; i <= call; i++)
         operator_file_take(series->node->task, &stored, out_argument, 1);
     return time;
@@ -193,7 +193,7 @@ static struct query_value argument_of(const struct series *series, size_t call)
 static int64_t values_set(struct series *series, struct slice waiting, struct operator_delta *out)
 {
     struct operator_node *node = series->node;
-    (void)operator_values_take_integer(&waiting);
+    (void)query_values_take_integer(&waiting);
     operator_chain_take_waiting(node, waiting, out);
     struct slice bytes = out->bytes;
     operator_file_take(node->task, &bytes, series->values, node->input_counts[0]);
@@ -208,11 +208,11 @@ static void enter(struct series *series, struct slice waiting, const struct fram
     struct operator_delta row;
     int64_t time = values_set(series, waiting, &row), expiry;
     text_clear(&node->value);
-    operator_values_put_integer(&node->value, time);
+    query_values_put_integer(&node->value, time);
     for (size_t i = 0; i < stage->call_count; i++) {
         struct query_value kept =
             is_bounded(&stage->calls[i]) ? argument_of(series, i) : QUERY_VALUE_NULL;
-        operator_values_put(&node->value, &kept, 1);
+        query_values_put(&node->value, &kept, 1);
     }
     if (frames->has_bounded)
         operator_chain_set(node, row_name(series, series->entered_count),
@@ -324,7 +324,7 @@ static void write_values(struct series *series, const struct operator_delta *row
         struct query_value result;
         const char *own_problem = evaluate(series, i, &result);
         problem = problem ? problem : own_problem;
-        operator_values_put(&own->tail, &result, 1);
+        query_values_put(&own->tail, &result, 1);
     }
     series->written_count++;
     if (problem)
@@ -339,7 +339,7 @@ static bool write_row(struct operator_node *node, struct slice name, struct slic
     const struct frames frames = frames_of(node->stage);
     struct slice peers = slice_make(name.data, operator_chain_skip(node, name, TIE_SIZE).size);
     struct slice keys = operator_chain_skip(node, peers, TIMES_SIZE), head = waiting;
-    keys.size -= operator_chain_skip(node, keys, (size_t)operator_values_take_integer(&head)).size;
+    keys.size -= operator_chain_skip(node, keys, (size_t)query_values_take_integer(&head)).size;
     struct series series;
     struct operator_delta row;
     if (!series_load(node, keys, &series))

@@ -114,7 +114,7 @@ static int cursor_next(sqlite3_vtab_cursor *base)
     node->task->produced_size += ROW_COST_SIZE;
     if (--cursor->copy_count == 0 && operator_chain_next(&cursor->rows)) {
         struct slice row = cursor->rows.value;
-        cursor->copy_count = operator_values_take_integer(&row);
+        cursor->copy_count = query_values_take_integer(&row);
         if (row.size == 0)
             row = operator_chain_skip(node, cursor->rows.key, cursor->rows.prefix.size);
         operator_file_take(node->task, &row, cursor->values, node->input_counts[0]);
@@ -232,13 +232,13 @@ static bool keys_find(const struct run *run)
     if (node->stage->key_count == 0 || !operator_chain_next(&cursor))
         return node->stage->key_count == 0;
     struct slice row = cursor.value;
-    (void)operator_values_take_integer(&row);
+    (void)query_values_take_integer(&row);
     if (row.size == 0)
         row = operator_chain_skip(node, cursor.key, cursor.prefix.size);
     for (size_t i = 0; i < node->stage->key_count; i++) {
         struct query_value key;
         operator_file_take(node->task, &row, &key, 1);
-        operator_values_put(&node->value, &key, 1);
+        query_values_put(&node->value, &key, 1);
     }
     operator_chain_stop(&cursor);
     return true;
@@ -260,7 +260,7 @@ static void evaluate(struct run *run)
             text_add(&node->key, SLICE_LITERAL("o"));
         else
             operator_chain_put_number(&node->key, number);
-        operator_values_put(&node->key, node->results, node->stage->column_count);
+        query_values_put(&node->key, node->results, node->stage->column_count);
         if (node->key.size <= OPERATOR_ROWS_SIZE_MAX) {
             results_change(run, OPERATOR_SQL_RESULT_ADD, operator_file_bytes(task, &node->key));
         } else {
@@ -317,7 +317,7 @@ static bool retract_old(const struct run *run)
     bool is_done = true;
     while (is_done && operator_chain_next(&cursor)) {
         struct slice row = operator_chain_skip(node, cursor.key, cursor.prefix.size);
-        int64_t count = operator_values_take_integer(&cursor.value);
+        int64_t count = query_values_take_integer(&cursor.value);
         count = results_count(run, operator_chain_name(node, &node->key, 'o', row)) - count;
         correct(run, row, MIN(count, (int64_t)0));
         is_done = pass(run, cursor.key);
@@ -345,8 +345,7 @@ static bool add_new(const struct run *run)
             text_add(&node->key, row);
             struct slice stored =
                 operator_chain_get(node, operator_file_bytes(node->task, &node->key));
-            correct(run, row,
-                    sqlite3_column_int64(rows, 1) - operator_values_take_integer(&stored));
+            correct(run, row, sqlite3_column_int64(rows, 1) - query_values_take_integer(&stored));
         }
         if (!pass(run, key))
             break;
@@ -366,7 +365,7 @@ static void run_save(const struct run *run)
     if (run->phase != PHASE_FORGET) /* an empty key shows that the table is complete */
         results_change(run, OPERATOR_SQL_RESULT_ADD, SLICE_NULL);
     text_clear(&node->value);
-    operator_values_put(&node->value, values, COUNT_OF(values));
+    query_values_put(&node->value, values, COUNT_OF(values));
     operator_chain_store(node, 'd', run->group, operator_file_bytes(node->task, &node->value));
 }
 
@@ -377,9 +376,9 @@ static void run_begin(struct run *run, struct slice mark)
     struct partition *own = node->own;
     text_clear(&own->position);
     if (mark.size > 0) {
-        run->phase = (enum phase)(operator_values_take_integer(&mark) & 3);
-        run->id = operator_values_take_integer(&mark);
-        text_add(&own->position, operator_values_take_bytes(&mark));
+        run->phase = (enum phase)(query_values_take_integer(&mark) & 3);
+        run->id = query_values_take_integer(&mark);
+        text_add(&own->position, query_values_take_bytes(&mark));
     }
     operator_chain_check(node, mark);
     if (run->phase == PHASE_FORGET ||
@@ -402,7 +401,7 @@ static bool update(struct operator_node *node, struct slice group, struct slice 
     struct run run = {.node = node,
                       .group = group,
                       .origin = {.offset = -1,
-                                 .timestamp_ms = operator_values_take_integer(&mark),
+                                 .timestamp_ms = query_values_take_integer(&mark),
                                  .watermark_ms = OPERATOR_NO_TIME}};
     run_begin(&run, mark);
     if (run.phase == PHASE_RETRACT && retract_old(&run)) {

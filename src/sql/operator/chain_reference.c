@@ -134,6 +134,6 @@ struct slice operator_chain_reference_row(struct operator_reference *reference, 
     operator_file_take(scan->task, &row, scan->results, scan->stage->column_count);
     text_clear(&reference->row);
     for (size_t i = 0; i < reference->column_count; i++)
-        operator_values_put(&reference->row, &scan->results[reference->columns[i]], 1);
+        query_values_put(&reference->row, &scan->results[reference->columns[i]], 1);
     return operator_file_bytes(scan->task, &reference->row);
 }

@@ -1,10 +1,10 @@
 // The rows that pass between the stages of a chain: queues, dead letters, SQL, MAP and UNION.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A row in a queue has little-endian numbers and then its values (values.c): 4 bytes for the size
-// of the values, 8 for the weight, and for the origin 1 for the input, 4 for the partition, and 8
-// each for the offset, the timestamp and the watermark. With has_names, the name follows the values
-// and counts as part of them.
+// A row in a queue has little-endian numbers and then its values (query/values.c): 4 bytes for the
+// size of the values, 8 for the weight, and for the origin 1 for the input, 4 for the partition,
+// and 8 each for the offset, the timestamp and the watermark. With has_names, the name follows the
+// values and counts as part of them.
 //
 // A stage that fails on a row of a changing input, which a later row of the same epoch may retract,
 // counts it in the state of the output: 'f', the reason, the message and the row, as values.
@@ -49,7 +49,7 @@ static void write_letter(struct operator_task *task, const struct operator_delta
     if (!record && rest.size <= task->options.record_size_max / 8) {
         text_clear(&task->json);
         text_add_text(&task->json, "[");
-        for (struct query_value value; operator_values_take(&rest, &value, 1);) {
+        for (struct query_value value; query_values_take(&rest, &value, 1);) {
             text_add_text(&task->json, task->json.size > 1 ? "," : "");
             query_value_add_json(&task->json, &value);
         }
@@ -74,7 +74,7 @@ static void count_failure(struct operator_task *task, const struct operator_delt
                                         query_value_blob(slice_make(message, strlen(message) + 1))};
     text_clear(key);
     text_add_text(key, "f");
-    operator_values_put(key, texts, COUNT_OF(texts));
+    query_values_put(key, texts, COUNT_OF(texts));
     text_add(key, row->bytes);
     operator_chain_add_weight(operator_chain_output(task), operator_file_bytes(task, key),
                               row->weight, SLICE_NULL);
@@ -95,7 +95,7 @@ void operator_chain_reject(struct operator_node *node, const struct operator_del
 
 static const char *take_text(struct operator_task *task, struct slice *bytes)
 {
-    struct slice text = operator_values_take_bytes(bytes);
+    struct slice text = query_values_take_bytes(bytes);
     if (text.size > 0 && text.data[text.size - 1] == 0)
         return (const char *)operator_file_copy(task, &task->arena, text).data;
     operator_file_fail(task, ERR_CORRUPT, NULL);
@@ -215,7 +215,7 @@ void operator_chain_emit(struct operator_node *node, const struct query_value *v
                          int64_t weight, const struct operator_origin *origin)
 {
     size_t start = row_begin(node);
-    operator_values_put(&node->queue, values, node->stage->column_count);
+    query_values_put(&node->queue, values, node->stage->column_count);
     row_end(node, start, weight, origin);
 }
 

@@ -2,8 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A *version* is the partition and the timestamp of a record, and the run in which it was read, as
-// values (values.c). A new run, which is the stage's sequence, begins at each truncate event and
-// whenever the table is read again. The state of a table, with the names of operator_scan_name():
+// values (query/values.c). A new run, which is the stage's sequence, begins at each truncate event
+// and whenever the table is read again. The state of a table, with the names of
+// operator_scan_name():
 //   'r' name  the version and the row
 //   'd' name  the version of a deletion, while other partitions may still have an older record
 //   't'       the version of the last truncate event, for as long
@@ -56,7 +57,7 @@ static void row_put(struct operator_node *node, struct slice old, struct text *o
             !query_row_is_unchanged(operator_scan_fields(task),
                                     (size_t)column - QUERY_COLUMN_FIELDS))
             value = operator_scan_column(task, column);
-        operator_values_put(out, &value, 1);
+        query_values_put(out, &value, 1);
     }
 }
 
@@ -71,9 +72,9 @@ static struct operator_origin origin_of(const struct operator_task *task, int64_
 
 static struct version version_take(struct operator_node *node, struct slice bytes)
 {
-    struct version version = {.partition = operator_values_take_integer(&bytes)};
-    version.timestamp_ms = operator_values_take_integer(&bytes);
-    version.run = operator_values_take_integer(&bytes);
+    struct version version = {.partition = query_values_take_integer(&bytes)};
+    version.timestamp_ms = query_values_take_integer(&bytes);
+    version.run = query_values_take_integer(&bytes);
     version.row = bytes;
     operator_chain_check(node, bytes);
     return version;
@@ -89,9 +90,9 @@ static struct version version_put(struct operator_node *node)
 {
     const struct operator_row *row = &node->task->row;
     text_clear(&node->value);
-    operator_values_put_integer(&node->value, row->partition);
-    operator_values_put_integer(&node->value, row->timestamp_ms);
-    operator_values_put_integer(&node->value, node->sequence);
+    query_values_put_integer(&node->value, row->partition);
+    query_values_put_integer(&node->value, row->timestamp_ms);
+    query_values_put_integer(&node->value, node->sequence);
     return (struct version){row->partition, row->timestamp_ms, node->sequence, SLICE_NULL};
 }
 
@@ -111,7 +112,7 @@ static bool is_gone(struct operator_node *node, const struct version *version)
     if (node->sequence == 0)
         return false;
     struct slice first = operator_chain_get(node, SLICE_LITERAL("x"));
-    if (version->run < operator_values_take_integer(&first))
+    if (version->run < query_values_take_integer(&first))
         return true;
     struct slice stored = operator_chain_get(node, SLICE_LITERAL("t"));
     if (!stored.data)
@@ -256,7 +257,7 @@ void operator_chain_scan_reread(struct operator_task *task, size_t input)
         if (!is_scan_of(node, input))
             continue;
         text_clear(&node->value);
-        operator_values_put_integer(&node->value, ++node->sequence);
+        query_values_put_integer(&node->value, ++node->sequence);
         operator_chain_set(node, SLICE_LITERAL("x"), operator_file_bytes(task, &node->value));
         operator_chain_set(node, SLICE_LITERAL("t"), SLICE_NULL);
     }

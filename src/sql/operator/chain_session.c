@@ -89,8 +89,8 @@ static bool write_session(struct operator_node *node, struct slice name, struct 
         .prefix =
             operator_chain_name(node, &own->prefix, 'r', slice_make(keys_and_end.data, size))};
     text_clear(&own->bounds);
-    operator_values_put_integer(&own->bounds, operator_chain_number_at(node, value, 0));
-    operator_values_put_integer(&own->bounds, end);
+    query_values_put_integer(&own->bounds, operator_chain_number_at(node, value, 0));
+    query_values_put_integer(&own->bounds, end);
     struct slice bounds = operator_file_bytes(node->task, &own->bounds);
     bool is_done = !node->task->err;
     while (is_done && operator_chain_next(&cursor) &&

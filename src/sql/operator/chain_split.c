@@ -40,7 +40,7 @@ static bool row_send(struct operator_node *node, const struct operator_delta *ro
         return true;
     text_clear(&task->value);
     for (size_t i = 0; i < HEAD_COUNT; i++)
-        operator_values_put_integer(&task->value, head[i]);
+        query_values_put_integer(&task->value, head[i]);
     text_add(&task->value, row->bytes);
     text_clear(&node->key);
     for (size_t i = 0; i < stage->route_count; i++)
@@ -57,8 +57,8 @@ static bool watermark_send(struct operator_node *output)
     if (!operator_chain_report_failures(output))
         return false;
     text_clear(&output->value);
-    operator_values_put_integer(&output->value, task->progress.watermark_ms);
-    operator_values_put_integer(&output->value, task->progress.is_idle);
+    query_values_put_integer(&output->value, task->progress.watermark_ms);
+    query_values_put_integer(&output->value, task->progress.is_idle);
     struct slice now = operator_file_bytes(task, &output->value);
     if (slice_equal(operator_chain_get(output, SLICE_LITERAL("w")), now))
         return true;
@@ -77,7 +77,7 @@ size_t operator_chain_receive(struct operator_task *task)
     if (operator_input_take_watermark(task))
         return bytes.size;
     for (size_t i = 0; i < HEAD_COUNT; i++)
-        head[i] = operator_values_take_integer(&bytes);
+        head[i] = query_values_take_integer(&bytes);
     const struct operator_origin origin = {.input = (size_t)head[3],
                                            .partition = (uint32_t)head[4],
                                            .offset = head[5],

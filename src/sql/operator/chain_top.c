@@ -50,7 +50,7 @@ static void emit(const struct walk *walk, struct slice row, int64_t weight)
 {
     struct operator_node *node = walk->node;
     text_clear(&node->value);
-    operator_values_put_integer(&node->value, walk->place);
+    query_values_put_integer(&node->value, walk->place);
     operator_chain_emit_bytes(node, row, operator_file_bytes(node->task, &node->value), weight,
                               &walk->origin);
 }
@@ -62,7 +62,7 @@ static bool take_first(struct operator_node *node, struct slice group,
 {
     struct slice stored = operator_chain_load(node, 'c', group);
     struct walk walk = {node, group, row->origin,
-                        .place = stored.data ? operator_values_take_integer(&stored) : 0};
+                        .place = stored.data ? query_values_take_integer(&stored) : 0};
     int64_t count = MIN(row->weight, node->stage->limit - walk.place);
     if (count <= 0)
         return true;
@@ -129,7 +129,7 @@ static bool place_copies(struct walk *walk, const struct operator_cursor *cursor
 {
     struct operator_node *node = walk->node;
     struct slice row = cursor->value;
-    int64_t count = operator_values_take_integer(&row), limit = node->stage->limit;
+    int64_t count = query_values_take_integer(&row), limit = node->stage->limit;
     operator_chain_check(node, row);
     while (walk->copy_count < count && walk->place < limit) {
         (void)place_set(walk, row);
@@ -153,7 +153,7 @@ static void walk_save(const struct walk *walk, struct slice rank)
         query_value_integer(walk->origin.timestamp_ms), query_value_integer(walk->place),
         query_value_integer(walk->copy_count), query_value_blob(rank)};
     text_clear(&node->value);
-    operator_values_put(&node->value, values, COUNT_OF(values));
+    query_values_put(&node->value, values, COUNT_OF(values));
     operator_chain_store(node, 'd', walk->group, operator_file_bytes(node->task, &node->value));
 }
 
@@ -181,13 +181,13 @@ static bool update(struct operator_node *node, struct slice group, struct slice 
     struct walk walk = {.node = node,
                         .group = group,
                         .origin = {.offset = -1,
-                                   .timestamp_ms = operator_values_take_integer(&mark),
+                                   .timestamp_ms = query_values_take_integer(&mark),
                                    .watermark_ms = OPERATOR_NO_TIME}};
     bool is_resumed = mark.size > 0;
     if (is_resumed) {
-        walk.place = operator_values_take_integer(&mark);
-        walk.copy_count = operator_values_take_integer(&mark);
-        cursor.from = operator_values_take_bytes(&mark);
+        walk.place = query_values_take_integer(&mark);
+        walk.copy_count = query_values_take_integer(&mark);
+        cursor.from = query_values_take_bytes(&mark);
     }
     operator_chain_check(node, mark);
     if (node->task->err || ((!is_resumed || cursor.from.data) && !walk_rows(&walk, &cursor)))

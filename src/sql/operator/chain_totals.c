@@ -97,7 +97,7 @@ static int64_t set_add(const struct operator_totals *totals, size_t index,
     if (weight < 0 && adds(call) && !node->task->err)
         *argument = set_member(totals, operator_chain_get(node, key));
     text_clear(bytes);
-    operator_values_put(bytes, argument, call->function != PLAN_COUNT);
+    query_values_put(bytes, argument, call->function != PLAN_COUNT);
     return operator_chain_count(node, key, weight, operator_file_bytes(node->task, bytes));
 }
 
@@ -210,7 +210,7 @@ static void add_extreme(struct operator_totals *totals, size_t index, struct que
 {
     const struct plan_call *call = &totals->node->stage->calls[index];
     struct operator_accumulator *to = &totals->list[index];
-    int order = operator_values_compare(&argument, &to->value);
+    int order = query_values_compare(&argument, &to->value);
     if (has_set(totals->node, call) && set_add(totals, index, &argument, weight) == 0)
         to->is_stale |= order == 0;
     if (weight > 0 &&
@@ -295,11 +295,11 @@ void operator_chain_totals_put(struct operator_totals *totals, struct text *out)
     for (size_t i = 0; i < totals->node->stage->call_count; i++) {
         const struct plan_call *call = &totals->node->stage->calls[i];
         refresh(totals, i);
-        operator_values_put_integer(out, totals->list[i].count);
+        query_values_put_integer(out, totals->list[i].count);
         for (size_t n = 0; n < sum_count(call); n++)
             operator_sum_put(out, &totals->list[i].sum[n]);
         if (is_extreme(call) || is_positional(call))
-            operator_values_put(out, &totals->list[i].value, 1);
+            query_values_put(out, &totals->list[i].value, 1);
     }
 }
 
@@ -320,7 +320,7 @@ bool operator_chain_totals_take(struct operator_totals *totals, struct slice *by
         }
         if (!is_stored || !has_memory)
             continue;
-        to->count = operator_values_take_integer(bytes);
+        to->count = query_values_take_integer(bytes);
         for (size_t n = 0; n < sum_count(call); n++)
             operator_sum_take(bytes, &to->sum[n]);
         if (is_extreme(call) || is_positional(call))

@@ -31,8 +31,8 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
     operator_chain_put_key(&node->key, row->values, stage->key_count);
     const struct query_value keys = query_value_blob(operator_file_bytes(node->task, &node->key));
     text_clear(&node->value);
-    operator_values_put_integer(&node->value, time_us);
-    operator_values_put(&node->value, &keys, 1);
+    query_values_put_integer(&node->value, time_us);
+    query_values_put(&node->value, &keys, 1);
     operator_chain_put_waiting(&node->value, row);
     (void)operator_chain_name(node, &node->key, 'w', SLICE_NULL);
     operator_chain_put_number(&node->key, row->side ? function_time_floor(time_us, 1000) : time_ms);
@@ -49,22 +49,22 @@ static bool apply(struct operator_node *node, struct slice name, struct slice va
     const struct query_value null = QUERY_VALUE_NULL;
     struct operator_delta row;
     bool is_left = operator_chain_number_at(node, name, 2 * (size_t)OPERATOR_CHAIN_NUMBER_SIZE);
-    int64_t time_us = operator_values_take_integer(&value);
-    struct slice keys = operator_values_take_bytes(&value);
+    int64_t time_us = query_values_take_integer(&value);
+    struct slice keys = query_values_take_bytes(&value);
     operator_chain_take_waiting(node, value, &row);
     struct slice version = operator_chain_load(node, 'k', keys);
-    int64_t version_us = version.data ? operator_values_take_integer(&version) : INT64_MIN;
+    int64_t version_us = version.data ? query_values_take_integer(&version) : INT64_MIN;
     if (node->task->err)
         return false;
     text_clear(&node->value);
     if (is_left) {
         for (size_t i = 0; !version.data && i < node->input_counts[1]; i++)
-            operator_values_put(&node->value, &null, 1);
+            query_values_put(&node->value, &null, 1);
         operator_chain_emit_bytes(
             node, row.bytes, version.data ? version : operator_file_bytes(node->task, &node->value),
             row.weight, &row.origin);
     } else if (time_us >= version_us) {
-        operator_values_put_integer(&node->value, time_us);
+        query_values_put_integer(&node->value, time_us);
         text_add(&node->value, row.bytes);
         operator_chain_store(node, 'k', keys, operator_file_bytes(node->task, &node->value));
     }

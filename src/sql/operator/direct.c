@@ -137,9 +137,9 @@ bool operator_direct_run(struct operator_task *task)
         struct query_value value = operator_scan_column(task, test->column);
         if (value.type == SQLITE_NULL)
             return true;
-        if (operator_values_has_bytes(&value) != operator_values_has_bytes(&test->literal))
+        if (query_values_has_bytes(&value) != query_values_has_bytes(&test->literal))
             return false;
-        int order = operator_values_compare(&value, &test->literal);
+        int order = query_values_compare(&value, &test->literal);
         if (test->accepts[1 + (order > 0) - (order < 0)] != 'y')
             return true;
     }
@@ -148,13 +148,13 @@ bool operator_direct_run(struct operator_task *task)
         struct query_value value = column >= 0            ? operator_scan_column(task, column)
                                    : column == ALWAYS_ONE ? query_value_integer(1)
                                                           : QUERY_VALUE_NULL;
-        if (operator_values_has_bytes(&value) && i - first < plan->function_count &&
+        if (query_values_has_bytes(&value) && i - first < plan->function_count &&
             plan->functions[i - first] >= OPERATOR_SUM &&
             plan->functions[i - first] <= OPERATOR_AVG) {
             text_clear(&task->rows);
             return false;
         }
-        operator_values_put(&task->rows, &value, 1);
+        query_values_put(&task->rows, &value, 1);
     }
     return true;
 }

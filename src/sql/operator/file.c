@@ -112,7 +112,7 @@ struct slice operator_file_copy(struct operator_task *task, struct arena *arena,
 void operator_file_take(struct operator_task *task, struct slice *bytes, struct query_value *out,
                         size_t count)
 {
-    if (operator_values_take(bytes, out, count))
+    if (query_values_take(bytes, out, count))
         return;
     operator_file_fail(task, ERR_CORRUPT, NULL);
     for (size_t i = 0; i < count; i++)

@@ -52,7 +52,7 @@ static void accumulate(struct operator_task *task, enum operator_function functi
         to->value.type = SQLITE_FLOAT;
         return;
     }
-    int order = operator_values_compare(&from->value, &to->value);
+    int order = query_values_compare(&from->value, &to->value);
     if (to->value.type != SQLITE_NULL && (function == OPERATOR_MIN ? order >= 0 : order <= 0))
         return;
     to->value = from->value;
@@ -83,8 +83,8 @@ static void add_argument(struct operator_task *task, struct group *group, size_t
     struct accumulator one = {.count = 1, .value = QUERY_VALUE_NULL};
     if (function == OPERATOR_DISTINCT) {
         task->key.size = group->key.size;
-        operator_values_put_integer(&task->key, (int64_t)index);
-        operator_values_put_key(&task->key, value, 1);
+        query_values_put_integer(&task->key, (int64_t)index);
+        query_values_put_key(&task->key, value, 1);
         struct group *distinct = group_get(task, 0);
         if (distinct) {
             distinct->owner = group;
@@ -115,7 +115,7 @@ static void consume(struct operator_task *task, struct slice rows)
         operator_file_take(task, &rows, values + first_count, plan->scan_count - first_count);
         text_clear(&task->key);
         text_add(&task->key, slice_make(time, sizeof(time)));
-        operator_values_put_key(&task->key, values, plan->key_count);
+        query_values_put_key(&task->key, values, plan->key_count);
         struct group *group = group_get(task, plan->function_count);
         if (!group)
             return;
@@ -140,15 +140,15 @@ static struct slice encode(struct operator_task *task, const struct group *group
 {
     struct text *out = &task->value;
     text_clear(out);
-    operator_values_put_integer(out, (group->is_visible ? VISIBLE : 0) |
-                                         (group->is_renamed ? RENAMED : 0));
+    query_values_put_integer(out,
+                             (group->is_visible ? VISIBLE : 0) | (group->is_renamed ? RENAMED : 0));
     text_add(out, group->first);
     for (size_t i = 0; i < task->plan->function_count; i++) {
         const struct accumulator *from = &group->accumulators[i];
         const struct query_value values[] = {query_value_integer(from->count), from->value,
                                              query_value_integer((int64_t)from->low),
                                              query_value_integer(from->high)};
-        operator_values_put(out, values, is_sum(task->plan->functions[i]) ? 4 : 2);
+        query_values_put(out, values, is_sum(task->plan->functions[i]) ? 4 : 2);
     }
     return operator_file_bytes(task, out);
 }
@@ -156,7 +156,7 @@ static struct slice encode(struct operator_task *task, const struct group *group
 static void merge(struct operator_task *task, struct group *group, struct slice stored)
 {
     const struct operator_plan *plan = task->plan;
-    int64_t flags = operator_values_take_integer(&stored);
+    int64_t flags = query_values_take_integer(&stored);
     group->is_visible = flags & VISIBLE;
     group->is_renamed = flags & RENAMED;
     struct slice first = stored;
@@ -227,17 +227,17 @@ static bool has_twin(struct operator_task *task, struct slice key)
         return false;
     }
     text_clear(&task->json);
-    operator_values_add_record_key(&task->json, is_text ? &twin : &value, 1, NULL, false);
+    query_values_add_record_key(&task->json, is_text ? &twin : &value, 1, NULL, false);
     struct slice spelled = operator_file_bytes(task, &task->json);
     if (!is_text)
         twin = (struct query_value){.type = SQLITE_TEXT, .bytes = spelled};
     else if (!slice_equal(spelled, value.bytes))
         return false;
     text_clear(&task->key);
-    operator_values_put_key(&task->key, &twin, 1);
+    query_values_put_key(&task->key, &twin, 1);
     struct slice stored =
         operator_entry_get(task, OPERATOR_FOREVER, operator_file_bytes(task, &task->key));
-    return stored.data && !(operator_values_take_integer(&stored) & RENAMED);
+    return stored.data && !(query_values_take_integer(&stored) & RENAMED);
 }
 
 /* Changes the key of the last output, unless the column _key has given it another one. */
@@ -246,7 +246,7 @@ static void rename_output(struct operator_task *task, const struct query_value *
     struct operator_output *output =
         (struct operator_output *)(task->outputs.data + task->outputs.size) - 1;
     text_clear(&task->json);
-    operator_values_add_record_key(&task->json, term, 1, NULL, false);
+    query_values_add_record_key(&task->json, term, 1, NULL, false);
     if (!slice_equal(operator_file_bytes(task, &task->json), output->record.key))
         return;
     text_clear(&task->json);
@@ -343,7 +343,7 @@ static sqlite3_stmt *collect(struct operator_task *task, sqlite3_stmt *rows, str
             merge(task, group, operator_file_data(task, rows, 1));
         } else if (!slice_equal(key, operator_file_bytes(task, &task->key))) {
             struct slice rest = slice_make(key.data + group->key.size, key.size - group->key.size);
-            uint64_t index = (uint64_t)operator_values_take_integer(&rest);
+            uint64_t index = (uint64_t)query_values_take_integer(&rest);
             if (index < plan->function_count)
                 distinct[index]++;
             text_clear(&task->key);

@@ -2,10 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The changelog has pieces of rows. The key of a piece is 'h', the input as one byte, and the
-// piece's number as 8 big-endian bytes. Its value is a list of blobs (values.c), each with the
-// origin and the used columns of a row. A row's id is the piece's number followed by INDEX_BITS for
-// its index. A piece gets its tombstone with the deletion of its last row, so a restore can bring
-// back rows that were done with; the progress keeps them from being evaluated again.
+// piece's number as 8 big-endian bytes. Its value is a list of blobs (query/values.c), each with
+// the origin and the used columns of a row. A row's id is the piece's number followed by INDEX_BITS
+// for its index. A piece gets its tombstone with the deletion of its last row, so a restore can
+// bring back rows that were done with; the progress keeps them from being evaluated again.
 #include "sql/operator/resident.h"
 
 #define INDEX_BITS     OPERATOR_PIECE_BITS
@@ -16,7 +16,7 @@ void operator_held_put_session(const struct operator_plan *plan, const struct qu
                                struct text *out)
 {
     for (size_t i = 0; i < plan->session_count; i++)
-        operator_values_put_key(
+        query_values_put_key(
             out, &values[plan->sources[plan->driver].slots[plan->session_columns[i]]], 1);
 }
 
@@ -29,8 +29,8 @@ void operator_held_describe(struct operator_task *task, struct slice data, struc
     operator_file_take(task, &data, values, source->used_count);
     for (int i = 0; i < source->probe_count; i++)
         for (int j = 0; j < source->probes[i].count; j++)
-            hashes[i] = operator_values_hash(hashes[i],
-                                             &values[source->slots[source->probes[i].columns[j]]]);
+            hashes[i] =
+                query_values_hash(hashes[i], &values[source->slots[source->probes[i].columns[j]]]);
 }
 
 void operator_held_insert(struct operator_task *task, int64_t id, struct slice data)
@@ -53,7 +53,7 @@ void operator_held_insert(struct operator_task *task, int64_t id, struct slice d
 void operator_held_insert_piece(struct operator_task *task, int64_t number, struct slice bytes)
 {
     for (int64_t id = number << INDEX_BITS; bytes.size > 0 && !task->err; id++)
-        operator_held_insert(task, id, operator_values_take_bytes(&bytes));
+        operator_held_insert(task, id, query_values_take_bytes(&bytes));
 }
 
 void operator_held_change(struct operator_task *task, size_t input, int64_t number,
@@ -91,7 +91,7 @@ void operator_held_add(struct operator_task *task, struct slice columns)
     if (!operator_resident_applies(task->plan))
         operator_held_insert(task, piece->number << INDEX_BITS | piece->count, data.bytes);
     piece->count++;
-    operator_values_put(&piece->rows, &data, 1);
+    query_values_put(&piece->rows, &data, 1);
     task->produced_size += data.bytes.size;
 }
 

@@ -60,7 +60,7 @@ static int evaluate(struct operator_task *task)
             emit(task, results);
         } else if (index >= skipped) {
             text_clear(&task->value);
-            operator_values_put(&task->value, results, task->plan->scan_count);
+            query_values_put(&task->value, results, task->plan->scan_count);
             (void)operator_file_query(
                 task,
                 &(struct operator_query){OPERATOR_SQL_SPOOL_ADD, .numbers = {index},

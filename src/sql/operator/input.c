@@ -1,8 +1,8 @@
 // Takes the records of a step: copies tables, checks times, and reads and writes the by-key topic.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A record of the by-key topic is a list of values (values.c). It begins with the number of the
-// task that wrote it, followed by that task's watermark and idleness. Or it begins with -1,
+// A record of the by-key topic is a list of values (query/values.c). It begins with the number of
+// the task that wrote it, followed by that task's watermark and idleness. Or it begins with -1,
 // followed by the origin of a record and one of its rows; chain_split.c has the form for a chain.
 #include "lib/base/hash.h"
 #include "sql/operator/state.h"
@@ -67,7 +67,7 @@ static void put_merged(struct operator_task *task, struct text *out)
         }
         struct query_value value =
             is_unchanged && rows ? old[i] : operator_scan_column(task, column);
-        operator_values_put(out, &value, 1);
+        query_values_put(out, &value, 1);
     }
     (void)sqlite3_reset(rows);
 }
@@ -247,11 +247,11 @@ bool operator_input_take_watermark(struct operator_task *task)
 {
     struct operator_partitions *senders = &task->partitions[task->plan->summary.input_count + 1];
     struct slice bytes = task->row.record->raw_value;
-    int64_t sender = operator_values_take_integer(&bytes);
+    int64_t sender = query_values_take_integer(&bytes);
     if (sender < 0)
         return false;
-    int64_t watermark_ms = operator_values_take_integer(&bytes);
-    bool is_idle = operator_values_take_integer(&bytes);
+    int64_t watermark_ms = query_values_take_integer(&bytes);
+    bool is_idle = query_values_take_integer(&bytes);
     if (!bytes.data || sender >= senders->count) {
         operator_file_fail(task, ERR_INVALID, OPERATOR_FOREIGN_RECORD);
         return true;
@@ -269,7 +269,7 @@ static bool receive(struct operator_task *task)
     struct slice bytes = task->row.record->raw_value;
     if (operator_input_take_watermark(task))
         return false;
-    (void)operator_values_take_integer(&bytes);
+    (void)query_values_take_integer(&bytes);
     operator_scan_take_origin(task, &bytes, &task->row);
     task->shipped = bytes;
     return !task->err && check_lateness(task, OPERATOR_NO_TIME);
@@ -331,14 +331,14 @@ static uint64_t route(struct operator_task *task, const struct query_value *valu
     const struct operator_plan *plan = task->plan;
     const struct operator_source *source = &plan->sources[task->row.input];
     if (plan->kind == OPERATOR_SPANS)
-        return operator_values_hash(0, &values[source->slots[source->route_column]]);
+        return query_values_hash(0, &values[source->slots[source->route_column]]);
     text_clear(&task->key);
     if (plan->kind == OPERATOR_SESSIONS)
         operator_held_put_session(plan, values, &task->key);
     else if (plan->kind == OPERATOR_WINDOWS)
-        operator_values_put_integer(&task->key, task->window_start_ms);
+        query_values_put_integer(&task->key, task->window_start_ms);
     else
-        operator_values_put_key(&task->key, values, plan->key_count);
+        query_values_put_key(&task->key, values, plan->key_count);
     return hash_siphash(seed, operator_file_bytes(task, &task->key));
 }
 
@@ -361,9 +361,9 @@ void operator_input_ship(struct operator_task *task, struct slice rows)
     while (rows.size > 0 && !task->err) {
         operator_file_take(task, &rows, values, count);
         text_clear(&task->value);
-        operator_values_put_integer(&task->value, -1);
+        query_values_put_integer(&task->value, -1);
         operator_scan_put_origin(task, &task->value);
-        operator_values_put(&task->value, values, count);
+        query_values_put(&task->value, values, count);
         operator_input_ship_value(task, route(task, values));
     }
 }
@@ -371,9 +371,9 @@ void operator_input_ship(struct operator_task *task, struct slice rows)
 void operator_input_ship_watermark(struct operator_task *task)
 {
     text_clear(&task->value);
-    operator_values_put_integer(&task->value, task->options.task_index);
-    operator_values_put_integer(&task->value, task->progress.watermark_ms);
-    operator_values_put_integer(&task->value, task->progress.is_idle);
+    query_values_put_integer(&task->value, task->options.task_index);
+    query_values_put_integer(&task->value, task->progress.watermark_ms);
+    query_values_put_integer(&task->value, task->progress.is_idle);
     for (uint32_t i = 0; i < task->plan->statement.options.parallelism; i++)
         operator_input_ship_value(task, i);
 }

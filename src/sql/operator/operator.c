@@ -71,8 +71,8 @@ static void load(struct operator_task *task)
     operator_progress_decode(task, true, meta_get(task, META_TABLES, &task->value));
     struct slice mark = meta_get(task, META_MARK, &task->value);
     if (!is_ahead) {
-        task->mark.offset = operator_values_take_integer(&mark);
-        task->mark.time_ms = operator_values_take_integer(&mark);
+        task->mark.offset = query_values_take_integer(&mark);
+        task->mark.time_ms = query_values_take_integer(&mark);
     }
     task->swept_ms = OPERATOR_NO_TIME;
     task->only_id = -1;
@@ -153,8 +153,8 @@ static void meta_write(struct operator_task *task, struct operator_mark mark)
     operator_progress_encode(task, true, &task->value);
     meta_set(task, META_TABLES, &task->value);
     text_clear(&task->value);
-    operator_values_put_integer(&task->value, mark.offset);
-    operator_values_put_integer(&task->value, mark.time_ms);
+    query_values_put_integer(&task->value, mark.offset);
+    query_values_put_integer(&task->value, mark.time_ms);
     meta_set(task, META_MARK, &task->value);
     measure(task);
 }

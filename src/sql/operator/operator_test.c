@@ -576,9 +576,9 @@ static void a_full_step_is_followed_by_another(void **state)
 static void watermark_send(struct job *job, int64_t sender, int64_t watermark_ms, bool is_idle)
 {
     struct text value = {0};
-    operator_values_put_integer(&value, sender);
-    operator_values_put_integer(&value, watermark_ms);
-    operator_values_put_integer(&value, is_idle);
+    query_values_put_integer(&value, sender);
+    query_values_put_integer(&value, watermark_ms);
+    query_values_put_integer(&value, is_idle);
     topic_add(job->inputs[1], 0, SLICE_NULL, text_slice(&value));
     text_deinit(&value);
     job_run(job, 100, false);

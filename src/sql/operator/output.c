@@ -258,9 +258,9 @@ static void set_defaults(struct operator_task *task, const struct operator_defau
             row->record ? row->raw_key : operator_file_copy(task, &task->arena, row->raw_key);
     } else if (defaults->keys) {
         text_clear(&task->json);
-        operator_values_add_record_key(&task->json, defaults->keys, defaults->key_count,
-                                       task->plan->key_types,
-                                       task->plan->statement.options.typed_output);
+        query_values_add_record_key(&task->json, defaults->keys, defaults->key_count,
+                                    task->plan->key_types,
+                                    task->plan->statement.options.typed_output);
         record->key = keep_json(task);
     }
     if (row && task->plan->is_copy) {

@@ -234,10 +234,10 @@ static void plan_statement(struct operator_planner *planner)
     tokens->arena = &plan->arena;
     tokens->text = written;
     if (planner->version == OPERATOR_PLAN_TYPED)
-        tokens->text = arena_copy(
-            &plan->arena, planner->binding
-                              ? planner->binding->bound.sql
-                              : slice_or_empty(operator_values_take_bytes(&planner->saved)));
+        tokens->text =
+            arena_copy(&plan->arena,
+                       planner->binding ? planner->binding->bound.sql
+                                        : slice_or_empty(query_values_take_bytes(&planner->saved)));
     if (!tokens->text.data) {
         planner->err = syntax_token_no_memory(tokens);
         return;
@@ -286,12 +286,11 @@ enum err operator_plan_load(struct slice saved, operator_frozen_fn frozen,
     struct operator_planner planner = {.saved = saved, .frozen = frozen, .meter = meter};
     struct operator_plan *plan = NULL;
     planner.layout = operator_plan_keep_take(&planner.saved);
-    planner.version = operator_values_take_integer(&planner.saved);
+    planner.version = query_values_take_integer(&planner.saved);
     bool is_known = planner.version >= 1 && planner.version <= OPERATOR_PLAN_FAST;
-    enum err err =
-        is_known
-            ? operator_plan_make(&planner, operator_values_take_bytes(&planner.saved), &plan, error)
-            : ERR_OK;
+    enum err err = is_known ? operator_plan_make(&planner, query_values_take_bytes(&planner.saved),
+                                                 &plan, error)
+                            : ERR_OK;
     if (is_known && planner.saved.data && (err || planner.saved.size == 0)) {
         if (!err)
             *out = plan;

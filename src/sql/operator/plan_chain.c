@@ -1,8 +1,9 @@
 // Saves and loads the stages of a chain, and completes its plan from them.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A saved chain is a list of values (values.c) in the order in which chain_code() visits them. It
-// has the generated SQL, so a later planner cannot change the state of a query that is running.
+// A saved chain is a list of values (query/values.c) in the order in which chain_code() visits
+// them. It has the generated SQL, so a later planner cannot change the state of a query that is
+// running.
 #include "lib/base/hex.h"
 #include "sql/operator/chain_core.h"
 #include "sql/operator/plan_code.h"

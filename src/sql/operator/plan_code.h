@@ -14,10 +14,10 @@ static inline int64_t operator_plan_code_number(struct operator_coder *coder, in
                                                 int64_t low, int64_t high)
 {
     if (coder->out) {
-        operator_values_put_integer(coder->out, number);
+        query_values_put_integer(coder->out, number);
         return number;
     }
-    number = operator_values_take_integer(&coder->in);
+    number = query_values_take_integer(&coder->in);
     if (coder->in.data && number >= low && number <= high)
         return number;
     coder->in = SLICE_NULL;
@@ -33,10 +33,10 @@ static inline struct slice operator_plan_code_text(struct operator_coder *coder,
 {
     if (coder->out) {
         const struct query_value value = query_value_blob(text);
-        operator_values_put(coder->out, &value, 1);
+        query_values_put(coder->out, &value, 1);
         return text;
     }
-    text = operator_values_take_bytes(&coder->in);
+    text = query_values_take_bytes(&coder->in);
     struct slice copy = arena_copy(&coder->planner->plan->arena, text);
     if (text.data && !copy.data)
         operator_plan_no_memory(coder->planner);

@@ -1,8 +1,9 @@
 // Saves and loads the statements and the numbers of pass, fold, hold and rank.
 // SPDX-License-Identifier: Apache-2.0
 //
-// They are a list of values (values.c) in the order in which plan_code() visits them. The list has
-// the generated SQL, so a later planner cannot change the state of a query that is running.
+// They are a list of values (query/values.c) in the order in which plan_code() visits them. The
+// list has the generated SQL, so a later planner cannot change the state of a query that is
+// running.
 #include "sql/operator/plan_code.h"
 #include "sql/operator/plan_fast.h"
 

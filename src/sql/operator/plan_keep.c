@@ -4,7 +4,7 @@
 // A group has a slot for each column and each aggregate. A slot that the new query does not use
 // stays in the layout but gets NULL from then on, so no later query may use it again.
 //
-// A layout is a list of values (values.c): for each slot its function or -1, whether it is
+// A layout is a list of values (query/values.c): for each slot its function or -1, whether it is
 // used, and its SQL. A plan with an inherited layout is saved as MARK, the layout, and the rest.
 #include "sql/operator/plan.h"
 
@@ -21,9 +21,9 @@ static bool is_alike(struct slice a, struct slice b)
 
 static bool slot_take(struct slice *layout, struct operator_slot *out)
 {
-    out->function = (int)operator_values_take_integer(layout);
-    out->is_usable = operator_values_take_integer(layout);
-    out->sql = operator_values_take_bytes(layout);
+    out->function = (int)query_values_take_integer(layout);
+    out->is_usable = query_values_take_integer(layout);
+    out->sql = query_values_take_bytes(layout);
     out->is_used = false;
     out->scan = NULL;
     return out->sql.data && out->function >= OPERATOR_SLOT_COLUMN &&
@@ -69,7 +69,7 @@ static void slots_add(struct operator_planner *planner, const struct operator_sl
         const struct query_value values[] = {query_value_integer(slot->function),
                                              query_value_integer(slot->is_used),
                                              query_value_blob(slot->sql)};
-        operator_values_put(layout, values, COUNT_OF(values));
+        query_values_put(layout, values, COUNT_OF(values));
         text_add_format(&planner->signature, "%d %.*s;", slot->function, (int)slot->sql.size,
                         (const char *)slot->sql.data);
         text_add_text(list, list->size ? ", " : "");
@@ -117,9 +117,9 @@ void operator_plan_keep_end(struct operator_planner *planner, const struct opera
 struct slice operator_plan_keep_take(struct slice *saved)
 {
     struct slice rest = *saved;
-    if (operator_values_take_integer(&rest) != MARK)
+    if (query_values_take_integer(&rest) != MARK)
         return SLICE_NULL;
-    struct slice layout = operator_values_take_bytes(&rest);
+    struct slice layout = query_values_take_bytes(&rest);
     *saved = rest;
     return layout;
 }
@@ -127,7 +127,7 @@ struct slice operator_plan_keep_take(struct slice *saved)
 void operator_plan_keep_put(struct slice layout, struct text *out)
 {
     const struct query_value head[] = {query_value_integer(MARK), query_value_blob(layout)};
-    operator_values_put(out, head, layout.data ? COUNT_OF(head) : 0);
+    query_values_put(out, head, layout.data ? COUNT_OF(head) : 0);
 }
 
 bool operator_plan_continues(const struct operator_plan *plan, const struct operator_plan *earlier)

@@ -1,8 +1,8 @@
 // Writes a plan as bytes, and reads those bytes for the planner.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A saved plan is a list of values (values.c): the version and the statement; for each use of a
-// topic its exact name; and after the first use of an input, its time and fields.
+// A saved plan is a list of values (query/values.c): the version and the statement; for each use of
+// a topic its exact name; and after the first use of an input, its time and fields.
 //
 // Version 2 is written only for a query that version 1 cannot express. It has the SELECT that the
 // binder wrote after the statement, and each input's fields as one blob of query_fields_save(). It
@@ -18,18 +18,18 @@
 static void fields_load_v1(struct operator_planner *planner, struct query_fields *fields)
 {
     struct slice *saved = &planner->saved;
-    for (int64_t count = operator_values_take_integer(saved);
+    for (int64_t count = query_values_take_integer(saved);
          count > 0 && saved->data && !planner->err; count--) {
         struct query_field *field =
-            query_fields_add(fields, slice_or_empty(operator_values_take_bytes(saved)));
+            query_fields_add(fields, slice_or_empty(query_values_take_bytes(saved)));
         if (!field || fields->count > QUERY_FIELDS_NAMED_MAX) {
             planner->err = syntax_token_no_memory(&planner->select.tokens);
             return;
         }
-        field->seen = (uint32_t)operator_values_take_integer(saved);
-        field->has_fractions = operator_values_take_integer(saved);
+        field->seen = (uint32_t)query_values_take_integer(saved);
+        field->has_fractions = query_values_take_integer(saved);
         field->type.kind =
-            (enum syntax_type)((uint64_t)operator_values_take_integer(saved) % (SYNTAX_JSON + 1));
+            (enum syntax_type)((uint64_t)query_values_take_integer(saved) % (SYNTAX_JSON + 1));
     }
 }
 
@@ -37,21 +37,21 @@ void operator_plan_load_source(struct operator_planner *planner, size_t input)
 {
     struct operator_source *source = &planner->plan->sources[input];
     struct slice *saved = &planner->saved;
-    source->declared_time = operator_values_take_bytes(saved);
+    source->declared_time = query_values_take_bytes(saved);
     if (source->declared_time.data)
         source->declared_time = slice_text(operator_plan_format(
             planner, "%.*s", (int)source->declared_time.size, source->declared_time.data));
-    source->delay_ms = operator_values_take_integer(saved);
+    source->delay_ms = query_values_take_integer(saved);
     if (source->delay_ms < 0 || source->delay_ms > OPERATOR_TIME_MS_MAX) {
         source->delay_ms = 0;
         *saved = SLICE_NULL;
     }
-    planner->plan->summary.inputs[input].is_watermark_given = operator_values_take_integer(saved);
+    planner->plan->summary.inputs[input].is_watermark_given = query_values_take_integer(saved);
     if (planner->version == 1) {
         fields_load_v1(planner, &source->fields);
         return;
     }
-    enum err err = query_fields_load(&source->fields, operator_values_take_bytes(saved));
+    enum err err = query_fields_load(&source->fields, query_values_take_bytes(saved));
     if (err == ERR_NO_MEMORY)
         planner->err = syntax_token_no_memory(&planner->select.tokens);
     else if (err || source->fields.count > QUERY_FIELDS_NAMED_MAX)
@@ -67,15 +67,15 @@ void operator_plan_damage(struct operator_planner *planner)
 static void blob_save(struct text *out, struct slice bytes)
 {
     struct query_value value = query_value_blob(bytes);
-    operator_values_put(out, &value, 1);
+    query_values_put(out, &value, 1);
 }
 
 static void source_save(const struct operator_planner *planner, size_t input, struct text *out)
 {
     const struct operator_source *source = &planner->plan->sources[input];
     blob_save(out, source->declared_time);
-    operator_values_put_integer(out, source->delay_ms);
-    operator_values_put_integer(out, planner->plan->summary.inputs[input].is_watermark_given);
+    query_values_put_integer(out, source->delay_ms);
+    query_values_put_integer(out, planner->plan->summary.inputs[input].is_watermark_given);
     if (planner->version > 1) {
         struct text fields = {0};
         query_fields_save(&source->fields, &fields);
@@ -84,13 +84,13 @@ static void source_save(const struct operator_planner *planner, size_t input, st
         text_deinit(&fields);
         return;
     }
-    operator_values_put_integer(out, (int64_t)source->fields.count);
+    query_values_put_integer(out, (int64_t)source->fields.count);
     for (const struct query_field *field = source->fields.list;
          field < source->fields.list + source->fields.count; field++) {
         blob_save(out, slice_text(field->name));
-        operator_values_put_integer(out, field->seen);
-        operator_values_put_integer(out, field->has_fractions);
-        operator_values_put_integer(out, field->is_inferred ? SYNTAX_ANY : field->type.kind);
+        query_values_put_integer(out, field->seen);
+        query_values_put_integer(out, field->has_fractions);
+        query_values_put_integer(out, field->is_inferred ? SYNTAX_ANY : field->type.kind);
     }
 }
 
@@ -98,15 +98,15 @@ static void type_save(struct text *out, struct syntax_data_type type)
 {
     const int64_t numbers[] = {type.kind, type.precision, type.scale, type.is_numeric};
     for (size_t i = 0; i < COUNT_OF(numbers); i++)
-        operator_values_put_integer(out, numbers[i]);
+        query_values_put_integer(out, numbers[i]);
 }
 
 static struct syntax_data_type type_load(struct operator_planner *planner)
 {
-    uint64_t kind = (uint64_t)operator_values_take_integer(&planner->saved);
-    uint64_t precision = (uint64_t)operator_values_take_integer(&planner->saved);
-    uint64_t scale = (uint64_t)operator_values_take_integer(&planner->saved);
-    bool is_numeric = operator_values_take_integer(&planner->saved);
+    uint64_t kind = (uint64_t)query_values_take_integer(&planner->saved);
+    uint64_t precision = (uint64_t)query_values_take_integer(&planner->saved);
+    uint64_t scale = (uint64_t)query_values_take_integer(&planner->saved);
+    bool is_numeric = query_values_take_integer(&planner->saved);
     if (kind <= SYNTAX_SPAN && precision <= PRECISION_MAX && scale <= precision)
         return (struct syntax_data_type){(enum syntax_type)kind, (uint8_t)precision, (uint8_t)scale,
                                          is_numeric};
@@ -133,7 +133,7 @@ void operator_plan_load_types(struct operator_planner *planner)
     struct operator_plan *plan = planner->plan;
     for (size_t i = 0; i < plan->column_count; i++) {
         plan->columns[i].type = type_load(planner);
-        plan->columns[i].lag_ms = operator_values_take_integer(&planner->saved);
+        plan->columns[i].lag_ms = query_values_take_integer(&planner->saved);
     }
     struct syntax_data_type *types = operator_plan_key_types(planner);
     for (size_t i = 0; types && i < operator_plan_key_count(plan); i++)
@@ -143,15 +143,15 @@ void operator_plan_load_types(struct operator_planner *planner)
 static void stages_save(const struct operator_planner *planner, struct text *out)
 {
     const struct operator_plan *plan = planner->plan;
-    operator_values_put_integer(out, (int64_t)plan->summary.input_count);
+    query_values_put_integer(out, (int64_t)plan->summary.input_count);
     for (size_t i = 0; i < plan->summary.input_count; i++) {
         blob_save(out, plan->summary.inputs[i].name);
         source_save(planner, i, out);
     }
-    operator_values_put_integer(out, (int64_t)plan->column_count);
+    query_values_put_integer(out, (int64_t)plan->column_count);
     for (size_t i = 0; i < plan->column_count; i++) {
         blob_save(out, slice_text(plan->columns[i].name));
-        operator_values_put_integer(out, plan->columns[i].mark);
+        query_values_put_integer(out, plan->columns[i].mark);
     }
     blob_save(out, planner->stages);
 }
@@ -171,7 +171,7 @@ static void select_save(const struct operator_planner *planner, struct text *out
     }
     for (size_t i = 0; planner->version > 1 && i < plan->column_count; i++) {
         type_save(out, plan->columns[i].type);
-        operator_values_put_integer(out, plan->columns[i].lag_ms);
+        query_values_put_integer(out, plan->columns[i].lag_ms);
     }
     for (size_t i = 0; planner->version > 1 && i < operator_plan_key_count(plan); i++)
         type_save(out, plan->key_types[i]);
@@ -179,7 +179,7 @@ static void select_save(const struct operator_planner *planner, struct text *out
 
 bool operator_plan_is_legacy(struct slice saved)
 {
-    return operator_values_take_integer(&saved) == 1;
+    return query_values_take_integer(&saved) == 1;
 }
 
 bool operator_plan_is_after_0_4(struct slice saved)
@@ -187,7 +187,7 @@ bool operator_plan_is_after_0_4(struct slice saved)
     static const char *const functions[] = {"leat_member(", "leat_nested(", "leat_object(",
                                             "leat_field_date("};
     struct slice rest = saved;
-    if (operator_values_take_integer(&rest) >= OPERATOR_PLAN_FUSED)
+    if (query_values_take_integer(&rest) >= OPERATOR_PLAN_FUSED)
         return true;
     for (size_t i = 0; i < COUNT_OF(functions) && saved.size > 0; i++)
         if (memmem(saved.data, saved.size, functions[i], strlen(functions[i])))
@@ -202,7 +202,7 @@ void operator_plan_save(struct operator_planner *planner)
     if (planner->err)
         return;
     operator_plan_keep_put(planner->layout, &out);
-    operator_values_put_integer(&out, planner->version);
+    query_values_put_integer(&out, planner->version);
     blob_save(&out, plan->statement.text);
     if (planner->version >= OPERATOR_PLAN_STAGED)
         stages_save(planner, &out);

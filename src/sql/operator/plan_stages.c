@@ -138,7 +138,7 @@ static struct slice stages_describe(struct operator_planner *planner)
 
 static size_t count_load(struct operator_planner *planner, size_t count_max)
 {
-    int64_t count = operator_values_take_integer(&planner->saved);
+    int64_t count = query_values_take_integer(&planner->saved);
     if (count >= 1 && (uint64_t)count <= count_max)
         return (size_t)count;
     operator_plan_damage(planner);
@@ -151,7 +151,7 @@ static struct slice stages_load(struct operator_planner *planner)
     struct slice *saved = &planner->saved;
     for (size_t i = 0, count = count_load(planner, OPERATOR_INPUTS_MAX); i < count && !planner->err;
          i++) {
-        operator_plan_input_add(planner, slice_or_empty(operator_values_take_bytes(saved)));
+        operator_plan_input_add(planner, slice_or_empty(query_values_take_bytes(saved)));
         if (!planner->err)
             operator_plan_load_source(planner, i);
     }
@@ -159,12 +159,12 @@ static struct slice stages_load(struct operator_planner *planner)
     plan->columns = operator_plan_allocate(planner, count + 1, sizeof(*plan->columns));
     while (plan->column_count < count && !planner->err) {
         struct operator_column *column = &plan->columns[plan->column_count++];
-        struct slice name = slice_or_empty(operator_values_take_bytes(saved));
+        struct slice name = slice_or_empty(query_values_take_bytes(saved));
         column->name = operator_plan_format(planner, "%.*s", (int)name.size, name.data);
-        column->mark = (uint8_t)operator_values_take_integer(saved);
+        column->mark = (uint8_t)query_values_take_integer(saved);
     }
     operator_plan_set_roles(planner);
-    return operator_values_take_bytes(saved);
+    return query_values_take_bytes(saved);
 }
 
 /* --- completing ------------------------------------------------------------------------------- */

@@ -1,7 +1,7 @@
 // Positions, watermarks and idleness.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The changelog record 'p' is a list of values (values.c): the version, the members of struct
+// The changelog record 'p' is a list of values (query/values.c): the version, the members of struct
 // operator_progress, and for each list of partitions its count and each one's offset, watermark and
 // idleness. The positions of tables have the same form, and are only in the file.
 #include <stdlib.h>
@@ -65,18 +65,18 @@ void operator_progress_encode(const struct operator_task *task, bool is_tables, 
     struct query_value key = query_value_blob(slice_or_empty(text_slice(&progress->done_key)));
     text_clear(out);
     for (size_t i = 0; i < COUNT_OF(numbers) && !is_tables; i++)
-        operator_values_put_integer(out, numbers[i]);
-    operator_values_put(out, &key, !is_tables);
+        query_values_put_integer(out, numbers[i]);
+    query_values_put(out, &key, !is_tables);
     for (size_t input = 0; input < task->plan->summary.input_count + 2; input++) {
         const struct operator_partitions *partitions = &task->partitions[input];
         if (is_copied(task, input) != is_tables)
             continue;
-        operator_values_put_integer(out, partitions->count);
+        query_values_put_integer(out, partitions->count);
         for (uint32_t i = 0; i < partitions->count; i++) {
-            operator_values_put_integer(out, partitions->list[i].offset_next);
-            operator_values_put_integer(out, partitions->list[i].watermark_ms);
-            operator_values_put_integer(out, input > task->plan->summary.input_count &&
-                                                 partitions->list[i].is_idle);
+            query_values_put_integer(out, partitions->list[i].offset_next);
+            query_values_put_integer(out, partitions->list[i].watermark_ms);
+            query_values_put_integer(out, input > task->plan->summary.input_count &&
+                                              partitions->list[i].is_idle);
         }
     }
 }
@@ -89,33 +89,33 @@ static void decode_numbers(struct operator_task *task, struct slice *bytes)
                                            .done_key = progress->done_key};
     if (!bytes->data)
         return;
-    if (operator_values_take_integer(bytes) > VERSION)
+    if (query_values_take_integer(bytes) > VERSION)
         operator_file_fail(task, ERR_INVALID, "The query's state was written by a newer version.");
-    progress->watermark_ms = operator_values_take_integer(bytes);
-    progress->output_watermark_ms = operator_values_take_integer(bytes);
-    progress->done_ms = operator_values_take_integer(bytes);
-    progress->done_id = operator_values_take_integer(bytes);
-    progress->emitted_count = operator_values_take_integer(bytes);
-    progress->piece_next = operator_values_take_integer(bytes);
-    progress->has_more = operator_values_take_integer(bytes);
-    progress->is_idle = operator_values_take_integer(bytes);
-    text_add(&progress->done_key, operator_values_take_bytes(bytes));
+    progress->watermark_ms = query_values_take_integer(bytes);
+    progress->output_watermark_ms = query_values_take_integer(bytes);
+    progress->done_ms = query_values_take_integer(bytes);
+    progress->done_id = query_values_take_integer(bytes);
+    progress->emitted_count = query_values_take_integer(bytes);
+    progress->piece_next = query_values_take_integer(bytes);
+    progress->has_more = query_values_take_integer(bytes);
+    progress->is_idle = query_values_take_integer(bytes);
+    text_add(&progress->done_key, query_values_take_bytes(bytes));
     (void)operator_file_bytes(task, &progress->done_key);
 }
 
 static void decode_partitions(struct operator_task *task, size_t input, struct slice *bytes)
 {
     struct operator_partitions *partitions = &task->partitions[input];
-    uint64_t count = (uint64_t)operator_values_take_integer(bytes);
+    uint64_t count = (uint64_t)query_values_take_integer(bytes);
     count = MIN(count, (uint64_t)bytes->size);
     if (!partitions->is_counted && count > partitions->count)
         operator_progress_resize(task, input, (uint32_t)count);
     for (uint64_t i = 0; i < MAX(count, (uint64_t)partitions->count); i++) {
         struct operator_partition partition = unread;
         if (i < count) {
-            partition.offset_next = operator_values_take_integer(bytes);
-            partition.watermark_ms = operator_values_take_integer(bytes);
-            partition.is_idle = operator_values_take_integer(bytes);
+            partition.offset_next = query_values_take_integer(bytes);
+            partition.watermark_ms = query_values_take_integer(bytes);
+            partition.is_idle = query_values_take_integer(bytes);
         }
         if (i < partitions->count) {
             partition.arrival_ms = partitions->list[i].arrival_ms;

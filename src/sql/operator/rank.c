@@ -27,7 +27,7 @@ static bool is_better(struct operator_task *task, struct slice a, struct slice b
         struct query_value left, right;
         operator_file_take(task, &a, &left, 1);
         operator_file_take(task, &b, &right, 1);
-        int sign = operator_values_compare(&left, &right);
+        int sign = query_values_compare(&left, &right);
         if (sign != 0 && (left.type == SQLITE_NULL || right.type == SQLITE_NULL))
             return order->has_nulls_first == (left.type == SQLITE_NULL);
         if (sign != 0)
@@ -141,7 +141,7 @@ static void consume(struct operator_task *task, struct slice rows)
     while (rows.size > 0 && !task->err) {
         struct candidate candidate = take_row(task, &rows);
         text_clear(&task->key);
-        operator_values_put_key(&task->key, task->values[OPERATOR_LOADED], task->plan->key_count);
+        query_values_put_key(&task->key, task->values[OPERATOR_LOADED], task->plan->key_count);
         struct slice key = operator_file_bytes(task, &task->key);
         struct group *group = task->plan->is_first_only ? NULL : group_get(task, key);
         if (group)

@@ -141,7 +141,7 @@ static void piece_index(struct operator_task *task, struct piece *piece, int64_t
     struct finger times = {.last = NULL}, others = {.last = NULL};
     size_t index = 0;
     for (int64_t id = number << OPERATOR_PIECE_BITS; rest.size > 0 && !task->err; id++) {
-        struct slice data = operator_values_take_bytes(&rest);
+        struct slice data = query_values_take_bytes(&rest);
         struct operator_row row;
         uint64_t hashes[OPERATOR_PROBES_MAX] = {0};
         operator_held_describe(task, data, &row, hashes);
@@ -172,7 +172,7 @@ static bool piece_keep(struct operator_task *task, size_t input, int64_t number,
     struct operator_resident *resident = task->resident;
     size_t row_count = 0, size = sizeof(struct piece) + bytes.size;
     for (struct slice rest = bytes; rest.size > 0; row_count++)
-        (void)operator_values_take_bytes(&rest);
+        (void)query_values_take_bytes(&rest);
     if (row_count > 1 << OPERATOR_PIECE_BITS)
         operator_file_fail(task, ERR_CORRUPT, NULL);
     for (size_t i = 0; i <= row_count * (size_t)(1 + task->plan->sources[input].probe_count); i++)

@@ -1,7 +1,7 @@
 // Fuzzes the restore of changelog records.
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/operator/operator_fixture.h"
-#include "sql/operator/values.h"
+#include "sql/query/values.h"
 
 #define VIEW "CREATE MATERIALIZED VIEW v AS SELECT "
 
@@ -60,7 +60,7 @@ static void step_run(struct operator_task *task, const struct operator_summary *
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* The first byte chooses the query. Keys and values follow, as a list of blobs (values.c). */
+/* The first byte chooses the query. Keys and values follow, as a list of blobs (query/values.c). */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct operator_task *task;
@@ -73,9 +73,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct operator_options options = {.plan = plan, .path = ":memory:", .meter = &f.meter};
     CHECK(!operator_open(&options, &task, &diag));
     for (struct slice rest = slice_make(data + 1, size - 1); rest.size > 0;) {
-        struct slice key = operator_values_take_bytes(&rest);
+        struct slice key = query_values_take_bytes(&rest);
         /* The rollback decodes the progress again, from the file. */
-        if (operator_restore(task, key, operator_values_take_bytes(&rest)) == ERR_OK)
+        if (operator_restore(task, key, query_values_take_bytes(&rest)) == ERR_OK)
             CHECK(!operator_commit(task, (struct operator_mark){0}) && !operator_rollback(task));
     }
     for (int i = 0; i < 2 && strcmp(operator_plan_summary(plan)->kind, "chain") == 0; i++)

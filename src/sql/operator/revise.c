@@ -68,11 +68,11 @@ static void collect(struct operator_task *task, const struct operator_output *ou
         query_value_blob(output->subject),
         query_value_integer((int64_t)record->header_count)};
     text_clear(&task->value);
-    operator_values_put(&task->value, values, COUNT_OF(values));
+    query_values_put(&task->value, values, COUNT_OF(values));
     for (size_t i = 0; i < record->header_count; i++) {
         const struct query_value header[] = {query_value_blob(record->headers[i].key),
                                              query_value_blob(record->headers[i].value)};
-        operator_values_put(&task->value, header, COUNT_OF(header));
+        query_values_put(&task->value, header, COUNT_OF(header));
     }
     entry_set(task, row_key(task, record->key),
               record->value.data ? operator_file_bytes(task, &task->value) : SLICE_NULL);
@@ -118,7 +118,7 @@ static void compare(struct operator_task *task, const struct operator_record *st
         bits = hash_more(hash_more(bits, header.key), header.value);
     hash = stored->raw_value.data ? query_value_integer((int64_t)bits) : QUERY_VALUE_NULL;
     text_clear(&task->value);
-    operator_values_put(&task->value, &hash, 1);
+    query_values_put(&task->value, &hash, 1);
     text_add(&task->value, row);
     if (row.data || stored->raw_value.data)
         entry_set(task, key,
@@ -130,11 +130,11 @@ static void compare(struct operator_task *task, const struct operator_record *st
 static uint64_t row_take(struct operator_task *task, struct slice row, struct operator_output *out)
 {
     struct build_record *record = &out->record;
-    record->value = operator_values_take_bytes(&row);
-    record->timestamp_ms = operator_values_take_integer(&row);
-    out->partition = (int32_t)operator_values_take_integer(&row);
-    out->subject = operator_values_take_bytes(&row);
-    uint64_t count = (uint64_t)operator_values_take_integer(&row);
+    record->value = query_values_take_bytes(&row);
+    record->timestamp_ms = query_values_take_integer(&row);
+    out->partition = (int32_t)query_values_take_integer(&row);
+    out->subject = query_values_take_bytes(&row);
+    uint64_t count = (uint64_t)query_values_take_integer(&row);
     uint64_t hash = hash_more(0, record->value);
     count = MIN(count, (uint64_t)row.size);
     struct record_header *headers =
@@ -142,8 +142,8 @@ static uint64_t row_take(struct operator_task *task, struct slice row, struct op
     record->headers = headers;
     while (headers && record->header_count < count) {
         struct record_header *header = &headers[record->header_count++];
-        header->key = operator_values_take_bytes(&row);
-        header->value = operator_values_take_bytes(&row);
+        header->key = query_values_take_bytes(&row);
+        header->value = query_values_take_bytes(&row);
         hash = hash_more(hash_more(hash, header->key), header->value);
     }
     if (!row.data)
@@ -211,8 +211,8 @@ static bool numbers_take(struct slice *progress, int64_t *out_watermark_ms)
 {
     int64_t numbers[PROGRESS_NUMBERS];
     for (size_t i = 0; i < COUNT_OF(numbers); i++)
-        numbers[i] = operator_values_take_integer(progress);
-    (void)operator_values_take_bytes(progress);
+        numbers[i] = query_values_take_integer(progress);
+    (void)query_values_take_bytes(progress);
     *out_watermark_ms = progress->data ? numbers[1] : OPERATOR_NO_TIME;
     return numbers[7] != 0; /* has_more */
 }
@@ -226,13 +226,13 @@ int64_t operator_revise_boundary(struct slice progress, struct slice earlier, si
         (void)numbers_take(&progress, &watermark_ms);
     }
     for (size_t input = 0; input < stream_count; input++) {
-        uint64_t count = (uint64_t)operator_values_take_integer(&progress);
+        uint64_t count = (uint64_t)query_values_take_integer(&progress);
         count = MIN(count, (uint64_t)progress.size);
-        operator_values_put_integer(out, (int64_t)count);
+        query_values_put_integer(out, (int64_t)count);
         for (uint64_t i = 0; i < count; i++) {
-            operator_values_put_integer(out, operator_values_take_integer(&progress));
-            (void)operator_values_take_integer(&progress);
-            (void)operator_values_take_integer(&progress);
+            query_values_put_integer(out, query_values_take_integer(&progress));
+            (void)query_values_take_integer(&progress);
+            (void)query_values_take_integer(&progress);
         }
     }
     return watermark_ms;

@@ -212,18 +212,18 @@ void operator_scan_put_origin(struct operator_task *task, struct text *out)
                                          query_value_integer(row->timestamp_ms),
                                          query_value_integer(row->time_ms),
                                          query_value_blob(needs_key ? row->raw_key : SLICE_NULL)};
-    operator_values_put(out, values, COUNT_OF(values));
+    query_values_put(out, values, COUNT_OF(values));
 }
 
 void operator_scan_take_origin(struct operator_task *task, struct slice *bytes,
                                struct operator_row *out)
 {
-    *out = (struct operator_row){.input = (size_t)operator_values_take_integer(bytes)};
-    out->partition = (uint32_t)operator_values_take_integer(bytes);
-    out->offset = operator_values_take_integer(bytes);
-    out->timestamp_ms = operator_values_take_integer(bytes);
-    out->time_ms = operator_values_take_integer(bytes);
-    out->raw_key = operator_values_take_bytes(bytes);
+    *out = (struct operator_row){.input = (size_t)query_values_take_integer(bytes)};
+    out->partition = (uint32_t)query_values_take_integer(bytes);
+    out->offset = query_values_take_integer(bytes);
+    out->timestamp_ms = query_values_take_integer(bytes);
+    out->time_ms = query_values_take_integer(bytes);
+    out->raw_key = query_values_take_bytes(bytes);
     if (bytes->data && out->input < task->plan->summary.input_count &&
         out->time_ms >= -OPERATOR_TIME_MS_MAX && out->time_ms <= OPERATOR_TIME_MS_MAX)
         return;
@@ -236,7 +236,7 @@ void operator_scan_put_columns(struct operator_task *task, struct text *out)
     const struct operator_source *source = &task->plan->sources[task->row.input];
     for (size_t i = 0; i < source->used_count; i++) {
         struct query_value value = operator_scan_column(task, source->used[i]);
-        operator_values_put(out, &value, 1);
+        query_values_put(out, &value, 1);
     }
 }
 
@@ -314,7 +314,7 @@ static void run_once(struct operator_task *task, sqlite3_stmt *statement)
     while (task->rows.size <= OPERATOR_ROWS_SIZE_MAX && !task->rows.failed &&
            (result = operator_scan_step(task, statement, values)) == SQLITE_ROW) {
         convert_summands(task, values + plan->key_count + plan->extra_count);
-        operator_values_put(&task->rows, values, plan->scan_count);
+        query_values_put(&task->rows, values, plan->scan_count);
     }
     (void)sqlite3_reset(statement);
     if (result != SQLITE_ERROR || task->err)

@@ -4,11 +4,11 @@
 
 #include "lib/base/map.h"
 #include "sql/operator/operator.h"
-#include "sql/operator/values.h"
 #include "sql/plan/chain.h"
 #include "sql/query/pushdown.h"
 #include "sql/query/row.h"
 #include "sql/query/sandbox.h"
+#include "sql/query/values.h"
 #include "sql/syntax/select.h"
 
 #define OPERATOR_TIME_MS_MAX    (INT64_C(1) << 60) /* so that sums with durations cannot overflow */

@@ -4,9 +4,10 @@
 // A floating-point sum cannot be retracted from: 1 + 1e20 - 1e20 is 0. The limbs are a wide number
 // (lib/base/wide.h), with room for 2^63 of the greatest terms.
 //
-// A stored sum is a list of values (values.c): the number of reals; if that is not 0, the numbers
-// of positive and negative infinities; the position of the first byte that is not zero, counted
-// from the binary point; and a blob of the bytes from there on, without repetitions of the sign.
+// A stored sum is a list of values (query/values.c): the number of reals; if that is not 0, the
+// numbers of positive and negative infinities; the position of the first byte that is not zero,
+// counted from the binary point; and a blob of the bytes from there on, without repetitions of the
+// sign.
 #include "sql/operator/sum.h"
 
 #include <math.h>
@@ -87,17 +88,17 @@ void operator_sum_put(struct text *out, const struct operator_sum *sum)
         query_value_integer(sum->infinity_counts[0]), query_value_integer(sum->infinity_counts[1]),
         query_value_integer(low < high ? low - POINT_BYTE : 0),
         query_value_blob(slice_make(bytes + low, (size_t)(high - low)))};
-    operator_values_put_integer(out, sum->real_count);
-    operator_values_put(out, values + (sum->real_count ? 0 : 2), sum->real_count ? 4 : 2);
+    query_values_put_integer(out, sum->real_count);
+    query_values_put(out, values + (sum->real_count ? 0 : 2), sum->real_count ? 4 : 2);
 }
 
 void operator_sum_take(struct slice *bytes, struct operator_sum *out)
 {
-    *out = (struct operator_sum){.real_count = operator_values_take_integer(bytes)};
+    *out = (struct operator_sum){.real_count = query_values_take_integer(bytes)};
     for (size_t i = 0; out->real_count && i < COUNT_OF(out->infinity_counts); i++)
-        out->infinity_counts[i] = operator_values_take_integer(bytes);
-    int64_t position = operator_values_take_integer(bytes);
-    struct slice digits = operator_values_take_bytes(bytes);
+        out->infinity_counts[i] = query_values_take_integer(bytes);
+    int64_t position = query_values_take_integer(bytes);
+    struct slice digits = query_values_take_bytes(bytes);
     if (!bytes->data || position < -POINT_BYTE ||
         position > SIZE - POINT_BYTE - (int64_t)digits.size) {
         *out = (struct operator_sum){0};

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "sql/operator/values.h"
+#include "sql/query/values.h"
 
 #define OPERATOR_SUM_LIMBS 35
 

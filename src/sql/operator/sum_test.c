@@ -96,7 +96,7 @@ static void damage_is_found(void **state)
     struct operator_sum sum;
     const struct query_value values[] = {query_value_integer(0), query_value_integer(143),
                                          query_value_blob(SLICE_LITERAL("ab"))};
-    operator_values_put(&text, values, COUNT_OF(values));
+    query_values_put(&text, values, COUNT_OF(values));
     struct slice bytes = text_slice(&text);
     operator_sum_take(&bytes, &sum);
     assert_null(bytes.data);

@@ -257,7 +257,7 @@ static int held_start(struct cursor *cursor, int number, sqlite3_value **values)
         struct query_value value;
         if (!query_value_read(*values++, &value))
             return SQLITE_NOMEM;
-        query.numbers[2] = (int64_t)operator_values_hash((uint64_t)query.numbers[2], &value);
+        query.numbers[2] = (int64_t)query_values_hash((uint64_t)query.numbers[2], &value);
     }
     narrow(&query, operator_state_time_unit(&plan->sources[input]), number, values);
     if (!is_table && task->only_id >= 0) {

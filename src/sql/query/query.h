@@ -13,8 +13,9 @@ struct query_options;
 struct query_postgres;
 
 enum query_limit {
-    QUERY_WORK_SECONDS_MAX = 300,   /* time limit of a query, excluding waits for its client or its turn */
-    QUERY_COUNT_MAX = 64,           /* concurrent queries */
+    QUERY_WORK_SECONDS_MAX =
+        300,              /* time limit of a query, excluding waits for its client or its turn */
+    QUERY_COUNT_MAX = 64, /* concurrent queries */
     QUERY_SUBSCRIPTIONS_MAX = 1000, /* these do not count as queries */
     QUERY_ROUND_THREADS_MAX = 16,   /* threads for snapshots, and as many for later changes */
     QUERY_GRANTS_MAX = 3,           /* queries that may use much memory at the same time */

@@ -4,7 +4,7 @@
 // A value begins with a byte: SQLite's type in bits 0 to 2, and the index of its mark above them.
 // An integer continues as a zigzag varint, a real as 8 little-endian bytes, and a text or blob as a
 // varint of its size followed by its bytes.
-#include "sql/operator/values.h"
+#include "sql/query/values.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -25,16 +25,16 @@ static inline uint8_t *head_put(uint8_t *at, const struct query_value *value)
         return at + 1;
     if (value->type != SQLITE_FLOAT)
         return at + 1 +
-               varint_i64_put(at + 1, operator_values_has_bytes(value) ? (int64_t)value->bytes.size
-                                                                       : value->integer);
+               varint_i64_put(at + 1, query_values_has_bytes(value) ? (int64_t)value->bytes.size
+                                                                    : value->integer);
     le64_put(at + 1, (uint64_t)value->integer);
     return at + 9;
 }
 
-void operator_values_put(struct text *out, const struct query_value *values, size_t count)
+void query_values_put(struct text *out, const struct query_value *values, size_t count)
 {
     for (const struct query_value *value = values; value < values + count; value++) {
-        struct slice bytes = operator_values_has_bytes(value) ? value->bytes : SLICE_NULL;
+        struct slice bytes = query_values_has_bytes(value) ? value->bytes : SLICE_NULL;
         uint8_t head[1 + VARINT_U64_SIZE_MAX];
         /* The buffer usually has room, and two calls would cost more than the value. */
         if (!out->failed && out->capacity - out->size > sizeof(head) + bytes.size) {
@@ -48,10 +48,10 @@ void operator_values_put(struct text *out, const struct query_value *values, siz
     }
 }
 
-void operator_values_put_integer(struct text *out, int64_t integer)
+void query_values_put_integer(struct text *out, int64_t integer)
 {
     struct query_value value = query_value_integer(integer);
-    operator_values_put(out, &value, 1);
+    query_values_put(out, &value, 1);
 }
 
 static INLINE bool take(struct slice *bytes, struct query_value *out)
@@ -63,14 +63,14 @@ static INLINE bool take(struct slice *bytes, struct query_value *out)
     if (out->type == SQLITE_FLOAT && end - at >= 8) {
         out->integer = (int64_t)le64_get(at);
         at += 8;
-    } else if (out->type == SQLITE_INTEGER || operator_values_has_bytes(out)) {
+    } else if (out->type == SQLITE_INTEGER || query_values_has_bytes(out)) {
         int64_t number = 0;
         size_t size = varint_i64_get(at, (size_t)(end - at), &number);
         at += size;
-        if (size == 0 || (operator_values_has_bytes(out) && (number < 0 || number > end - at)))
+        if (size == 0 || (query_values_has_bytes(out) && (number < 0 || number > end - at)))
             return false;
         out->integer = number;
-        if (operator_values_has_bytes(out)) {
+        if (query_values_has_bytes(out)) {
             out->bytes = slice_make(at, (size_t)number);
             at += number;
         }
@@ -81,7 +81,7 @@ static INLINE bool take(struct slice *bytes, struct query_value *out)
     return true;
 }
 
-bool operator_values_take(struct slice *bytes, struct query_value *out, size_t count)
+bool query_values_take(struct slice *bytes, struct query_value *out, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (!take(bytes, &out[i]))
@@ -89,7 +89,7 @@ bool operator_values_take(struct slice *bytes, struct query_value *out, size_t c
     return true;
 }
 
-int64_t operator_values_take_integer(struct slice *bytes)
+int64_t query_values_take_integer(struct slice *bytes)
 {
     struct query_value value;
     if (take(bytes, &value) && value.type == SQLITE_INTEGER)
@@ -98,12 +98,12 @@ int64_t operator_values_take_integer(struct slice *bytes)
     return 0;
 }
 
-struct slice operator_values_take_bytes(struct slice *bytes)
+struct slice query_values_take_bytes(struct slice *bytes)
 {
     struct query_value value;
-    if (!take(bytes, &value) || (!operator_values_has_bytes(&value) && value.type != SQLITE_NULL))
+    if (!take(bytes, &value) || (!query_values_has_bytes(&value) && value.type != SQLITE_NULL))
         *bytes = SLICE_NULL;
-    else if (operator_values_has_bytes(&value))
+    else if (query_values_has_bytes(&value))
         return value.bytes;
     return SLICE_NULL;
 }
@@ -118,17 +118,16 @@ static struct query_value normalize(struct query_value value)
     return value;
 }
 
-void operator_values_put_key(struct text *out, const struct query_value *values, size_t count)
+void query_values_put_key(struct text *out, const struct query_value *values, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         struct query_value value = normalize(values[i]);
-        operator_values_put(out, &value, 1);
+        query_values_put(out, &value, 1);
     }
 }
 
-void operator_values_add_record_key(struct text *out, const struct query_value *values,
-                                    size_t count, const struct syntax_data_type *types,
-                                    bool typed_output)
+void query_values_add_record_key(struct text *out, const struct query_value *values, size_t count,
+                                 const struct syntax_data_type *types, bool typed_output)
 {
     /* A compacted topic needs a key, so NULL is written as [null]. */
     bool is_array = count != 1 || values[0].type == SQLITE_NULL;
@@ -143,7 +142,7 @@ void operator_values_add_record_key(struct text *out, const struct query_value *
         type.kind = type.kind == SYNTAX_BOOLEAN && !typed_output ? SYNTAX_ANY : type.kind;
         if (!is_array && query_typed_print(&value, type, &text))
             text_add(out, slice_make(text.data, text.size));
-        else if (!is_array && operator_values_has_bytes(&value))
+        else if (!is_array && query_values_has_bytes(&value))
             text_add(out, value.bytes);
         else if (!query_typed_add_json(out, &value, type))
             query_value_add_json(out, &value);
@@ -151,7 +150,7 @@ void operator_values_add_record_key(struct text *out, const struct query_value *
     text_add_text(out, is_array ? "]" : "");
 }
 
-int operator_values_compare(const struct query_value *a, const struct query_value *b)
+int query_values_compare(const struct query_value *a, const struct query_value *b)
 {
     static const int classes[] = {[SQLITE_NULL] = 0,
                                   [SQLITE_INTEGER] = 1,
@@ -160,7 +159,7 @@ int operator_values_compare(const struct query_value *a, const struct query_valu
                                   [SQLITE_BLOB] = 3};
     if (classes[a->type] != classes[b->type] || a->type == SQLITE_NULL)
         return classes[a->type] - classes[b->type];
-    if (operator_values_has_bytes(a))
+    if (query_values_has_bytes(a))
         return slice_compare(a->bytes, b->bytes);
     if (a->type == SQLITE_INTEGER && b->type == SQLITE_INTEGER)
         return (a->integer > b->integer) - (a->integer < b->integer);
@@ -181,7 +180,7 @@ static bool spells_number(struct slice text, double *out)
     return end > copy && end[strspn(end, " \t\n\v\f\r")] == 0;
 }
 
-uint64_t operator_values_hash(uint64_t hash, const struct query_value *value)
+uint64_t query_values_hash(uint64_t hash, const struct query_value *value)
 {
     const uint64_t key[2] = {hash, 0};
     uint8_t bytes[8];
@@ -190,7 +189,7 @@ uint64_t operator_values_hash(uint64_t hash, const struct query_value *value)
         number.real = (double)value->integer;
     else if (value->type == SQLITE_FLOAT)
         number.real = value->real;
-    else if (operator_values_has_bytes(value) && !spells_number(value->bytes, &number.real))
+    else if (query_values_has_bytes(value) && !spells_number(value->bytes, &number.real))
         return hash_siphash(key, value->bytes);
     /* Text affinity keeps only 15 digits of a fraction. */
     if (number.real != floor(number.real))
