@@ -76,7 +76,11 @@ static void run_pass(struct binder *binder, const struct syntax_results *columns
     if (!plan->parameters) { /* the first pass */
         parameters_count(binder);
         intervals_check(binder);
+        for (uint32_t i = 0; i < plan->tree.tokens.count; i++)
+            binder->has_collation |= syntax_token_is(&plan->tree.tokens.list[i], "COLLATE");
     }
+    plan->probe_count = 0;
+    plan->constants = NULL;
     binder->needs_pass = false;
     binder->use_next = &binder->uses;
     binder->windows = NULL;

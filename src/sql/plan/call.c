@@ -430,9 +430,9 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
                        const struct function *function)
 {
     rename_call(call, function->target);
-    if (function->flags & FUNCTION_VOLATILE ||
-        (function->flags & FUNCTION_CLOCK && reads_clock(binder, call)))
-        binder->plan->is_deterministic = false;
+    call->is_volatile = function->flags & FUNCTION_VOLATILE ||
+                        (function->flags & FUNCTION_CLOCK && reads_clock(binder, call));
+    binder->plan->is_deterministic &= !call->is_volatile;
     call->is_aggregate = function->flags & FUNCTION_AGGREGATE && !call->over;
     if (call->is_aggregate && (!binder->scope || !binder->scope->core))
         plan_node_refuse(binder, call->range, "An aggregate is not allowed here.");

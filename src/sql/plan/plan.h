@@ -25,6 +25,10 @@
 /* The shape of a REAL that is an interval in milliseconds, such as a difference of microseconds. */
 #define PLAN_SHAPE_DURATION "INTERVAL"
 
+/* The functions that probe.c calls have this name and the index of their probe. */
+#define PLAN_PROBE_PREFIX "leat_probe_"
+#define PLAN_PROBES_MAX   64 /* further equalities of expressions only filter */
+
 /* A topic or a system table, as the caller describes it. Its memory must outlive the plan. */
 struct plan_topic {
     struct slice name; /* exact */
@@ -58,12 +62,22 @@ struct plan_request {
     bool is_uncorrected;
 };
 
+/* A column that a condition equates with a parameter, or with another value without columns. */
+struct plan_constant {
+    struct plan_constant *next;
+    struct slice topic, column;
+};
+
 /* Everything is in the request's arena. */
 struct plan {
     struct syntax_tree tree; /* bound; tree.query->columns describes the result */
     struct slice sql;        /* in the dialect of sql/syntax/select.h, without EMIT */
     struct syntax_data_type *parameters;
     size_t parameter_count;
+    /* Of an ad-hoc query. A probe is an expression over one topic that a join compares, as SQL. */
+    const char *probes[PLAN_PROBES_MAX];
+    size_t probe_count;
+    struct plan_constant *constants;
     const char *warning;   /* about a form that PostgreSQL reads differently, or NULL */
     bool is_uncorrected;   /* as in the request */
     bool is_deterministic; /* it calls nothing like now() or random() */

@@ -277,6 +277,7 @@ static void bind_clauses(struct binder *binder, struct binder_scope *scope)
     if (core->where)
         plan_expr_bind_condition(binder, core->where);
     scope->is_condition = false;
+    plan_probe_add(binder);
     for (struct syntax_expr *term = core->group; term; term = term->next)
         bind_term(binder, term, false);
     if (core->having)

@@ -103,7 +103,8 @@ struct binder {
     struct binder_window_use *windows, **window_end;
     struct slice time_column; /* that a window names in the item that is being bound */
     size_t work;
-    bool needs_pass; /* a field or the type of a parameter became known too late */
+    bool has_collation; /* the statement has the word COLLATE */
+    bool needs_pass;    /* a field or the type of a parameter became known too late */
     struct text scratch;
     enum err err;
     enum syntax_fault fault; /* of the refusal that follows */
@@ -318,6 +319,11 @@ struct slice plan_name_shape(struct binder *binder, const struct syntax_expr *ex
 void plan_name_bind(struct binder *binder, struct syntax_expr *expr);
 struct syntax_results *plan_name_columns(struct binder_item *item);
 bool plan_name_is_item(const struct binder_item *item, struct slice table);
+
+/* --- probe.c --- */
+
+/* Adds the probes and the constants of the scope's conditions, which are bound, to the plan. */
+void plan_probe_add(struct binder *binder);
 
 /* --- from.c, window.c and query.c --- */
 

@@ -38,7 +38,6 @@ static void parts_close(struct query_cursor *cursor)
 void query_cursor_deinit(struct query_cursor *cursor)
 {
     parts_close(cursor);
-    sqlite3_finalize(cursor->found);
     query_recent_close(cursor->recent);
     query_row_deinit(&cursor->row);
     text_deinit(&cursor->marks);
@@ -118,9 +117,11 @@ static bool part_matches(struct query_cursor *cursor, const struct query_cursor_
 static enum err part_next(struct query_cursor *cursor, struct query_cursor_part *part)
 {
     enum err err;
-    do
+    do {
         err = query_reader_next(&part->reader);
-    while (!err && !part_matches(cursor, part));
+        if (cursor->lookup)
+            query_lookup_count(cursor->lookup);
+    } while (!err && !part_matches(cursor, part));
     return err;
 }
 
@@ -240,13 +241,10 @@ static enum err next_merged(struct query_cursor *cursor)
 
 /* --- lookups by key --------------------------------------------------------------------------- */
 
-/* SQLite does not recheck these conditions. */
 static bool is_in_range(const struct query_pushdown *plan, const struct query_reader *reader)
 {
-    int32_t partition = reader->options.partition;
-    return partition >= plan->partitions.low && partition < plan->partitions.high &&
-           reader->offset >= plan->offsets.low && reader->offset < plan->offsets.high &&
-           reader->timestamp_ms >= plan->offsets.time_min_ms;
+    return query_pushdown_admits(plan, reader->options.partition, reader->offset,
+                                 reader->timestamp_ms);
 }
 
 static enum err next_by_key(struct query_cursor *cursor)
@@ -296,8 +294,7 @@ bool query_cursor_truncates(struct query_cursor *cursor)
 /* Returns false if SQLite would reject the record. SQLite rechecks the records that pass. */
 static bool field_matches(struct query_cursor *cursor)
 {
-    struct slice value = query_row_json(query_cursor_fields(cursor),
-                                        (size_t)cursor->plan.equal_column - QUERY_COLUMN_FIELDS);
+    struct slice value = query_row_json(query_cursor_fields(cursor), cursor->equal_field);
     if (!value.data || query_json_kind(value) != QUERY_JSON_TEXT)
         return value.data != NULL || cursor->row.result;
     struct slice text = slice_make(value.data + 1, value.size - 2);
@@ -362,67 +359,62 @@ static enum err key_fill(struct query_cursor *cursor)
 static enum err equal_fill(struct query_cursor *cursor)
 {
     const struct query_pushdown *plan = &cursor->plan;
-    size_t field = (size_t)plan->equal_column - QUERY_COLUMN_FIELDS;
-    cursor->has_equal = plan->equal && plan->equal_column >= QUERY_COLUMN_FIELDS &&
-                        is_plain_text(plan->equal) && is_wanted(plan->columns, field) &&
-                        cursor->topic->fields.envelope != SYNTAX_ENVELOPE_DEBEZIUM &&
-                        query_row_is_plain(&cursor->topic->fields.list[field]);
-    return cursor->has_equal ? bytes_copy(plan->equal, &cursor->equal) : ERR_OK;
+    const struct query_fields *fields = &cursor->topic->fields;
+    cursor->has_equal = false;
+    for (size_t i = 0; i < plan->equal_count && fields->envelope != SYNTAX_ENVELOPE_DEBEZIUM; i++) {
+        const struct query_pushdown_equal *equal = &plan->equals[i];
+        size_t field = cursor->equal_field = (size_t)equal->index - QUERY_COLUMN_FIELDS;
+        cursor->has_equal = !equal->is_probe && equal->index >= QUERY_COLUMN_FIELDS &&
+                            is_plain_text(equal->value) && is_wanted(plan->columns, field) &&
+                            query_row_is_plain(&fields->list[field]);
+        if (cursor->has_equal)
+            return bytes_copy(equal->value, &cursor->equal);
+    }
+    return ERR_OK;
 }
 
-/* --- rows from a lookup index ----------------------------------------------------------------- */
+/* --- rows from a hash table ------------------------------------------------------------------- */
 
-/* A lookup also matches keys that are numerically equal, and SQLite might not recheck them. */
+/* A search also finds keys that are numerically equal, and SQLite might not recheck them. */
 static bool found_matches(const struct query_cursor *cursor)
 {
     if (!cursor->plan.is_key_exact)
         return true;
-    int place = cursor->lookup->positions[QUERY_COLUMN_KEY];
-    const void *data = sqlite3_column_blob(cursor->found, place);
-    size_t size = (size_t)sqlite3_column_bytes(cursor->found, place);
-    return slice_equal(slice_make(data ? data : "", size), text_slice(&cursor->key));
+    const struct query_value *key = query_lookup_value(cursor->lookup, QUERY_COLUMN_KEY);
+    return key->type == SQLITE_TEXT && slice_equal(key->bytes, text_slice(&cursor->key));
 }
 
 static enum err found_next(struct query_cursor *cursor)
 {
-    int result;
+    enum err err;
     do
-        result = sqlite3_step(cursor->found);
-    while (result == SQLITE_ROW && !found_matches(cursor));
-    cursor->is_end = result != SQLITE_ROW;
-    return result == SQLITE_ROW    ? ERR_OK
-           : result == SQLITE_DONE ? ERR_NOT_FOUND
-                                   : query_engine_fail(cursor->topic->engine, result);
+        err = query_lookup_next(cursor->lookup, &cursor->plan);
+    while (!err && !found_matches(cursor));
+    cursor->is_end = err != ERR_OK;
+    return err;
 }
 
-/* Returns true if the rows come from a lookup index, which is built after a join has scanned the
- * topic repeatedly. */
-static bool lookup_start(struct query_cursor *cursor, enum err *out_err)
+/* Sets is_found if the rows come from a hash table. */
+static enum err lookup_start(struct query_cursor *cursor)
 {
-    const struct query_pushdown *plan = &cursor->plan;
-    bool may = plan->equal && !cursor->by_key && !plan->is_narrow &&
-               plan->order == QUERY_PUSHDOWN_ANY && !cursor->topic->engine->is_counting;
-    uint64_t columns = plan->columns | (uint64_t)plan->is_key_exact << QUERY_COLUMN_KEY;
-    const struct query_lookup *lookup =
-        may ? query_lookup_get(cursor->topic, plan->equal_column, columns, out_err) : NULL;
-    if (lookup != cursor->lookup) {
-        sqlite3_finalize(cursor->found);
-        cursor->found = lookup ? query_lookup_prepare(lookup) : NULL;
-        cursor->lookup = lookup;
-    }
-    if (!lookup)
-        return *out_err != ERR_OK;
-    (void)sqlite3_reset(cursor->found);
-    *out_err = cursor->found && sqlite3_bind_value(cursor->found, 1, plan->equal) == SQLITE_OK
-                   ? found_next(cursor)
-                   : ERR_NO_MEMORY;
-    return true;
+    struct query_topic *topic = cursor->topic;
+    /* While the topic is read newest-first, a scan has no defined order. */
+    if (cursor->plan.equal_count == 0 || cursor->by_key || topic->engine->is_counting ||
+        topic->is_recent)
+        return ERR_OK;
+    cursor->lookup = query_lookup_get(topic, &cursor->plan);
+    enum err err =
+        cursor->lookup ? query_lookup_find(cursor->lookup, &cursor->plan) : ERR_NO_MEMORY;
+    cursor->is_found = !err;
+    return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 
 enum err query_cursor_start(struct query_cursor *cursor, const struct query_pushdown *plan)
 {
     parts_close(cursor);
     cursor->plan = *plan;
+    cursor->lookup = NULL;
+    cursor->is_found = false;
     if (cursor->topic->engine->is_counting)
         cursor->plan.order = QUERY_PUSHDOWN_ANY;
     cursor->is_end = true;
@@ -434,8 +426,10 @@ enum err query_cursor_start(struct query_cursor *cursor, const struct query_push
     enum err err = key_fill(cursor);
     if (!err && plan->key_count > 0)
         err = query_key_lookup_new(cursor->topic, plan, &cursor->by_key);
-    if (err || lookup_start(cursor, &err))
-        return err;
+    if (!err)
+        err = lookup_start(cursor);
+    if (err || cursor->is_found)
+        return err ? err : found_next(cursor);
     err = row_open(cursor);
     if (!err)
         err = equal_fill(cursor);
@@ -462,7 +456,7 @@ enum err query_cursor_start_recent(struct query_cursor *cursor, const char *text
 enum err query_cursor_next(struct query_cursor *cursor)
 {
     enum err err;
-    if (cursor->lookup)
+    if (cursor->is_found)
         return found_next(cursor);
     if (cursor->recent) {
         err = query_recent_next(cursor->recent);
@@ -488,11 +482,18 @@ enum err query_cursor_next(struct query_cursor *cursor)
 
 int64_t query_cursor_row(const struct query_cursor *cursor)
 {
-    if (cursor->lookup || cursor->recent)
-        return sqlite3_column_int64(cursor->recent ? cursor->recent->rows : cursor->found, 0);
-    const struct query_reader *reader = &cursor->at->reader;
+    if (cursor->recent)
+        return sqlite3_column_int64(cursor->recent->rows, 0);
+    int64_t partition, offset;
+    if (cursor->is_found) {
+        partition = query_lookup_value(cursor->lookup, QUERY_COLUMN_PARTITION)->integer;
+        offset = query_lookup_value(cursor->lookup, QUERY_COLUMN_OFFSET)->integer;
+    } else {
+        partition = cursor->at->reader.options.partition;
+        offset = cursor->at->reader.offset;
+    }
     uint64_t count = cursor->topic->source.topic->partition_count;
-    return (int64_t)((uint64_t)reader->offset * count + (uint64_t)reader->options.partition);
+    return (int64_t)((uint64_t)offset * count + (uint64_t)partition);
 }
 
 /* --- columns ---------------------------------------------------------------------------------- */
@@ -688,11 +689,13 @@ void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, 
         sqlite3_result_int(context, cursor->by_key != NULL); /* SYNTAX_LOOKED_UP */
         return;
     }
-    if (cursor->lookup || cursor->recent) {
-        const int *positions =
-            cursor->recent ? cursor->recent->positions : cursor->lookup->positions;
-        sqlite3_stmt *rows = cursor->recent ? cursor->recent->rows : cursor->found;
-        sqlite3_result_value(context, sqlite3_column_value(rows, positions[column]));
+    if (cursor->recent) {
+        sqlite3_result_value(
+            context, sqlite3_column_value(cursor->recent->rows, cursor->recent->positions[column]));
+        return;
+    }
+    if (cursor->is_found) {
+        query_value_result(context, query_lookup_value(cursor->lookup, column));
         return;
     }
     struct query_value value = column_of(cursor, column);

@@ -18,7 +18,8 @@ struct query_cursor {
     struct query_pushdown plan;
     struct text key; /* required record key */
     bool has_key;
-    struct text equal; /* required value of the field plan.equal_column */
+    struct text equal; /* required value of equal_field */
+    size_t equal_field;
     bool has_equal;
     bool is_end;
     bool is_plain;    /* it reads all records in order and as stored, whatever the query needs */
@@ -38,10 +39,10 @@ struct query_cursor {
     struct slice value; /* if is_decoded: the record's value, or its JSON in decoded */
     struct text decoded;
     struct text marks;
-    const struct query_lookup *lookup; /* source of the rows; NULL: the log */
-    sqlite3_stmt *found;               /* statement that reads from lookup */
-    struct query_recent *recent;       /* source of the rows for a newest-first plan, or NULL */
-    struct query_key_lookup *by_key;   /* source of the rows for a lookup in LATEST, or NULL */
+    struct query_lookup *lookup;     /* of a plan with equalities, or NULL */
+    bool is_found;                   /* the rows come from lookup instead of the log */
+    struct query_recent *recent;     /* source of the rows for a newest-first plan, or NULL */
+    struct query_key_lookup *by_key; /* source of the rows for a lookup in LATEST, or NULL */
     struct text scratch;
 };
 

@@ -56,8 +56,7 @@ static int scan(struct query_topic *topic, uint64_t columns,
 {
     struct query_pushdown plan = {.columns = columns | 1u << QUERY_COLUMN_RAW_VALUE,
                                   .offsets = {0, INT64_MAX, INT64_MIN},
-                                  .partitions = {0, INT64_MAX, INT64_MIN},
-                                  .equal_column = -1};
+                                  .partitions = {0, INT64_MAX, INT64_MIN}};
     struct query_cursor cursor;
     int result = SQLITE_OK;
     for (size_t i = 0; i < topic->fields.count; i++)

@@ -208,8 +208,7 @@ static enum err cursor_start(struct query_key_lookup *lookup, uint32_t partition
     struct query_pushdown plan = {.columns = 1u << QUERY_COLUMN_RAW_KEY,
                                   .order = order,
                                   .offsets = offsets,
-                                  .partitions = {partition, partition + 1, INT64_MIN},
-                                  .equal_column = -1};
+                                  .partitions = {partition, partition + 1, INT64_MIN}};
     for (size_t i = 0; i < lookup->topic->fields.count; i++)
         plan.columns |= (uint64_t)is_read(lookup, i) << MIN(QUERY_COLUMN_FIELDS + i, (size_t)63);
     return query_cursor_start(&lookup->cursor, &plan);

@@ -3,6 +3,10 @@
 #include "sql/query/meter.h"
 
 #include <sqlite3.h>
+#include <stdlib.h>
+
+#include "lib/base/shrinkable.h"
+#include "sql/query/query.h"
 
 #define CHARGE_SIZE_MIN ((size_t)256 << 10) /* smaller changes are charged later */
 #define WATCH_SIZE_MIN  (16 << 10)          /* smaller allocations always succeed */
@@ -45,6 +49,35 @@ static bool follow_sqlite(struct query_memory *memory, bool must)
 void query_meter_settle(struct query_memory *memory)
 {
     (void)follow_sqlite(memory, true);
+}
+
+bool query_meter_reserve(struct query_memory *memory, struct query_block *block, size_t size)
+{
+    if (size <= block->size)
+        return true;
+    size_t all_max =
+        SHRINKABLE("query: hash tables", memory->budget->size_max / QUERY_MEMORY_SHARE, 0);
+    size_t more = MAX(size - block->size, block->size / 4);
+    bool is_charged = atomic_fetch_add(&memory->blocks, more) + more <= all_max &&
+                      budget_try(memory->budget, more, BUDGET_PASSES);
+    void *data = is_charged ? realloc(block->data, block->size + more) : NULL;
+    if (!data) {
+        atomic_fetch_sub(&memory->blocks, more);
+        budget_release(memory->budget, is_charged ? more : 0);
+        return false;
+    }
+    *block = (struct query_block){.data = data, .size = block->size + more};
+    return true;
+}
+
+void query_meter_release(struct query_memory *memory, struct query_block *block)
+{
+    if (!block->data)
+        return;
+    atomic_fetch_sub(&memory->blocks, block->size);
+    budget_release(memory->budget, block->size);
+    free(block->data);
+    *block = (struct query_block){0};
 }
 
 /* Returns false if the query was cancelled or is past its deadline. It must not call SQLite,

@@ -12,6 +12,13 @@
 struct query_memory {
     struct budget *budget;
     _Atomic size_t sqlite; /* bytes currently charged for SQLite */
+    _Atomic size_t blocks; /* the sum of all struct query_block */
+};
+
+/* Memory of a hash table. All blocks together have another eighth of the budget. */
+struct query_block {
+    void *data;
+    size_t size;
 };
 
 struct query_meter {
@@ -56,3 +63,7 @@ void query_meter_set_current(struct query_meter *meter);
 NODISCARD bool query_meter_check_current(void);
 /* Charges SQLite's current memory use, even if that exceeds the budget. */
 void query_meter_settle(struct query_memory *memory);
+/* Grows a block to at least this size. Returns false, and keeps the block, if there is no room. */
+NODISCARD bool query_meter_reserve(struct query_memory *memory, struct query_block *block,
+                                   size_t size);
+void query_meter_release(struct query_memory *memory, struct query_block *block);

@@ -1,33 +1,35 @@
 // Chooses the conditions and ordering to push down, and reads their values when a scan starts.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A plan is encoded as the string "COLUMNS EQUAL CONDITIONS". COLUMNS is the mask of used columns
-// in hexadecimal, and EQUAL is the column with an equality condition. CONDITIONS has two characters
-// per value. The first is p (partition), o (offset), t (time), k (key), K (key, and is_exact()
-// holds) or e (column EQUAL). The second is '=', '<', '>', '[' for <=, or ']' for >=. SQLite
+// A plan is encoded as the string "COLUMNS SERIAL CONDITIONS". COLUMNS is the mask of used columns
+// in hexadecimal. CONDITIONS has two characters per value. The first is p (partition), o (offset),
+// t (time), k (key), K (key, and is_exact() holds), e (another column) or x (a probe). The second
+// is '=', '<', '>', '[' for <=, ']' for >=, '!' for = with a constant, or '~' for IS. The index of
+// the column or the probe follows in decimal if a hash table can serve the condition. SQLite
 // rechecks a condition unless is_exact() holds, so the scan may return extra records for it.
 //
 // A lookup in LATEST appends " COLUMN VALUE IS_LIST" in decimal for each column of the key. VALUE
 // is the index of a value, which may follow the values of the conditions.
 #include "sql/query/pushdown.h"
 
+#include <ctype.h>
 #include <math.h>
 #include <stdlib.h>
 
 #include "lib/base/text.h"
 
-#define PLAN_TEXT_SIZE 256
-#define VALUES_MAX     64
-#define LOOKUP_COST    1000.0 /* a lookup reads a batch */
+#define VALUES_MAX  64
+#define LOOKUP_COST 1000.0 /* a lookup reads a batch */
 
 struct chooser {
     const struct query_pushdown_topic *topic;
     sqlite3_index_info *info;
-    char text[PLAN_TEXT_SIZE];
-    size_t size;
+    sqlite3_str *text;
     int value_count;
+    int equal_count;
     bool is_one_partition;
-    int equal_column; /* -1 if not chosen yet */
+    bool has_constant; /* among the equalities */
+    bool has_join;
     double cost;
     double rows;
 };
@@ -61,8 +63,10 @@ static char sign_of(unsigned char operation)
         return '[';
     case SQLITE_INDEX_CONSTRAINT_GE:
         return ']';
+    case SQLITE_INDEX_CONSTRAINT_IS:
+        return '~';
     default:
-        return 0;
+        return operation >= SQLITE_INDEX_CONSTRAINT_FUNCTION ? '=' : 0;
     }
 }
 
@@ -80,24 +84,35 @@ static bool is_exact(sqlite3_index_info *info, int i, char letter, char sign)
                sqlite3_value_type(value) == SQLITE_TEXT &&
                query_pushdown_key_is_text(
                    slice_make(sqlite3_value_text(value), (size_t)sqlite3_value_bytes(value)));
-    return letter == 'p' || letter == 'o' || (letter == 't' && sign != '=');
+    return letter == 'p' || letter == 'o' || letter == 'x' || (letter == 't' && sign != '=');
 }
 
-/* Returns the plan letter for a column. The first equality on the key or another column is recorded
- * for joins, which probe one value at a time. */
-static char letter_in(struct chooser *chooser, int column, char sign)
+/* Returns the plan letter for a condition, or 0 if only SQLite evaluates it. */
+static char letter_in(const struct chooser *chooser, int i, char sign)
 {
-    char letter = letter_of(column);
-    bool is_equal = sign == '=' && (letter == 'k' || !letter) && column >= 0;
-    if (!is_equal || chooser->equal_column >= 0)
+    sqlite3_index_info *info = chooser->info;
+    int column = info->aConstraint[i].iColumn;
+    char letter = sign == '~' ? (char)0 : letter_of(column);
+    bool has_room = chooser->equal_count < QUERY_PUSHDOWN_EQUALS_MAX;
+    if (info->aConstraint[i].op >= SQLITE_INDEX_CONSTRAINT_FUNCTION)
+        return has_room ? 'x' : 0;
+    /* NOCASE matches more records than the scan would return. */
+    if (column < 0 || column == chooser->topic->looked_up_column ||
+        strcmp(sqlite3_vtab_collation(info, i), "BINARY") != 0)
+        return 0;
+    if (letter == 't' && (sign == '<' || sign == '['))
+        return 0;
+    if (letter && letter != 'k')
         return letter;
-    chooser->equal_column = column;
-    return letter ? letter : 'e';
+    /* IN is pushed down only for the numeric built-in columns. For the others, SQLite would
+     * recheck each value without the affinity of the subquery that produced it. */
+    if ((sign != '=' && sign != '~') || sqlite3_vtab_in(info, i, -1))
+        return 0;
+    return letter ? letter : has_room ? 'e' : 0;
 }
 
-static void weigh(struct chooser *chooser, char letter, char sign)
+static void weigh_range(struct chooser *chooser, char letter, char sign)
 {
-    double all = (double)chooser->topic->record_count + 10;
     uint32_t partitions = MAX(chooser->topic->partition_count, 1);
     if (letter == 'p' && sign == '=') {
         chooser->cost /= partitions;
@@ -106,14 +121,48 @@ static void weigh(struct chooser *chooser, char letter, char sign)
     } else if (letter == 'o' && sign == '=') {
         chooser->cost = MIN(chooser->cost, 10.0 * partitions);
         chooser->rows = MIN(chooser->rows, partitions);
-    } else if (letter == 'k' || letter == 'e') {
-        /* A lookup index copies the topic, so prefer copying the smaller side of a join. */
-        chooser->cost = MIN(chooser->cost, 10 + all * all / 1e6);
-        chooser->rows /= 100;
     } else {
         chooser->cost /= 4;
         chooser->rows /= 4;
     }
+}
+
+/* SQLite must prefer the plan that has more conditions of a join, and a join to a cross product. */
+static void weigh_equality(struct chooser *chooser, bool is_constant)
+{
+    double all = (double)chooser->topic->record_count + 10;
+    /* A hash table copies the topic, so prefer copying the smaller side of a join. */
+    if (!chooser->has_constant && !chooser->has_join)
+        chooser->cost = MIN(chooser->cost, 10 + all * all / 1e6);
+    if (!is_constant) {
+        chooser->cost *= 0.8;
+        chooser->rows = 0;
+    } else if (!chooser->has_constant) {
+        chooser->rows /= 100;
+    }
+    chooser->has_constant |= is_constant;
+    chooser->has_join |= !is_constant;
+}
+
+static void take_equality(struct chooser *chooser, int i, char letter, char sign)
+{
+    const struct query_pushdown_topic *topic = chooser->topic;
+    const struct sqlite3_index_constraint *constraint = &chooser->info->aConstraint[i];
+    sqlite3_value *value;
+    bool is_constant =
+        letter != 'x' && (sqlite3_vtab_rhs_value(chooser->info, i, &value) == SQLITE_OK ||
+                          topic->is_constant(topic->arg, constraint->iColumn));
+    sqlite3_str_appendf(chooser->text, "%c%c", letter, is_constant && sign == '=' ? '!' : sign);
+    if (chooser->equal_count < QUERY_PUSHDOWN_EQUALS_MAX) {
+        chooser->equal_count++;
+        sqlite3_str_appendf(chooser->text, "%d",
+                            letter == 'x' ? constraint->op - SQLITE_INDEX_CONSTRAINT_FUNCTION
+                                          : constraint->iColumn);
+    }
+    if (letter == 't' && is_constant)
+        weigh_range(chooser, letter, sign);
+    else
+        weigh_equality(chooser, is_constant);
 }
 
 static void take_conditions(struct chooser *chooser)
@@ -121,31 +170,23 @@ static void take_conditions(struct chooser *chooser)
     sqlite3_index_info *info = chooser->info;
     int key = -1; /* the scan applies only the last condition on the key */
     for (int i = 0; i < info->nConstraint && chooser->value_count < VALUES_MAX; i++) {
-        const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
-        char sign = constraint->usable ? sign_of(constraint->op) : (char)0;
-        /* NOCASE matches more records than the scan would return. */
-        if (!sign || strcmp(sqlite3_vtab_collation(info, i), "BINARY") != 0)
-            continue;
-        /* IN is pushed down only for the numeric built-in columns. For the others, SQLite would
-         * recheck each value without the affinity of the subquery that produced it. */
-        bool is_number = letter_of(constraint->iColumn) && constraint->iColumn != QUERY_COLUMN_KEY;
-        if (!is_number && sqlite3_vtab_in(info, i, -1))
-            continue;
-        char letter = letter_in(chooser, constraint->iColumn, sign);
-        if (!letter || (letter == 'k' && sign != '=') ||
-            (letter == 't' && (sign == '<' || sign == '[')))
+        char sign = info->aConstraint[i].usable ? sign_of(info->aConstraint[i].op) : (char)0;
+        char letter = sign ? letter_in(chooser, i, sign) : (char)0;
+        if (!letter)
             continue;
         bool is_omitted = is_exact(info, i, letter, sign);
-        chooser->text[chooser->size++] = letter == 'k' && is_omitted ? (char)'K' : letter;
-        chooser->text[chooser->size++] = sign;
         info->aConstraintUsage[i].argvIndex = ++chooser->value_count;
         info->aConstraintUsage[i].omit = is_omitted;
         if (letter == 'k' && key >= 0)
             info->aConstraintUsage[key].omit = 0;
         key = letter == 'k' ? i : key;
-        weigh(chooser, letter, sign);
+        if (letter == 'p' || letter == 'o' || (letter == 't' && sign != '=')) {
+            sqlite3_str_appendf(chooser->text, "%c%c", letter, sign);
+            weigh_range(chooser, letter, sign);
+        } else {
+            take_equality(chooser, i, letter == 'k' && is_omitted ? (char)'K' : letter, sign);
+        }
     }
-    chooser->text[chooser->size] = 0;
 }
 
 /* Marks ORDER BY as consumed if the scan can return the records in that order. */
@@ -196,19 +237,23 @@ static int equality_find(const struct chooser *chooser, int column)
 }
 
 /* Returns false unless there are conditions on all these columns. */
-static bool take_key(struct chooser *chooser, const int *columns, size_t count, sqlite3_str *text)
+static bool take_key(struct chooser *chooser, const int *columns, size_t count)
 {
     sqlite3_index_info *info = chooser->info;
-    if (count == 0 || (size_t)chooser->value_count + count > QUERY_PUSHDOWN_KEYS_MAX)
-        return false;
-    for (size_t i = 0; i < count; i++)
-        if (equality_find(chooser, columns[i]) < 0)
+    int value_count = chooser->value_count;
+    for (size_t i = 0; i < count; i++) {
+        int at = equality_find(chooser, columns[i]);
+        if (at < 0)
             return false;
+        value_count += info->aConstraintUsage[at].argvIndex == 0;
+    }
+    if (count == 0 || value_count > QUERY_PUSHDOWN_KEYS_MAX)
+        return false;
     for (size_t i = 0; i < count; i++) {
         int at = equality_find(chooser, columns[i]);
         int *value = &info->aConstraintUsage[at].argvIndex;
         *value = *value ? *value : ++chooser->value_count;
-        sqlite3_str_appendf(text, " %d %d %d", columns[i], *value - 1,
+        sqlite3_str_appendf(chooser->text, " %d %d %d", columns[i], *value - 1,
                             sqlite3_vtab_in(info, at, 1) != 0);
     }
     chooser->cost = MIN(chooser->cost, LOOKUP_COST);
@@ -230,16 +275,14 @@ int query_pushdown_choose(const struct query_pushdown_topic *topic, sqlite3_inde
 {
     double all = (double)topic->record_count + 10;
     struct chooser chooser = {
-        .topic = topic, .info = info, .equal_column = -1, .cost = all, .rows = all};
+        .topic = topic, .info = info, .text = sqlite3_str_new(NULL), .cost = all, .rows = all};
+    sqlite3_str_appendf(chooser.text, "%llx %u ", (unsigned long long)info->colUsed, topic->serial);
     take_conditions(&chooser);
-    sqlite3_str *text = sqlite3_str_new(NULL);
-    sqlite3_str_appendf(text, "%llx %d %s", (unsigned long long)info->colUsed, chooser.equal_column,
-                        chooser.text);
     if (!query_pushdown_has_key(topic, info) ||
-        (!take_key(&chooser, topic->keys, topic->key_count, text) &&
-         !take_key(&chooser, &(int){QUERY_COLUMN_KEY}, 1, text)))
+        (!take_key(&chooser, topic->keys, topic->key_count) &&
+         !take_key(&chooser, &(int){QUERY_COLUMN_KEY}, 1)))
         take_order(&chooser);
-    info->idxStr = sqlite3_str_finish(text);
+    info->idxStr = sqlite3_str_finish(chooser.text);
     info->needToFreeIdxStr = 1;
     info->estimatedCost = chooser.cost;
     info->estimatedRows = (sqlite3_int64)chooser.rows + 1;
@@ -292,6 +335,29 @@ static void narrow(struct query_range *range, const struct query_range *by)
     range->high = MIN(range->high, by->high);
 }
 
+static void condition_read(struct query_pushdown *plan, char letter, char sign,
+                           sqlite3_value *value)
+{
+    struct query_range bound;
+    if (letter == 'k' || letter == 'K') {
+        plan->key = value;
+        plan->is_key_exact = letter == 'K';
+    }
+    if (letter != 'p' && letter != 'o' && letter != 't') {
+        plan->is_empty |= sign != '~' && sqlite3_value_type(value) == SQLITE_NULL;
+        return;
+    }
+    plan->has_time_bound |= letter == 't';
+    plan->has_text_time |=
+        letter == 't' && sign != '=' && sqlite3_value_numeric_type(value) == SQLITE_TEXT;
+    if (!bound_of(value, sign, &bound))
+        plan->is_empty = true;
+    else if (letter == 't')
+        plan->offsets.time_min_ms = MAX(plan->offsets.time_min_ms, bound.low);
+    else
+        narrow(letter == 'p' ? &plan->partitions : &plan->offsets, &bound);
+}
+
 void query_pushdown_read(struct query_pushdown *plan, int number, const char *text,
                          sqlite3_value **values)
 {
@@ -302,28 +368,17 @@ void query_pushdown_read(struct query_pushdown *plan, int number, const char *te
                                     .order = number,
                                     .offsets = all,
                                     .partitions = all};
-    plan->equal_column = (int)strtol(letters, &letters, 10);
-    for (letters++; *letters && *letters != ' '; letters += 2, values++) {
-        struct query_range bound;
-        bool is_key = letters[0] == 'k' || letters[0] == 'K';
-        if (is_key || letters[0] == 'e') {
-            bool is_first = !plan->equal;
-            plan->is_empty |= sqlite3_value_type(*values) == SQLITE_NULL;
-            plan->is_narrow |= !is_first;
-            plan->key = is_key ? *values : plan->key;
-            plan->is_key_exact = is_key ? letters[0] == 'K' : plan->is_key_exact;
-            plan->equal = is_first ? *values : plan->equal;
-            continue;
-        }
-        plan->is_narrow = true;
-        plan->has_text_time |= letters[0] == 't' && letters[1] != '=' &&
-                               sqlite3_value_numeric_type(*values) == SQLITE_TEXT;
-        if (!bound_of(*values, letters[1], &bound))
-            plan->is_empty = true;
-        else if (letters[0] == 't')
-            plan->offsets.time_min_ms = MAX(plan->offsets.time_min_ms, bound.low);
-        else
-            narrow(letters[0] == 'p' ? &plan->partitions : &plan->offsets, &bound);
+    plan->serial = (uint32_t)strtoul(letters, &letters, 10);
+    for (letters++; *letters && *letters != ' '; values++) {
+        char letter = *letters++, sign = *letters++;
+        condition_read(plan, letter, sign == '!' ? (char)'=' : sign, *values);
+        if (isdigit(*letters))
+            plan->equals[plan->equal_count++] =
+                (struct query_pushdown_equal){.index = (int)strtol(letters, &letters, 10),
+                                              .is_probe = letter == 'x',
+                                              .is_fixed = sign == '!',
+                                              .matches_null = sign == '~',
+                                              .value = *values};
     }
     while (*letters) {
         struct query_pushdown_key *key = &plan->keys[plan->key_count++];
@@ -331,4 +386,12 @@ void query_pushdown_read(struct query_pushdown *plan, int number, const char *te
         key->value = first[strtol(letters, &letters, 10)];
         key->is_list = strtol(letters, &letters, 10) != 0;
     }
+}
+
+bool query_pushdown_admits(const struct query_pushdown *plan, int64_t partition, int64_t offset,
+                           int64_t timestamp_ms)
+{
+    return partition >= plan->partitions.low && partition < plan->partitions.high &&
+           offset >= plan->offsets.low && offset < plan->offsets.high &&
+           timestamp_ms >= plan->offsets.time_min_ms;
 }

@@ -34,6 +34,7 @@ enum query_pushdown_order {
 enum query_pushdown_limit {
     QUERY_PUSHDOWN_MERGED_MAX = 64, /* maximum number of merged partitions; each needs buffers */
     QUERY_PUSHDOWN_KEYS_MAX = 32,   /* SQLite passes whole lists only among the first 32 values */
+    QUERY_PUSHDOWN_EQUALS_MAX = 16, /* a hash table ignores further equalities */
 };
 
 /* Topic statistics for query_pushdown_choose(), which implements SQLite's xBestIndex. */
@@ -43,6 +44,10 @@ struct query_pushdown_topic {
     int looked_up_column;              /* SYNTAX_LOOKED_UP */
     int keys[QUERY_PUSHDOWN_KEYS_MAX]; /* the columns that identify a row of LATEST, besides _key */
     size_t key_count;
+    uint32_t serial; /* tells this plan from the topic's others */
+    /* Returns true if the query compares the column with a parameter or a similar value. */
+    bool (*is_constant)(const void *arg, int column);
+    const void *arg;
 };
 /* Returns true if the topic is read as LATEST, with = or IN on all columns of a key. */
 bool query_pushdown_has_key(const struct query_pushdown_topic *topic, sqlite3_index_info *info);
@@ -57,8 +62,16 @@ struct query_pushdown {
     struct query_range partitions; /* the range [low, high) */
     sqlite3_value *key;            /* required key; NULL matches any */
     bool is_key_exact;             /* the key is a constant string, which SQLite does not recheck */
-    int equal_column;              /* the column that must equal the value in `equal`; -1 if none */
-    sqlite3_value *equal;
+    uint32_t serial;
+    /* The equalities that a hash table can serve. */
+    struct query_pushdown_equal {
+        int index; /* of a column, or of one of the plan's probes */
+        bool is_probe;
+        bool is_fixed;     /* the value is probably the same in every scan */
+        bool matches_null; /* the operator is IS */
+        sqlite3_value *value;
+    } equals[QUERY_PUSHDOWN_EQUALS_MAX];
+    size_t equal_count;
     /* A lookup in LATEST: the columns of a key, with a value or the list of IN for each */
     struct query_pushdown_key {
         int column;
@@ -66,12 +79,15 @@ struct query_pushdown {
         sqlite3_value *value;
     } keys[QUERY_PUSHDOWN_KEYS_MAX];
     size_t key_count;
-    bool is_narrow;     /* other conditions also restrict the scan */
+    bool has_time_bound;
     bool is_empty;      /* no record can match */
     bool has_text_time; /* a lower bound on _timestamp is a non-numeric string */
 };
 void query_pushdown_read(struct query_pushdown *plan, int number, const char *text,
                          sqlite3_value **values);
+/* Returns true if a record is in the plan's ranges, which SQLite does not recheck. */
+bool query_pushdown_admits(const struct query_pushdown *plan, int64_t partition, int64_t offset,
+                           int64_t timestamp_ms);
 /* Returns true if _key is TEXT rather than a BLOB. A key with a zero byte is usually a binary
  * number. */
 bool query_pushdown_key_is_text(struct slice key);

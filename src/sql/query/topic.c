@@ -8,6 +8,7 @@
 #include "sql/query/declaration.h"
 #include "sql/query/hints.h"
 #include "sql/query/lookup.h"
+#include "sql/query/probes.h"
 #include "sql/query/recent.h"
 
 #define SAMPLE_RECORDS     100 /* per partition */
@@ -365,6 +366,29 @@ static bool has_text_time(sqlite3_index_info *info)
     return false;
 }
 
+static bool is_constant(const void *arg, int column)
+{
+    const struct query_topic *topic = arg;
+    struct slice name = slice_text(query_topic_name_of(topic, (size_t)column));
+    const struct plan_constant *constant = topic->engine->plan.constants;
+    while (constant && !(slice_equal(constant->topic, query_source_name(&topic->source)) &&
+                         syntax_token_alike(constant->column, name)))
+        constant = constant->next;
+    return constant != NULL;
+}
+
+static int table_find_function(sqlite3_vtab *base, int count, const char *name,
+                               void (**out_call)(sqlite3_context *, int, sqlite3_value **),
+                               void **out_arg)
+{
+    const struct topic_table *table = CONTAINER_OF(base, struct topic_table, base);
+    int index = query_probes_index(table->topic->engine, name);
+    if (index < 0)
+        return 0;
+    *out_call = query_probes_call;
+    return SQLITE_INDEX_CONSTRAINT_FUNCTION + index;
+}
+
 static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)
 {
     const struct topic_table *table = CONTAINER_OF(base, struct topic_table, base);
@@ -373,6 +397,9 @@ static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)
     struct query_pushdown_topic topic = {
         .partition_count = table->topic->source.topic->partition_count,
         .record_count = table->topic->record_count,
+        .serial = table->topic->plan_count++,
+        .is_constant = is_constant,
+        .arg = table->topic,
         .looked_up_column = (int)query_topic_column_count(table->topic)};
     const struct query_fields *fields = &table->topic->fields;
     for (size_t i = 0; i < fields->count && topic.key_count < COUNT_OF(topic.keys); i++)
@@ -476,4 +503,5 @@ const sqlite3_module query_topic_module = {
     .xEof = cursor_eof,
     .xColumn = cursor_column,
     .xRowid = cursor_row,
+    .xFindFunction = table_find_function,
 };

@@ -23,6 +23,7 @@ struct query_topic {
     struct query_row_context context; /* while the table exists */
     char *table;                      /* table name in the database */
     struct query_lookup *lookups;     /* see sql/query/lookup.h */
+    uint32_t plan_count;              /* that SQLite has asked for */
     int64_t record_count;             /* estimate */
     int64_t lookup_cost; /* of the lookups by key so far, in records; see key_lookup.h */
     bool is_recent; /* a newest-first scan (recent.h) is reading the topic, so any order will do */

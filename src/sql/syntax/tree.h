@@ -94,6 +94,7 @@ struct syntax_expr {
     struct syntax_from *from; /* of a name: its table; NULL if several open tables may have it */
     size_t column;            /* in from->columns */
     bool is_aggregate;        /* a call of an aggregate without OVER */
+    bool is_volatile;         /* a call such as now() or random() */
 };
 
 struct syntax_order {

@@ -1,0 +1,126 @@
+"""Ad-hoc joins and subqueries on equalities take linear time, and return what plain loops do."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import os
+import random
+import unittest
+
+from lib import batch
+from lib import case
+from lib import measure
+from lib import sql
+
+ROUNDS = int(os.environ.get("LEAT_JOIN_ROUNDS", "150"))
+SEED = int(os.environ.get("LEAT_JOIN_SEED", "1"))
+VALUES = (None, 0, 1, 1.0, "1", "01", 2, 2.5, "2.5", True, "a", "A", "", [1], {"x": 1}, 2**53 + 1)
+SIDES = ("{}.x", "{}.y", "{}._key", "{}.n.z", "lower({}.x)", "{}.y + 1", "CAST({}.x AS TEXT)",
+         "CAST({}.y AS INTEGER)", "coalesce({}.x, 1)", "{}._timestamp", "{}._partition")
+FILTERS = ("b.x = 1", "b.y = 'a'", "b._key = '1'", "b.x = :p", "b._partition = 1", "b._offset > 5",
+           "b._offset < a._offset", "b._timestamp >= a._timestamp", "b._timestamp > 1002",
+           "b._offset BETWEEN a._offset - 1 AND a._offset + 1")
+TABLES = ("two", "one", "LATEST(two)", "(SELECT * FROM two WHERE y IS NOT 2)")
+FORMS = ("SELECT a._partition, a._offset, b._offset, b.x FROM one a CROSS JOIN {table} b ON {on}",
+         "SELECT a._partition, a._offset, b._offset, b.n FROM one a LEFT JOIN {table} b ON {on}",
+         "SELECT a._partition, a._offset, b._offset, b.y FROM one a FULL JOIN {table} b ON {on}",
+         "SELECT a.x, (SELECT group_concat(b._offset) FROM {table} b WHERE {on}) AS s FROM one a",
+         "SELECT a.x FROM one a WHERE NOT EXISTS (SELECT 1 FROM {table} b WHERE {on})",
+         "SELECT a.x, (SELECT b._offset FROM {table} b WHERE {on} ORDER BY b._offset DESC LIMIT 1) "
+         "AS s FROM one a")
+
+
+class JoinCase(sql.SqlCase):
+    kafka = "log.retention.ms: -1"
+
+    def append(self, topic, pairs, partition=0, time_ms=1000):
+        records = [(key, json.dumps(value).encode(), ()) for key, value in pairs]
+        with self.raw() as client:
+            for at in range(0, len(records), 2000):
+                built = batch.build(records[at:at + 2000], time_ms)
+                self.assertTrue(case.eventually(
+                    lambda built=built: client.produce(topic, partition, built)[0] == 0,
+                    60 * case.SLOWER))
+
+
+class SameRowsTest(JoinCase):
+    def test_random_joins_equal_the_same_conditions_in_a_loop(self):
+        chance = random.Random(SEED)
+        for topic in "one", "two":
+            self.make_topic(2, name=topic)
+            for step in range(12):
+                self.append(topic, [(chance.choice((None, b"1", b"01", b"a", b"2", b"\0")),
+                                     {"x": chance.choice(VALUES), "y": chance.choice(VALUES),
+                                      "n": {"z": chance.choice(VALUES)}}) for _ in range(4)],
+                            step % 2, 1000 + chance.randrange(5))
+        row_count = 0
+        for _ in range(ROUNDS):
+            terms = [f"{chance.choice(SIDES).format('b')} {chance.choice(('=', '=', '=', 'IS'))} "
+                     f"{chance.choice(SIDES).format('a')}" for _ in range(chance.choice((1, 1, 2)))]
+            terms += chance.sample(FILTERS, chance.choice((0, 0, 1, 2)))
+            chance.shuffle(terms)
+            form, table = chance.choice(FORMS), chance.choice(TABLES)
+            params = {"p": 1} if "b.x = :p" in terms else {}
+            # No topic sees the conditions inside a CASE.
+            fast, plain = (self.sql(form.format(table=table, on=on), params=params) for on in (
+                " AND ".join(terms), f"CASE WHEN {' AND '.join(terms)} THEN 1 END"))
+            self.assertIsNone(plain.error, terms)
+            self.assertEqual(fast.text, plain.text, (form, table, terms))
+            row_count += len(fast.rows)
+        self.assertGreater(row_count, 20 * ROUNDS)
+
+    def test_an_expression_may_fail_for_records_that_the_query_leaves_out(self):
+        self.make_topic(1, name="codes")
+        self.append("codes", [(None, {"n": n, "doc": "{" if n == 3 else str(n)}) for n in range(6)])
+        self.assertEqual(self.rows(
+            "SELECT count(*) AS n FROM codes a CROSS JOIN codes b "
+            "WHERE b.n <> 3 AND json_extract(b.doc, '$') = a.n + 0"), [{"n": 5}])
+
+
+class LinearTest(JoinCase):
+    """A loop over all pairs would take minutes."""
+
+    users = 20_000
+
+    def test_each_form_reads_its_topics_a_few_times(self):
+        count = self.users
+        for name in "users", "orders", "clicks":
+            self.make_topic(1, name=name)
+        self.append("users", [(str(n).encode(), {"id": n, "tenant": 1, "email": f"u{n}@x.test",
+                                                 "country": ("DE", "SE")[n % 2], "pad": "x" * 200})
+                              for n in range(count)])
+        for name in "orders", "clicks":
+            self.append(name, [(None, {"tenant": 1, "user_id": n % count, "buyer": {"id": n % count},
+                                       "email": f"U{n % count}@x.test"}) for n in range(2 * count)])
+        for rest, share in (
+                ("orders o JOIN users u ON u.id = o.user_id WHERE u.country = 'DE'", 1),
+                ("orders o JOIN users u ON u.tenant = o.tenant AND u.id = o.user_id", 2),
+                ("orders o JOIN users u ON u.id IS o.user_id AND u._timestamp > 5", 2),
+                ("orders o JOIN LATEST(users) u ON u.id = o.user_id AND u.tenant = :one", 2),
+                ("users u LEFT JOIN orders o ON u.id = o.buyer.id", 2),
+                ("orders o JOIN users u ON lower(u.email) = lower(o.email)", 2),
+                ("orders o JOIN users u ON u.id = o.user_id AND u.pad <> o.email", 2),
+                ("(SELECT user_id, lower(email) AS e FROM orders) o JOIN "
+                 "(SELECT id, lower(email) AS e FROM users) u ON u.e = o.e", 2),
+                ("(SELECT lower(email) AS e FROM orders) o JOIN "
+                 "(SELECT lower(email) AS e FROM users) u USING (e)", 2),
+                ("orders o, clicks c, users u WHERE u.id = o.user_id AND u.id = c.user_id + 0 "
+                 "AND o.tenant = :one AND c.tenant = :one", 4),
+                ("users u WHERE NOT EXISTS (SELECT 1 FROM orders o WHERE o.tenant = u.tenant "
+                 "AND o.buyer.id = u.id + 0.5)", 1),
+                ("orders o WHERE (SELECT p._offset FROM orders p WHERE p.user_id = o.user_id AND "
+                 "p._offset < o._offset ORDER BY p._offset DESC LIMIT 1) >= 0", 1)):
+            with self.subTest(rest):
+                answer = self.sql("SELECT count(*) AS n FROM " + rest, stats=True,
+                                  params={"one": 1} if ":one" in rest else {})
+                self.assertEqual((answer.rows, answer.error), ([{"n": share * count}], None))
+                self.assertLess(answer.end["records"], 15 * count)
+                measure.below(answer.end["milliseconds"], 3000, "milliseconds")
+
+
+class SpilledTest(LinearTest):
+    """The largest hash tables do not fit in their eighth of the memory."""
+
+    memory = "32m"
+
+
+if __name__ == "__main__":
+    unittest.main()
