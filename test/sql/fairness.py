@@ -69,17 +69,15 @@ class FairnessTest(sql.SqlCase):
         self.assertEqual(self.rows("SELECT sum(value) AS n FROM generate_series(1, 2000000)"),
                          [{"n": 2000001000000}])
 
+
+class SortsTest(sql.SqlCase):
+    memory = "512m"
+
     def test_the_largest_number_of_sorts_does_not_run_out_of_memory(self):
         text = ("SELECT count(*) AS n FROM "
                 "(SELECT printf('%2000d', value) FROM generate_series(1, 10000) GROUP BY 1)")
-
-        def count(_):
-            # The queries of an earlier test may not have ended yet.
-            return case.eventually(lambda: (answer := self.sql(text)).status != 503 and answer,
-                                   60 * case.SLOWER)
-
         with concurrent.futures.ThreadPoolExecutor(QUERIES_MAX) as pool:
-            for answer in pool.map(count, range(QUERIES_MAX)):
+            for answer in pool.map(self.sql, [text] * QUERIES_MAX):
                 self.assertEqual((answer.rows, answer.error), ([{"n": 10000}], None))
 
 

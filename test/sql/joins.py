@@ -63,7 +63,10 @@ class SameRowsTest(JoinCase):
             fast, plain = (self.sql(form.format(table=table, on=on), params=params) for on in (
                 " AND ".join(terms), f"CASE WHEN {' AND '.join(terms)} THEN 1 END"))
             self.assertIsNone(plain.error, terms)
-            self.assertEqual(fast.text, plain.text, (form, table, terms))
+            # SQLite stores a subquery of an outer join, and its own index has another order.
+            order = sorted if table not in ("one", "two") and "CROSS" not in form else list
+            self.assertEqual(order(fast.text.split()), order(plain.text.split()),
+                             (form, table, terms))
             row_count += len(fast.rows)
         self.assertGreater(row_count, 20 * ROUNDS)
 
@@ -119,7 +122,7 @@ class LinearTest(JoinCase):
 class SpilledTest(LinearTest):
     """The largest hash tables do not fit in their eighth of the memory."""
 
-    memory = "32m"
+    memory = "32mib"
 
 
 if __name__ == "__main__":

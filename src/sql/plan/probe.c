@@ -158,6 +158,31 @@ static struct syntax_expr *probe_new(struct binder *binder, const struct syntax_
     return call;
 }
 
+/* SQLite's temporary tables lose the marks of JSON and of booleans. */
+static bool has_marks(const struct syntax_results *columns)
+{
+    for (size_t i = 0; i < columns->count; i++) {
+        const struct syntax_result *column = &columns->list[i];
+        if (column->type.kind == SYNTAX_JSON || plan_nested_is_sampled(column->shape) ||
+            slice_equal_text(column->shape, PLAN_SHAPE_TRUTH))
+            return true;
+    }
+    return false;
+}
+
+/* Without a probe, a computed column of a subquery can only have SQLite's own automatic index. */
+static void subquery_store(struct binder *binder, const struct syntax_expr *side,
+                           const struct syntax_expr *other)
+{
+    const struct syntax_from *from = side->kind == SYNTAX_EXPR_NAME ? side->from : NULL;
+    const struct syntax_expr *name = first_name(other);
+    size_t column;
+    if (from && name && name->from != from && binder->scope->item_count > 1 &&
+        definition_of(from, side->column) && !column_topic(side, &column) &&
+        !has_marks(&from->columns))
+        plan_query_fence(binder, from->query);
+}
+
 /* SQLite shows a topic the value of a literal. A parameter looks like a column of another table. */
 static void constant_note(struct binder *binder, const struct syntax_expr *side,
                           const struct syntax_expr *other)
@@ -190,6 +215,8 @@ static void condition_visit(struct binder *binder, struct syntax_expr *expr, boo
         if (call) {
             plan_node_enclose(binder, expr, SYNTAX_EXPR_BINARY, "AND");
             plan_node_append(expr, call);
+        } else {
+            subquery_store(binder, side, other);
         }
     }
 }
@@ -200,8 +227,8 @@ static void joins_visit(struct binder *binder, struct syntax_from *from, bool ma
         return;
     joins_visit(binder, from->left, may_probe);
     joins_visit(binder, from->right, may_probe);
-    if (from->on && !from->using && !from->is_natural)
-        condition_visit(binder, from->on, may_probe);
+    if (from->on) /* the conditions of USING are not printed */
+        condition_visit(binder, from->on, may_probe && !from->using && !from->is_natural);
 }
 
 void plan_probe_add(struct binder *binder)

@@ -459,6 +459,17 @@ void plan_query_bind(struct binder *binder, struct syntax_query *query)
     binder->scope = outer;
 }
 
+void plan_query_fence(struct binder *binder, struct syntax_query *query)
+{
+    const struct syntax_core *last = query->cores;
+    while (last->next)
+        last = last->next;
+    if (query->offset || last->values) /* VALUES takes no OFFSET */
+        return;
+    query->offset = plan_node_literal(binder, SLICE_LITERAL("0"));
+    query->is_changed = true;
+}
+
 struct syntax_query *plan_query_enclose(struct binder *binder, struct syntax_query *query)
 {
     struct syntax_query *outer = plan_node_array(binder, 1, sizeof(*outer));

@@ -343,5 +343,7 @@ bool plan_window_from_group(struct binder *binder, struct syntax_core *core);
 void plan_window_note(struct binder *binder, struct syntax_from *from);
 void plan_window_write(struct binder *binder);
 void plan_query_bind(struct binder *binder, struct syntax_query *query);
+/* Keeps SQLite from merging a subquery with its user, and from copying conditions into it. */
+void plan_query_fence(struct binder *binder, struct syntax_query *query);
 /* Returns a bound SELECT of each column of a bound query. */
 struct syntax_query *plan_query_enclose(struct binder *binder, struct syntax_query *query);

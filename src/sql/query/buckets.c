@@ -48,12 +48,9 @@ static int insert(struct query_buckets *buckets, uint32_t hash, struct slice row
 static int spill(struct query_buckets *buckets)
 {
     const struct query_buckets_entry *entries = buckets->entries.data;
-    int result = sqlite3_open_v2(
-        "", &buckets->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, "leat");
+    int result = query_meter_open_spill(buckets->memory, &buckets->db);
     if (!result)
-        result = sqlite3_exec(buckets->db,
-                              "PRAGMA journal_mode = OFF; BEGIN; CREATE TABLE rows(hash, bytes)",
-                              NULL, NULL, NULL);
+        result = sqlite3_exec(buckets->db, "CREATE TABLE rows(hash, bytes)", NULL, NULL, NULL);
     if (!result)
         result = sqlite3_prepare_v2(buckets->db, "INSERT INTO rows VALUES(?, ?)", -1,
                                     &buckets->statement, NULL);
@@ -63,7 +60,7 @@ static int spill(struct query_buckets *buckets)
     return result;
 }
 
-/* The index has the rows too, so that a search reads one place of the file. */
+/* The rows are sorted themselves, so that a search reads one place of the file. */
 static int seal_on_disk(struct query_buckets *buckets)
 {
     sqlite3_finalize(buckets->statement);

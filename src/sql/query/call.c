@@ -296,7 +296,7 @@ static enum pause produce_rows(struct query_call *call)
             call->sent_ns = now_ns;
         else
             return PAUSE_FOR_CLIENT;
-        if (now_ns - start_ns >= SLICE_NS && query_schedule_is_crowded(&call->turn))
+        if (now_ns - start_ns >= SLICE_NS && query_schedule_must_yield(&call->turn))
             return PAUSE_FOR_THREAD;
     }
     return PAUSE_NONE;

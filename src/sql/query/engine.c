@@ -19,7 +19,7 @@
 #include "sql/query/topic.h"
 
 #define NAME_SIZE_MAX  256
-#define SORT_SHARE     4   /* a sort may use this fraction (1/n) of the memory for queries */
+#define SORT_SHARE     8   /* a sort may use this fraction (1/n) of the memory for queries */
 #define SORT_PAGES_MIN 250 /* SQLite buffers at least this many pages before it spills to files */
 #define PAGE_SIZE_MIN  ((size_t)4096)
 #define PAGE_SIZE_MAX  ((size_t)65536)

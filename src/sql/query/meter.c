@@ -2,14 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/query/meter.h"
 
-#include <sqlite3.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "lib/base/shrinkable.h"
 #include "sql/query/query.h"
 
 #define CHARGE_SIZE_MIN ((size_t)256 << 10) /* smaller changes are charged later */
-#define WATCH_SIZE_MIN  (16 << 10)          /* smaller allocations always succeed */
+#define SPILL_SHARE     16 /* the cache of a temporary database, as 1/n of the memory for queries */
+#define WATCH_SIZE_MIN  (16 << 10) /* smaller allocations always succeed */
 
 /* SQLite's allocator is global and has no context argument, so these two must be global too. */
 static sqlite3_mem_methods query_allocator;
@@ -80,6 +81,16 @@ void query_meter_release(struct query_memory *memory, struct query_block *block)
     *block = (struct query_block){0};
 }
 
+int query_meter_open_spill(const struct query_memory *memory, sqlite3 **db)
+{
+    char sql[96];
+    (void)snprintf(sql, sizeof(sql), "PRAGMA journal_mode = OFF; PRAGMA cache_size = -%zu; BEGIN",
+                   memory->budget->size_max / QUERY_MEMORY_SHARE / SPILL_SHARE / 1024 + 1);
+    int result = sqlite3_open_v2(
+        "", db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, "leat");
+    return result ? result : sqlite3_exec(*db, sql, NULL, NULL, NULL);
+}
+
 /* Returns false if the query was cancelled or is past its deadline. It must not call SQLite,
  * because it may run while SQLite's allocator holds its lock. */
 static bool is_wanted(struct query_meter *meter, uint64_t now_ns)
@@ -101,6 +112,7 @@ bool query_meter_check(struct query_meter *meter)
     if (meter->slice_end_ns == 0)
         meter->slice_end_ns = now_ns + meter->slice_ns;
     meter->is_overdue = meter->slice_ns > 0 && now_ns > meter->slice_end_ns;
+    meter->has_grown = false;
     if (meter->on_tick)
         meter->on_tick(meter, now_ns);
     return follow_sqlite(meter->memory, false) ||
@@ -121,8 +133,11 @@ bool query_meter_check_current(void)
 
 static void heap_count(void *memory, int sign)
 {
-    if (query_current && memory)
-        query_current->heap_growth += (int64_t)sign * query_allocator.xSize(memory);
+    if (!query_current || !memory)
+        return;
+    int change = sign * query_allocator.xSize(memory);
+    query_current->heap_growth += change;
+    query_current->has_grown |= change >= WATCH_SIZE_MIN;
 }
 
 static void *allocate(int size)
@@ -161,4 +176,6 @@ void query_meter_watch_allocations(void)
     methods.xRealloc = reallocate;
     methods.xFree = release;
     (void)sqlite3_config(SQLITE_CONFIG_MALLOC, &methods);
+    /* Each temporary table would begin with 20 pages, and make a short query look large. */
+    (void)sqlite3_config(SQLITE_CONFIG_PAGECACHE, NULL, 0, 0);
 }

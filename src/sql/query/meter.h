@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include <sqlite3.h>
 #include <stdatomic.h>
 
 #include "lib/base/budget.h"
@@ -36,6 +37,7 @@ struct query_meter {
     bool has_key_index; /* it has borrowed one, so on_tick must not wait */
     int64_t
         heap_growth;  /* what SQLite has allocated, less what it has freed, while it is current */
+    bool has_grown;   /* by a large allocation since the last check */
     uint64_t records; /* records scanned */
     uint64_t bytes;
     uint64_t bytes_max;
@@ -67,3 +69,6 @@ void query_meter_settle(struct query_memory *memory);
 NODISCARD bool query_meter_reserve(struct query_memory *memory, struct query_block *block,
                                    size_t size);
 void query_meter_release(struct query_memory *memory, struct query_block *block);
+/* Opens a temporary database, in a transaction, for what has no room in blocks. Returns SQLite's
+ * result code. The caller closes the database, also after an error. */
+NODISCARD int query_meter_open_spill(const struct query_memory *memory, sqlite3 **db);

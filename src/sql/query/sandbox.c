@@ -27,7 +27,7 @@ int query_sandbox_authorize(int action, const char *second)
 static int progress(void *arg)
 {
     struct query_sandbox *sandbox = arg;
-    if (++sandbox->progress_count % PROGRESS_CALLS != 0 &&
+    if (++sandbox->progress_count % PROGRESS_CALLS != 0 && !sandbox->meter->has_grown &&
         !atomic_load_explicit(&sandbox->meter->is_cancelled, memory_order_relaxed))
         return 0;
     return !query_meter_check(sandbox->meter);

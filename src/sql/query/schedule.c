@@ -14,13 +14,13 @@
 #define PERMIT_NS    UINT64_C(50000000)
 #define STACK_SIZE   ((size_t)512 << 10)
 /* A lane has one thread for so much of the queries' memory. */
-#define THREAD_SHARE_SIZE ((size_t)1 << 20)
+#define THREAD_SHARE_SIZE ((size_t)2 << 20)
 /* SQLite's heap limit is common to all queries, so many sorts at once would fail each other. A
  * query may always allocate SMALL_SIZE, and more as long as it stays within 1/OWN_SHARE of the
  * queries' memory, and all queries without a grant stay within 1/UNGRANTED_SHARE. */
 #define SMALL_SIZE      SHRINKABLE("query: memory without a grant", (size_t)256 << 10, 0)
 #define OWN_SHARE       32
-#define UNGRANTED_SHARE 4
+#define UNGRANTED_SHARE 8
 
 static size_t share_size(const struct query_schedule *schedule)
 {
@@ -90,9 +90,10 @@ void query_schedule_requeue(struct query_turn *turn)
     os_pool_submit(&turn->lane->pool, &turn->work);
 }
 
-bool query_schedule_is_crowded(const struct query_turn *turn)
+/* A query with a grant would keep its memory, while another one gets the grant. */
+bool query_schedule_must_yield(const struct query_turn *turn)
 {
-    return atomic_load(&turn->lane->active_count) > turn->lane->threads_max;
+    return !turn->has_grant && atomic_load(&turn->lane->active_count) > turn->lane->threads_max;
 }
 
 /* --- permits and grants, on core 0 ------------------------------------------------------------ */

@@ -78,8 +78,8 @@ void query_schedule_cancel(struct query_turn *turn);
 void query_schedule_begin(struct query_turn *turn);
 /* Waits for a permit or a grant if the query needs one, and extends its deadline by that time. */
 void query_schedule_check(struct query_turn *turn, uint64_t now_ns);
-/* Whether another query waits for a thread of this lane. */
-bool query_schedule_is_crowded(const struct query_turn *turn);
+/* Returns true if the query should leave its thread to another one that waits for it. */
+bool query_schedule_must_yield(const struct query_turn *turn);
 void query_schedule_end(struct query_turn *turn);
 /* Queues the next turn after query_schedule_end(). Another thread may take it at once. */
 void query_schedule_requeue(struct query_turn *turn);
