@@ -108,7 +108,9 @@ class TimersTest(unittest.TestCase):
         self.client.must("STREAM.UPDATE.S", {**self.config, "max_age": SECOND_NS,
                                              "duplicate_window": SECOND_NS})
         case.eventually(lambda: self.state()["messages"] == 1, TIMEOUT_S, what=self.state)
-        case.eventually(lambda: used_bytes() < MEMORY_BYTES / 3, TIMEOUT_S, 0.1, what=used_bytes)
+        # The removals alone take 13 MB. Modified pages take 8 to 12 MB, and stay until the memory
+        # is full.
+        case.eventually(lambda: used_bytes() < MEMORY_BYTES / 2, TIMEOUT_S, 0.1, what=used_bytes)
 
     def fill(self, message):
         """Publishes message(i) until even a single one is refused."""
