@@ -102,6 +102,7 @@ need_for_arm() {
 
 need_for_engine() {
     need_command podman podman
+    need_command runc runc
     need_command crun crun
 }
 

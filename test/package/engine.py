@@ -12,7 +12,9 @@ from roots import ROOT
 from roots import run
 
 FOLDER = roots.FOLDER / "podman"
-PODMAN = ("podman", "--root", FOLDER / "storage", "--runroot", "/run/leat-podman",
+# Unlike crun, runc also works on a system that mounts both versions of cgroups.
+PODMAN = ("podman", "--runtime", "runc", "--root", FOLDER / "storage",
+          "--runroot", "/run/leat-podman",
           "--cgroup-manager", "cgroupfs", "--events-backend", "none")
 # A container can be given no higher limits than this process has.
 LIMITS = ("--ulimit", "host")
