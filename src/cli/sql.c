@@ -205,6 +205,8 @@ static enum cli_exit read_rows(struct session *session)
     if (session->has_reader && session->cli->format == CLI_FORMAT_JSON)
         (void)cli_write(session->is_first ? SLICE_LITERAL("[]\n") : SLICE_LITERAL("\n]\n"));
     (void)fflush(stdout);
+    if (session->http.note.data)
+        cli_note(session->cli, "%s", cli_string(session->cli, session->http.note));
     if (session->http.error.data)
         diag_set(&session->error, "%s", cli_string(session->cli, session->http.error));
     if (!result && session->error.text[0])

@@ -91,8 +91,8 @@ class LinearTest(JoinCase):
                                                  "country": ("DE", "SE")[n % 2], "pad": "x" * 200})
                               for n in range(count)])
         for name in "orders", "clicks":
-            self.append(name, [(None, {"tenant": 1, "user_id": n % count, "buyer": {"id": n % count},
-                                       "email": f"U{n % count}@x.test"}) for n in range(2 * count)])
+            self.append(name, [(None, {"tenant": 1, "user_id": n, "buyer": {"id": n},
+                                       "email": f"U{n}@x.test"}) for n in [*range(count)] * 2])
         for rest, share in (
                 ("orders o JOIN users u ON u.id = o.user_id WHERE u.country = 'DE'", 1),
                 ("orders o JOIN users u ON u.tenant = o.tenant AND u.id = o.user_id", 2),

@@ -10,7 +10,8 @@
 #define BROKER_REGISTRY_NODE_PREFIX "node/"
 /* The level of the formats of registry entries and side logs that this version reads. Level 2 adds
  * the entries subjects/<id>, and mirrors and sources with a consumer. Level 3 adds Iceberg tables
- * that are merged or partitioned. Level 4 adds the records with the changes of consumers. */
+ * that are merged or partitioned. Level 4 adds the records with the changes of consumers, and
+ * the SQL functions of version 0.6. */
 #define BROKER_REGISTRY_NODE_LEVEL    4
 #define BROKER_REGISTRY_NODE_KEY_SIZE 32
 /* A node with this tag gets no streams, as in nats-server. */

@@ -207,7 +207,7 @@ static enum cli_exit start(struct cli_http *http, const char *request, struct sl
     http->status = 0;
     http->left = 0;
     http->is_chunked = false;
-    http->error = SLICE_NULL;
+    http->error = http->note = SLICE_NULL;
     enum cli_exit result = open_connection(http);
     if (!result)
         result = send_all(http, request, body);
@@ -247,10 +247,12 @@ static enum cli_exit read_trailer(struct cli_http *http)
     while (!(err = cli_conn_read_line(&http->conn, http->deadline_ms, line, LINE_SIZE_MAX)) &&
            *line) {
         struct http_head_field field = http_head_field(slice_text(line));
-        if (http_head_equal(field.name, "leat-error")) {
+        bool is_error = http_head_equal(field.name, "leat-error");
+        if (is_error || http_head_equal(field.name, "leat-note")) {
             const char *object =
-                cli_words(http->cli, "{\"error\":%s}", (const char *)field.value.data);
-            http->error = cli_http_json_member(http->cli, slice_text(object), "error");
+                cli_words(http->cli, "{\"text\":%s}", (const char *)field.value.data);
+            *(is_error ? &http->error : &http->note) =
+                cli_http_json_member(http->cli, slice_text(object), "text");
         }
     }
     return err ? fail_io(http, err) : CLI_OK;

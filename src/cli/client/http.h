@@ -20,6 +20,7 @@ struct cli_http {
     int status;
     bool is_chunked;
     struct slice error; /* error from the trailer of a chunked response that ended early, or null */
+    struct slice note;  /* from the trailer of a whole response, or null */
     uint64_t left;      /* unread bytes of a body that is not chunked */
 };
 

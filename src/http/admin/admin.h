@@ -169,6 +169,8 @@ void admin_end(struct admin_call *call, bool is_whole);
 /* Ends an answer that failed on its way. A client that has sent "TE: trailers" gets the message as
  * a JSON string in the trailer field Leat-Error; for others the answer breaks off. */
 void admin_end_failed(struct admin_call *call, const char *message);
+/* Ends a whole answer. Such a client gets a note that is not empty in the field Leat-Note. */
+void admin_end_noted(struct admin_call *call, const char *note);
 
 struct admin_watch {
     void (*gone)(void *arg);    /* the client has left; the answer has to be ended all the same */

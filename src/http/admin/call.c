@@ -294,19 +294,35 @@ void admin_end(struct admin_call *call, bool is_whole)
     call_free(call);
 }
 
-void admin_end_failed(struct admin_call *call, const char *message)
+/* Writes the last chunk, and returns false if the client takes no trailers. */
+static bool end_with_trailer(struct admin_call *call, const char *field, const char *message)
 {
     struct slice codings = admin_http_field(&call->request, "te");
-    struct text text;
-    text_init(&text);
-    text_add_text(&text, "0\r\nLeat-Error: ");
+    struct text text = {0};
+    text_add_format(&text, "0\r\n%s: ", field);
     json_quote(&text, slice_text(message), JSON_PLAIN);
     text_add_text(&text, "\r\n\r\n");
-    if (call->conn && call->is_chunked && !call->head_only && !text.failed && codings.data &&
-        memmem(codings.data, codings.size, "trailers", strlen("trailers")))
+    bool is_sent = call->conn && call->is_chunked && !call->head_only && !text.failed &&
+                   codings.data &&
+                   memmem(codings.data, codings.size, "trailers", strlen("trailers"));
+    if (is_sent)
         (void)conn_write(call->conn->conn, text_slice(&text));
     text_deinit(&text);
+    return is_sent;
+}
+
+void admin_end_failed(struct admin_call *call, const char *message)
+{
+    (void)end_with_trailer(call, "Leat-Error", message);
     admin_end(call, false);
+}
+
+void admin_end_noted(struct admin_call *call, const char *note)
+{
+    if (note[0] && end_with_trailer(call, "Leat-Note", note))
+        call_free(call);
+    else
+        admin_end(call, true);
 }
 
 void admin_watch(struct admin_call *call, const struct admin_watch *watch)

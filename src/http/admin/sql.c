@@ -130,7 +130,8 @@ static void on_query_done(void *arg, const struct query_end *end)
         end_with_error_line(running_query, end->message);
     } else {
         begin(running_query);
-        admin_end(running_query->call, true); /* the query wrote any error as its last line */
+        /* The query wrote any error as its last line. */
+        admin_end_noted(running_query->call, end->note.text);
     }
     if (running_query->subscription_count)
         (*running_query->subscription_count)--;

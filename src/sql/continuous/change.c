@@ -262,6 +262,19 @@ static enum err check_existence(struct continuous_change *change)
     return statement->object == SYNTAX_SOURCE ? ERR_OK : authorize_existing(change);
 }
 
+static enum err widen_times(struct continuous_change *change)
+{
+    struct syntax_statement *source = &change->draft.statement;
+    struct syntax_error error = {0};
+    if ((source->options.has_dialect ? source->options.dialect : change->request.dialect) !=
+        SYNTAX_POSTGRES)
+        return ERR_OK;
+    enum err err =
+        syntax_dialect_widen(&change->arena, source,
+                             change->query ? &change->query->definition->statement : NULL, &error);
+    return err ? continuous_change_fail(change, err, "%s", error.diag.text) : ERR_OK;
+}
+
 static enum err prepare_source(struct continuous_change *change,
                                const struct continuous_topic *topic)
 {
@@ -270,7 +283,8 @@ static enum err prepare_source(struct continuous_change *change,
         return ERR_OK;
     }
     if (broker_topic_find(change->continuous->core, BROKER_SCOPE_BOTH, topic->stored))
-        return continuous_change_check_shared(change, topic);
+        return continuous_change_check_shared(change, topic) ? change->result.err
+                                                             : widen_times(change);
     change->result.offset = change->statement.name_offset;
     change->result.fault = SYNTAX_FAULT_NO_TABLE;
     return continuous_change_fail(
@@ -413,6 +427,7 @@ static enum err check_server(struct continuous_change *change)
 }
 
 #define LEVEL_OF_0_5 3
+#define LEVEL_OF_0_6 4
 
 /* A node of an earlier release would ignore a definition that it cannot parse. */
 static enum err check_releases(struct continuous_change *change)
@@ -428,6 +443,10 @@ static enum err check_releases(struct continuous_change *change)
     if (!err)
         err = broker_registry_node_check_level(continuous->core, LEVEL_OF_0_5, feature, &why);
     change->has_0_4 = err != ERR_OK;
+    if (!err)
+        err = broker_registry_node_check_level(continuous->core, LEVEL_OF_0_6, feature, &why);
+    /* The planner itself finds out whether a node of 0.4 can run a plan of 0.5. */
+    change->meaning = err ? PLAN_MEANING_0_5 : PLAN_MEANING_NEWEST;
     if (err == ERR_NO_MEMORY)
         return fail_for_memory(change);
     return (change->is_legacy && syntax_is_extended(statement)) ||

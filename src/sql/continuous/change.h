@@ -23,15 +23,16 @@ struct continuous_change {
     struct continuous_definition *next; /* the same, while it is being written */
     struct operator_plan *plan;         /* replaces the query's plan when the draft is stored */
     struct continuous_job job;
-    struct s3_client *bucket; /* while the job checks an Iceberg table */
-    struct diag diag;         /* the reason why a job or a call failed */
-    bool is_legacy;           /* a node of the cluster runs a release that lacks the newer forms */
-    bool has_0_4;             /* a node runs version 0.4, or an earlier one */
-    bool is_stopping;         /* waits for the query's tasks to stop */
-    bool is_removing;         /* writes a tombstone instead of the draft */
-    size_t step;              /* the next topic to create or delete, or the next task to fence */
-    struct list *copied;      /* downgrade.c: the query that was stored again last, or NULL */
-    struct text value;        /* the encoded draft */
+    struct s3_client *bucket;  /* while the job checks an Iceberg table */
+    struct diag diag;          /* the reason why a job or a call failed */
+    bool is_legacy;            /* a node of the cluster runs a release that lacks the newer forms */
+    enum plan_meaning meaning; /* the newest that all nodes know */
+    bool has_0_4;              /* a node runs version 0.4, or an earlier one */
+    bool is_stopping;          /* waits for the query's tasks to stop */
+    bool is_removing;          /* writes a tombstone instead of the draft */
+    size_t step;               /* the next topic to create or delete, or the next task to fence */
+    struct list *copied;       /* downgrade.c: the query that was stored again last, or NULL */
+    struct text value;         /* the encoded draft */
     char transactional_id[CONTINUOUS_PORT_NAME_SIZE];
     struct broker_setting_pair settings[CONTINUOUS_CHANGE_SETTINGS_MAX];
     char mark[24];           /* the value of a setting */

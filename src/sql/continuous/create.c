@@ -242,6 +242,7 @@ static enum err plan_run(struct continuous_job *job)
                                            .meter = &job->meter,
                                            .typed_output = change->statement.options.typed_output,
                                            .caller = &change->caller}};
+    bool keeps_state = change->query && !continuous_replace_rebuilds(change);
     const struct operator_plan_request request = {
         .statement = &change->statement,
         .describe = describe,
@@ -250,15 +251,22 @@ static enum err plan_run(struct continuous_job *job)
         .frozen = frozen_plan,
         .is_legacy = change->is_legacy,
         .has_0_4 = change->has_0_4,
-        .earlier =
-            change->query && !continuous_replace_rebuilds(change) ? change->query->plan : NULL};
+        .earlier = keeps_state ? change->query->plan : NULL,
+        .earlier_meaning = keeps_state && change->query->definition->has_meaning
+                               ? &change->query->definition->meaning
+                               : NULL,
+        .meaning = change->meaning};
     struct syntax_error error = {0};
     enum err err = plan_make(&planning, &request, &error);
+    if (!err) {
+        change->draft.meaning = operator_plan_summary(change->plan)->meaning;
+        change->draft.has_meaning = change->draft.meaning < PLAN_MEANING_COUNT;
+    }
     if (err) {
         change->diag = error.diag;
         change->result.offset = error.offset;
         change->result.fault = planning.lacks_topic ? SYNTAX_FAULT_NO_TABLE : error.fault;
-    } else if (!change->query || continuous_replace_rebuilds(change)) {
+    } else if (!keeps_state) {
         err = inputs_fill(&planning);
     } else if (change->query->plan && !change->is_legacy) {
         err = operator_plan_inherit(&change->plan, change->query->plan, &job->meter);

@@ -8,7 +8,7 @@
 //    "login":"kafka", "account":"$G", "user":"alice", "address":BASE64,
 //    "paused":true, "serial":N, "defaults":N, "skips":N, "plan":BASE64, "partitions":N,
 //    "revision":N, "generations":[N, ...], "former":[STORED_NAME, ...],
-//    "library":{"version":N, "conversions":N, "mathematics":N, "icu":true},
+//    "library":{"version":N, "conversions":N, "mathematics":N, "icu":true}, "meaning":"0.6",
 //    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "by_key":TOPIC, "inputs":[TOPIC, ...],
 //    "schema":{"id":N, "type":"AVRO", "text":TEXT, "imports":[{"name":NAME, "text":TEXT,
 //              "direct":true}, ...]}}
@@ -23,8 +23,9 @@
 // 0.3, and 2 for version 0.4, in which on_idle is 'wait'. Neither version writes the field, but 0.3
 // also writes no "serial" and no "frontier".
 //
-// Versions before 0.6 neither write nor keep "former" and "library". Without the first, the earlier
-// inputs of a query with "generations" are unknown. Without the second, a setting names the SQLite.
+// Versions before 0.6 neither write nor keep "former", "library" and "meaning". Without the first,
+// the earlier inputs of a query with "generations" are unknown. Without the second, a setting names
+// the SQLite. Without the third, a replacement tries each meaning (plan/meaning.h).
 //
 // A source has only the first two lines. Progress is the record 'r' of a state topic:
 //
@@ -192,6 +193,8 @@ void continuous_definition_encode(const struct continuous_definition *definition
         }
         former_encode(w, definition);
         library_encode(w, &definition->library);
+        if (definition->has_meaning)
+            json_text(w, "meaning", plan_meaning_name(definition->meaning));
         plan_encode(w, definition, out);
         json_int(w, "partitions", definition->partition_count);
         topic_encode(w, "target", &definition->target);
@@ -374,6 +377,7 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
     out->has_old_defaults = defaults ? defaults == DEFAULTS_OLD : out->serial == 0;
     out->revision = MIN(json_get_int(root, "revision"), INT64_MAX / 2);
     out->partition_count = (int32_t)partition_count;
+    out->has_meaning = plan_meaning_parse(json_get_string(root, "meaning"), &out->meaning);
     out->library =
         (struct operator_library){.version = json_get_int(library, "version"),
                                   .conversions = json_get_int(library, "conversions"),

@@ -47,6 +47,8 @@ struct continuous_definition {
     int64_t *generations;
     int64_t revision;  /* counts the replacements after which the rows must be computed again */
     struct slice plan; /* for operator_plan_load() */
+    enum plan_meaning meaning; /* of the plan, if has_meaning */
+    bool has_meaning;
     struct operator_library library; /* that has computed the state; zero if none is recorded */
     int32_t partition_count;         /* of a view's topic */
     struct continuous_topic target;

@@ -183,7 +183,7 @@ static enum err fields_find(const struct continuous_change *change,
     enum err err = earlier ? fields_add(out, earlier) : ERR_OK;
     if (!err)
         err = subject_add(out, opened);
-    return err || !source ? err : query_fields_declare(out, source);
+    return err || !source ? err : query_fields_declare(out, source, PLAN_MEANING_NEWEST);
 }
 
 enum err continuous_follow_plan_describe(struct continuous_change *change,

@@ -145,9 +145,10 @@ static void version_add(struct query_rows *rows, const struct continuous_definit
     bool is_new = continuous_definition_newer_part(definition) ||
                   definition->statement.is_after_0_4 ||
                   operator_plan_is_after_0_4(definition->plan);
-    const char *version = continuous_definition_is_legacy(definition) ? "0.3"
-                          : is_new                                    ? "0.5"
-                                                                      : "0.4";
+    const char *version = continuous_definition_is_legacy(definition)    ? "0.3"
+                          : operator_plan_is_after_0_5(definition->plan) ? "0.6"
+                          : is_new                                       ? "0.5"
+                                                                         : "0.4";
     query_rows_add_text(rows, slice_text(definition->is_unreadable ? NULL : version));
 }
 
@@ -206,6 +207,8 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     creation_add(rows, definition);
     query_rows_add_integer(rows, summary.frontier < definition->serial);
     version_add(rows, definition);
+    query_rows_add_text(
+        rows, slice_text(definition->has_meaning ? plan_meaning_name(definition->meaning) : NULL));
 }
 
 static bool is_source(const struct continuous_query *query)

@@ -9,7 +9,8 @@
     "state TEXT, reason TEXT, node INTEGER, lag INTEGER, in_rate REAL, out_rate REAL, "            \
     "records_in INTEGER, records_out INTEGER, dead_letters INTEGER, skipped INTEGER, "             \
     "dead_letter_topic TEXT, watermark INTEGER, held_by_topic TEXT, held_by_partition INTEGER, "   \
-    "state_size INTEGER, creator TEXT, created INTEGER, backfilling INTEGER, min_version TEXT"
+    "state_size INTEGER, creator TEXT, created INTEGER, backfilling INTEGER, min_version TEXT, "   \
+    "meaning TEXT"
 #define CONTINUOUS_REPORT_SOURCES                                                                  \
     "name TEXT, statement TEXT, creator TEXT, created INTEGER, min_version TEXT"
 

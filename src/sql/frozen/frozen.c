@@ -186,7 +186,7 @@ static void plan_select(struct operator_planner *planner)
  * differently, keeps the lags that its text shows. */
 static void annotate_again(struct operator_planner *planner)
 {
-    struct operator_binding binding = {.loaded = planner->plan, .is_uncorrected = true};
+    struct operator_binding binding = {.loaded = planner->plan, .meaning = PLAN_MEANING_0_4};
     struct syntax_error error;
     enum err err = operator_plan_bind(&binding, &planner->plan->statement, &error);
     if (err == ERR_NO_MEMORY)

@@ -29,13 +29,15 @@ static struct operator_plan *plan_of(const char *source_text, const char *text, 
     arena_init(&arena, 0);
     assert_int_equal(syntax_parse(&arena, slice_text(source_text), &source, &error), ERR_OK);
     assert_int_equal(syntax_parse(&arena, slice_text(text), &statement, &error), ERR_OK);
-    const struct operator_plan_request request = {.statement = &statement,
-                                                  .describe = describe,
-                                                  .arg = &source,
-                                                  .meter = &f.meter,
-                                                  .frozen = frozen_plan,
-                                                  .is_legacy = oldest_node <= 3,
-                                                  .has_0_4 = oldest_node <= 4};
+    const struct operator_plan_request request = {
+        .statement = &statement,
+        .describe = describe,
+        .arg = &source,
+        .meter = &f.meter,
+        .frozen = frozen_plan,
+        .is_legacy = oldest_node <= 3,
+        .has_0_4 = oldest_node <= 4,
+        .meaning = oldest_node <= 5 ? PLAN_MEANING_0_5 : PLAN_MEANING_NEWEST};
     if (!operator_plan_new(&request, &plan, &error))
         assert_int_equal(operator_plan_load(plan->saved, frozen_plan, &f.meter, &loaded, &error),
                          ERR_OK);
@@ -151,9 +153,50 @@ static void every_node_can_load_the_plan(void **state)
     assert_int_equal(version_of(source, real, 3), 3);
 }
 
+static void a_replacement_keeps_the_meaning_of_its_state(void **state)
+{
+    static const struct {
+        const char *text;
+        enum plan_meaning meaning;
+    } cases[] = {{"CREATE MATERIALIZED VIEW v AS SELECT a[1] AS k, count(*) AS n FROM t GROUP BY 1",
+                  PLAN_MEANING_0_5},
+                 {"CREATE MATERIALIZED VIEW v AS SELECT k, count(*) AS n FROM t GROUP BY 1",
+                  PLAN_MEANING_NEWEST}};
+    const enum plan_meaning stored = PLAN_MEANING_0_5;
+    struct syntax_statement source, statement;
+    struct syntax_error error;
+    struct fixture f;
+    struct arena arena;
+    fixture_init(&f);
+    arena_init(&arena, 0);
+    assert_int_equal(syntax_parse(&arena, SLICE_LITERAL("CREATE SOURCE t (k INT, a ARRAY<DOUBLE>)"),
+                                  &source, &error),
+                     ERR_OK);
+    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
+        struct operator_plan *earlier, *plan;
+        struct operator_plan_request request = {&statement, describe, &source, &f.meter,
+                                                .meaning = stored};
+        assert_int_equal(syntax_parse(&arena, slice_text(cases[i / 2].text), &statement, &error),
+                         ERR_OK);
+        assert_int_equal(operator_plan_new(&request, &earlier, &error), ERR_OK);
+        assert_false(operator_plan_is_after_0_5(earlier->saved));
+        request.meaning = PLAN_MEANING_NEWEST;
+        request.earlier = earlier;
+        request.earlier_meaning = i % 2 ? &stored : NULL;
+        assert_int_equal(operator_plan_new(&request, &plan, &error), ERR_OK);
+        assert_true(operator_plan_continues(plan, earlier));
+        assert_int_equal(plan->summary.meaning, cases[i / 2].meaning);
+        operator_plan_free(plan);
+        operator_plan_free(earlier);
+    }
+    arena_deinit(&arena);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_node_can_load_the_plan),
-                                       cmocka_unit_test(both_planners_choose_the_same_operator)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_node_can_load_the_plan),
+        cmocka_unit_test(a_replacement_keeps_the_meaning_of_its_state),
+        cmocka_unit_test(both_planners_choose_the_same_operator)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -253,6 +253,49 @@ void function_array_element(struct function_call *call)
     text_deinit(&walk.scratch);
 }
 
+/* jsonb orders its kinds as null, strings, numbers, booleans, arrays and objects. Arrays and
+ * objects are only ordered by their text. */
+void function_array_order(struct function_call *call)
+{
+    struct walk walk = {.call = call};
+    struct slice json = function_call_text(call, 0), bytes = json;
+    uint8_t number[16];
+    char kind = 'f';
+    int64_t integer;
+    double real = 0;
+    json_reader_init(&walk.reader, json);
+    if (!json_next(&walk.reader, &walk.value)) {
+        function_call_reject(call, 0, "valid JSON");
+        return;
+    }
+    if (walk.value.kind == JSON_NUMBER && text_parse_double(walk.value.source, &real)) {
+        /* The second half keeps apart the integers that have the same double. */
+        uint64_t bits, sign = UINT64_C(1) << 63;
+        bool is_long = fabs(real) >= 0x1p53 && text_parse_i64(walk.value.source, &integer);
+        real += 0.0; /* -0 is 0 */
+        memcpy(&bits, &real, sizeof(bits));
+        be64_put(number, bits & sign ? ~bits : bits | sign);
+        be64_put(number + 8,
+                 (is_long ? (uint64_t)(int64_t)((__int128)integer - (__int128)real) : 0) ^ sign);
+        bytes = slice_make(number, sizeof(number));
+        kind = 'c';
+    } else if (walk.value.kind != JSON_OBJECT && walk.value.kind != JSON_ARRAY) {
+        bytes = walk_text(&walk, &walk.value);
+        kind = walk.value.kind == JSON_NULL ? 'a' : walk.value.kind == JSON_STRING ? 'b' : 'd';
+    }
+    sqlite3_str *out = function_call_begin(call);
+    function_call_add(out, slice_make(&kind, 1));
+    function_call_add(out, bytes);
+    int size = sqlite3_str_length(out);
+    char *key = sqlite3_str_finish(out);
+    if (!key)
+        function_call_fail_memory(call);
+    else if (!call->has_failed)
+        sqlite3_result_blob(call->context, key, size, SQLITE_TRANSIENT);
+    sqlite3_free(key);
+    text_deinit(&walk.scratch);
+}
+
 void function_array_object(struct function_call *call)
 {
     struct walk walk;

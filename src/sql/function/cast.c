@@ -54,6 +54,38 @@ void function_cast_to_boolean(struct function_call *call)
     reject(call, "a BOOLEAN");
 }
 
+void function_cast_narrow(struct function_call *call)
+{
+    int64_t integer = sqlite3_value_int64(call->values[0]);
+    int64_t greatest = sqlite3_value_int64(call->values[1]);
+    if (integer <= greatest && integer >= ~greatest)
+        sqlite3_result_value(call->context, call->values[0]);
+    else
+        reject(call, greatest > INT16_MAX ? "in the range of int4" : "in the range of int2");
+}
+
+void function_cast_declared(struct function_call *call)
+{
+    sqlite3_value *value = call->values[0];
+    struct slice form = function_call_text(call, 1);
+    int type = function_call_type(call, 0);
+    bool is_real = slice_equal_text(form, "r");
+    double real = type == SQLITE_TEXT ? 0 : sqlite3_value_double(value);
+    int64_t integer;
+    if (slice_equal_text(form, "t"))
+        function_call_give_text(call, function_call_text(call, 0));
+    else if (type == SQLITE_TEXT && !is_real &&
+             text_parse_i64(function_call_text(call, 0), &integer))
+        sqlite3_result_int64(call->context, integer);
+    else if (type == SQLITE_TEXT ? !text_parse_double(function_call_text(call, 0), &real)
+                                 : type == (is_real ? SQLITE_FLOAT : SQLITE_INTEGER))
+        sqlite3_result_value(call->context, value);
+    else if (!is_real && fabs(real) < 0x1p53 && real == floor(real))
+        sqlite3_result_int64(call->context, (int64_t)real);
+    else
+        sqlite3_result_double(call->context, real);
+}
+
 void function_cast_adapt(struct function_call *call)
 {
     bool converts = false;

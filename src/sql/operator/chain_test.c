@@ -103,7 +103,8 @@ static enum err describe(void *arg, const struct syntax_from *from, struct slice
                is_table ? "" : ", WATERMARK FOR ts AS ts - 20");
     assert_int_equal(syntax_parse(&job->arena, slice_text(text), &statement, &error), ERR_OK);
     if (tag == summary->input_count) {
-        assert_int_equal(query_fields_declare(&source->fields, &statement), ERR_OK);
+        assert_int_equal(query_fields_declare(&source->fields, &statement, PLAN_MEANING_NEWEST),
+                         ERR_OK);
         summary->inputs[summary->input_count++].name = arena_copy(&job->arena, from->name);
         source->slots = arena_alloc_array(&job->arena, OPERATOR_COLUMNS_MAX, sizeof(int));
         source->time_column = QUERY_COLUMN_FIELDS + 3;

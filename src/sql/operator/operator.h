@@ -48,7 +48,9 @@ struct operator_plan_request {
     bool is_legacy;            /* a node of the cluster can load only plans of version 1 */
     bool has_0_4;              /* a node of the cluster runs version 0.4 or an earlier one */
     bool needs_stages;         /* no other operator is chosen, which must not change the result */
-    const struct operator_plan *earlier; /* whose state the query must keep, or NULL */
+    const struct operator_plan *earlier;      /* whose state the query must keep, or NULL */
+    const enum plan_meaning *earlier_meaning; /* of that plan, or NULL if it is not recorded */
+    enum plan_meaning meaning;                /* the newest that all nodes know */
 };
 /* Chooses the operator. SQLite must be initialized. Errors, all described in error: ERR_INVALID for
  * a query that is wrong or refused, ERR_NO_MEMORY, and those of describe and of the meter. */
@@ -65,6 +67,8 @@ NODISCARD enum err operator_plan_load(struct slice saved, operator_frozen_fn fro
 bool operator_plan_is_legacy(struct slice saved);
 /* Returns true if version 0.4 lacks the version of the saved plan, or a function that it calls. */
 bool operator_plan_is_after_0_4(struct slice saved);
+/* Returns true if the saved plan calls a function that version 0.5 lacks. */
+bool operator_plan_is_after_0_5(struct slice saved);
 /* Returns the delay of a stream's watermark, unless its view gives that watermark. */
 int64_t operator_plan_delay(const struct operator_plan *plan, size_t input);
 /* Returns the members of the JSON values that the query writes, for struct query_declaration. */
@@ -119,6 +123,8 @@ struct operator_summary {
     bool has_wildcard;   /* it may read fields that it does not name; not set for a chain */
     /* Describes the layout of the state; see operator_plan_continues(). */
     struct slice signature;
+    /* Of the result of operator_plan_new(). PLAN_MEANING_COUNT if it is not known. */
+    enum plan_meaning meaning;
     const char *note; /* a warning for the creator, or NULL */
     /* The rows of EXPLAIN. */
     struct operator_property {

@@ -18,7 +18,8 @@ void operator_plan_source_describe(struct operator_planner *planner, struct oper
             slice_text(operator_plan_format(planner, "%s", topic->source->time_column.data));
         source->delay_ms = topic->source->delay_ms;
     }
-    if (operator_plan_describe(topic, &source->fields))
+    struct slice name = planner->plan->summary.inputs[source - planner->plan->sources].name;
+    if (operator_plan_describe(planner->binding, topic, name, &source->fields))
         planner->err = syntax_token_no_memory(&planner->select.tokens);
 }
 

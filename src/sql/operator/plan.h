@@ -21,9 +21,13 @@ struct operator_binding {
     struct operator_plan *loaded; /* a plan of version 1, whose inputs describe the topics */
     struct arena arena;
     struct plan bound;
-    bool is_uncorrected; /* see struct plan_request */
-    bool is_rewritten;   /* bound.sql differs from the statement's SELECT */
-    bool is_extended;    /* version 1 cannot express the plan */
+    enum plan_meaning meaning;
+    /* An event time may be ISO 8601. It is converted only if the query needs it as a time. */
+    bool has_iso_time;
+    bool has_window;
+    bool converts_times;
+    bool is_rewritten; /* bound.sql differs from the statement's SELECT */
+    bool is_extended;  /* version 1 cannot express the plan */
     /* A topic has one event time in a chain, which its first window or span names. */
     struct operator_time {
         struct operator_time *next;
@@ -144,7 +148,8 @@ void operator_plan_keep_put(struct slice layout, struct text *out);
 
 /* plan_bind.c */
 /* Fills empty fields with those of a topic. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err operator_plan_describe(const struct operator_topic *topic,
+NODISCARD enum err operator_plan_describe(struct operator_binding *binding,
+                                          const struct operator_topic *topic, struct slice name,
                                           struct query_fields *fields);
 NODISCARD enum err operator_plan_bind(struct operator_binding *binding,
                                       const struct syntax_statement *statement,

@@ -6,16 +6,30 @@
 
 #define BINDING_SIZE_MAX (64 << 20)
 
-enum err operator_plan_describe(const struct operator_topic *topic, struct query_fields *fields)
+static enum err fields_fill(const struct operator_topic *topic, enum plan_meaning meaning,
+                            struct query_fields *fields)
 {
     if (topic->fields)
         return query_fields_copy(fields, topic->fields);
     if ((topic->sample && query_fields_merge(fields, topic->sample)) ||
         (topic->view && query_fields_merge(fields, &topic->view->fields)) ||
-        (topic->source && query_fields_declare(fields, topic->source)))
+        (topic->source && query_fields_declare(fields, topic->source, meaning)))
         return ERR_NO_MEMORY;
     query_topic_drop_fields(fields);
     return ERR_OK;
+}
+
+enum err operator_plan_describe(struct operator_binding *binding,
+                                const struct operator_topic *topic, struct slice name,
+                                struct query_fields *fields)
+{
+    enum err err = fields_fill(topic, binding->meaning, fields);
+    struct slice column = operator_plan_time_of(binding, name);
+    struct query_field *time = column.data ? query_fields_find(fields, column) : NULL;
+    if (err || !query_fields_may_be_iso(time))
+        return err;
+    binding->has_iso_time = true;
+    return binding->converts_times ? query_fields_make_time(fields, time) : ERR_OK;
 }
 
 /* Returns true if plans of version 1 would read or write a value of the type differently. */
@@ -91,9 +105,10 @@ static enum err describe_new(struct operator_binding *binding, const struct synt
     struct slice name = topic.name.data ? topic.name : from->name;
     operator_plan_note_time(binding, name, topic.source ? topic.source->time_column : SLICE_NULL);
     operator_plan_note_time(binding, name, time_column);
+    binding->has_window |= time_column.data != NULL;
     if (binding->is_chain && (err = time_choose(binding, &topic, name, &time_column, diag)))
         return err;
-    err = operator_plan_describe(&topic, &fields);
+    err = operator_plan_describe(binding, &topic, name, &fields);
     bool is_unknown = fields.count == 0;
     if (!err)
         err = query_describe(&fields, time_column, &binding->arena, out);
@@ -166,7 +181,7 @@ static enum err select_bind(struct operator_binding *binding,
                                          .arg = binding,
                                          .dialect = statement->options.dialect,
                                          .time_zone = statement->options.time_zone,
-                                         .is_uncorrected = binding->is_uncorrected};
+                                         .meaning = binding->meaning};
     struct plan *bound = &binding->bound;
     enum err err = plan_bind(&request, bound);
     bound->tree.emit = statement->emit;

@@ -2,6 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/operator/plan.h"
 
+#define KEEPS_MEANING(release)                                                                     \
+    "The query keeps the meaning of version " release                                              \
+    ", on which its state depends. The option rebuild = true applies the corrections of later "    \
+    "versions."
+
 static enum err refuse(struct syntax_error *error, const char *message)
 {
     diag_set(&error->diag, "%s", message);
@@ -27,8 +32,9 @@ static enum err plan_chain(struct operator_binding *binding, struct operator_pla
                            struct syntax_error *error)
 {
     const struct operator_plan_request *request = binding->request;
-    bool is_old = request->earlier ? request->earlier->version < OPERATOR_PLAN_FUSED
-                                   : request->has_0_4 || binding->is_uncorrected;
+    bool is_old = request->earlier
+                      ? request->earlier->version < OPERATOR_PLAN_FUSED
+                      : request->has_0_4 || !plan_has(&binding->bound, PLAN_FUSED_STAGES);
     enum err err = operator_plan_bind_chain(binding, error);
     return err ? err
                : plan_bound(binding, is_old ? OPERATOR_PLAN_STAGED : OPERATOR_PLAN_FUSED, out,
@@ -66,7 +72,7 @@ static void plan_improve(struct operator_binding *binding, struct operator_plan 
     struct operator_plan *chain = NULL;
     struct syntax_error error;
     /* A chain would write only the known fields of a record that must be copied. */
-    if ((*plan)->is_copy && !binding->is_uncorrected)
+    if ((*plan)->is_copy && plan_has(&binding->bound, PLAN_WHOLE_COPIES))
         return;
     /* A chain would also choose other partitions than version 0.4 has for a parallel pass. */
     if ((*plan)->kind == OPERATOR_PASS && request->statement->options.parallelism > 1)
@@ -96,10 +102,10 @@ static enum err plan_choose(struct operator_binding *binding, struct operator_pl
 {
     const struct operator_plan *earlier = binding->request->earlier;
     enum err err = plan_bound(binding, operator_version(binding), out, error);
-    bool is_misfit = binding->request->needs_stages ||
-                     (earlier && earlier->kind == OPERATOR_CHAIN) ||
-                     operator_plan_is_misfit(&binding->bound.tree) ||
-                     binding->request->statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
+    bool is_misfit =
+        binding->request->needs_stages || (earlier && earlier->kind == OPERATOR_CHAIN) ||
+        operator_plan_is_misfit(&binding->bound.tree) || binding->bound.has_random_column ||
+        binding->request->statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
     if (!err && !is_misfit)
         plan_improve(binding, out);
     if (err != ERR_INVALID && (err || !is_misfit))
@@ -162,7 +168,7 @@ static enum err plan_new(struct operator_binding *binding, struct operator_plan 
         plan->summary.note = binding->bound.warning;
     if (!err && plan->kind != OPERATOR_CHAIN)
         err = stages_consult(binding, &plan, error);
-    if (!err && !binding->is_uncorrected && lacks_window(plan))
+    if (!err && plan_has(&binding->bound, PLAN_WINDOW_CLOSE) && lacks_window(plan))
         err = refuse(error, "The query has no window, so its rows would be written at once. Remove "
                             "EMIT ON WINDOW CLOSE, or add ORDER BY on the column of the WATERMARK "
                             "to wait for it.");
@@ -177,6 +183,23 @@ static enum err plan_new(struct operator_binding *binding, struct operator_plan 
         operator_plan_free(plan);
     else
         *out = plan;
+    return err;
+}
+
+static enum err plan_meant(const struct operator_plan_request *request, enum plan_meaning meaning,
+                           struct operator_plan **out, bool *out_is_newer,
+                           struct syntax_error *error)
+{
+    struct operator_binding binding = {.request = request, .meaning = meaning};
+    enum err err = plan_new(&binding, out, out_is_newer, error);
+    if (!err && binding.has_iso_time && (binding.has_window || (*out)->summary.uses_watermark) &&
+        (*out)->version > OPERATOR_PLAN_TYPED && plan_meaning_has(meaning, PLAN_TEXT_EVENT_TIMES)) {
+        operator_plan_free(*out);
+        *out = NULL;
+        binding = (struct operator_binding){
+            .request = request, .meaning = meaning, .converts_times = true};
+        err = plan_new(&binding, out, out_is_newer, error);
+    }
     return err;
 }
 
@@ -232,46 +255,69 @@ static void plan_retain(const struct operator_plan_request *request, struct oper
         return;
     kept->summary.note = "The query keeps the fields that its inputs had when it was created. The "
                          "option rebuild = true adopts the present ones.";
+    kept->summary.meaning =
+        request->earlier_meaning ? *request->earlier_meaning : PLAN_MEANING_COUNT;
     operator_plan_free(*plan);
     *plan = kept;
 }
 
-/* The corrections since version 0.4 must not take the state from a query that is replaced, and must
- * not refuse a statement that worked before a rolling upgrade began. */
+/* Returns a plan that has an earlier meaning and keeps the state, or NULL. */
+static struct operator_plan *plan_older(const struct operator_plan_request *request)
+{
+    const struct operator_plan *earlier = request->earlier;
+    /* No release that wrote later plans had the oldest meaning. */
+    enum plan_meaning oldest =
+        earlier && earlier->version >= OPERATOR_PLAN_FUSED ? PLAN_MEANING_0_5 : PLAN_MEANING_0_4;
+    for (enum plan_meaning meaning = request->meaning + 1;
+         meaning <= oldest && !request->meter->err; meaning++) {
+        struct operator_plan *plan = NULL;
+        struct syntax_error unused;
+        bool is_newer;
+        if (request->earlier_meaning && meaning != *request->earlier_meaning)
+            continue;
+        if (!plan_meant(request, meaning, &plan, &is_newer, &unused) &&
+            (!earlier || continues(request, &plan))) {
+            plan->summary.meaning = meaning;
+            return plan;
+        }
+        operator_plan_free(plan);
+    }
+    return NULL;
+}
+
+/* A correction must not take the state from a query that is replaced, and must not refuse a
+ * statement that worked before a rolling upgrade began. */
 enum err operator_plan_new(const struct operator_plan_request *request, struct operator_plan **out,
                            struct syntax_error *error)
 {
+    static const char *const kept[] = {
+        [PLAN_MEANING_0_5] = KEEPS_MEANING("0.5"), [PLAN_MEANING_0_4] = KEEPS_MEANING("0.4")};
     const struct operator_plan *earlier = request->earlier;
-    struct operator_plan *plan = NULL, *old = NULL;
-    struct syntax_error unused;
-    bool is_newer = false, is_old_newer;
+    struct operator_plan *plan = NULL;
+    bool is_newer = false;
     if (request->statement->select.size > OPERATOR_SELECT_SIZE_MAX)
         return refuse(error, "A continuous query is a SELECT of at most 64 KiB.");
-    enum err err =
-        plan_new(&(struct operator_binding){.request = request}, &plan, &is_newer, error);
+    enum err err = plan_meant(request, request->meaning, &plan, &is_newer, error);
     bool is_repeated = earlier && earlier->statement.emit == request->statement->emit &&
                        slice_equal(earlier->statement.select, request->statement->select);
     bool needs_old = err ? err == ERR_INVALID && (is_newer || is_repeated)
                          : earlier && !continues(request, &plan);
-    needs_old &= !earlier || earlier->version < OPERATOR_PLAN_FUSED;
-    if (needs_old && !request->meter->err &&
-        !plan_new(&(struct operator_binding){.request = request, .is_uncorrected = true}, &old,
-                  &is_old_newer, &unused) &&
-        (!earlier || continues(request, &old))) {
+    struct operator_plan *old = needs_old ? plan_older(request) : NULL;
+    if (old) {
         old->summary.note =
             is_newer
                 ? "The query has the meaning of version 0.4, because a node runs that version. "
                   "Replace it with rebuild = true after the upgrade."
-                : "The query keeps the meaning of version 0.4, on which its state depends. "
-                  "The option rebuild = true applies the corrections of later versions.";
+                : kept[old->summary.meaning];
         operator_plan_free(plan);
         *out = old;
         return ERR_OK;
     }
-    operator_plan_free(old);
-    if (!err && earlier)
+    if (err)
+        return err;
+    plan->summary.meaning = request->meaning;
+    if (earlier)
         plan_retain(request, &plan);
-    if (!err)
-        *out = plan;
-    return err;
+    *out = plan;
+    return ERR_OK;
 }

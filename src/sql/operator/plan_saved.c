@@ -182,17 +182,27 @@ bool operator_plan_is_legacy(struct slice saved)
     return query_values_take_integer(&saved) == 1;
 }
 
+static bool calls_any(struct slice saved, const char *const *functions, size_t count)
+{
+    for (size_t i = 0; i < count && saved.size > 0; i++)
+        if (memmem(saved.data, saved.size, functions[i], strlen(functions[i])))
+            return true;
+    return false;
+}
+
 bool operator_plan_is_after_0_4(struct slice saved)
 {
     static const char *const functions[] = {"leat_member(", "leat_nested(", "leat_object(",
                                             "leat_field_date("};
     struct slice rest = saved;
-    if (query_values_take_integer(&rest) >= OPERATOR_PLAN_FUSED)
-        return true;
-    for (size_t i = 0; i < COUNT_OF(functions) && saved.size > 0; i++)
-        if (memmem(saved.data, saved.size, functions[i], strlen(functions[i])))
-            return true;
-    return false;
+    return query_values_take_integer(&rest) >= OPERATOR_PLAN_FUSED ||
+           calls_any(saved, functions, COUNT_OF(functions));
+}
+
+bool operator_plan_is_after_0_5(struct slice saved)
+{
+    static const char *const functions[] = {"leat_declared(", "leat_json_order(", "leat_narrow("};
+    return calls_any(saved, functions, COUNT_OF(functions));
 }
 
 void operator_plan_save(struct operator_planner *planner)

@@ -175,7 +175,7 @@ bool plan_arithmetic_fold(struct binder *binder, struct syntax_expr *expr)
 {
     struct function_decimal value;
     char digits[FUNCTION_DECIMAL_TEXT_SIZE];
-    if (expr->type.kind != SYNTAX_REAL || binder->request->is_uncorrected ||
+    if (expr->type.kind != SYNTAX_REAL || !plan_has(binder->plan, PLAN_EXACT_CONSTANTS) ||
         plan_node_number(binder, expr).data || !evaluate(binder, expr, &value))
         return false;
     (void)function_decimal_print(value, digits);
@@ -283,6 +283,7 @@ static bool is_other_time(struct binder *binder, const struct syntax_expr *time,
 static bool bind_times(struct binder *binder, struct syntax_expr *expr, bool subtracts)
 {
     struct syntax_expr *a = expr->operands, *b = a->next;
+    plan_order_compute(binder, a, b);
     if (b->type.kind == SYNTAX_SPAN || (subtracts && is_time(b)))
         plan_nested_reveal(binder, a);
     if (a->type.kind == SYNTAX_SPAN || (subtracts && is_time(a)))
@@ -398,7 +399,8 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
     expr->type = number_result(expr, is_interval);
     if (plan_dialect_is_on(binder) && plan_arithmetic_fold(binder, expr))
         return;
-    if (sign == '%' && expr->type.kind == SYNTAX_REAL && !binder->request->is_uncorrected)
+    if (sign == '%' && expr->type.kind == SYNTAX_REAL &&
+        plan_has(binder->plan, PLAN_REAL_REMAINDER))
         bind_inexact(binder, expr, sign);
     if (is_additive && a->type.precision != 6)
         shift_time(binder, expr, a, b);

@@ -179,7 +179,7 @@ bool plan_array_list(struct binder *binder, struct syntax_expr *in)
 {
     const struct syntax_from *from = in->kind == SYNTAX_EXPR_IN ? in->query->cores->from : NULL;
     if (!from || !from->arguments || !slice_equal_text(from->alias, "_elements") ||
-        binder->request->is_uncorrected)
+        !plan_has(binder->plan, PLAN_ARRAY_LITERALS))
         return false;
     const struct syntax_expr *array = from->arguments;
     const struct syntax_expr *value = is_array_cast(array) ? array->operands : array;
@@ -231,7 +231,7 @@ bool plan_array_cast(struct binder *binder, struct syntax_expr *cast)
 {
     struct text *out = &binder->scratch;
     struct reader reader;
-    if (!is_array_cast(cast) || binder->request->is_uncorrected ||
+    if (!is_array_cast(cast) || !plan_has(binder->plan, PLAN_ARRAY_LITERALS) ||
         !reader_init(&reader, binder, cast))
         return false;
     const char *separator = "";

@@ -32,7 +32,7 @@ static void parameters_count(struct binder *binder)
 static void intervals_check(struct binder *binder)
 {
     const struct syntax_tokens *tokens = &binder->plan->tree.tokens;
-    for (uint32_t i = 0; i < tokens->count && !binder->request->is_uncorrected; i++)
+    for (uint32_t i = 0; i < tokens->count && plan_has(binder->plan, PLAN_MISREAD_INTERVALS); i++)
         if (syntax_token_is_misread(&tokens->list[i]))
             plan_node_refuse(binder, (struct syntax_range){i, i + 1}, SYNTAX_TOKEN_MISREAD);
 }
@@ -91,7 +91,7 @@ static void run_pass(struct binder *binder, const struct syntax_results *columns
         plan_query_bind(binder, plan->tree.query);
     if (binder->needs_pass)
         return;
-    if (!columns && !binder->request->is_ad_hoc && !plan->is_uncorrected)
+    if (!columns && !binder->request->is_ad_hoc && plan_has(plan, PLAN_NUMERIC_RESULTS))
         numbers_mark(&plan->tree.query->columns);
     plan_window_write(binder);
     if (columns)
@@ -128,7 +128,7 @@ enum err plan_bind_expr(const struct plan_request *request, const struct syntax_
                                              .error = request->error},
                                   .dialect = request->dialect,
                                   .packs = request->is_ad_hoc},
-                         .is_uncorrected = request->is_uncorrected};
+                         .meaning = request->meaning};
     text_init(&binder.scratch);
     run(&binder, columns, out_expr);
     text_deinit(&binder.scratch);

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/base/nearest.h"
 #include "sql/function/decimal.h"
+#include "sql/function/format.h"
 #include "sql/function/function.h"
 #include "sql/plan/state.h"
 
@@ -86,6 +87,7 @@ static void bind_order(struct binder *binder, struct syntax_order *list)
 {
     for (struct syntax_order *order = list; order; order = order->next) {
         plan_expr_bind(binder, order->expr);
+        plan_order_key(binder, order->expr);
         plan_dialect_order(binder, order);
     }
 }
@@ -243,7 +245,7 @@ static void convert_json(struct binder *binder, struct syntax_expr *argument)
         forms |= slice_equal_text(argument->shape, PLAN_SHAPE_TRUTH) ? FUNCTION_ANY_TRUTH
                  : is_name || is_member                              ? FUNCTION_MARKED_TRUTH
                                                                      : 0;
-    if ((!forms && !is_unknown) || binder->request->is_uncorrected) {
+    if ((!forms && !is_unknown) || !plan_has(binder->plan, PLAN_JSON_ARGUMENTS)) {
         plan_cast_json(binder, argument);
         return;
     }
@@ -433,6 +435,7 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
     call->is_volatile = function->flags & FUNCTION_VOLATILE ||
                         (function->flags & FUNCTION_CLOCK && reads_clock(binder, call));
     binder->plan->is_deterministic &= !call->is_volatile;
+    binder->random_count += is(call, "random rand randomblob");
     call->is_aggregate = function->flags & FUNCTION_AGGREGATE && !call->over;
     if (call->is_aggregate && (!binder->scope || !binder->scope->core))
         plan_node_refuse(binder, call->range, "An aggregate is not allowed here.");
@@ -500,6 +503,29 @@ static void nullify_empty(struct binder *binder, struct syntax_expr *call)
     call->type = BINDER_TYPE(JSON);
 }
 
+/* Otherwise, every record would become a dead letter. */
+static void check_pattern(struct binder *binder, const struct syntax_expr *call)
+{
+    bool parses = is(call, "to_timestamp parse_timestamp unix_timestamp to_date");
+    if ((!parses &&
+         !is(call, "to_char date_format format_timestamp timestamptostring from_unixtime")) ||
+        plan_node_count(call->operands) < 2 || binder->request->is_ad_hoc ||
+        !plan_has(binder->plan, PLAN_CONSTANT_PATTERNS))
+        return;
+    struct function_format format = {.pattern = plan_node_string(binder, call->operands->next),
+                                     .dialect = is(call, "to_char") ? FUNCTION_FORMAT_POSTGRES
+                                                                    : FUNCTION_FORMAT_JAVA};
+    bool is_valid =
+        !format.pattern.data || (parses ? function_format_choose(&format)
+                                        : function_format_print(&format, 0, &binder->scratch));
+    text_clear(&binder->scratch);
+    if (!is_valid)
+        plan_node_refuse(binder, call->operands->next->range,
+                         "This is not a supported pattern of a time, such as '%s'.",
+                         format.dialect == FUNCTION_FORMAT_POSTGRES ? "YYYY-MM-DD HH24:MI:SS"
+                                                                    : "yyyy-MM-dd HH:mm:ss");
+}
+
 void plan_call_bind(struct binder *binder, struct syntax_expr *call)
 {
     if (bind_as_column(binder, call))
@@ -515,6 +541,8 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
         plan_idiom_call(binder, call); /* it may call another function */
         if (plan_dialect_call(binder, call))
             return;
+        plan_order_extreme(binder, call);
+        check_pattern(binder, call);
         bool is_array = is(call, "array_agg");
         bind_known(binder, call, function_find(call->text, plan_node_count(call->operands)));
         if (is_array && plan_dialect_is_on(binder))

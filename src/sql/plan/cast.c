@@ -120,7 +120,7 @@ static void to_date(struct binder *binder, struct syntax_expr *expr, bool is_try
         refuse(binder, expr, BINDER_TYPE(DATE));
     } else {
         /* Avro and Debezium count days, and a sample does not always show that. */
-        bool is_field = expr->type.kind == SYNTAX_ANY && !binder->request->is_uncorrected;
+        bool is_field = expr->type.kind == SYNTAX_ANY && plan_has(binder->plan, PLAN_FIELD_DATES);
         plan_cast_number(binder, expr);
         parse_time(binder, expr, is_field ? "leat_field_date" : "leat_to_date", is_try);
     }
@@ -277,7 +277,7 @@ static void unmark(struct binder *binder, struct syntax_expr *expr)
 {
     bool is_nested = expr->type.kind == SYNTAX_ANY && plan_idiom_is_open(expr) &&
                      !slice_equal_text(expr->shape, PLAN_SHAPE_NUMBER);
-    if ((is_nested || expr->type.kind == SYNTAX_JSON) && !binder->request->is_uncorrected)
+    if ((is_nested || expr->type.kind == SYNTAX_JSON) && plan_has(binder->plan, PLAN_JSON_AS_TEXT))
         plan_node_operate(binder, expr, "||", "''");
 }
 
@@ -411,6 +411,7 @@ void plan_cast_bind(struct binder *binder, struct syntax_expr *cast)
         return;
     struct syntax_data_type type = cast->target;
     struct slice type_name = cast->text;
+    bool is_try = cast->is_try;
     if (type.kind == SYNTAX_TIMESTAMP)
         plan_nested_reveal(binder, value);
     if (!plan_type_infer(binder, value, type) && is_sqlite_cast(binder, cast)) {
@@ -418,16 +419,16 @@ void plan_cast_bind(struct binder *binder, struct syntax_expr *cast)
             unmark(binder, value);
         cast->type = type;
         cast->time = type.kind == SYNTAX_INTEGER ? value->time : cast->time;
-        plan_dialect_truncate(binder, cast, type_name);
+        plan_dialect_limit(binder, cast, type_name, is_try);
         return;
     }
     /* Without a precision, a cast keeps microseconds where it can see them. */
     if (type.kind == SYNTAX_TIMESTAMP && !memchr(cast->text.data, '(', cast->text.size) &&
         plan_type_has_micros(binder, value))
         type.precision = 6;
-    plan_cast_to(binder, value, type, cast->is_try);
+    plan_cast_to(binder, value, type, is_try);
     plan_node_replace(cast, value);
-    plan_dialect_truncate(binder, cast, type_name);
+    plan_dialect_limit(binder, cast, type_name, is_try);
 }
 
 /* No JSON encoder escapes letters, digits or these signs of ASCII, so most paths need no call. */

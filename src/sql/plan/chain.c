@@ -116,7 +116,7 @@ static struct result build_core(struct chain_builder *builder, struct chain_sele
                           "joined to one.");
         return result;
     }
-    if (core->having && !core->is_aggregate && !builder->plan->is_uncorrected)
+    if (core->having && !core->is_aggregate && plan_has(builder->plan, PLAN_LONE_HAVING))
         plan_chain_refuse(builder, core->having,
                           "HAVING needs GROUP BY or an aggregate. Use WHERE to filter rows.");
     declare(builder, core->from);
@@ -283,7 +283,7 @@ static void apply_limit(struct chain_builder *builder, const struct syntax_query
                           "after OFFSET.");
         return;
     }
-    if (!query->order && result->rows.is_sorted && !builder->plan->is_uncorrected)
+    if (!query->order && result->rows.is_sorted && plan_has(builder->plan, PLAN_UNORDERED_LIMIT))
         plan_chain_refuse(builder, query->limit,
                           "In a continuous query, the order of a subquery does not reach LIMIT. "
                           "Write ORDER BY before this LIMIT.");

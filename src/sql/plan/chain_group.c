@@ -90,7 +90,7 @@ static void prepare_arguments(struct chain_builder *builder, struct chain_scope 
     struct chain_term filter = {.builder = builder, .scope = scope};
     if (call->filter)
         plan_chain_translate(&filter, call->filter);
-    if (builder->plan->is_uncorrected || filter.unstable || filter.missing)
+    if (!plan_has(builder->plan, PLAN_ROW_ERRORS) || filter.unstable || filter.missing)
         return;
     scope->guard = filter.sql;
     for (const struct syntax_expr *operand = call->operands; operand; operand = operand->next) {
@@ -260,7 +260,7 @@ void plan_chain_group(struct chain_builder *builder, struct chain_scope *scope,
     for (const struct syntax_expr *term = select->core->group; term; term = term->next) {
         struct chain_column *key = plan_chain_at(builder, keys, index++);
         plan_chain_know(builder, scope, term, key);
-        if (term->kind != SYNTAX_EXPR_LITERAL || builder->plan->is_uncorrected)
+        if (term->kind != SYNTAX_EXPR_LITERAL || !plan_has(builder->plan, PLAN_CONSTANT_GROUPS))
             plan_chain_add(builder, &scope->rows.key, key);
     }
     plan_chain_merge(builder, &scope->rows.key, select->keys);

@@ -502,7 +502,7 @@ static void join_inline(struct chain_builder *builder, struct chain_scope *scope
                    plan_chain_column(builder, map, "row_number() OVER ()"));
     scope->rows.other_key = (struct chain_columns){0};
     scope->rows.is_small = false;
-    if (item->kind == SYNTAX_FROM_FUNCTION && !builder->plan->is_uncorrected)
+    if (item->kind == SYNTAX_FROM_FUNCTION && plan_has(builder->plan, PLAN_NESTED_ELEMENTS))
         restore_nested(builder, &scope->rows, item, binding);
 }
 

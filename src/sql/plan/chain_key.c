@@ -112,7 +112,7 @@ void plan_chain_check_key(struct chain_builder *builder, const struct chain_rela
                           "This view keeps one row for each key, so _key must include every "
                           "term of GROUP BY, the keys and the place of a rank, or the keys of "
                           "the joined tables. Leave _key out to get such a key.");
-    if (builder->err || builder->plan->is_uncorrected)
+    if (builder->err || !plan_has(builder->plan, PLAN_LOSSY_KEYS))
         return;
     builder->has_lossy_key = !is_apart(builder, rows, key, MAY_LOSE);
     if (builder->has_lossy_key)

@@ -21,8 +21,8 @@ static const struct chain_frame *frame_new(struct chain_builder *builder,
 void plan_chain_frame_begin(struct chain_builder *builder, struct chain_relation *rows,
                             const struct syntax_from *window, struct chain_columns columns)
 {
-    bool is_whole =
-        builder->plan->tree.emit == SYNTAX_EMIT_CHANGES || builder->plan->is_uncorrected;
+    bool is_whole = builder->plan->tree.emit == SYNTAX_EMIT_CHANGES ||
+                    !plan_has(builder->plan, PLAN_WINDOW_FRAMES);
     rows->frames = is_whole ? NULL : frame_new(builder, window, columns, NULL);
 }
 

@@ -154,9 +154,29 @@ void plan_dialect_number(struct binder *binder, struct syntax_expr *expr, enum s
     plan_node_append_integer(binder, expr, is_try);
 }
 
-void plan_dialect_truncate(struct binder *binder, struct syntax_expr *expr, struct slice type_name)
+/* INT and INTEGER keep their 64 bits, as in the dialect sqlite. */
+static void narrow(struct binder *binder, struct syntax_expr *expr, struct slice type_name,
+                   bool is_try)
+{
+    struct slice number = plan_node_number(binder, expr->operands ? expr->operands : expr);
+    int64_t limit = plan_node_is(type_name, "INT4") ? INT32_MAX : INT16_MAX, integer;
+    if (!plan_node_is(type_name, "INT2 SMALLINT INT4") ||
+        !plan_has(binder->plan, PLAN_NARROW_INTEGERS) ||
+        (expr->kind == SYNTAX_EXPR_CAST && number.data && text_parse_i64(number, &integer) &&
+         integer >= -limit && integer <= limit))
+        return;
+    plan_node_call(binder, expr, "leat_narrow");
+    plan_node_append_integer(binder, expr, limit);
+    plan_node_append_integer(binder, expr, is_try);
+    expr->type = BINDER_TYPE(INTEGER);
+}
+
+void plan_dialect_limit(struct binder *binder, struct syntax_expr *expr, struct slice type_name,
+                        bool is_try)
 {
     struct syntax_token token;
+    if (plan_dialect_is_on(binder) && expr->type.kind == SYNTAX_INTEGER)
+        narrow(binder, expr, type_name, is_try);
     if (!plan_dialect_is_on(binder) || expr->type.kind != SYNTAX_TEXT)
         return;
     if (plan_node_is(type_name, "CHAR CHARACTER"))
@@ -194,6 +214,15 @@ static bool is_checked(const struct syntax_expr *expr, enum syntax_type kind)
            expr->type.kind == kind;
 }
 
+static bool is_sum(const struct syntax_expr *expr)
+{
+    expr = is_checked(expr, SYNTAX_INTEGER) ? expr->operands : expr;
+    if (syntax_tree_is_operator(expr, "+ - *"))
+        return is_sum(expr->operands) || is_sum(expr->operands->next);
+    expr = plan_idiom_origin(expr);
+    return expr->kind == SYNTAX_EXPR_CALL && plan_node_is(expr->text, "sum");
+}
+
 void plan_dialect_arithmetic(struct binder *binder, struct syntax_expr *expr)
 {
     struct syntax_expr *a = expr->operands, *b = a->next;
@@ -201,6 +230,9 @@ void plan_dialect_arithmetic(struct binder *binder, struct syntax_expr *expr)
     double number = 0;
     if (!plan_dialect_is_on(binder) || plan_node_number(binder, expr).data)
         return;
+    if (plan_node_is(expr->text, "/") && type.kind == SYNTAX_INTEGER && (is_sum(a) || is_sum(b)))
+        binder->plan->warning = "Unlike in PostgreSQL, the sum of integers is an integer, so this "
+                                "division drops the fraction. Cast one side to NUMERIC to keep it.";
     if (plan_node_is(expr->text, "/ % mod")) {
         struct slice divisor = plan_node_number(binder, b);
         if (!divisor.data || !text_parse_double(divisor, &number) || number < 1)
@@ -357,6 +389,9 @@ bool plan_dialect_call(struct binder *binder, struct syntax_expr *call)
                                               {"substr substring", "leat_substr"}};
     struct syntax_expr *first = call->operands;
     size_t count = plan_node_count(first), index = 0;
+    if (plan_dialect_is_on(binder) && plan_node_is(call->text, "random") &&
+        plan_has(binder->plan, PLAN_RANDOM_FRACTION))
+        make_call(call, "rand");
     if (!plan_dialect_is_on(binder) || !first)
         return false;
     if (plan_node_is(call->text, "mod")) {

@@ -180,7 +180,7 @@ static bool converts_literals(const struct syntax_expr *list)
 {
     for (const struct syntax_expr *expr = list; expr; expr = expr->next)
         if (plan_type_is_encoded(expr->type) || expr->type.kind == SYNTAX_TIMESTAMP ||
-            expr->type.kind == SYNTAX_BOOLEAN ||
+            expr->type.kind == SYNTAX_BOOLEAN || plan_order_is_inner_time(expr) ||
             (expr->kind == SYNTAX_EXPR_SUBQUERY && width_of(expr) > 1) ||
             (expr->kind == SYNTAX_EXPR_ROW && converts_literals(expr->operands)))
             return true;
@@ -321,6 +321,8 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
     if (kind == BINARY_EQUALITY || kind == BINARY_ORDER) {
         if (kind == BINARY_EQUALITY)
             match_key(binder, expr->operands);
+        else
+            plan_order_rank(binder, expr->operands);
         plan_idiom_make_list(binder, expr);
         compare(binder, expr);
         return;
@@ -387,6 +389,8 @@ static void bind_operator(struct binder *binder, struct syntax_expr *expr)
             plan_node_unpack(binder, expr->operands);
         if (expr->kind == SYNTAX_EXPR_IN)
             match_key(binder, expr->operands);
+        else
+            plan_order_rank(binder, expr->operands);
         compare(binder, expr);
         expr->type = BINDER_CONDITION;
         break;

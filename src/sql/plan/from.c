@@ -178,6 +178,24 @@ static void bind_recursive(struct binder *binder, struct syntax_from *from)
     recursion->is_used = true;
 }
 
+/* SQLite would copy a random expression into each place that names its column. */
+static void fix_random_columns(struct binder *binder, struct syntax_from *from)
+{
+    struct syntax_with *with = from->with;
+    bool has_random = false;
+    for (const struct syntax_core *core = from->query->cores; core; core = core->next)
+        has_random |= core->has_random_column;
+    if (!has_random || !plan_has(binder->plan, PLAN_RANDOM_COLUMNS))
+        return;
+    binder->plan->has_random_column = true;
+    if (!binder->request->is_ad_hoc || (with && with->is_recursive))
+        return;
+    if (with && !with->hides_topic)
+        with->shared = with->shared ? with->shared : from->query;
+    else
+        plan_query_fence(binder, from->query);
+}
+
 static void bind_subquery(struct binder *binder, struct syntax_from *from)
 {
     struct binder_scope *scope = binder->scope;
@@ -190,6 +208,7 @@ static void bind_subquery(struct binder *binder, struct syntax_from *from)
     plan_query_bind(binder, from->query);
     binder->scope = scope;
     binder->recursion = outer;
+    fix_random_columns(binder, from);
     plan_from_take_columns(binder, from, &from->query->columns);
 }
 
@@ -329,9 +348,10 @@ static struct binder_item *add_item(struct binder *binder, struct syntax_from *f
     struct binder_item *item = plan_node_array(binder, 1, sizeof(*item)), **end = &scope->items;
     size_t use_count = scope->use_count;
     bool is_unnest = from->kind == SYNTAX_FROM_FUNCTION && plan_node_is(from->name, "unnest");
-    struct slice shape = is_unnest && from->arguments && !binder->request->is_uncorrected
-                             ? plan_name_shape(binder, from->arguments)
-                             : SLICE_NULL;
+    struct slice shape =
+        is_unnest && from->arguments && plan_has(binder->plan, PLAN_NESTED_ELEMENTS)
+            ? plan_name_shape(binder, from->arguments)
+            : SLICE_NULL;
     plan_from_bind_table(binder, from);
     const struct syntax_from *named = from;
     while (named->left)

@@ -42,7 +42,8 @@ static bool has_parentheses(const struct binder *binder, const struct syntax_exp
 void plan_idiom_arithmetic(struct binder *binder, struct syntax_expr *expr)
 {
     struct syntax_expr *operands[] = {expr->operands, expr->operands->next};
-    for (size_t i = 0; i < COUNT_OF(operands) && !binder->request->is_uncorrected; i++) {
+    for (size_t i = 0; i < COUNT_OF(operands) && plan_has(binder->plan, PLAN_TEXT_ARITHMETIC);
+         i++) {
         struct syntax_expr *operand = operands[i];
         bool is_text = operand->type.kind == SYNTAX_TEXT;
         if (syntax_tree_is_operator(operand, "||") && !has_parentheses(binder, operand))
@@ -206,7 +207,7 @@ bool plan_idiom_is_interval(const struct binder *binder, const struct syntax_exp
 {
     return expr->type.kind == SYNTAX_SPAN ||
            (expr->type.kind == SYNTAX_REAL && slice_equal_text(expr->shape, PLAN_SHAPE_DURATION) &&
-            !binder->request->is_uncorrected);
+            plan_has(binder->plan, PLAN_FINE_INTERVALS));
 }
 
 /* Returns true if AT TIME ZONE has made the value a local time. A time that is shifted to UTC is
@@ -268,7 +269,8 @@ static struct syntax_expr *unit_of(struct binder *binder, const struct syntax_ex
 void plan_idiom_round(struct binder *binder, struct syntax_expr *call)
 {
     struct syntax_expr *value = call->operands, *digits = value->next;
-    if (!digits || digits->kind == SYNTAX_EXPR_LITERAL || binder->request->is_uncorrected)
+    if (!digits || digits->kind == SYNTAX_EXPR_LITERAL ||
+        !plan_has(binder->plan, PLAN_ROUND_DIGITS))
         return;
     plan_node_enclose(binder, value, SYNTAX_EXPR_BINARY, "/");
     plan_node_append(value, unit_of(binder, digits));
@@ -285,7 +287,7 @@ void plan_idiom_call(struct binder *binder, struct syntax_expr *call)
 {
     const struct syntax_expr *second = call->operands ? call->operands->next : NULL;
     double number;
-    if (!second || binder->request->is_uncorrected)
+    if (!second || !plan_has(binder->plan, PLAN_CALL_IDIOMS))
         return;
     if (is_call(call, "timezone") && is_local(binder, second))
         plan_idiom_localize(binder, call);
@@ -313,7 +315,7 @@ static bool is_hexadecimal(struct slice text)
 void plan_idiom_bytes(struct binder *binder, struct syntax_expr *expr)
 {
     struct slice text = plan_node_string(binder, expr);
-    if (!is_hexadecimal(text) || binder->request->is_uncorrected)
+    if (!is_hexadecimal(text) || !plan_has(binder->plan, PLAN_BYTEA_LITERALS))
         return;
     plan_node_replace(expr,
                       plan_node_literal(binder, plan_node_format(binder, "x'%s'", text.data + 2)));
@@ -334,7 +336,7 @@ void plan_idiom_interval(struct binder *binder, const struct syntax_expr *time,
 
 bool plan_idiom_bytea(struct binder *binder, struct syntax_expr *cast)
 {
-    bool may_be = cast->target.kind == SYNTAX_BLOB && !binder->request->is_uncorrected;
+    bool may_be = cast->target.kind == SYNTAX_BLOB && plan_has(binder->plan, PLAN_BYTEA_LITERALS);
     struct slice text = may_be ? plan_node_string(binder, cast->operands) : SLICE_NULL;
     bool is_bytea = false; /* the parser has renamed the type */
     for (uint32_t at = cast->range.begin; text.data && at < cast->range.end; at++)

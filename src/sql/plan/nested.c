@@ -99,6 +99,10 @@ static struct syntax_result part_of(struct binder *binder, struct slice declarat
     const struct slice first = tokens.list[has_name].text, last = tokens.list[at - 1].text;
     if (part.type.kind == SYNTAX_JSON)
         part.shape = slice_make(first.data, (size_t)(last.data - first.data) + last.size);
+    if ((part.type.kind == SYNTAX_TIMESTAMP || part.type.kind == SYNTAX_DATE) &&
+        plan_has(binder->plan, PLAN_NESTED_TIMES))
+        part.shape = slice_text(part.type.kind == SYNTAX_DATE ? PLAN_SHAPE_INNER_DATE
+                                                              : PLAN_SHAPE_INNER_TIME);
     /* The unit and the encoding of the other types depend on options of the source. */
     if (part.type.kind > SYNTAX_JSON && (part.type.kind != SYNTAX_DECIMAL || !part.type.precision))
         part.type = BINDER_TYPE(ANY);
@@ -178,6 +182,11 @@ struct slice plan_nested_common(struct syntax_expr *const *list, size_t count)
 
 /* --- values ----------------------------------------------------------------------------------- */
 
+/* The argument of leat_member and leat_declared. */
+static const char forms[] = {
+    [SYNTAX_ANY] = 'a',     [SYNTAX_INTEGER] = 'i', [SYNTAX_REAL] = 'r',   [SYNTAX_TEXT] = 't',
+    [SYNTAX_BOOLEAN] = 'a', [SYNTAX_JSON] = 'a',    [SYNTAX_DECIMAL] = 't'};
+
 static void give_type(struct binder *binder, struct syntax_expr *expr, struct syntax_result part)
 {
     bool is_number = part.type.kind == SYNTAX_INTEGER || part.type.kind == SYNTAX_REAL;
@@ -188,8 +197,8 @@ static void give_type(struct binder *binder, struct syntax_expr *expr, struct sy
 }
 
 /* Version 0.4 wrote ->>, which loses the form of the value and needs the record's spelling. */
-static void follow_uncorrected(struct binder *binder, struct syntax_expr *expr,
-                               const struct slice *names, size_t count)
+static void follow_with_arrow(struct binder *binder, struct syntax_expr *expr,
+                              const struct slice *names, size_t count)
 {
     text_add_text(&binder->scratch, "$");
     for (size_t i = 0; i < count; i++)
@@ -203,16 +212,13 @@ static void follow_uncorrected(struct binder *binder, struct syntax_expr *expr,
 void plan_nested_follow(struct binder *binder, struct syntax_expr *expr, const struct slice *names,
                         size_t count)
 {
-    static const char forms[] = {
-        [SYNTAX_ANY] = 'a',     [SYNTAX_INTEGER] = 'i', [SYNTAX_REAL] = 'r',   [SYNTAX_TEXT] = 't',
-        [SYNTAX_BOOLEAN] = 'a', [SYNTAX_JSON] = 'a',    [SYNTAX_DECIMAL] = 't'};
     struct syntax_result part = {.shape = expr->shape};
     if (expr->type.kind != SYNTAX_ANY && expr->type.kind != SYNTAX_JSON &&
         expr->type.kind != SYNTAX_TEXT)
         plan_node_refuse(binder, expr->range, "A value of the type %s has no field %s.",
                          plan_type_name(expr->type), (const char *)names[0].data);
-    if (binder->request->is_uncorrected) {
-        follow_uncorrected(binder, expr, names, count);
+    if (!plan_has(binder->plan, PLAN_MEMBER_PATHS)) {
+        follow_with_arrow(binder, expr, names, count);
         return;
     }
     for (size_t i = 0; i < count; i++)
@@ -224,13 +230,24 @@ void plan_nested_follow(struct binder *binder, struct syntax_expr *expr, const s
     give_type(binder, expr, part);
 }
 
-/* Returns the element of the shape, with the types that JSON alone would lose. */
 static struct syntax_result element_of(struct binder *binder, struct slice shape, struct slice name)
 {
     struct syntax_result part = part_find(binder, shape, name);
-    return binder->request->is_uncorrected || (part.type.kind < SYNTAX_BOOLEAN && !part.shape.data)
-               ? (struct syntax_result){0}
-               : part;
+    bool is_scalar = part.type.kind < SYNTAX_BOOLEAN && !part.shape.data;
+    return plan_has(binder->plan, is_scalar ? PLAN_ELEMENT_TYPES : PLAN_NESTED_ELEMENTS)
+               ? part
+               : (struct syntax_result){0};
+}
+
+/* JSON does not tell 3 from 3.0, and some writers put numbers in quotes. */
+static void give_element(struct binder *binder, struct syntax_expr *expr, struct syntax_result part)
+{
+    enum syntax_type kind = part.type.kind;
+    if (kind == SYNTAX_INTEGER || kind == SYNTAX_REAL || kind == SYNTAX_TEXT) {
+        plan_node_call(binder, expr, "leat_declared");
+        plan_node_append(expr, plan_node_quoted(binder, slice_make(&forms[kind], 1)));
+    }
+    give_type(binder, expr, part);
 }
 
 void plan_nested_subscript(struct binder *binder, struct syntax_expr *expr)
@@ -240,17 +257,19 @@ void plan_nested_subscript(struct binder *binder, struct syntax_expr *expr)
     expr->kind = SYNTAX_EXPR_CALL;
     expr->text = SLICE_LITERAL("leat_subscript");
     expr->is_changed = true;
-    if (part.type.kind == SYNTAX_DECIMAL) {
-        expr->text = SLICE_LITERAL("leat_member");
-        json->next = plan_node_quoted(binder, SLICE_LITERAL("s"));
-        json->next->next = key;
+    if (part.type.kind != SYNTAX_DECIMAL && part.type.kind != SYNTAX_TEXT) {
+        give_element(binder, expr, part);
+        return;
     }
+    expr->text = SLICE_LITERAL("leat_member");
+    json->next = plan_node_quoted(binder, SLICE_LITERAL("s"));
+    json->next->next = key;
     give_type(binder, expr, part);
 }
 
 void plan_nested_element(struct binder *binder, struct syntax_expr *expr, struct slice shape)
 {
-    give_type(binder, expr, element_of(binder, shape, SLICE_NULL));
+    give_element(binder, expr, element_of(binder, shape, SLICE_NULL));
 }
 
 bool plan_nested_is_time(const struct syntax_expr *expr)
@@ -263,7 +282,7 @@ void plan_nested_reveal(struct binder *binder, struct syntax_expr *expr)
 {
     bool is_date = slice_equal_text(expr->shape, PLAN_SHAPE_DAYS);
     bool is_nanos = slice_equal_text(expr->shape, PLAN_SHAPE_NANOS);
-    if (!plan_nested_is_time(expr) || binder->request->is_uncorrected)
+    if (!plan_nested_is_time(expr) || !plan_has(binder->plan, PLAN_SCHEMA_TIMES))
         return;
     plan_node_call(binder, expr, "leat_to_integer");
     plan_node_append_integer(binder, expr, 0);
@@ -275,6 +294,6 @@ void plan_nested_reveal(struct binder *binder, struct syntax_expr *expr)
 void plan_nested_need_object(struct binder *binder, struct syntax_expr *expr)
 {
     struct slice parts;
-    if (form_of(expr->shape, &parts) == NO_PARTS && !binder->request->is_uncorrected)
+    if (form_of(expr->shape, &parts) == NO_PARTS && plan_has(binder->plan, PLAN_UNNEST_OBJECTS))
         plan_node_call(binder, expr, "leat_object");
 }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "sql/plan/meaning.h"
 #include "sql/syntax/tree.h"
 
 /* The error for the first name of a.b. */
@@ -16,6 +17,10 @@
 #define PLAN_SHAPE_DAYS   "DATE"
 #define PLAN_SHAPE_MICROS "TIMESTAMP(6)"
 #define PLAN_SHAPE_NANOS  "TIMESTAMP(9)"
+/* The shapes of a member or an element that is declared as a TIMESTAMP or a DATE. Its value stays
+ * as the record has it, until it is compared or computed with. */
+#define PLAN_SHAPE_INNER_TIME "INNER_TIMESTAMP"
+#define PLAN_SHAPE_INNER_DATE "INNER_DATE"
 /* The shape of a computed number that may be an integer or a real. As a result column of a
  * continuous query, it has the type ANY with is_numeric. */
 #define PLAN_SHAPE_NUMBER "NUMBER"
@@ -57,9 +62,7 @@ struct plan_request {
     size_t parameter_count;
     bool has_untyped_parameters; /* none is inferred: their values are converted like fields */
     bool is_ad_hoc;              /* unknown names and functions are left for SQLite to report */
-    /* Gives the statement the meaning that version 0.4 gave it, also where that was wrong. The
-     * state of a stored query may depend on it. */
-    bool is_uncorrected;
+    enum plan_meaning meaning;
 };
 
 /* A column that a condition equates with a parameter, or with another value without columns. */
@@ -78,11 +81,17 @@ struct plan {
     const char *probes[PLAN_PROBES_MAX];
     size_t probe_count;
     struct plan_constant *constants;
-    const char *warning;   /* about a form that PostgreSQL reads differently, or NULL */
-    bool is_uncorrected;   /* as in the request */
-    bool is_deterministic; /* it calls nothing like now() or random() */
-    bool is_parsed;        /* also set after an error, unless the parser reported it */
+    const char *warning;       /* about a form that PostgreSQL reads differently, or NULL */
+    enum plan_meaning meaning; /* as in the request */
+    bool has_random_column;    /* in a subquery, which SQLite would evaluate at each use */
+    bool is_deterministic;     /* it calls nothing like now() or random() */
+    bool is_parsed;            /* also set after an error, unless the parser reported it */
 };
+
+static inline bool plan_has(const struct plan *plan, enum plan_correction correction)
+{
+    return plan_meaning_has(plan->meaning, correction);
+}
 
 /* Errors, all described in request->error: ERR_INVALID, ERR_NO_MEMORY, and those of describe. */
 NODISCARD enum err plan_bind(const struct plan_request *request, struct plan *out);

@@ -12,7 +12,7 @@
 //
 // and stores the SQL of the other side, lower("email"), as the probes 0 and 1. The calls are always
 // true. If SQLite passes one to the inner topic of the join, that topic hashes its records by the
-// probe, and returns those that may equal the second argument. The condition itself stays.
+// probe, and returns each one that may equal the second argument. The condition itself stays.
 #include "sql/function/function.h"
 #include "sql/plan/state.h"
 

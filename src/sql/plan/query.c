@@ -222,10 +222,12 @@ static void bind_results(struct binder *binder, struct binder_scope *scope,
     if (core->from)
         plan_from_bind(binder, core->from);
     binder->time_column = SLICE_NULL;
+    size_t random_count = binder->random_count;
     if (core->values)
         bind_values(binder, core);
     else
         bind_items(binder, core);
+    core->has_random_column = binder->random_count != random_count;
     times_restrict(scope);
     scope->results = plan_node_array(binder, core->columns.count, sizeof(struct syntax_expr *));
     for (size_t i = 0; i < core->columns.count; i++)
@@ -254,16 +256,21 @@ static struct syntax_expr *without_collation(struct syntax_expr *term)
     return term;
 }
 
-static void bind_term(struct binder *binder, struct syntax_expr *whole, bool prefers_alias)
+static void bind_term(struct binder *binder, struct syntax_expr *whole, bool is_order)
 {
     struct syntax_expr *term = without_collation(whole);
     size_t column = term_index(binder, term, &binder->scope->core->columns);
-    if (prefers_alias && term->kind == SYNTAX_EXPR_NAME && term->name_count == 1)
+    if (is_order && term->kind == SYNTAX_EXPR_NAME && term->name_count == 1)
         column = plan_name_find_alias(binder, binder->scope, term->names[0]);
     if (column == SIZE_MAX)
         plan_expr_bind(binder, whole);
     else
         plan_name_refer(binder, term, column);
+    if (!is_order || whole != term || !plan_order_needs_key(binder, term))
+        return;
+    if (column != SIZE_MAX) /* a number would be a constant inside a call */
+        plan_node_replace(term, plan_node_copy(binder, binder->scope->results[column]));
+    plan_order_key(binder, term);
 }
 
 static void bind_clauses(struct binder *binder, struct binder_scope *scope)

@@ -103,8 +103,9 @@ struct binder {
     struct binder_window_use *windows, **window_end;
     struct slice time_column; /* that a window names in the item that is being bound */
     size_t work;
-    bool has_collation; /* the statement has the word COLLATE */
-    bool needs_pass;    /* a field or the type of a parameter became known too late */
+    size_t random_count; /* of the calls such as random() that have been bound */
+    bool has_collation;  /* the statement has the word COLLATE */
+    bool needs_pass;     /* a field or the type of a parameter became known too late */
     struct text scratch;
     enum err err;
     enum syntax_fault fault; /* of the refusal that follows */
@@ -256,8 +257,9 @@ bool plan_dialect_converts(const struct binder *binder, struct syntax_data_type 
 void plan_dialect_text(struct binder *binder, struct syntax_expr *expr);
 void plan_dialect_number(struct binder *binder, struct syntax_expr *expr, enum syntax_type kind,
                          bool is_try);
-/* Applies the length of a type such as VARCHAR(3) to the result of a cast. */
-void plan_dialect_truncate(struct binder *binder, struct syntax_expr *expr, struct slice type_name);
+/* Applies the limit of a type such as VARCHAR(3) or int2 to the result of a cast. */
+void plan_dialect_limit(struct binder *binder, struct syntax_expr *expr, struct slice type_name,
+                        bool is_try);
 /* Makes a bound operator over numbers fail on an overflow or a division by zero. */
 void plan_dialect_arithmetic(struct binder *binder, struct syntax_expr *expr);
 /* Makes a bound AND or OR skip a right operand that may fail, if the left one decides. */
@@ -299,6 +301,19 @@ bool plan_nested_is_array(struct slice shape);
 /* Returns the number of a row's members, or 0, and stores the first names. */
 size_t plan_nested_members(struct binder *binder, struct slice shape, struct slice *out,
                            size_t count_max);
+
+/* --- order.c: the values are bound --- */
+
+bool plan_order_is_inner_time(const struct syntax_expr *expr);
+/* These precede any comparison; <, > and BETWEEN; and + and -. */
+void plan_order_compare(struct binder *binder, struct syntax_expr **list, size_t count);
+void plan_order_rank(struct binder *binder, struct syntax_expr *operands);
+void plan_order_compute(struct binder *binder, struct syntax_expr *a, struct syntax_expr *b);
+/* Returns true if the second function changes a key of ORDER BY. */
+bool plan_order_needs_key(const struct binder *binder, const struct syntax_expr *expr);
+void plan_order_key(struct binder *binder, struct syntax_expr *expr);
+/* Makes min() or max() of such a value choose by its key. */
+void plan_order_extreme(struct binder *binder, struct syntax_expr *call);
 
 /* --- name.c --- */
 

@@ -209,7 +209,7 @@ struct syntax_data_type plan_type_unify(struct binder *binder, struct syntax_exp
         if (needs_cast(list[i], type))
             plan_cast_to(binder, list[i], type, false);
         else if (type.kind == SYNTAX_REAL && own != SYNTAX_REAL && own != SYNTAX_ANY &&
-                 !binder->request->is_uncorrected)
+                 plan_has(binder->plan, PLAN_REAL_ALTERNATIVES))
             make_real(binder, list[i]);
     }
     return type;
@@ -359,6 +359,7 @@ void plan_type_compare(struct binder *binder, struct syntax_expr **list, size_t 
         has_decimal |= list[i]->type.kind == SYNTAX_DECIMAL;
     for (size_t i = 0; i < count && has_decimal; i++)
         (void)plan_arithmetic_fold(binder, list[i]);
+    plan_order_compare(binder, list, count);
     plan_dialect_align(binder, list, count);
     reveal_times(binder, list, count, true);
     for (size_t i = 0; i < count; i++)

@@ -81,7 +81,7 @@ void plan_window_bind(struct binder *binder, struct syntax_from *from)
     struct syntax_expr *time = from->time_column;
     binder->time_column = time->names[0];
     plan_from_bind_table(binder, from->left);
-    (void)bind_column(binder, from, time);
+    const struct syntax_result *column = bind_column(binder, from, time);
     for (struct syntax_expr *key = from->arguments; key; key = key->next)
         (void)bind_column(binder, from, key);
     enum syntax_type kind = time->type.kind;
@@ -90,6 +90,9 @@ void plan_window_bind(struct binder *binder, struct syntax_from *from)
                          "A window needs a TIMESTAMP or an integer of milliseconds, but %s is %s. "
                          "Cast it in a subquery or in a computed column of the source.",
                          (const char *)time->names[0].data, plan_type_name(time->type));
+    if (!from->left->topic && column && plan_node_is(column->shape, PLAN_SHAPE_INNER_TIME))
+        binder->plan->warning = "A window over a subquery leaves out the nested times that are "
+                                "strings. Cast the time to TIMESTAMP in the subquery.";
     if (from->zone.data && from->size_ms % DAY_MS != 0)
         plan_node_refuse(binder, from->range,
                          "A window with a time zone must last whole days. Use an offset instead.");

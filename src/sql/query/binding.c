@@ -56,9 +56,14 @@ static enum err describe_topic(struct query_engine *engine, struct query_topic *
                                struct slice time_column, struct plan_topic *out)
 {
     /* A time column outside the sample is searched for like any other field. */
-    if (time_column.data && !query_fields_find(&topic->fields, time_column))
-        time_column = SLICE_NULL;
-    enum err err = query_describe(&topic->fields, time_column, &engine->plan_arena, out);
+    struct query_field *time =
+        time_column.data ? query_fields_find(&topic->fields, time_column) : NULL;
+    bool converts = query_fields_may_be_iso(time);
+    enum err err = converts ? query_fields_make_time(&topic->fields, time) : ERR_OK;
+    engine->has_new_time |= converts;
+    if (!err)
+        err = query_describe(&topic->fields, time ? time_column : SLICE_NULL, &engine->plan_arena,
+                             out);
     if (err)
         return err;
     /* The binder leaves a time unconverted in the condition of a join, where it may have an index.
@@ -221,9 +226,13 @@ enum err query_binding_bind(struct query_engine *engine)
                                          .is_ad_hoc = true};
     if (engine->time_zone.data && check_zone(engine))
         return engine->meter->err;
-    arena_deinit(&engine->plan_arena);
-    arena_init(&engine->plan_arena, engine->arena.size_max);
-    enum err err = plan_bind(&request, &engine->plan);
+    enum err err;
+    do { /* earlier uses of a topic have not seen the type that a window gives its time */
+        engine->has_new_time = false;
+        arena_deinit(&engine->plan_arena);
+        arena_init(&engine->plan_arena, engine->arena.size_max);
+        err = plan_bind(&request, &engine->plan);
+    } while (!err && engine->has_new_time);
     if (!err && engine->plan.warning && !engine->note.text[0])
         diag_set(&engine->note, "%s", engine->plan.warning);
     if (!err || engine->meter->err)

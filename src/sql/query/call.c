@@ -183,6 +183,8 @@ static void add_end(struct query_call *call)
     bool is_due = call->meter.err ? call->end.has_begun : call->request.has_statistics;
     if (call->request.postgres && !call->meter.err && !only_describes(call))
         query_postgres_add_note(call);
+    if (call->request.format == QUERY_FORMAT_CSV && !call->meter.err)
+        call->end.note = query_engine_take_note(&call->engine);
     if (call->request.format != QUERY_FORMAT_JSON || !is_due)
         return;
     json_object(w, NULL);
@@ -343,7 +345,7 @@ static enum pause advance(struct query_call *call)
     return atomic_load(&call->chunk_state) == QUERY_CALL_FREE ? PAUSE_FOR_GOOD : PAUSE_FOR_CLIENT;
 }
 
-/* Passes the query to whoever continues it. Another thread may run or free it from then on. */
+/* Passes the query to core 0 or to its pool. Another thread may run or free it from then on. */
 static void hand_over(struct query_call *call, enum pause pause)
 {
     int out = QUERY_CALL_OUT;

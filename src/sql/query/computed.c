@@ -72,11 +72,14 @@ static enum err column_bind(struct plan_request request, const struct syntax_res
     field->computed = sql.data;
     field->type = expr->type;
     field->type.is_numeric = false;
-    return sql.failed ? no_memory(request.error) : ERR_OK;
+    bool is_time = slice_equal_text(expr->shape, PLAN_SHAPE_INNER_TIME) ||
+                   slice_equal_text(expr->shape, PLAN_SHAPE_INNER_DATE);
+    field->shape = is_time ? strndup((const char *)expr->shape.data, expr->shape.size) : NULL;
+    return sql.failed || (is_time && !field->shape) ? no_memory(request.error) : ERR_OK;
 }
 
 enum err query_computed_bind(struct query_fields *fields, const struct syntax_statement *source,
-                             bool is_stored, struct syntax_error *error)
+                             enum plan_meaning meaning, bool is_stored, struct syntax_error *error)
 {
     struct arena arena, scratch;
     struct plan_topic topic = {0};
@@ -97,13 +100,14 @@ enum err query_computed_bind(struct query_fields *fields, const struct syntax_st
                                            .arena = &scratch,
                                            .error = error,
                                            .dialect = source->options.dialect,
-                                           .time_zone = source->options.time_zone};
+                                           .time_zone = source->options.time_zone,
+                                           .meaning = meaning};
             topic.columns.count = QUERY_COLUMN_FIELDS + (size_t)(field - fields->list);
             err = column_bind(request, &topic.columns, field);
-            request.is_uncorrected = true;
-            if (err == ERR_INVALID && is_stored)
+            while (err == ERR_INVALID && is_stored && ++request.meaning < PLAN_MEANING_COUNT)
                 err = column_bind(request, &topic.columns, field);
             topic.columns.list[topic.columns.count].type = field->type;
+            topic.columns.list[topic.columns.count].shape = slice_text(field->shape);
             if (err && error->offset != SIZE_MAX)
                 error->offset += (size_t)(column->computed.data - source->text.data);
             arena_reset(&scratch);

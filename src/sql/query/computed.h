@@ -7,10 +7,11 @@
 struct os;
 
 /* Sets computed and type of the fields, which must be the columns of the source. A stored source
- * may have expressions that only version 0.4 accepted. Errors, described in error: ERR_INVALID,
- * ERR_NO_MEMORY. */
+ * may have expressions that only an earlier meaning accepts. Errors, described in error:
+ * ERR_INVALID, ERR_NO_MEMORY. */
 NODISCARD enum err query_computed_bind(struct query_fields *fields,
-                                       const struct syntax_statement *source, bool is_stored,
+                                       const struct syntax_statement *source,
+                                       enum plan_meaning meaning, bool is_stored,
                                        struct syntax_error *error);
 /* Checks what the parser of CREATE cannot: the time zone of any statement, and the computed columns
  * of a source. It may read the file of the zone. Errors: as above. */

@@ -58,7 +58,7 @@ static enum err declare(struct query_topic *topic, struct slice text)
     enum err err = syntax_parse(&arena, text, &source, &error);
     source.options.has_strict_types = topic->engine->dialect == SYNTAX_POSTGRES;
     if (!err)
-        err = query_fields_declare(&topic->fields, &source);
+        err = query_fields_declare(&topic->fields, &source, PLAN_MEANING_NEWEST);
     arena_deinit(&arena);
     return err;
 }

@@ -42,6 +42,7 @@ struct query_engine {
     struct syntax_error plan_error;
     struct query_binding_topic *bound_topics; /* see sql/query/binding.h */
     bool has_new_fields;                      /* since the query was bound */
+    bool has_new_time;                        /* a window has converted a field in this binding */
     char *text; /* copy of the query text; table names in it may be rewritten */
     struct slice sql;
     char spellings[QUERY_TABLE_NAMES_MAX];

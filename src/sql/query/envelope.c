@@ -217,7 +217,9 @@ struct query_envelope_type query_envelope_type(struct slice schema, const char *
                  {"io.debezium.time.NanoTimestamp", SCHEMAS_MARK_LOCAL_TIME, 9}};
     struct query_envelope_type type = {0};
     struct slice after = field_find(schema, "after");
-    struct slice field = field_find(member_of(after, "fields").data ? after : schema, column);
+    struct slice row = member_of(after, "fields").data ? after : schema;
+    struct slice field = field_find(row, column);
+    type.is_absent = !field.data && member_of(row, "fields").data;
     struct slice name = unquoted(member_of(field, "name"));
     for (size_t i = 0; i < COUNT_OF(times); i++)
         if (slice_equal_text(name, times[i].name))

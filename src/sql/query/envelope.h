@@ -36,12 +36,12 @@ struct query_envelope_type {
     struct schemas_mark time; /* of a date or timestamp */
     bool is_decimal;
     bool is_string;
-    int32_t scale; /* of a decimal that is a string */
+    bool is_absent; /* the schema lists its columns, and this is not among them */
+    int32_t scale;  /* of a decimal that is a string */
 };
 /* Returns the schema of a key or value, or null if it has none. */
 struct slice query_envelope_schema(struct slice json);
-/* Finds a column in the schema of a key or of a change event. The result is zero if the column is
- * absent or has no such type. */
+/* Finds a column in the schema of a key or of a change event. */
 struct query_envelope_type query_envelope_type(struct slice schema, const char *column);
 /* Returns a decimal in Debezium's binary form as a number in scratch, and any other JSON as it is.
  * The caller checks scratch->failed. */

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "lib/json/json.h"
+#include "sql/plan/plan.h"
 #include "sql/query/computed.h"
 #include "sql/query/envelope.h"
 #include "sql/query/json_scan.h"
@@ -146,15 +147,44 @@ enum err query_fields_declare_checked(struct query_fields *fields,
                                       const struct syntax_statement *source,
                                       struct syntax_error *error)
 {
-    return declare(fields, source) ? syntax_token_no_memory(&(struct syntax_tokens){.error = error})
-                                   : query_computed_bind(fields, source, false, error);
+    return declare(fields, source)
+               ? syntax_token_no_memory(&(struct syntax_tokens){.error = error})
+               : query_computed_bind(fields, source, PLAN_MEANING_NEWEST, false, error);
 }
 
-enum err query_fields_declare(struct query_fields *fields, const struct syntax_statement *source)
+enum err query_fields_declare(struct query_fields *fields, const struct syntax_statement *source,
+                              enum plan_meaning meaning)
 {
     struct syntax_error error;
     return declare(fields, source) ? ERR_NO_MEMORY
-                                   : query_computed_bind(fields, source, true, &error);
+                                   : query_computed_bind(fields, source, meaning, true, &error);
+}
+
+bool query_fields_may_be_iso(const struct query_field *field)
+{
+    return field && field->type.kind == SYNTAX_ANY &&
+           (field->computed ? slice_equal_text(slice_text(field->shape), PLAN_SHAPE_INNER_TIME)
+                            : field->seen & 1u << QUERY_JSON_TEXT);
+}
+
+enum err query_fields_make_time(const struct query_fields *fields, struct query_field *field)
+{
+    field->type =
+        (struct syntax_data_type){.kind = SYNTAX_TIMESTAMP, .precision = 3, .is_numeric = true};
+    field->is_inferred = false;
+    free(field->shape);
+    field->shape = NULL;
+    if (!field->computed)
+        return ERR_OK;
+    struct text sql = {0};
+    text_add_format(&sql, "epoch_ms(leat_to_timestamp(%s, 0, %s", field->computed,
+                    fields->time_zone ? "" : "NULL");
+    if (fields->time_zone)
+        syntax_tree_print_quoted(&sql, slice_text(fields->time_zone), '\'');
+    text_add_text(&sql, "))");
+    free(field->computed);
+    field->computed = sql.data;
+    return sql.failed ? ERR_NO_MEMORY : ERR_OK;
 }
 
 enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more)

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "sql/plan/meaning.h"
 #include "sql/query/json.h"
 #include "sql/syntax/syntax.h"
 
@@ -72,12 +73,19 @@ struct query_field *query_fields_find(const struct query_fields *fields, struct 
 struct query_field *query_fields_add(struct query_fields *fields, struct slice name);
 /* Applies a source. If it has columns, they replace the fields. Errors: ERR_NO_MEMORY, and
  * ERR_INVALID for a wrong computed column. The second function is for a new source: it describes
- * them in error, and refuses the expressions that only version 0.4 accepted. */
+ * them in error, and refuses the expressions that only earlier versions accepted. */
 NODISCARD enum err query_fields_declare(struct query_fields *fields,
-                                        const struct syntax_statement *source);
+                                        const struct syntax_statement *source,
+                                        enum plan_meaning meaning);
 NODISCARD enum err query_fields_declare_checked(struct query_fields *fields,
                                                 const struct syntax_statement *source,
                                                 struct syntax_error *error);
+/* Returns true if the field has no type, but may be a time in ISO 8601. field may be NULL. */
+bool query_fields_may_be_iso(const struct query_field *field);
+/* Makes such a field milliseconds, for a query that needs it as its event time. Errors:
+ * ERR_NO_MEMORY. */
+NODISCARD enum err query_fields_make_time(const struct query_fields *fields,
+                                          struct query_field *field);
 /* Adds the fields of another list that the first one lacks, and takes over the inferred types of
  * all. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more);

@@ -34,11 +34,10 @@ struct query_meter {
     uint64_t slice_ns;
     uint64_t slice_end_ns;
     bool is_overdue;
-    bool has_key_index; /* it has borrowed one, so on_tick must not wait */
-    int64_t
-        heap_growth;  /* what SQLite has allocated, less what it has freed, while it is current */
-    bool has_grown;   /* by a large allocation since the last check */
-    uint64_t records; /* records scanned */
+    bool has_key_index;  /* it has borrowed one, so on_tick must not wait */
+    int64_t heap_growth; /* of SQLite's heap, in bytes, while this query is current */
+    bool has_grown;      /* by a large allocation since the last check */
+    uint64_t records;    /* records scanned */
     uint64_t bytes;
     uint64_t bytes_max;
     enum err err; /* reason why the query stops; diag has the message */

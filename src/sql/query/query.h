@@ -13,9 +13,8 @@ struct query_options;
 struct query_postgres;
 
 enum query_limit {
-    QUERY_WORK_SECONDS_MAX =
-        300,              /* time limit of a query, excluding waits for its client or its turn */
-    QUERY_COUNT_MAX = 64, /* concurrent queries */
+    QUERY_WORK_SECONDS_MAX = 300,   /* time limit, without waits for a client or a turn */
+    QUERY_COUNT_MAX = 64,           /* concurrent queries */
     QUERY_SUBSCRIPTIONS_MAX = 1000, /* these do not count as queries */
     QUERY_ROUND_THREADS_MAX = 16,   /* threads for snapshots, and as many for later changes */
     QUERY_GRANTS_MAX = 3,           /* queries that may use much memory at the same time */
@@ -133,6 +132,7 @@ struct query_limits {
 struct query_end {
     enum err err;        /* INVALID, ACCESS, TIMEOUT, LIMIT, CANCELLED, CLOSED, NO_MEMORY, ... */
     const char *message; /* user-facing message; valid if err is set */
+    struct diag note;    /* for CSV, which has no place for it; empty if there is none */
     size_t offset;       /* position of the error in the query text; SIZE_MAX if unknown */
     enum syntax_fault fault; /* of the error ERR_INVALID */
     /* Output was delivered before the error; JSON output then ends with an error line. False if the

@@ -571,6 +571,16 @@ bool query_row_key(struct query_row *row, struct text *out)
     return true;
 }
 
+bool query_row_is_absent(struct query_row *row, size_t field)
+{
+    const struct query_fields *fields = row->context->fields;
+    if ((fields->envelope != SYNTAX_ENVELOPE_DEBEZIUM && !row->is_wrapped) || !row->object.data ||
+        fields->list[field].computed || query_row_json(row, field).data)
+        return false;
+    const struct query_envelope_type *type = type_of(row, field, false);
+    return type && type->is_absent;
+}
+
 bool query_row_is_inexact(struct query_row *row, size_t field)
 {
     const struct syntax_data_type type = row->context->fields->list[field].type;

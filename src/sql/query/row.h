@@ -82,6 +82,8 @@ bool query_row_has_fields(const struct query_row *row);
 bool query_row_fits(const struct query_field *field, const struct query_value *value);
 /* Returns the member of a wanted field, or null if it is absent or computed. */
 struct slice query_row_json(struct query_row *row, size_t field);
+/* Returns true if the record has a schema of Kafka Connect that lacks the wanted field. */
+bool query_row_is_absent(struct query_row *row, size_t field);
 /* Returns true if SQL cannot hold the value of a wanted field: it is a NaN, which becomes NULL, or
  * a TIMESTAMP(6) that has lost nanoseconds. */
 bool query_row_is_inexact(struct query_row *row, size_t field);

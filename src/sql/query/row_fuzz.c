@@ -76,7 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         row_read(&loaded, key, rest);
     query_fields_deinit(&loaded);
     if (syntax_parse(&arena, text, &source, &error) == ERR_OK &&
-        query_fields_declare(&fields, &source) == ERR_OK) {
+        query_fields_declare(&fields, &source, PLAN_MEANING_NEWEST) == ERR_OK) {
         query_fields_save(&fields, &saved);
         /* Loading refuses a key that has lost a column of every topic, as CREATE does. */
         if (query_fields_load(&loaded, text_slice(&saved)) == ERR_OK) {

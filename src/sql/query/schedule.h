@@ -21,7 +21,7 @@ struct query_lane {
     _Atomic size_t active_count; /* turns that are queued or running */
 };
 
-/* It belongs to core 0, apart from the atomic members and those that never change. */
+/* It belongs to core 0, apart from the atomic and the constant members. */
 struct query_schedule {
     struct core *core;
     struct query_memory *memory;
@@ -36,7 +36,7 @@ struct query_schedule {
     /* A grant lets a query use much memory until it leaves its thread. */
     size_t grant_count;
     struct list grant_waiters;
-    _Atomic size_t ungranted_size; /* what the running queries without a grant have allocated */
+    _Atomic size_t ungranted_size; /* the heap of the running queries without a grant */
 };
 
 /* The part of a query that is scheduled. A turn lasts from taking a thread to leaving it. */

@@ -185,3 +185,9 @@ const char *syntax_dialect_name(enum syntax_dialect dialect);
 NODISCARD enum err syntax_dialect_apply(struct arena *arena, enum syntax_dialect dialect,
                                         struct syntax_statement *statement,
                                         struct syntax_error *error);
+/* Gives the columns of a source that are declared as timestamptz the microseconds of PostgreSQL,
+ * unless they have milliseconds in the source that it replaces, which may be NULL. The errors are
+ * those of syntax_parse(). */
+NODISCARD enum err syntax_dialect_widen(struct arena *arena, struct syntax_statement *source,
+                                        const struct syntax_statement *earlier,
+                                        struct syntax_error *error);

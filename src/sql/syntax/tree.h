@@ -141,7 +141,7 @@ struct syntax_from {
     struct slice alias;               /* null without one */
     struct syntax_expr *column_names; /* t(a, b) */
     struct syntax_query *query;
-    const struct syntax_with *with; /* defines the name */
+    struct syntax_with *with; /* defines the name */
     struct syntax_expr *arguments;
     struct syntax_from *left, *right;
     enum syntax_join join;
@@ -188,6 +188,7 @@ struct syntax_core {
     /* Bound. Aliases and numbers in the other clauses have become copies of their expressions. */
     struct syntax_results columns;
     bool is_aggregate;
+    bool has_random_column;
 };
 
 struct syntax_with {
@@ -198,6 +199,8 @@ struct syntax_with {
     struct syntax_query *query;
     struct slice hint; /* "MATERIALIZED", "NOT MATERIALIZED" or null */
     bool is_recursive;
+    /* Bound. If set, this copy is printed as the definition, so that SQLite evaluates it once. */
+    const struct syntax_query *shared;
     bool hides_topic; /* public.name is in its scope, so its uses are printed as copies */
 };
 

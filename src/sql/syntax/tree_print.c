@@ -330,7 +330,7 @@ static struct slice printed_name(const struct syntax_with *with)
 /* Returns false, and writes nothing, unless the item is a WITH name whose copy has changed. */
 static bool write_copy(struct writer *writer, const struct syntax_from *from)
 {
-    if (!from->with || !from->query)
+    if (!from->with || !from->query || (from->with->shared && !writer->printer->is_canonical))
         return false;
     struct mark mark = mark_start(writer);
     bool needs_with = from->column_names || from->with->is_recursive;
@@ -521,11 +521,13 @@ static void write_query(struct writer *writer, const struct syntax_query *query)
         separator = ", ";
         write_names(writer, with->column_names);
         add(writer, " AS ");
-        text_add(writer->out, slice_or_empty(with->hint));
+        text_add(writer->out,
+                 with->shared ? SLICE_LITERAL("MATERIALIZED") : slice_or_empty(with->hint));
+        writer->change_count += with->shared != NULL;
         struct mark definition = mark_start(writer);
-        write_subquery(writer, with->query);
+        write_subquery(writer, with->shared ? with->shared : with->query);
         /* The uses of a changed definition print their own copies. */
-        if (writer->change_count != definition.change_count) {
+        if (!with->shared && writer->change_count != definition.change_count) {
             writer->out->size = definition.size;
             add(writer, "(SELECT NULL)");
         }
