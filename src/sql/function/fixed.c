@@ -117,32 +117,39 @@ static void on_round(sqlite3_context *context, int count, sqlite3_value **values
 
 /* --- sums ------------------------------------------------------------------------------------- */
 
-/* Later versions compensate the rounding errors of the real sum. */
-struct sum {
-    double real;
-    int64_t integer;
-    int64_t count;
-    bool is_real;
-    bool has_overflowed;
-};
+void function_fixed_sum_add(struct function_fixed_sum *sum, sqlite3_value *value)
+{
+    int type = sqlite3_value_numeric_type(value);
+    if (type == SQLITE_NULL)
+        return;
+    sum->count++;
+    sum->real += sqlite3_value_double(value);
+    if (type == SQLITE_INTEGER && !sum->is_real)
+        sum->has_overflowed =
+            __builtin_add_overflow(sum->integer, sqlite3_value_int64(value), &sum->integer);
+    sum->is_real |= type != SQLITE_INTEGER || sum->has_overflowed;
+}
+
+void function_fixed_sum_give(const struct function_fixed_sum *sum, sqlite3_context *context)
+{
+    if (sum->has_overflowed)
+        sqlite3_result_error(context, "integer overflow", -1);
+    else if (sum->is_real)
+        sqlite3_result_double(context, sum->real);
+    else if (sum->count > 0)
+        sqlite3_result_int64(context, sum->integer);
+}
 
 static void on_add(sqlite3_context *context, int count, sqlite3_value **values)
 {
-    struct sum *sum = sqlite3_aggregate_context(context, sizeof(*sum));
-    int type = sqlite3_value_numeric_type(values[0]);
-    if (!sum || type == SQLITE_NULL)
-        return;
-    sum->count++;
-    sum->real += sqlite3_value_double(values[0]);
-    if (type == SQLITE_INTEGER && !sum->is_real)
-        sum->has_overflowed =
-            __builtin_add_overflow(sum->integer, sqlite3_value_int64(values[0]), &sum->integer);
-    sum->is_real |= type != SQLITE_INTEGER || sum->has_overflowed;
+    struct function_fixed_sum *sum = sqlite3_aggregate_context(context, sizeof(*sum));
+    if (sum)
+        function_fixed_sum_add(sum, values[0]);
 }
 
 static void on_remove(sqlite3_context *context, int count, sqlite3_value **values)
 {
-    struct sum *sum = sqlite3_aggregate_context(context, sizeof(*sum));
+    struct function_fixed_sum *sum = sqlite3_aggregate_context(context, sizeof(*sum));
     if (!sum || sqlite3_value_numeric_type(values[0]) == SQLITE_NULL)
         return;
     sum->count--;
@@ -153,26 +160,20 @@ static void on_remove(sqlite3_context *context, int count, sqlite3_value **value
 
 static void on_sum(sqlite3_context *context)
 {
-    const struct sum *sum = sqlite3_aggregate_context(context, 0);
-    if (!sum || sum->count == 0)
-        return;
-    if (sum->has_overflowed)
-        sqlite3_result_error(context, "integer overflow", -1);
-    else if (sum->is_real)
-        sqlite3_result_double(context, sum->real);
-    else
-        sqlite3_result_int64(context, sum->integer);
+    const struct function_fixed_sum *sum = sqlite3_aggregate_context(context, 0);
+    if (sum && sum->count > 0)
+        function_fixed_sum_give(sum, context);
 }
 
 static void on_total(sqlite3_context *context)
 {
-    const struct sum *sum = sqlite3_aggregate_context(context, 0);
+    const struct function_fixed_sum *sum = sqlite3_aggregate_context(context, 0);
     sqlite3_result_double(context, sum ? sum->real : 0);
 }
 
 static void on_average(sqlite3_context *context)
 {
-    const struct sum *sum = sqlite3_aggregate_context(context, 0);
+    const struct function_fixed_sum *sum = sqlite3_aggregate_context(context, 0);
     if (sum && sum->count > 0)
         sqlite3_result_double(context, sum->real / (double)sum->count);
 }

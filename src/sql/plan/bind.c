@@ -83,8 +83,8 @@ static void run_pass(struct binder *binder, const struct syntax_results *columns
     plan->constants = NULL;
     binder->needs_pass = false;
     binder->use_next = &binder->uses;
-    binder->windows = NULL;
-    binder->window_end = &binder->windows;
+    binder->deferred = NULL;
+    binder->deferred_end = &binder->deferred;
     if (columns)
         bind_expression(binder, columns, *out_expr);
     else

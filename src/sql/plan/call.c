@@ -435,7 +435,8 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
     call->is_volatile = function->flags & FUNCTION_VOLATILE ||
                         (function->flags & FUNCTION_CLOCK && reads_clock(binder, call));
     binder->plan->is_deterministic &= !call->is_volatile;
-    binder->random_count += is(call, "random rand randomblob");
+    call->is_random = is(call, "random rand randomblob");
+    binder->random_count += call->is_random;
     call->is_aggregate = function->flags & FUNCTION_AGGREGATE && !call->over;
     if (call->is_aggregate && (!binder->scope || !binder->scope->core))
         plan_node_refuse(binder, call->range, "An aggregate is not allowed here.");
@@ -534,7 +535,8 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
         localize_literal(binder, call);
     const struct function *function = function_find(call->text, plan_node_count(call->operands));
     if (function ? function->flags & FUNCTION_INTERNAL
-                 : !binder->request->is_ad_hoc || function_find_name(call->text))
+                 : !binder->request->is_ad_hoc || function_find_name(call->text) ||
+                       strncmp((const char *)call->text.data, "leat_", 5) == 0)
         refuse_function(binder, call);
     bind_parts(binder, call, function);
     if (function) {

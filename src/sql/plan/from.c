@@ -366,7 +366,7 @@ static struct binder_item *add_item(struct binder *binder, struct syntax_from *f
     item->is_packed = from->kind == SYNTAX_FROM_QUERY && scope->use_count != use_count;
     from->is_lateral &= item->is_packed;
     if (item->is_packed)
-        plan_window_note(binder, from);
+        plan_window_defer(binder, (struct binder_deferred){.from = from});
     if (from->kind == SYNTAX_FROM_FUNCTION &&
         (is_unnest || from->column_names || from->has_ordinality))
         rename_function(binder, item, shape);

@@ -141,6 +141,7 @@ static void refer(struct binder *binder, const struct binder_scope *scope, struc
     if (is_number || (is_written && !is_converted && !scope->must_qualify)) {
         expr->sql = plan_node_source(binder, expr->range);
         expr->is_changed = false;
+        expr->origin = scope->results[column];
     }
 }
 

@@ -34,6 +34,17 @@
 #define PLAN_PROBE_PREFIX "leat_probe_"
 #define PLAN_PROBES_MAX   64 /* further equalities of expressions only filter */
 
+/* The letters of the aggregates in the first argument of leat_group_add(); see group.c. */
+enum plan_group_kind {
+    PLAN_GROUP_COUNT = 'c',
+    PLAN_GROUP_DISTINCT = 'd',
+    PLAN_GROUP_SUM = 's',
+    PLAN_GROUP_TOTAL = 't',
+    PLAN_GROUP_AVERAGE = 'a',
+    PLAN_GROUP_MIN = '<',
+    PLAN_GROUP_MAX = '>',
+};
+
 /* A topic or a system table, as the caller describes it. Its memory must outlive the plan. */
 struct plan_topic {
     struct slice name; /* exact */
@@ -62,6 +73,7 @@ struct plan_request {
     size_t parameter_count;
     bool has_untyped_parameters; /* none is inferred: their values are converted like fields */
     bool is_ad_hoc;              /* unknown names and functions are left for SQLite to report */
+    bool hashes_groups;          /* the caller has the functions that group.c calls */
     enum plan_meaning meaning;
 };
 
@@ -83,6 +95,7 @@ struct plan {
     struct plan_constant *constants;
     const char *warning;       /* about a form that PostgreSQL reads differently, or NULL */
     enum plan_meaning meaning; /* as in the request */
+    bool has_groups;           /* it calls the functions of group.c */
     bool has_random_column;    /* in a subquery, which SQLite would evaluate at each use */
     bool is_deterministic;     /* it calls nothing like now() or random() */
     bool is_parsed;            /* also set after an error, unless the parser reported it */

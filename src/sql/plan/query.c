@@ -460,6 +460,8 @@ void plan_query_bind(struct binder *binder, struct syntax_query *query)
         } else {
             bind_compound_term(binder, query, without_collation(order->expr));
         }
+    for (size_t i = 0; i < count; i++)
+        plan_group_note(binder, &scopes[i], count == 1 ? query->order : NULL);
     binder->scope = NULL;
     bind_limit(binder, query->limit);
     bind_limit(binder, query->offset);

@@ -12,6 +12,7 @@ enum binder_limit {
     BINDER_PARAMETERS_MAX = 32766,
     BINDER_USING_MAX = 200,    /* SQLite nests expressions no deeper */
     BINDER_WORK_MAX = 1 << 27, /* comparisons of names, and bytes of copied expressions times 32 */
+    BINDER_GROUP_WORK_MAX = 1 << 18, /* bytes of compared expressions; beyond it, SQLite sorts */
 };
 
 #define BINDER_TYPE(name) ((struct syntax_data_type){.kind = SYNTAX_##name})
@@ -88,9 +89,12 @@ struct binder_field {
     struct slice topic, name;
 };
 
-struct binder_window_use {
-    struct binder_window_use *next;
+/* An item of FROM, or else a grouped SELECT, whose SQL is written when the whole query is bound. */
+struct binder_deferred {
+    struct binder_deferred *next;
     struct syntax_from *from;
+    struct syntax_core *core;
+    const struct syntax_order *order; /* of that SELECT */
 };
 
 struct binder {
@@ -100,9 +104,10 @@ struct binder {
     struct binder_recursion *recursion;
     struct binder_use *uses, **use_next;
     struct binder_field *fields;
-    struct binder_window_use *windows, **window_end;
+    struct binder_deferred *deferred, **deferred_end;
     struct slice time_column; /* that a window names in the item that is being bound */
     size_t work;
+    size_t group_work;
     size_t random_count; /* of the calls such as random() that have been bound */
     bool has_collation;  /* the statement has the word COLLATE */
     bool needs_pass;     /* a field or the type of a parameter became known too late */
@@ -335,6 +340,14 @@ void plan_name_bind(struct binder *binder, struct syntax_expr *expr);
 struct syntax_results *plan_name_columns(struct binder_item *item);
 bool plan_name_is_item(const struct binder_item *item, struct slice table);
 
+/* --- group.c --- */
+
+/* Defers the scope's SELECT, which is bound, if it may use a hash table. order may be NULL. */
+void plan_group_note(struct binder *binder, const struct binder_scope *scope,
+                     const struct syntax_order *order);
+void plan_group_write(struct binder *binder, struct syntax_core *core,
+                      const struct syntax_order *order);
+
 /* --- probe.c --- */
 
 /* Adds the probes and the constants of the scope's conditions, which are bound, to the plan. */
@@ -354,8 +367,8 @@ void plan_from_use(struct syntax_from *from, size_t column);
 void plan_window_bind(struct binder *binder, struct syntax_from *from);
 /* Turns Flink's GROUP BY TUMBLE(...) into an item of FROM. Returns false if there is none. */
 bool plan_window_from_group(struct binder *binder, struct syntax_core *core);
-/* Notes an item whose SQL plan_window_write() must write when the whole query is bound. */
-void plan_window_note(struct binder *binder, struct syntax_from *from);
+/* Adds an entry for plan_window_write(). */
+void plan_window_defer(struct binder *binder, struct binder_deferred entry);
 void plan_window_write(struct binder *binder);
 void plan_query_bind(struct binder *binder, struct syntax_query *query);
 /* Keeps SQLite from merging a subquery with its user, and from copying conditions into it. */

@@ -107,7 +107,7 @@ void plan_window_bind(struct binder *binder, struct syntax_from *from)
         list[PLAN_BOUND_TIME].name = SLICE_LITERAL("window_time:1");
     from->columns = (struct syntax_results){list, PLAN_BOUND_COUNT + inner->count, inner->is_open};
     if (!is_plain(from))
-        plan_window_note(binder, from);
+        plan_window_defer(binder, (struct binder_deferred){.from = from});
 }
 
 /* --- windows in GROUP BY ---------------------------------------------------------------------- */
@@ -386,19 +386,23 @@ static void write_lateral(const struct syntax_printer *printer, const struct syn
     text_add_text(out, ")) FROM _lateral))");
 }
 
-void plan_window_note(struct binder *binder, struct syntax_from *from)
+void plan_window_defer(struct binder *binder, struct binder_deferred entry)
 {
-    struct binder_window_use *use = plan_node_array(binder, 1, sizeof(*use));
-    use->from = from;
-    *binder->window_end = use;
-    binder->window_end = &use->next;
+    struct binder_deferred *added = plan_node_array(binder, 1, sizeof(*added));
+    *added = entry;
+    *binder->deferred_end = added;
+    binder->deferred_end = &added->next;
 }
 
 /* An item is noted after the items inside it, whose SQL it therefore includes. */
 void plan_window_write(struct binder *binder)
 {
     struct syntax_printer printer = {.tree = &binder->plan->tree, .out = &binder->scratch};
-    for (const struct binder_window_use *use = binder->windows; use; use = use->next) {
+    for (const struct binder_deferred *use = binder->deferred; use; use = use->next) {
+        if (use->core) {
+            plan_group_write(binder, use->core, use->order);
+            continue;
+        }
         if (use->from->kind == SYNTAX_FROM_QUERY)
             write_lateral(&printer, use->from);
         else

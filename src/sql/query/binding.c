@@ -223,7 +223,8 @@ enum err query_binding_bind(struct query_engine *engine)
                                          .parameters = engine->parameters,
                                          .parameter_count = engine->parameter_count,
                                          .has_untyped_parameters = engine->has_untyped_parameters,
-                                         .is_ad_hoc = true};
+                                         .is_ad_hoc = true,
+                                         .hashes_groups = true};
     if (engine->time_zone.data && check_zone(engine))
         return engine->meter->err;
     enum err err;

@@ -87,6 +87,9 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
         .counts_times = engine->is_counting && engine->counts_times,
     };
     enum err err = ERR_OK;
+    if (cursor->is_newest)
+        options.range.low =
+            MAX(options.range.low, query_newest_first(&cursor->topic->newest, partition));
     if (options.range.time_min_ms > 0 && options.range.low < options.range.high)
         err = find_time(cursor, options.partition, &options.range);
     options.is_backward |= cursor->topic->is_recent && !cursor->is_plain &&
@@ -102,6 +105,9 @@ static bool part_matches(struct query_cursor *cursor, const struct query_cursor_
     const struct query_topic *topic = cursor->topic;
     if (topic->admits && !cursor->is_plain &&
         !topic->admits(topic->admits_arg, part->reader.options.partition, part->reader.offset))
+        return false;
+    if (cursor->is_newest &&
+        !query_newest_has(&topic->newest, part->reader.options.partition, part->reader.offset))
         return false;
     if (!cursor->has_key)
         return true;
@@ -396,6 +402,9 @@ enum err query_cursor_start(struct query_cursor *cursor, const struct query_push
     enum err err = key_fill(cursor);
     if (!err && plan->key_count > 0)
         err = query_key_lookup_new(cursor->topic, plan, &cursor->by_key);
+    if (!err && plan->is_latest && !cursor->by_key)
+        err = query_key_lookup_all(cursor->topic);
+    cursor->is_newest = plan->is_latest && !cursor->by_key && cursor->topic->newest.is_known;
     if (!err)
         err = lookup_start(cursor);
     if (err || cursor->is_found)

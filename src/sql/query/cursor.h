@@ -22,6 +22,7 @@ struct query_cursor {
     size_t equal_field;
     bool has_equal;
     bool is_end;
+    bool is_newest;   /* it returns only the records in the topic's newest */
     bool is_plain;    /* it reads all records in order and as stored, whatever the query needs */
     bool ignores_end; /* it may read stable records that are newer than the query */
     int64_t time_ms;  /* timestamp of the current row when it represents many records */

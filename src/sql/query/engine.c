@@ -11,6 +11,7 @@
 #include "sql/query/count.h"
 #include "sql/query/error.h"
 #include "sql/query/explain.h"
+#include "sql/query/group.h"
 #include "sql/query/probes.h"
 #include "sql/query/pushdown.h"
 #include "sql/query/system.h"
@@ -30,8 +31,9 @@ static int authorize(void *arg, int action, const char *first, const char *secon
                      const char *database, const char *inner)
 {
     const struct query_engine *engine = arg;
-    if (engine->is_trusted ||
-        (action == SQLITE_FUNCTION && query_probes_index(engine, second) >= 0))
+    if (engine->is_trusted || (action == SQLITE_FUNCTION &&
+                               (query_probes_index(engine, second) >= 0 ||
+                                (engine->plan.has_groups && query_group_is_function(second)))))
         return SQLITE_OK;
     return query_sandbox_authorize(action, second);
 }
@@ -191,7 +193,8 @@ static void text_disambiguate(struct query_engine *engine, const struct query_to
 static enum err text_bind(struct query_engine *engine)
 {
     enum err err = query_binding_bind(engine);
-    if (!err && query_probes_register(engine))
+    if (!err && (query_probes_register(engine) ||
+                 (engine->plan.has_groups && query_group_register(engine))))
         err = query_engine_fail(engine, SQLITE_NOMEM);
     if (!err)
         err = text_parse(engine, engine->plan.sql.data ? engine->plan.sql : engine->written);

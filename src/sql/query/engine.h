@@ -59,6 +59,7 @@ struct query_engine {
     int64_t row_count;     /* number of records that the current row represents */
     struct diag note;      /* warning that the result may be incomplete; empty if none */
     uint64_t misfit_count; /* records that do not match their source; note names the first */
+    struct query_group_table *groups; /* see sql/query/group.c */
     struct query_sandbox sandbox;
     struct arena arena;          /* holds select */
     struct syntax_select select; /* the bound query; has_additions if text differs from it */

@@ -94,6 +94,11 @@ static struct query_key_entry *slot_at(const struct query_key_table *table, size
                         : query_key_file_slot(table->file, table->first + position, is_changed);
 }
 
+struct query_key_entry query_key_index_at(const struct query_key_table *table, size_t position)
+{
+    return *slot_at(table, position, false);
+}
+
 /* The slots have about the order of their hashes, so that a table grows with sequential writes. */
 static size_t slot_after(const struct query_key_table *table, uint64_t hash, size_t position)
 {
@@ -181,6 +186,7 @@ bool query_key_index_put(struct query_key_index *index, uint32_t partition,
     }
     position = SIZE_MAX;
     entry = query_key_index_next(&part->offsets, row.hash, &position);
+    part->has_collision |= entry && (entry->value ^ row.value) >> QUERY_KEY_INDEX_OFFSET_BITS;
     if (entry)
         *slot_at(&part->offsets, position, true) = row;
     return (entry || table_add(index, &part->offsets, row)) && !has_failed(index);
@@ -188,9 +194,10 @@ bool query_key_index_put(struct query_key_index *index, uint32_t partition,
 
 void query_key_index_clear(struct query_key_index *index, uint32_t partition)
 {
-    table_clear(index->cache, &index->partitions[partition].offsets);
-    table_clear(index->cache, &index->partitions[partition].aliases);
-    index->partitions[partition].end = index->partitions[partition].truncated_end = 0;
+    struct query_key_partition *part = &index->partitions[partition];
+    table_clear(index->cache, &part->offsets);
+    table_clear(index->cache, &part->aliases);
+    *part = (struct query_key_partition){.leader_epoch = part->leader_epoch};
 }
 
 /* --- the cache -------------------------------------------------------------------------------- */

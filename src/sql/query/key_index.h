@@ -24,6 +24,8 @@ struct query_key_table {
 struct query_key_partition {
     int64_t end;                    /* the records before this offset are indexed */
     int64_t truncated_end;          /* the offset after the last truncate event of Debezium, or 0 */
+    int64_t keyless_end;            /* the offset after the last other record without a key, or 0 */
+    bool has_collision;             /* two keys have had the same hash, and different checks */
     int32_t leader_epoch;           /* an unclean election can replace committed records */
     struct query_key_table offsets; /* from the hash of a row's key to its newest record */
     /* From the hash of the indexed columns to the hash of a row's key, if the two differ. */
@@ -77,6 +79,14 @@ struct query_key_index *query_key_index_borrow(struct query_key_cache *cache,
                                                struct slice description);
 void query_key_index_return(struct query_key_index *take_index, const struct query_source *source);
 void query_key_index_clear(struct query_key_index *index, uint32_t partition);
+/* The value of an entry of offsets has 16 further bits of the key's hash above the offset. */
+#define QUERY_KEY_INDEX_OFFSET_BITS 48
+static inline int64_t query_key_index_offset(const struct query_key_entry *entry)
+{
+    return (int64_t)(entry->value & ((UINT64_C(1) << QUERY_KEY_INDEX_OFFSET_BITS) - 1));
+}
+/* Returns the entry in a slot, whose hash is 0 if it is free. */
+struct query_key_entry query_key_index_at(const struct query_key_table *table, size_t position);
 /* Records the newest record of a row. Returns false if there is no room, or the file has failed. */
 NODISCARD bool query_key_index_put(struct query_key_index *index, uint32_t partition,
                                    struct query_key_entry row, uint64_t columns_hash);

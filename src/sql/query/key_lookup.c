@@ -35,6 +35,7 @@ struct query_key_lookup {
     struct text hits;        /* struct hit, in the order of rows and partitions */
     size_t next;             /* in hits */
     uint32_t rebuild_count;
+    bool is_whole;              /* it fills the topic's newest instead of hits */
     struct query_cursor cursor; /* reads the columns of records */
     struct text bytes;
     struct text scratch;
@@ -107,19 +108,37 @@ static void value_add(struct query_key_lookup *lookup, struct query_value value,
     text_add_text(out, count > 1 && index + 1 == count ? "]" : "");
 }
 
-/* These return the hashes of the cursor's record, or 0 if it has none. */
-static uint64_t row_hash(struct query_key_lookup *lookup)
+/* Returns the bytes that identify the row of the cursor's record, or null. */
+static struct slice row_bytes(struct query_key_lookup *lookup)
 {
     const struct query_fields *fields = &lookup->topic->fields;
     struct slice key = lookup->cursor.at->reader.record.key;
     if (!key.data || fields->key_count == 0)
-        return key.data ? hash_of(lookup, key) : 0;
+        return key;
     text_clear(&lookup->bytes);
     for (size_t i = 0, index = 0; i < fields->count; i++)
         if (fields->list[i].key_place)
             value_add(lookup, query_cursor_value(&lookup->cursor, (int)(QUERY_COLUMN_FIELDS + i)),
                       index++, fields->key_count);
-    return hash_of(lookup, text_slice(&lookup->bytes));
+    return slice_or_empty(text_slice(&lookup->bytes));
+}
+
+/* These return the hashes of the cursor's record, or 0 if it has none. */
+static uint64_t row_hash(struct query_key_lookup *lookup)
+{
+    struct slice bytes = row_bytes(lookup);
+    return bytes.data ? hash_of(lookup, bytes) : 0;
+}
+
+static struct query_key_entry row_entry(struct query_key_lookup *lookup, int64_t offset)
+{
+    const uint64_t *seed = lookup->topic->engine->keys->seed;
+    struct slice bytes = row_bytes(lookup);
+    if (!bytes.data)
+        return (struct query_key_entry){0};
+    uint64_t check = hash_siphash((const uint64_t[]){~seed[0], seed[1]}, bytes);
+    return (struct query_key_entry){hash_of(lookup, bytes),
+                                    check << QUERY_KEY_INDEX_OFFSET_BITS | (uint64_t)offset};
 }
 
 static uint64_t columns_hash(struct query_key_lookup *lookup)
@@ -227,16 +246,19 @@ static enum err partition_update(struct query_key_lookup *lookup, struct query_k
     enum err err = cursor_start(lookup, number, range, QUERY_PUSHDOWN_ANY);
     for (; !err; err = query_cursor_next(&lookup->cursor)) {
         const struct query_reader *reader = &lookup->cursor.at->reader;
-        const struct query_key_entry row = {row_hash(lookup), (uint64_t)reader->offset};
+        const struct query_key_entry row = row_entry(lookup, reader->offset);
         uint64_t columns = row.hash ? columns_hash(lookup) : 0;
         /* A replica may supply damaged records later. */
-        if (has_failed(lookup) || reader->mask != index->mask || reader->has_damage)
+        if (has_failed(lookup) || reader->mask != index->mask || reader->has_damage ||
+            reader->offset >> QUERY_KEY_INDEX_OFFSET_BITS)
             return ERR_LIMIT;
         if (row.hash && !query_key_index_put(index, number, row, columns))
             return ERR_AGAIN;
         partition->end = reader->offset + 1;
         if (query_cursor_truncates(&lookup->cursor))
             partition->truncated_end = partition->end;
+        else if (!row.hash)
+            partition->keyless_end = partition->end;
         if (++*record_count >=
             SHRINKABLE("query: records of an indexing step", (size_t)PIECE_RECORDS, 1))
             return ERR_AGAIN;
@@ -278,7 +300,7 @@ static void row_find(const struct query_key_lookup *lookup, const struct query_k
     for (uint32_t i = 0; i < source->topic->partition_count; i++) {
         const struct query_key_entry *entry =
             query_key_index_next(&index->partitions[i].offsets, row, &(size_t){SIZE_MAX});
-        const struct hit hit = {row, i, entry ? (int64_t)entry->value : INT64_MIN};
+        const struct hit hit = {row, i, entry ? query_key_index_offset(entry) : INT64_MIN};
         if (hit.offset >= source->spans[i].low)
             text_add(hits, slice_make(&hit, sizeof(hit)));
     }
@@ -355,14 +377,17 @@ static enum err hits_find(struct query_key_lookup *lookup, const struct hit *sta
             stale ? query_key_index_next(&index->partitions[stale->partition].offsets, stale->row,
                                          &(size_t){SIZE_MAX})
                   : NULL;
-        if (entry && (int64_t)entry->value == stale->offset)
+        if (entry && query_key_index_offset(entry) == stale->offset)
             query_key_index_clear(index, stale->partition);
         stale = NULL;
         engine->meter->has_key_index = true;
         err = index_update(lookup, index);
         if (!err) {
             events_take(lookup->topic, index);
-            err = index_search(lookup, index);
+            if (lookup->is_whole)
+                query_newest_fill(&lookup->topic->newest, engine->meter->memory, index, source);
+            else
+                err = index_search(lookup, index);
         }
         engine->meter->has_key_index = false;
         query_key_index_return(index, source);
@@ -371,18 +396,51 @@ static enum err hits_find(struct query_key_lookup *lookup, const struct hit *sta
     return engine->meter->err ? engine->meter->err : err;
 }
 
+static struct query_key_lookup *lookup_new(struct query_topic *topic)
+{
+    struct query_key_lookup *lookup = calloc(1, sizeof(*lookup));
+    if (!lookup)
+        return NULL;
+    lookup->topic = topic;
+    query_cursor_init(&lookup->cursor, topic);
+    lookup->cursor.is_plain = true;
+    return lookup;
+}
+
+enum err query_key_lookup_all(struct query_topic *topic)
+{
+    const struct query_engine *engine = topic->engine;
+    const struct query_fields *fields = &topic->fields;
+    /* A stream can lose the newest record of a key, and keep an earlier one. */
+    if (topic->newest.is_decided || !engine->keys || engine->is_tail ||
+        topic->source.topic->stream_config || fields->key_count > QUERY_PUSHDOWN_KEYS_MAX)
+        return ERR_OK;
+    topic->newest.is_decided = true;
+    struct query_key_lookup *lookup = lookup_new(topic);
+    if (!lookup)
+        return ERR_NO_MEMORY;
+    lookup->is_whole = true;
+    /* It shares the index of the usual lookups. */
+    for (size_t i = 0; i < fields->count; i++)
+        if (fields->list[i].key_place)
+            lookup->columns[lookup->column_count++] = (int)(QUERY_COLUMN_FIELDS + i);
+    if (lookup->column_count == 0)
+        lookup->columns[lookup->column_count++] = QUERY_COLUMN_KEY;
+    describe(lookup);
+    enum err err = lookup->description.failed ? ERR_LIMIT : hits_find(lookup, NULL);
+    query_key_lookup_free(lookup);
+    return err == ERR_LIMIT ? engine->meter->err : err;
+}
+
 enum err query_key_lookup_new(struct query_topic *topic, const struct query_pushdown *plan,
                               struct query_key_lookup **out)
 {
     const struct query_engine *engine = topic->engine;
     if (!engine->keys || engine->is_tail || engine->is_counting || !may_spend(topic, 0))
         return ERR_OK;
-    struct query_key_lookup *lookup = calloc(1, sizeof(*lookup));
+    struct query_key_lookup *lookup = lookup_new(topic);
     if (!lookup)
         return ERR_NO_MEMORY;
-    lookup->topic = topic;
-    query_cursor_init(&lookup->cursor, topic);
-    lookup->cursor.is_plain = true;
     for (; lookup->column_count < plan->key_count; lookup->column_count++)
         lookup->columns[lookup->column_count] = plan->keys[lookup->column_count].column;
     describe(lookup);

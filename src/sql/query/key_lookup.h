@@ -12,6 +12,8 @@ struct query_key_lookup;
 NODISCARD enum err query_key_lookup_new(struct query_topic *topic,
                                         const struct query_pushdown *plan,
                                         struct query_key_lookup **out);
+/* Tries once for each query to fill topic->newest from the index. */
+NODISCARD enum err query_key_lookup_all(struct query_topic *topic);
 void query_key_lookup_free(struct query_key_lookup *lookup); /* NULL is allowed */
 /* Returns an open reader at the newest record of the next key, which may be a tombstone, and need
  * not match. Returns ERR_NOT_FOUND at the end. */

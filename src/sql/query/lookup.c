@@ -120,6 +120,8 @@ static char *select_text(const struct query_lookup *lookup, const struct query_p
         else
             sqlite3_str_appendf(sql, ", \"%w\"", query_topic_name_of(topic, (size_t)equal->index));
     sqlite3_str_appendf(sql, " FROM main.\"%w\" WHERE 1", topic->table);
+    if (plan->is_latest)
+        sqlite3_str_appendall(sql, " AND `" SYNTAX_LOOKED_UP "` >= 0");
     for (size_t i = 0; i < BOUND_COUNT; i++)
         if (lookup->bounds[i] != bounds[i].none)
             sqlite3_str_appendf(sql, " AND %s %lld", bounds[i].sql, (long long)lookup->bounds[i]);

@@ -18,6 +18,7 @@
 
 #include "lib/base/text.h"
 
+#define IS_LATEST   8 /* in the number of a plan, beside its enum query_pushdown_order */
 #define VALUES_MAX  64
 #define LOOKUP_COST 1000.0 /* a lookup reads a batch */
 
@@ -260,15 +261,21 @@ static bool take_key(struct chooser *chooser, const int *columns, size_t count)
     return true;
 }
 
+static bool is_latest(const struct query_pushdown_topic *topic, const sqlite3_index_info *info)
+{
+    bool is_found = false;
+    for (int i = 0; i < info->nConstraint; i++)
+        is_found |= info->aConstraint[i].iColumn == topic->looked_up_column;
+    return is_found;
+}
+
 bool query_pushdown_has_key(const struct query_pushdown_topic *topic, sqlite3_index_info *info)
 {
     const struct chooser chooser = {.topic = topic, .info = info};
-    bool is_latest = false, has_all = topic->key_count > 0;
-    for (int i = 0; i < info->nConstraint; i++)
-        is_latest |= info->aConstraint[i].iColumn == topic->looked_up_column;
+    bool has_all = topic->key_count > 0;
     for (size_t i = 0; i < topic->key_count; i++)
         has_all &= equality_find(&chooser, topic->keys[i]) >= 0;
-    return is_latest && (has_all || equality_find(&chooser, QUERY_COLUMN_KEY) >= 0);
+    return is_latest(topic, info) && (has_all || equality_find(&chooser, QUERY_COLUMN_KEY) >= 0);
 }
 
 int query_pushdown_choose(const struct query_pushdown_topic *topic, sqlite3_index_info *info)
@@ -282,6 +289,7 @@ int query_pushdown_choose(const struct query_pushdown_topic *topic, sqlite3_inde
         (!take_key(&chooser, topic->keys, topic->key_count) &&
          !take_key(&chooser, &(int){QUERY_COLUMN_KEY}, 1)))
         take_order(&chooser);
+    info->idxNum |= is_latest(topic, info) ? IS_LATEST : 0;
     info->idxStr = sqlite3_str_finish(chooser.text);
     info->needToFreeIdxStr = 1;
     info->estimatedCost = chooser.cost;
@@ -365,7 +373,8 @@ void query_pushdown_read(struct query_pushdown *plan, int number, const char *te
     sqlite3_value **first = values;
     const struct query_range all = {INT64_MIN, INT64_MAX, INT64_MIN};
     *plan = (struct query_pushdown){.columns = strtoull(text, &letters, 16),
-                                    .order = number,
+                                    .order = number & ~IS_LATEST,
+                                    .is_latest = number & IS_LATEST,
                                     .offsets = all,
                                     .partitions = all};
     plan->serial = (uint32_t)strtoul(letters, &letters, 10);

@@ -79,6 +79,7 @@ struct query_pushdown {
         sqlite3_value *value;
     } keys[QUERY_PUSHDOWN_KEYS_MAX];
     size_t key_count;
+    bool is_latest;
     bool has_time_bound;
     bool is_empty;      /* no record can match */
     bool has_text_time; /* a lower bound on _timestamp is a non-numeric string */

@@ -235,6 +235,7 @@ void query_topic_close(struct query_topic *topic)
 {
     query_lookup_drop(topic);
     query_history_deinit(&topic->history);
+    query_newest_deinit(&topic->newest, topic->engine->meter->memory);
     query_row_context_deinit(&topic->context);
     for (size_t i = 0; i < COUNT_OF(topic->cache); i++)
         query_reader_cache_deinit(&topic->cache[i]);

@@ -6,6 +6,7 @@
 #include "sql/query/engine.h"
 #include "sql/query/fields.h"
 #include "sql/query/history.h"
+#include "sql/query/newest.h"
 #include "sql/query/reader.h"
 #include "sql/query/row.h"
 
@@ -35,6 +36,7 @@ struct query_topic {
     bool (*admits)(void *arg, int32_t partition, int64_t offset);
     void *admits_arg;
     struct query_history history;
+    struct query_newest newest;
     struct query_reader_cache cache[QUERY_TOPIC_CACHE];
 };
 

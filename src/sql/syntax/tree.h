@@ -95,6 +95,8 @@ struct syntax_expr {
     size_t column;            /* in from->columns */
     bool is_aggregate;        /* a call of an aggregate without OVER */
     bool is_volatile;         /* a call such as now() or random() */
+    bool is_random;           /* it differs from row to row */
+    const struct syntax_expr *origin; /* of an alias or a number: the item of the select list */
 };
 
 struct syntax_order {
