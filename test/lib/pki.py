@@ -24,6 +24,7 @@ class Authority:
         self.name = name
         self.certificate = self.folder / f"{name}.crt"
         openssl("req", "-x509", *CURVE, "-nodes", "-days", "2", "-subj", f"/CN={name}",
+                "-addext", "keyUsage=critical,keyCertSign,cRLSign,digitalSignature",
                 "-keyout", f"{name}.key", "-out", f"{name}.crt", folder=self.folder)
 
     def sign(self, name, subject=None, names="DNS:localhost,IP:127.0.0.1", extensions=()):

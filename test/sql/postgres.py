@@ -348,7 +348,9 @@ class PsqlTest(Case):
                 self.assertIn(column, columns)
         self.assertIn("partitions|bigint|||", self.psql(r"\d sys.topics"))
         self.assertIn("public|ANONYMOUS", self.psql(r"\dn"))
-        self.assertIn("guest|ANONYMOUS|UTF8|C|C||libc|", self.psql(r"\l"))
+        # The columns of this command and of \du depend on the version of psql.
+        self.assertRegex(self.psql(r"\l")[2],
+                         r"^guest\|ANONYMOUS\|UTF8\|(C\|C\|\|libc|libc\|C\|C\|\|)\|$")
         self.assertEqual(self.psql("SELECT current_user, current_schema(), current_database()")[:2],
                          ["current_user|current_schema|current_database", "ANONYMOUS|public|guest"])
         self.assertEqual(
@@ -367,7 +369,7 @@ class PsqlTest(Case):
         self.assertIn("View definition:\n" + view, "\n".join(self.psql(r"\d+ counted")))
         self.assertEqual(postgres.psql(self.port, r"\sv counted"),
                          (1, '"public.counted" is not a view\n'))
-        self.assertEqual(self.psql(r"\du")[2:], ["ANONYMOUS||{}"])
+        self.assertIn(self.psql(r"\du")[2:], (["ANONYMOUS||{}"], ["ANONYMOUS|"]))
         self.assertEqual(self.psql(r"\df", r"\dx")[-1], "(0 rows)")
         # SQLAlchemy and the JDBC driver expand the columns of a key in these ways.
         for number, place in (

@@ -183,6 +183,11 @@ class FunctionsTest(ValuesCase):
         calls = [call.format(a, b) for a in values for b in values for call in (
             "instr({}, {})", "replace({}, {}, '<>')", "replace('aba', {}, {})", "{} LIKE {}",
             "{} LIKE {} ESCAPE 'a'", "{} GLOB {}", "trim({}, {})", "rtrim({}, {})")]
+        # Later versions of SQLite return these numbers as text. Leat keeps the result of 3.40.
+        for number in "12.5", "2":
+            calls.remove(f"replace({number}, '', '<>')")
+            self.assertEqual(self.rows(f"SELECT quote(replace({number}, '', '<>')) AS q"),
+                             [{"q": number}])
         calls.append("""json_array(json_patch('{"a":1,"b":2}', '{"a":null}'))""")
         calls += ["printf()", "printf(NULL)", "format('%d %Q %s')", "printf('%', 1)",
                   "printf('%5.2f|%-*s|%Q|%.3c', 1.5, 4, 'ä', 'a''b', 'ß')", "printf('%d %Q', 1)",

@@ -20,7 +20,8 @@
 #define SHOW(sql, scale) "leat_decimal_text(" sql ", " #scale ")"
 #define NINES            "99999999999999999999999999999999999999"
 #define SLIDING(call, rows)                                                                        \
-    "group_concat(quote(r), ' ') FROM (SELECT " call " OVER (ORDER BY key ROWS 1 PRECEDING) AS r " \
+    "group_concat(replace(quote(r), '9.0e+999', 'Inf'), ' ') FROM (SELECT " call                   \
+    " OVER (ORDER BY key ROWS 1 PRECEDING) AS r "                                                  \
     "FROM json_each('" rows "'))"
 
 /* A result that begins with '!' is a part of an error message. */
@@ -141,8 +142,8 @@ static void converts_times(void **state)
         {"timestampdiff('month', " AT("2026-03-15") "," AT("2026-01-16") ", NULL)", "-1"},
         {"now() = (SELECT max(now()) FROM generate_series(1, 99999))", "1"},
         /* Havana repeats the hour after midnight, and this time is in its first pass. */
-        {"leat_window_start(1793507400000, 86400000, 0, 'America/Havana')", "1793505600000"},
-        {"leat_window_end(1793507400000, 86400000, 0, 'America/Havana')", "1793595600000"},
+        {"leat_window_start(1730608200000, 86400000, 0, 'America/Havana')", "1730606400000"},
+        {"leat_window_end(1730608200000, 86400000, 0, 'America/Havana')", "1730696400000"},
     };
     check(examples, COUNT_OF(examples));
 }

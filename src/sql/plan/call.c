@@ -504,6 +504,20 @@ static void nullify_empty(struct binder *binder, struct syntax_expr *call)
     call->type = BINDER_TYPE(JSON);
 }
 
+/* PostgreSQL's array_length(a, 1) is NULL for an empty array. */
+static void rewrite_array_length(struct binder *binder, struct syntax_expr *call)
+{
+    if (!is(call, "array_length") || plan_node_count(call->operands) != 2)
+        return;
+    if (!plan_node_is(plan_node_number(binder, call->operands->next), "1"))
+        plan_node_refuse(binder, call->operands->next->range,
+                         "The dimension must be 1. For an inner array, write cardinality(a[1]).");
+    call->operands->next = NULL;
+    plan_node_call(binder, call, "nullif");
+    plan_node_append_integer(binder, call, 0);
+    call->operands->is_changed = true;
+}
+
 /* Otherwise, every record would become a dead letter. */
 static void check_pattern(struct binder *binder, const struct syntax_expr *call)
 {
@@ -531,6 +545,7 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
 {
     if (bind_as_column(binder, call))
         return;
+    rewrite_array_length(binder, call);
     if (is(call, "timezone") && plan_node_count(call->operands) == 2)
         localize_literal(binder, call);
     const struct function *function = function_find(call->text, plan_node_count(call->operands));

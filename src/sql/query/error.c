@@ -119,9 +119,14 @@ static enum syntax_fault explain(struct query_engine *engine, const char *messag
 {
     const char *rest;
     if ((rest = after_prefix(message, "no such column: "))) {
-        explain_column(engine, rest, out);
-        return is_qualifier(engine->written, slice_text(rest)) ? SYNTAX_FAULT_OTHER
-                                                               : SYNTAX_FAULT_NO_COLUMN;
+        /* Later versions of SQLite put a quoted name in quotes, and append advice. */
+        const char *advice = rest[0] == '"' ? strstr(rest + 1, "\" - should this be") : NULL;
+        struct diag name;
+        diag_set(&name, "%.*s", advice ? (int)(advice - rest - 1) : (int)strlen(rest),
+                 advice ? rest + 1 : rest);
+        explain_column(engine, name.text, out);
+        return is_qualifier(engine->written, slice_text(name.text)) ? SYNTAX_FAULT_OTHER
+                                                                    : SYNTAX_FAULT_NO_COLUMN;
     }
     if ((rest = after_prefix(message, "no such function: ")) ||
         (rest = after_prefix(message, "not authorized to use function: "))) {
