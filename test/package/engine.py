@@ -3,6 +3,7 @@
 #
 # The base image comes from debootstrap, so that no registry is needed.
 import json
+import resource
 import subprocess
 import unittest
 
@@ -17,7 +18,7 @@ PODMAN = ("podman", "--runtime", "runc", "--root", FOLDER / "storage",
           "--runroot", "/run/leat-podman",
           "--cgroup-manager", "cgroupfs", "--events-backend", "none")
 # A container can be given no higher limits than this process has.
-LIMITS = ("--ulimit", "host")
+LIMITS = (f"--ulimit=nofile={resource.getrlimit(resource.RLIMIT_NOFILE)[1]}", "--ulimit=nproc=4096")
 
 
 def import_base():
@@ -46,7 +47,7 @@ class EngineTest(unittest.TestCase):
 
     def test_the_image_keeps_its_records_in_a_volume(self):
         self.addCleanup(run, *PODMAN, "rmi", "--all", "--force")
-        self.addCleanup(run, *PODMAN, "volume", "rm", "--all")
+        self.addCleanup(run, *PODMAN, "volume", "rm", "--all", "--force")
         import_base()
         run(*PODMAN, "build", "--pull=never", "--network", "host", "--tag", "leat", ROOT,
             stdin=subprocess.DEVNULL)
