@@ -16,7 +16,7 @@ TRIPS = [{"id": 1, "trip": {"began": "2026-01-01T12:00:00+02:00", "ended": "2026
          {"id": 3, "trip": {"began": 1767261780000, "ended": 1767261781000}}]
 
 
-class CorrectedTest(continuous.ContinuousCase):
+class CorrectedCase(continuous.ContinuousCase):
     view_count = 0
 
     def fill(self, name, columns, values, **options):
@@ -34,7 +34,7 @@ class CorrectedTest(continuous.ContinuousCase):
         return [tuple(row.values()) for row in answer.rows]
 
     def view(self, select, count, dialect="sqlite"):
-        CorrectedTest.view_count += 1
+        CorrectedCase.view_count += 1
         name = f"v{self.view_count}"
         self.values(f"CREATE MATERIALIZED VIEW {name} WITH ({continuous.QUICK}) AS {select}",
                     dialect=dialect)
@@ -49,6 +49,8 @@ class CorrectedTest(continuous.ContinuousCase):
                 view = self.view(select, count, dialect)
                 self.assertCountEqual(self.values(f"SELECT x FROM {view}"), [(x,) for x in wanted])
 
+
+class CorrectedTest(CorrectedCase):
     def test_nested_times_compare_and_compute_as_times(self):
         self.fill("trips", "id INT, trip ROW<began TIMESTAMP, ended TIMESTAMP, days ARRAY<DATE>>",
                   TRIPS)

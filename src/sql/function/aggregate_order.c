@@ -114,8 +114,12 @@ static void sample_value(struct function_call *call, void *state)
     sample_sort(sample);
     double position = sample->fraction * (double)(sample->count - 1);
     size_t at = (size_t)position;
+    /* PostgreSQL takes the first value whose share of the rows reaches the fraction. */
+    bool is_first = strcmp(call->function->name, "leat_percentile_first") == 0;
+    if (is_first)
+        at = MAX((size_t)ceil(sample->fraction * (double)sample->count), (size_t)1) - 1;
     long double value = sample->values[at];
-    if (at + 1 < sample->count && strcmp(call->function->name, "percentile_disc") != 0)
+    if (at + 1 < sample->count && !is_first && strcmp(call->function->name, "percentile_disc") != 0)
         value += (sample->values[at + 1] - value) * (position - (double)at);
     sqlite3_result_double(call->context, (double)value);
 }

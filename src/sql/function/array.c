@@ -225,32 +225,64 @@ void function_array_nested(struct function_call *call)
         sqlite3_result_subtype(call->context, FUNCTION_JSON_SUBTYPE);
 }
 
-/* Text names a member, of which the last one counts. An integer counts elements from 0, or back
- * from the end. */
+/* Returns the member that has the name, of which the last one counts. Without a name, the index
+ * counts elements from 0, or back from the end. */
+static struct json_token walk_to_part(struct walk *walk, struct slice json, struct slice name,
+                                      int64_t index)
+{
+    struct json_token found = {0};
+    if (index < 0) {
+        while (walk_next(walk))
+            index++;
+        walk_enter(walk, json);
+    }
+    for (int64_t i = 0; walk->kind == (name.data ? JSON_OBJECT : JSON_ARRAY) && walk_next(walk);
+         i++)
+        if (name.data ? slice_equal(walk_text(walk, &walk->key), name) : i == index)
+            found = walk->value;
+    return found;
+}
+
+static void give_part(struct walk *walk, const struct json_token *found)
+{
+    struct function_call *call = walk->call;
+    bool is_json = call->function->result == FUNCTION_GIVES_JSON;
+    if (found->source.data && (is_json || found->kind != JSON_NULL))
+        function_call_give_text(call, is_json ? found->source : walk_text(walk, found));
+    if (found->source.data && is_json && !call->has_failed)
+        sqlite3_result_subtype(call->context, FUNCTION_JSON_SUBTYPE);
+    text_deinit(&walk->scratch);
+}
+
 void function_array_element(struct function_call *call)
 {
     struct walk walk;
-    struct json_token found = {0};
     bool is_index = function_call_type(call, 1) == SQLITE_INTEGER;
-    bool is_json = call->function->result == FUNCTION_GIVES_JSON;
-    int64_t index = is_index ? sqlite3_value_int64(call->values[1]) : 0;
     walk_init(&walk, call);
     if (walk.reader.error)
         function_call_reject(call, 0, "valid JSON");
-    if (index < 0) {
-        while (walk_next(&walk))
-            index++;
-        walk_enter(&walk, function_call_text(call, 0));
+    const struct json_token found = walk_to_part(
+        &walk, function_call_text(call, 0), is_index ? SLICE_NULL : function_call_text(call, 1),
+        is_index ? sqlite3_value_int64(call->values[1]) : 0);
+    give_part(&walk, &found);
+}
+
+/* In a path, the text of an integer is an index in an array. */
+void function_array_path(struct function_call *call)
+{
+    struct walk walk;
+    walk_init(&walk, call);
+    struct json_token found = {.source = function_call_text(call, 0)};
+    if (walk.reader.error)
+        function_call_reject(call, 0, "valid JSON");
+    for (int i = 1; i < call->count && found.source.data; i++) {
+        struct slice step = function_call_text(call, i);
+        int64_t index = 0;
+        walk_enter(&walk, found.source);
+        bool is_index = walk.kind == JSON_ARRAY && text_parse_i64(step, &index);
+        found = walk_to_part(&walk, found.source, is_index ? SLICE_NULL : step, index);
     }
-    for (int64_t i = 0; walk.kind == (is_index ? JSON_ARRAY : JSON_OBJECT) && walk_next(&walk); i++)
-        if (is_index ? i == index
-                     : slice_equal(walk_text(&walk, &walk.key), function_call_text(call, 1)))
-            found = walk.value;
-    if (found.source.data && (is_json || found.kind != JSON_NULL))
-        function_call_give_text(call, is_json ? found.source : walk_text(&walk, &found));
-    if (found.source.data && is_json && !call->has_failed)
-        sqlite3_result_subtype(call->context, FUNCTION_JSON_SUBTYPE);
-    text_deinit(&walk.scratch);
+    give_part(&walk, &found);
 }
 
 /* jsonb orders its kinds as null, strings, numbers, booleans, arrays and objects. Arrays and

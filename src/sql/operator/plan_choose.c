@@ -173,8 +173,10 @@ static enum err plan_new(struct operator_binding *binding, struct operator_plan 
                             "EMIT ON WINDOW CLOSE, or add ORDER BY on the column of the WATERMARK "
                             "to wait for it.");
     *out_is_newer =
-        !err && ((request->is_legacy && (binding->is_extended || plan->kind == OPERATOR_CHAIN)) ||
-                 (request->has_0_4 && operator_plan_is_after_0_4(plan->saved)));
+        !err &&
+        ((request->is_legacy && (binding->is_extended || plan->kind == OPERATOR_CHAIN)) ||
+         (request->has_0_4 && operator_plan_is_after_0_4(plan->saved)) ||
+         (request->meaning != PLAN_MEANING_NEWEST && operator_plan_is_after_0_5(plan->saved)));
     if (*out_is_newer)
         err = refuse(error, "This query needs types, functions or operators that a node of the "
                             "cluster does not have. Upgrade all nodes first.");

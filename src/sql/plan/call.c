@@ -497,11 +497,46 @@ static void localize_literal(struct binder *binder, struct syntax_expr *call)
 }
 
 /* PostgreSQL's array_agg() of no rows is NULL. */
-static void nullify_empty(struct binder *binder, struct syntax_expr *call)
+static void nullify_empty(struct binder *binder, struct syntax_expr *call, const char *empty)
 {
     plan_node_call(binder, call, "nullif");
-    plan_node_append(call, plan_node_quoted(binder, SLICE_LITERAL("[]")));
+    plan_node_append(call, plan_node_quoted(binder, slice_text(empty)));
     call->type = BINDER_TYPE(JSON);
+}
+
+/* Turns the order of WITHIN GROUP into the first argument. Returns true for percentile_disc. */
+static bool rewrite_within_group(struct binder *binder, struct syntax_expr *call)
+{
+    struct syntax_order *order = call->order;
+    if (!call->is_within_group || is(call, "listagg string_agg array_agg"))
+        return false;
+    bool is_discrete = is(call, "percentile_disc");
+    if (!is(call, "percentile_cont percentile_disc") || order->next ||
+        (is_discrete && order->is_descending) || plan_node_count(call->operands) != 1 ||
+        call->operands->kind == SYNTAX_EXPR_CALL)
+        plan_node_refuse(binder, call->range,
+                         "WITHIN GROUP takes listagg, or percentile_cont and an ascending "
+                         "percentile_disc with one fraction and one key. For mode(), group by the "
+                         "value, and take the first row by count(*).");
+    if (order->is_descending) {
+        plan_node_enclose(binder, call->operands, SYNTAX_EXPR_UNARY, "-");
+        plan_node_operate(binder, call->operands, "+", "1");
+    }
+    order->expr->next = call->operands;
+    call->operands = order->expr;
+    call->order = NULL;
+    return is_discrete;
+}
+
+/* rollup.c gives it its value. */
+static bool bind_grouping(struct binder *binder, struct syntax_expr *call)
+{
+    if (!is(call, "grouping") || !binder->scope || !binder->scope->core ||
+        binder->scope->core->set_count == 0)
+        return false;
+    bind_parts(binder, call, NULL);
+    call->type = BINDER_TYPE(INTEGER);
+    return true;
 }
 
 /* PostgreSQL's array_length(a, 1) is NULL for an empty array. */
@@ -543,8 +578,9 @@ static void check_pattern(struct binder *binder, const struct syntax_expr *call)
 
 void plan_call_bind(struct binder *binder, struct syntax_expr *call)
 {
-    if (bind_as_column(binder, call))
+    if (bind_as_column(binder, call) || bind_grouping(binder, call))
         return;
+    bool is_first_percentile = rewrite_within_group(binder, call);
     rewrite_array_length(binder, call);
     if (is(call, "timezone") && plan_node_count(call->operands) == 2)
         localize_literal(binder, call);
@@ -560,10 +596,14 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
             return;
         plan_order_extreme(binder, call);
         check_pattern(binder, call);
-        bool is_array = is(call, "array_agg");
+        if (is_first_percentile)
+            rename_call(call, "leat_percentile_first");
+        bool is_array =
+            is(call, "json_agg jsonb_agg") || (is(call, "array_agg") && plan_dialect_is_on(binder));
+        bool is_object = is(call, "json_object_agg jsonb_object_agg");
         bind_known(binder, call, function_find(call->text, plan_node_count(call->operands)));
-        if (is_array && plan_dialect_is_on(binder))
-            nullify_empty(binder, call);
+        if (is_array || is_object)
+            nullify_empty(binder, call, is_array ? "[]" : "{}");
         plan_dialect_result(binder, call);
         if (call->over && is(call, "arg_min arg_max"))
             rename_call(call, is(call, "arg_min") ? "leat_over_arg_min" : "leat_over_arg_max");

@@ -214,6 +214,43 @@ static void bind_subquery(struct binder *binder, struct syntax_from *from)
 
 /* --- functions -------------------------------------------------------------------------------- */
 
+/* The types of the arguments are not known yet, but the step shows that they are times. */
+static bool is_time_series(struct binder *binder, const struct syntax_from *from)
+{
+    if (from->kind != SYNTAX_FROM_FUNCTION || !plan_node_is(from->name, "generate_series") ||
+        plan_node_count(from->arguments) != 3)
+        return false;
+    const struct syntax_expr *step = from->arguments->next->next;
+    while (step->kind == SYNTAX_EXPR_UNARY || syntax_tree_is_operator(step, "*"))
+        step = step->operands->next && step->operands->kind <= SYNTAX_EXPR_NAME &&
+                       step->operands->kind != SYNTAX_EXPR_INTERVAL
+                   ? step->operands->next
+                   : step->operands;
+    struct slice text = plan_node_string(binder, step);
+    return step->kind == SYNTAX_EXPR_INTERVAL ||
+           (step->kind == SYNTAX_EXPR_CAST && step->target.kind == SYNTAX_SPAN) ||
+           (text.data && strpbrk((const char *)text.data, "dhmswy:") != NULL);
+}
+
+static void bind_time_series(struct binder *binder, struct syntax_expr *start)
+{
+    struct syntax_expr *step = start->next->next;
+    const struct syntax_expr *literal = step->kind == SYNTAX_EXPR_CAST ? step->operands : step;
+    struct slice text = plan_node_string(binder, literal);
+    int64_t ms;
+    int32_t months = literal->months;
+    if ((!text.data || syntax_token_interval(text, SLICE_NULL, &ms, &months)) && months != 0)
+        plan_node_refuse(binder, step->range,
+                         "Months have no fixed length. Select date_add('month', value, start) FROM "
+                         "generate_series(0, 11).");
+    for (struct syntax_expr *argument = start; argument; argument = argument->next) {
+        plan_expr_bind(binder, argument);
+        plan_cast_to(binder, argument, argument == step ? BINDER_TYPE(SPAN) : BINDER_TIMESTAMP(3),
+                     false);
+    }
+    plan_node_enclose(binder, step, SYNTAX_EXPR_CAST, "INTEGER");
+}
+
 static void bind_function(struct binder *binder, struct syntax_from *from)
 {
     static const char *const each[] = {"key",    "value",   "type", "atom", "id",
@@ -221,7 +258,16 @@ static void bind_function(struct binder *binder, struct syntax_from *from)
     if (plan_node_is(from->name, "generate_series")) {
         from->columns = columns_new(binder, 1);
         from->columns.list[0].name = SLICE_LITERAL("value");
-        from->columns.list[0].type = BINDER_TYPE(INTEGER);
+        from->columns.list[0].type =
+            is_time_series(binder, from) ? BINDER_TIMESTAMP(3) : BINDER_TYPE(INTEGER);
+    } else if (plan_node_is(from->name,
+                            "json_array_elements jsonb_array_elements json_array_elements_text "
+                            "jsonb_array_elements_text json_each_text jsonb_each_text "
+                            "json_object_keys jsonb_object_keys")) {
+        plan_node_refuse(binder, from->range,
+                         "There is no table function %s. Write UNNEST(array) AS t(element), or "
+                         "UNNEST(object) AS t(key, value).",
+                         (const char *)from->name.data);
     } else if (plan_node_is(from->name, "unnest json_each json_tree jsonb_each jsonb_tree")) {
         from->columns = columns_new(binder, COUNT_OF(each));
         bool is_short =
@@ -368,7 +414,8 @@ static struct binder_item *add_item(struct binder *binder, struct syntax_from *f
     if (item->is_packed)
         plan_window_defer(binder, (struct binder_deferred){.from = from});
     if (from->kind == SYNTAX_FROM_FUNCTION &&
-        (is_unnest || from->column_names || from->has_ordinality))
+        (is_unnest || from->column_names || from->has_ordinality ||
+         (from->alias.data && is_time_series(binder, from))))
         rename_function(binder, item, shape);
     for (size_t i = 0; i < plan_name_columns(item)->count && plan_dialect_is_on(binder); i++) {
         struct binder_place *place = *scope->place_end = plan_node_array(binder, 1, sizeof(*place));
@@ -547,6 +594,21 @@ static struct binder_item *add_items(struct binder *binder, struct syntax_from *
     return first;
 }
 
+static void bind_arguments(struct binder *binder, const struct binder_item *item)
+{
+    for (struct syntax_expr *argument = item->from->arguments; argument;
+         argument = argument->next) {
+        plan_expr_bind(binder, argument);
+        if (plan_type_is_encoded(argument->type))
+            plan_node_refuse(binder, argument->range,
+                             "A table function does not take a %s. Cast it to BIGINT, or give a "
+                             "series of times a step such as INTERVAL '1' HOUR.",
+                             plan_type_name(argument->type));
+        if (item->is_object)
+            plan_nested_need_object(binder, argument);
+    }
+}
+
 void plan_from_bind(struct binder *binder, struct syntax_from *from)
 {
     binder->scope->place_end = &binder->scope->places;
@@ -554,16 +616,10 @@ void plan_from_bind(struct binder *binder, struct syntax_from *from)
     if (binder->scope->places && binder->scope->turn > 0) /* a * is then expanded */
         qualify_all(binder);
     for (const struct binder_item *item = binder->scope->items; item; item = item->next)
-        for (struct syntax_expr *argument = item->from->arguments;
-             argument && item->from->kind == SYNTAX_FROM_FUNCTION; argument = argument->next) {
-            plan_expr_bind(binder, argument);
-            if (plan_type_is_encoded(argument->type))
-                plan_node_refuse(binder, argument->range,
-                                 "A table function does not take a %s. Cast it to BIGINT.",
-                                 plan_type_name(argument->type));
-            if (item->is_object)
-                plan_nested_need_object(binder, argument);
-        }
+        if (is_time_series(binder, item->from))
+            bind_time_series(binder, item->from->arguments);
+        else if (item->from->kind == SYNTAX_FROM_FUNCTION)
+            bind_arguments(binder, item);
 }
 
 /* SQLite 3.40 tests a constant term of an inner join once, and then also skips the unmatched rows

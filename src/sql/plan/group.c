@@ -46,7 +46,7 @@ static bool print_identity(void *arg, const struct syntax_expr *expr, struct tex
     return expr->kind == SYNTAX_EXPR_NAME;
 }
 
-static struct slice text_of(struct binder *binder, const struct syntax_expr *expr)
+struct slice plan_group_text(struct binder *binder, const struct syntax_expr *expr)
 {
     const struct syntax_printer printer = {.tree = &binder->plan->tree,
                                            .out = &binder->scratch,
@@ -142,10 +142,10 @@ static bool expr_visit(struct grouping *grouping, struct syntax_expr *expr)
         (expr->kind == SYNTAX_EXPR_CALL &&
          (strncmp((const char *)expr->text.data, "json", 4) == 0 ||
           plan_node_is(expr->text, "leat_nested")) &&
-         term_find(grouping->keys, grouping->key_count, text_of(grouping->binder, expr)) ==
+         term_find(grouping->keys, grouping->key_count, plan_group_text(grouping->binder, expr)) ==
              grouping->key_count))
         return false;
-    struct slice text = text_of(grouping->binder, expr);
+    struct slice text = plan_group_text(grouping->binder, expr);
     size_t key = term_find(grouping->keys, grouping->key_count, text);
     if (key < grouping->key_count && grouping->is_final)
         replace(expr, plan_node_format(grouping->binder, "_k%zu", key));
@@ -204,7 +204,8 @@ static bool keys_take(struct grouping *grouping, const struct syntax_core *core)
         needs_sort |=
             key->kind != SYNTAX_EXPR_NAME ||
             !plan_node_is(key->from->columns.list[key->column].name, "_topic _partition _offset");
-        grouping->keys[grouping->key_count++] = (struct term){key, text_of(grouping->binder, key)};
+        grouping->keys[grouping->key_count++] =
+            (struct term){key, plan_group_text(grouping->binder, key)};
     }
     return needs_sort || !core->group;
 }

@@ -55,8 +55,7 @@ static size_t star_visit(struct binder *binder, const struct syntax_expr *star, 
     return count;
 }
 
-/* Replaces each * by its columns. */
-static void stars_expand(struct syntax_core *core)
+void plan_query_expand(struct syntax_core *core)
 {
     struct syntax_expr **end = &core->items;
     for (size_t i = 0; i < core->columns.count; i++) {
@@ -121,7 +120,7 @@ static void bind_items(struct binder *binder, struct syntax_core *core)
         must_expand |= at != SIZE_MAX && columns->list[at].is_hidden;
     }
     if (has_star && must_expand && count > 0 && !binder->needs_pass)
-        stars_expand(core);
+        plan_query_expand(core);
 }
 
 static void bind_values(struct binder *binder, struct syntax_core *core)
@@ -289,6 +288,8 @@ static void bind_clauses(struct binder *binder, struct binder_scope *scope)
         bind_term(binder, term, false);
     if (core->having)
         plan_expr_bind_condition(binder, core->having);
+    for (struct syntax_expr *term = core->distinct_on; term; term = term->next)
+        bind_term(binder, term, true);
     core->is_aggregate |= core->group != NULL;
 }
 
@@ -312,7 +313,7 @@ static void column_replace(struct binder *binder, struct binder_scope *scope, si
         scope->results[column] = plan_node_copy(binder, result->expr);
         /* The columns of a * have no range. */
         if (result->expr->range.begin == result->expr->range.end && !binder->needs_pass)
-            stars_expand(core);
+            plan_query_expand(core);
         plan_node_replace(result->expr, value);
     }
     result->type = value->type;
@@ -436,6 +437,21 @@ static void bind_limit(struct binder *binder, struct syntax_expr *limit)
         plan_cast_number(binder, limit);
 }
 
+static void core_finish(struct binder *binder, struct syntax_query *query,
+                        const struct binder_scope *scope, bool is_alone)
+{
+    struct syntax_core *core = scope->core;
+    if (core->distinct_on && !is_alone)
+        plan_node_refuse(binder, core->distinct_on->range,
+                         "Put a SELECT with DISTINCT ON in parentheses, with its own ORDER BY. "
+                         "Put grouping sets into a subquery.");
+    if (core->set_count > 0)
+        plan_rollup_apply(binder, core, is_alone ? query->order : NULL);
+    if (core->distinct_on)
+        plan_distinct_apply(binder, query);
+    plan_group_note(binder, scope, is_alone && !core->distinct_on ? query->order : NULL);
+}
+
 /* The other clauses follow the conversion of the columns, which their aliases must not see. */
 void plan_query_bind(struct binder *binder, struct syntax_query *query)
 {
@@ -460,8 +476,8 @@ void plan_query_bind(struct binder *binder, struct syntax_query *query)
         } else {
             bind_compound_term(binder, query, without_collation(order->expr));
         }
-    for (size_t i = 0; i < count; i++)
-        plan_group_note(binder, &scopes[i], count == 1 ? query->order : NULL);
+    for (size_t i = 0; i < count && !binder->needs_pass; i++)
+        core_finish(binder, query, &scopes[i], count == 1);
     binder->scope = NULL;
     bind_limit(binder, query->limit);
     bind_limit(binder, query->offset);
@@ -493,7 +509,7 @@ struct syntax_query *plan_query_enclose(struct binder *binder, struct syntax_que
         core->columns.list[i].expr = plan_name_column(binder, &item, i);
     }
     core->columns.count = query->columns.count;
-    stars_expand(core);
+    plan_query_expand(core);
     outer->columns = core->columns;
     return outer;
 }

@@ -340,8 +340,16 @@ void plan_name_bind(struct binder *binder, struct syntax_expr *expr);
 struct syntax_results *plan_name_columns(struct binder_item *item);
 bool plan_name_is_item(const struct binder_item *item, struct slice table);
 
+/* --- distinct.c and rollup.c: the query is bound. order may be NULL. --- */
+
+void plan_distinct_apply(struct binder *binder, struct syntax_query *query);
+void plan_rollup_apply(struct binder *binder, struct syntax_core *core,
+                       const struct syntax_order *order);
+
 /* --- group.c --- */
 
+/* Returns a text that is the same for bound expressions that differ only in their spelling. */
+struct slice plan_group_text(struct binder *binder, const struct syntax_expr *expr);
 /* Defers the scope's SELECT, which is bound, if it may use a hash table. order may be NULL. */
 void plan_group_note(struct binder *binder, const struct binder_scope *scope,
                      const struct syntax_order *order);
@@ -371,6 +379,8 @@ bool plan_window_from_group(struct binder *binder, struct syntax_core *core);
 void plan_window_defer(struct binder *binder, struct binder_deferred entry);
 void plan_window_write(struct binder *binder);
 void plan_query_bind(struct binder *binder, struct syntax_query *query);
+/* Makes the select list equal to the result columns, so that it has no *. */
+void plan_query_expand(struct syntax_core *core);
 /* Keeps SQLite from merging a subquery with its user, and from copying conditions into it. */
 void plan_query_fence(struct binder *binder, struct syntax_query *query);
 /* Returns a bound SELECT of each column of a bound query. */

@@ -121,6 +121,10 @@ struct slice syntax_tree_lower(struct tree_parser *parser);
 /* Parses a window in parentheses. */
 void syntax_tree_window(struct tree_parser *parser, struct syntax_window *window);
 
+/* tree_sets.c */
+/* Parses the terms of GROUP BY. With grouping sets, the core gets the set of this index. */
+void syntax_tree_group(struct tree_parser *parser, struct syntax_core *core, size_t set_index);
+
 /* tree_from.c */
 struct syntax_from *syntax_tree_from(struct tree_parser *parser);
 /* Parses a topic or a function, without an alias. */

@@ -74,7 +74,10 @@ static size_t number_end(struct slice text)
 static size_t sign_size(struct slice text)
 {
     static const char *const signs[] = {
-        "->>", "->", "<=", ">=", "<>", "!=", "==", "||", "<<", ">>", "::"};
+        "->>", "->", "<=", ">=", "<>", "!=", "==", "||", "<<", ">>", "::", "@>", "#>>", "#>"};
+    /* In a<@b, the @ begins a parameter. */
+    if (slice_has_prefix_text(text, "<@") && name_end(text, 2) == 2)
+        return 2;
     for (size_t i = 0; i < COUNT_OF(signs); i++)
         if (slice_has_prefix_text(text, signs[i]))
             return strlen(signs[i]);
@@ -94,7 +97,7 @@ static enum syntax_token_kind measure(struct slice text, size_t *out_size)
         *out_size = number_end(text);
         return SYNTAX_NUMBER;
     }
-    bool is_parameter = first && strchr("?:@$#", first) && !(first == ':' && second == ':');
+    bool is_parameter = first && strchr("?:@$#", first) && sign_size(text) == 1;
     if (is_parameter || is_name_byte(first)) {
         *out_size = name_end(text, 1);
         return is_parameter ? SYNTAX_OTHER : SYNTAX_WORD;

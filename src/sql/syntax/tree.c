@@ -120,8 +120,6 @@ struct slice syntax_tree_alias(struct tree_parser *parser)
             parser, parser->at,
             "MATCH_RECOGNIZE is not supported. Use lag() OVER (...), NOT EXISTS, or a "
             "join of the topic with itself.");
-    if (syntax_state_is(parser, 0, "WITHIN") && syntax_state_is(parser, 1, "GROUP"))
-        syntax_tree_refuse(parser, parser->at, "WITHIN GROUP is not supported.");
     if (syntax_state_is(parser, 0, "WINDOW") &&
         syntax_state_is(parser, 1, "TUMBLING HOPPING SESSION") && syntax_state_is(parser, 2, "("))
         syntax_tree_refuse(parser, parser->at,
@@ -319,17 +317,19 @@ static void check_windows(struct tree_parser *parser)
     } while (syntax_state_take(parser, ","));
 }
 
-static void parse_select(struct tree_parser *parser, struct syntax_core *core)
+static void parse_select(struct tree_parser *parser, struct syntax_core *core, size_t set_index)
 {
     const struct syntax_token *token = &parser->list[parser->at];
     while (token->kind && !at_windows(token) && !syntax_token_is(token, ") SELECT"))
         token = &parser->list[token->last + 1];
     parser->windows_at = at_windows(token) ? (uint32_t)(token - parser->list) + 1 : 0;
     core->is_distinct = !syntax_state_take(parser, "ALL") && syntax_state_take(parser, "DISTINCT");
-    if (core->is_distinct && syntax_state_is(parser, 0, "ON"))
-        syntax_tree_refuse(parser, parser->at,
-                           "DISTINCT ON is not supported. Select the rows whose row_number() OVER "
-                           "(PARTITION BY ... ORDER BY ...) is 1.");
+    if (core->is_distinct && syntax_state_take(parser, "ON")) {
+        syntax_tree_require(parser, "(");
+        core->distinct_on = syntax_tree_list(parser);
+        syntax_tree_require(parser, ")");
+        core->is_distinct = false;
+    }
     struct syntax_expr **end = &core->items;
     do {
         struct syntax_expr *item = *end = parse_item(parser);
@@ -341,11 +341,7 @@ static void parse_select(struct tree_parser *parser, struct syntax_core *core)
         core->where = syntax_tree_expr(parser, LEVEL_OR);
     if (syntax_state_take(parser, "GROUP")) {
         syntax_tree_require(parser, "BY");
-        if (syntax_state_is(parser, 0, "GROUPING") && syntax_state_is(parser, 1, "SETS"))
-            syntax_tree_refuse(parser, parser->at,
-                               "GROUPING SETS are not supported. Combine one query for each set "
-                               "with UNION ALL.");
-        core->group = syntax_tree_list(parser);
+        syntax_tree_group(parser, core, set_index);
     }
     if (syntax_state_take(parser, "HAVING"))
         core->having = syntax_tree_expr(parser, LEVEL_OR);
@@ -366,13 +362,38 @@ struct syntax_query *syntax_tree_select_all(struct tree_parser *parser, struct s
     return query;
 }
 
+/* Parses the SELECT again for each further grouping set. Returns the first of the copies, or a
+ * SELECT from them if other operators surround it. */
+static struct syntax_core *parse_sets(struct tree_parser *parser, struct syntax_core *first)
+{
+    struct syntax_range range = first->range;
+    struct syntax_core *last = first;
+    for (size_t i = 1; i < first->set_count && syntax_tree_repeat(parser, range.end - range.begin);
+         i++) {
+        last = last->next = syntax_tree_node(parser, sizeof(*last));
+        parser->at = range.begin + 1;
+        parse_select(parser, last, i);
+        last->range = range;
+        last->compound = first->is_distinct ? SYNTAX_COMPOUND_UNION : SYNTAX_COMPOUND_UNION_ALL;
+    }
+    if (!syntax_state_is(parser, 0, "UNION INTERSECT EXCEPT") &&
+        (range.begin == 0 ||
+         !syntax_token_is(&parser->list[range.begin - 1], "UNION INTERSECT EXCEPT ALL DISTINCT")))
+        return first;
+    struct syntax_from *from = syntax_tree_node(parser, sizeof(*from));
+    struct syntax_query *query = syntax_tree_node(parser, sizeof(*query));
+    *query = (struct syntax_query){.cores = first};
+    *from = (struct syntax_from){.kind = SYNTAX_FROM_QUERY, .query = query};
+    return syntax_tree_select_all(parser, from)->cores;
+}
+
 static struct syntax_core *parse_core(struct tree_parser *parser)
 {
     uint32_t begin = parser->at;
     if (syntax_state_is(parser, 0, "(")) {
         struct syntax_query *query = syntax_tree_subquery(parser);
-        if (!parser->err &&
-            (query->with || query->order || query->limit || query->offset || query->cores->next)) {
+        if (!parser->err && (query->with || query->order || query->limit || query->offset ||
+                             query->cores->next || query->cores->distinct_on)) {
             struct syntax_from *from = syntax_tree_node(parser, sizeof(*from));
             *from = (struct syntax_from){.kind = SYNTAX_FROM_QUERY,
                                          .range = syntax_state_since(parser, begin),
@@ -388,11 +409,11 @@ static struct syntax_core *parse_core(struct tree_parser *parser)
     if (syntax_state_take(parser, "VALUES"))
         parse_values(parser, core);
     else if (syntax_state_take(parser, "SELECT"))
-        parse_select(parser, core);
+        parse_select(parser, core, 0);
     else
         syntax_tree_expected(parser, "SELECT");
     core->range = syntax_state_since(parser, begin);
-    return core;
+    return core->set_count > 1 && !parser->err ? parse_sets(parser, core) : core;
 }
 
 /* --- queries ---------------------------------------------------------------------------------- */

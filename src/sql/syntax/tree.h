@@ -79,7 +79,8 @@ struct syntax_expr {
     bool is_distinct;
     bool is_try;
     bool has_base;
-    struct slice alias; /* in a select list; null without one */
+    bool is_within_group; /* of a call: its order follows WITHIN GROUP */
+    struct slice alias;   /* in a select list; null without one */
     /* In a long list of IN or VALUES: the tokens of the following literals or rows, each with its
      * comma. They have no nodes, and an earlier item of the list has the same types. */
     struct syntax_range packed;
@@ -180,11 +181,16 @@ struct syntax_core {
     enum syntax_compound compound; /* how it joins the cores before it */
     struct syntax_range range;
     bool is_distinct;
+    struct syntax_expr *distinct_on;
     struct syntax_expr *items;
     struct syntax_expr *values; /* VALUES: a list of rows, and nothing else is set */
     struct syntax_from *from;
     struct syntax_expr *where;
     struct syntax_expr *group;
+    /* With grouping sets, the SELECT has a copy for each. Bit n of set stands for term n of group.
+     */
+    size_t set_count;
+    uint64_t set;
     struct syntax_expr *having;
     bool is_changed;
     /* Bound. Aliases and numbers in the other clauses have become copies of their expressions. */

@@ -270,6 +270,14 @@ struct syntax_expr *syntax_tree_call(struct tree_parser *parser)
     parse_arguments(parser, call);
     if (call->kind == SYNTAX_EXPR_CAST)
         return call;
+    if (syntax_state_is(parser, 0, "WITHIN") && syntax_state_is(parser, 1, "GROUP") &&
+        syntax_state_is(parser, 2, "(")) {
+        parser->at += 3;
+        call->is_changed = call->is_within_group = true;
+        if (!(call->order = syntax_tree_order(parser)))
+            syntax_tree_expected(parser, "ORDER BY");
+        syntax_tree_require(parser, ")");
+    }
     if (syntax_state_is(parser, 1, "(") && syntax_state_take(parser, "FILTER")) {
         parser->at++;
         syntax_tree_require(parser, "WHERE");

@@ -470,8 +470,63 @@ static struct syntax_expr *parse_postfix(struct tree_parser *parser, struct synt
     return expr;
 }
 
+/* Returns the steps of a path that is written as '{a,b}' or as ARRAY['a', 'b']. */
+static struct syntax_expr *parse_steps(struct tree_parser *parser)
+{
+    uint32_t at = parser->at;
+    struct syntax_expr *path = syntax_tree_expr(parser, LEVEL_SUM), *first = NULL, **end = &first;
+    while (!parser->err && path->kind == SYNTAX_EXPR_CAST)
+        path = path->operands;
+    if (path->kind == SYNTAX_EXPR_CALL && slice_equal_text(path->text, "json_array") &&
+        path->operands)
+        return path->operands;
+    const char *text = path->kind == SYNTAX_EXPR_LITERAL ? (const char *)path->text.data : "";
+    if (parser->err || strncmp(text, "'{", 2) != 0 ||
+        strcmp(text + 2 + strcspn(text + 2, "{}\"'\\"), "}'") != 0) {
+        syntax_tree_refuse(
+            parser, at, "Write the path as '{a,b}' without quotes inside, or as ARRAY['a', 'b'].");
+        return NULL;
+    }
+    for (text++; *text != '}' && !parser->err; text += strcspn(text, ",}")) {
+        text += 1 + strspn(text + 1, " ");
+        size_t size = strcspn(text, ",}");
+        while (size > 0 && text[size - 1] == ' ')
+            size--;
+        if (size == 0)
+            syntax_tree_refuse(parser, at, "A step of the path is empty.");
+        struct syntax_expr *step = *end = syntax_tree_string(parser, slice_make(text, size));
+        end = &step->next;
+    }
+    return first;
+}
+
+static bool at_json_operator(const struct tree_parser *parser)
+{
+    return syntax_state_is(parser, 0, "@> <@ #> #>>") ||
+           slice_equal_text(parser->list[parser->at].text, "?");
+}
+
+static struct syntax_expr *parse_json_operator(struct tree_parser *parser, struct syntax_expr *left)
+{
+    const struct syntax_token *sign = &parser->list[parser->at++];
+    if (syntax_token_is(sign, "#> #>>")) {
+        left->next = parse_steps(parser);
+        return syntax_tree_make(
+            parser, SYNTAX_EXPR_CALL,
+            sign->text.size == 2 ? "json_extract_path" : "json_extract_path_text", left);
+    }
+    struct syntax_expr *right = syntax_tree_expr(parser, LEVEL_SUM);
+    bool is_reversed = syntax_token_is(sign, "<@");
+    *(is_reversed ? &right->next : &left->next) = is_reversed ? left : right;
+    return syntax_tree_make(parser, SYNTAX_EXPR_CALL,
+                            sign->text.size == 1 ? "jsonb_exists" : "jsonb_contains",
+                            is_reversed ? right : left);
+}
+
 static struct syntax_expr *parse_operator(struct tree_parser *parser, struct syntax_expr *left)
 {
+    if (at_json_operator(parser))
+        return parse_json_operator(parser, left);
     if (syntax_state_is(parser, 0, ":: . [ COLLATE AT"))
         return parse_postfix(parser, left);
     bool is_not = syntax_state_take(parser, "NOT !");
@@ -517,6 +572,8 @@ static enum level level_ahead(const struct tree_parser *parser)
     const struct binary *binary = binary_find(token);
     if (binary)
         return level_in(parser, binary);
+    if (at_json_operator(parser))
+        return LEVEL_BITS;
     if (syntax_state_is(parser, 0, ":: . ["))
         return LEVEL_UNARY;
     if (syntax_state_is(parser, 0, "COLLATE") ||

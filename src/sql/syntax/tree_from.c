@@ -198,6 +198,15 @@ static struct syntax_from *parse_window(struct tree_parser *parser, enum syntax_
 static struct syntax_from *parse_named(struct tree_parser *parser)
 {
     struct syntax_from *from = node(parser, SYNTAX_FROM_TOPIC);
+    /* Every name of a database means the same one. */
+    if (syntax_state_is(parser, 1, ".") && syntax_state_is(parser, 3, ".") &&
+        (syntax_token_alike(syntax_token_inner(&parser->list[parser->at + 2]),
+                            SLICE_LITERAL("public")) ||
+         syntax_token_alike(syntax_token_inner(&parser->list[parser->at + 2]),
+                            SLICE_LITERAL("sys")))) {
+        parser->at += 2;
+        from->is_changed = true;
+    }
     if (syntax_state_is(parser, 1, ".")) {
         from->schema = syntax_tree_name(parser);
         (void)syntax_state_take(parser, ".");

@@ -1,0 +1,99 @@
+// PostgreSQL's functions and operators that test a JSON document.
+// SPDX-License-Identifier: Apache-2.0
+#include "lib/json/json.h"
+#include "sql/function/call.h"
+
+#define TREE_SIZE_MAX ((size_t)16 << 20) /* of the trees of one call */
+
+/* Returns NULL after setting an error. */
+static const struct json_node *tree_of(struct function_call *call, int index, struct arena *arena)
+{
+    struct json_node *root = NULL;
+    struct slice text = function_call_text(call, index);
+    enum err err = function_call_spend(call, text.size)
+                       ? json_parse(text, JSON_TREE_UNIQUE, arena, &root)
+                       : ERR_CANCELLED;
+    if (err == ERR_NO_MEMORY)
+        function_call_fail(call, "the JSON has too many values");
+    else if (err)
+        function_call_reject(call, index, "valid JSON");
+    return err ? NULL : root;
+}
+
+static bool is_same_number(struct slice a, struct slice b)
+{
+    int64_t left, right;
+    double left_real, right_real;
+    if (text_parse_i64(a, &left) && text_parse_i64(b, &right))
+        return left == right;
+    return text_parse_double(a, &left_real) && text_parse_double(b, &right_real) &&
+           left_real == right_real;
+}
+
+static bool contains(struct function_call *call, const struct json_node *whole,
+                     const struct json_node *part)
+{
+    if (whole->kind != part->kind)
+        return false;
+    if (whole->kind == JSON_NUMBER)
+        return is_same_number(whole->text, part->text);
+    if (whole->kind == JSON_STRING)
+        return slice_equal(whole->text, part->text);
+    for (const struct json_node *wanted = part->first; wanted; wanted = wanted->next) {
+        const struct json_node *each = whole->first;
+        while (each && function_call_spend(call, 16) &&
+               !((whole->kind == JSON_ARRAY || slice_equal(each->key, wanted->key)) &&
+                 contains(call, each, wanted)))
+            each = each->next;
+        if (!each || call->has_failed)
+            return false;
+    }
+    return true;
+}
+
+void function_document_contains(struct function_call *call)
+{
+    struct arena arena;
+    arena_init(&arena, TREE_SIZE_MAX);
+    const struct json_node *whole = tree_of(call, 0, &arena);
+    const struct json_node *part = whole ? tree_of(call, 1, &arena) : NULL;
+    /* At the top, an array also contains a scalar that is among its elements. */
+    bool is_element =
+        part && whole->kind == JSON_ARRAY && part->kind != JSON_ARRAY && part->kind != JSON_OBJECT;
+    const struct json_node list = {.kind = JSON_ARRAY, .first = (struct json_node *)part};
+    bool is_contained = part && contains(call, whole, is_element ? &list : part);
+    if (!call->has_failed)
+        sqlite3_result_int(call->context, is_contained);
+    arena_deinit(&arena);
+}
+
+void function_document_exists(struct function_call *call)
+{
+    struct arena arena;
+    arena_init(&arena, TREE_SIZE_MAX);
+    const struct json_node *root = tree_of(call, 0, &arena);
+    struct slice name = function_call_text(call, 1);
+    bool is_found = root && root->kind == JSON_STRING && slice_equal(root->text, name);
+    for (const struct json_node *each = root ? root->first : NULL; each; each = each->next)
+        is_found |= root->kind == JSON_OBJECT
+                        ? slice_equal(each->key, name)
+                        : each->kind == JSON_STRING && slice_equal(each->text, name);
+    if (!call->has_failed)
+        sqlite3_result_int(call->context, is_found);
+    arena_deinit(&arena);
+}
+
+void function_document_type(struct function_call *call)
+{
+    static const char *const names[] = {
+        [JSON_OBJECT] = "object", [JSON_ARRAY] = "array",  [JSON_STRING] = "string",
+        [JSON_NUMBER] = "number", [JSON_TRUE] = "boolean", [JSON_FALSE] = "boolean",
+        [JSON_NULL] = "null"};
+    struct json_reader reader;
+    struct json_token token;
+    json_reader_init(&reader, function_call_text(call, 0));
+    if (json_next(&reader, &token) && token.kind <= JSON_NULL)
+        function_call_give_text(call, slice_text(names[token.kind]));
+    else
+        function_call_reject(call, 0, "valid JSON");
+}

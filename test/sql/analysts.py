@@ -1,0 +1,84 @@
+"""PostgreSQL's forms for reports: DISTINCT ON, grouping sets, percentiles, series and JSON."""
+# SPDX-License-Identifier: Apache-2.0
+import unittest
+
+import corrected
+
+SALES = [{"shop": shop, "item": item, "n": n, "doc": {"tags": tags, "at": {"n": n}}}
+         for shop, item, n, tags in (("a", "x", 1, ["p"]), ("a", "y", 2, ["p", "q"]),
+                                     ("b", "x", 4, []), ("b", "x", 8, ["q"]), (None, "y", 16, []))]
+
+
+class AnalystsTest(corrected.CorrectedCase):
+    is_filled = False
+
+    def setUp(self):
+        super().setUp()
+        if not AnalystsTest.is_filled:
+            self.fill("sales", "shop TEXT, item TEXT, n INT, doc JSON", SALES)
+        AnalystsTest.is_filled = True
+
+    def gives(self, query, wanted):
+        for dialect in corrected.DIALECTS:
+            self.assertEqual(self.values(query, dialect=dialect), wanted, (dialect, query))
+
+    def refuses(self, query, words):
+        self.assertIn(words, self.sql(query).error["message"], query)
+
+    def test_distinct_on_keeps_the_first_row_of_each_key(self):
+        self.gives("SELECT DISTINCT ON (item) n FROM sales ORDER BY item, n DESC", [(8,), (16,)])
+        self.gives("SELECT DISTINCT ON (1) item AS i, sum(n) AS s FROM sales GROUP BY i, shop "
+                   "ORDER BY i DESC, s LIMIT 1", [("y", 2)])
+        self.gives("SELECT n FROM (SELECT DISTINCT ON (shop, item) * FROM sales "
+                   "ORDER BY shop, item, _offset DESC) s ORDER BY n", [(1,), (2,), (8,), (16,)])
+        self.refuses("CREATE MATERIALIZED VIEW no AS SELECT DISTINCT ON (item) n FROM sales",
+                     "row_number()")
+
+    def test_grouping_sets(self):
+        self.gives("SELECT shop, s.item, sum(n), grouping(shop, item) AS g FROM sales s "
+                   "WHERE n < 16 GROUP BY ROLLUP (shop, item) ORDER BY g, 1, 2",
+                   [("a", "x", 1, 0), ("a", "y", 2, 0), ("b", "x", 12, 0), ("a", None, 3, 1),
+                    ("b", None, 12, 1), (None, None, 15, 3)])
+        self.gives("SELECT count(*) FROM (SELECT 1 FROM sales GROUP BY CUBE (shop, item)) c",
+                   [(4 + 3 + 2 + 1,)])
+        self.gives("SELECT coalesce(upper(item), 'all') AS i, count(item) AS c FROM sales "
+                   "GROUP BY GROUPING SETS ((item), ()) HAVING item IS NULL OR item = 'x' "
+                   "EXCEPT SELECT 'no', 0 ORDER BY c", [("X", 3), ("all", 5)])
+        self.refuses("SELECT rank() OVER (ORDER BY sum(n)) FROM sales GROUP BY ROLLUP (shop)",
+                     "around the grouped one")
+        self.refuses("SELECT 1 FROM sales GROUP BY CUBE (n, n, n, n, n, n, n)", "at most 64")
+        self.refuses("CREATE MATERIALIZED VIEW no AS SELECT sum(n) FROM sales "
+                     "GROUP BY ROLLUP (shop)", "UNION ALL")
+
+    def test_within_group(self):
+        self.gives("SELECT percentile_cont(0.125) WITHIN GROUP (ORDER BY n) AS a, "
+                   "percentile_cont(0.125) WITHIN GROUP (ORDER BY n DESC) AS b, "
+                   "percentile_disc(0.21) WITHIN GROUP (ORDER BY n) AS c, "
+                   "listagg(item, '') WITHIN GROUP (ORDER BY n DESC) AS d FROM sales",
+                   [(1.5, 12, 2, "yxxyx")])
+
+    def test_a_series_of_times_fills_gaps(self):
+        self.gives("SELECT hour, count(n) FROM generate_series(TIMESTAMP '1970-01-01', "
+                   "'1970-01-01 01:30', INTERVAL '1' HOUR) AS hour LEFT JOIN db.public.sales s "
+                   "ON date_trunc('hour', s._timestamp) = hour GROUP BY 1 ORDER BY 1",
+                   [("1970-01-01T00:00:00.000Z", 5), ("1970-01-01T01:00:00.000Z", 0)])
+        self.gives("SELECT count(value) FROM generate_series(now() - INTERVAL '1' DAY, now(), "
+                   "'30 minutes')", [(49,)])
+        self.refuses("SELECT * FROM generate_series(now(), now(), '1 month')", "date_add")
+
+    def test_json_operators_and_functions(self):
+        self.check("n", """sales WHERE doc @> '{"tags": ["q"], "at": {}}'""", [2, 8], 5)
+        self.check("n", """sales WHERE '"p"' <@ (doc -> 'tags') AND doc ? 'at'""", [1, 2], 5)
+        self.check("doc #>> '{tags, -1}'", "sales", ["p", "q", None, "q", None], 5)
+        self.gives("SELECT jsonb_typeof(doc #> ARRAY['at', 'n']), json_extract_path(doc, 'no'), "
+                   "jsonb_build_object('k', json_build_array(n, to_jsonb(item))) FROM sales "
+                   "WHERE n = 1", [("number", None, '{"k":[1,"x"]}')])
+        self.gives("SELECT json_agg(n ORDER BY n DESC) FILTER (WHERE n < 3) AS a, "
+                   "jsonb_agg(n) FILTER (WHERE n < 0) AS b, "
+                   "json_object_agg(item, n) FILTER (WHERE n < 3) AS c FROM sales",
+                   [("[2,1]", None, '{"x":1,"y":2}')])
+        self.refuses("SELECT * FROM sales, jsonb_array_elements(doc -> 'tags')", "UNNEST")
+
+
+if __name__ == "__main__":
+    unittest.main()
