@@ -50,7 +50,9 @@ class Ports:
     RANGE = range(10081, 32000)  # Browsers refuse 10080, and no higher port.
 
     def __init__(self):
-        path = pathlib.Path(tempfile.gettempdir()) / f"leat-test-ports-{os.getuid()}"
+        # In a user namespace of its own, every user is root.
+        first_uid = int(pathlib.Path("/proc/self/uid_map").read_text(encoding="ascii").split()[1])
+        path = pathlib.Path(tempfile.gettempdir()) / f"leat-test-ports-{first_uid + os.getuid()}"
         self.file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         self.taken = set()
         self.random = random.Random()

@@ -18,7 +18,8 @@ PODMAN = ("podman", "--runtime", "runc", "--root", FOLDER / "storage",
           "--runroot", "/run/leat-podman",
           "--cgroup-manager", "cgroupfs", "--events-backend", "none")
 # A container can be given no higher limits than this process has.
-LIMITS = (f"--ulimit=nofile={resource.getrlimit(resource.RLIMIT_NOFILE)[1]}", "--ulimit=nproc=4096")
+LIMITS = (f"--ulimit=nofile={resource.getrlimit(resource.RLIMIT_NOFILE)[1]}",
+          "--ulimit=nproc=4096")
 
 
 def import_base():

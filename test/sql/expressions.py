@@ -228,6 +228,8 @@ class SqliteCase(ExpressionCase):
             database.execute(f"INSERT INTO t VALUES (:{', :'.join(row)})", {**row, "doc": doc})
 
         def value(term, number):
+            # Leat reads this as a path, as SQLite 3.40 does. Later versions need the prefix.
+            term = term.replace("->> 'a.b'", "->> '$.a.b'")
             try:
                 found, = database.execute(f"SELECT {term} FROM t WHERE id = {number}").fetchone()
             except sqlite3.OperationalError:

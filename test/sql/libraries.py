@@ -134,7 +134,11 @@ class UnrecordedTest(LibraryCase):
         self.server.config = config + f'\nearlier_sqlite: "{version}"'
         self.server.restart()
         self.has_only("printed", "1.0")
-        self.has_only("total", 1.5)
+        # An earlier release has called the library's round(). Only in 3.40 is that the function
+        # with which this server has computed the state.
+        self.until("total", state="running", lag=0)
+        if version.startswith("3.40."):
+            self.has_only("total", 1.5)
 
 
 if __name__ == "__main__":

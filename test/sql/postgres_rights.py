@@ -7,7 +7,6 @@ import pathlib
 import signal
 import tempfile
 import unittest
-import warnings
 
 import psycopg
 
@@ -18,11 +17,7 @@ from lib import leatd
 from lib import pki
 from lib import postgres
 
-with warnings.catch_warnings():
-    warnings.simplefilter("ignore", DeprecationWarning)
-    import crypt
-
-HASHED = crypt.crypt("hashed", crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=16)).replace("$2b", "$2a")
+HASHED = "$2a$04$6WegDxVJfx7tbuenvoPyzuvMs9ezC1LazuZxsgcVzD1bTTSpEMN3O"  # of "hashed"
 
 
 class Case(unittest.TestCase):

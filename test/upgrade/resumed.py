@@ -106,11 +106,23 @@ class OperatorsTest(Sample, unittest.TestCase):
     def statements(self):
         return dict(self.server.sql("SELECT name, statement FROM sys.queries"))
 
+    def drop_waiting(self):
+        """One query calls printf(), so it must wait under another SQLite than the samples'."""
+        if ("wide_join" not in self.statements()
+                or self.server.sql("SELECT sqlite_version()")[0][0].startswith("3.40.")):
+            return 0
+        case.eventually(lambda: self.server.sql(
+            "SELECT 1 FROM sys.queries WHERE name = 'wide_join' AND state = 'paused' "
+            "AND reason LIKE '%the function printf%'"), tiered.WAIT_S)
+        self.server.sql("DROP MATERIALIZED VIEW wide_join")
+        return 1
+
     def resume(self):
         server = self.server.start()
+        dropped_count = self.drop_waiting()
         operators.settle(server)
         written = {name: operators.rows_of(server, name) for name in self.statements()}
-        self.assertEqual(len(written), self.QUERY_COUNT)
+        self.assertEqual(len(written), self.QUERY_COUNT - dropped_count)
         later = [*operators.ROUNDS[2], operators.CLOSING]
         operators.feed(server, later)
         for name, rows in written.items():
@@ -148,6 +160,7 @@ class PlansTest(Sample, unittest.TestCase):
     maxDiff = None
     populate = OperatorsTest.populate
     statements = OperatorsTest.statements
+    drop_waiting = OperatorsTest.drop_waiting
     resume = OperatorsTest.resume
 
     def prepare(self):
