@@ -56,6 +56,7 @@ class AnalystsTest(corrected.CorrectedCase):
                    "percentile_disc(0.21) WITHIN GROUP (ORDER BY n) AS c, "
                    "listagg(item, '') WITHIN GROUP (ORDER BY n DESC) AS d FROM sales",
                    [(1.5, 12, 2, "yxxyx")])
+        self.refuses("SELECT mode() WITHIN GROUP (ORDER BY n) FROM sales", "count(*)")
 
     def test_a_series_of_times_fills_gaps(self):
         self.gives("SELECT hour, count(n) FROM generate_series(TIMESTAMP '1970-01-01', "

@@ -204,7 +204,7 @@ class SyntaxTest(LawCase):
     def test_a_view_reports_the_syntax_error_of_its_select(self):
         for select, words in (("SELECT v frm t", 'near "t"'),
                               ("SELECT 1 FROM t a JOIN t WITHIN 1", "BETWEEN"),
-                              ("SELECT mode() WITHIN GROUP (ORDER BY v) FROM t", "WITHIN GROUP")):
+                              ("SELECT median() WITHIN GROUP (v) FROM t", "ORDER BY")):
             self.refused(f"CREATE MATERIALIZED VIEW v AS {select}", 400, words)
 
 

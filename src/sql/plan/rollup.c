@@ -9,7 +9,7 @@ enum presence { NOT_A_KEY, IN_SET, LEFT_OUT };
 
 struct reduction {
     struct binder *binder;
-    struct slice *keys; /* their texts */
+    struct slice *keys; /* from plan_group_text() */
     size_t key_count;
     uint64_t set;
     bool has_aggregate;

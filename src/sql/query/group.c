@@ -15,7 +15,7 @@ union total {
     struct function_fixed_sum sum; /* its count is also that of count() */
     struct {
         struct query_value value; /* the pointer of its bytes is not used; the type is 0 at first */
-        uint32_t start, capacity; /* of those bytes in texts */
+        uint32_t start, capacity; /* of those bytes in strings */
     } best;
 };
 
@@ -27,8 +27,8 @@ struct query_group_table {
     struct query_set groups;
     struct query_set distinct; /* the number of a group, that of an aggregate, and a value */
     struct query_block totals;
-    struct query_block texts;
-    size_t texts_size;
+    struct query_block strings;
+    size_t strings_size;
     struct text key;
     size_t call_count;
     char kinds[]; /* enum plan_group_kind */
@@ -43,7 +43,7 @@ static void table_free(void *arg)
         link = &(*link)->next;
     *link = table->next;
     query_meter_release(table->groups.memory, &table->totals);
-    query_meter_release(table->groups.memory, &table->texts);
+    query_meter_release(table->groups.memory, &table->strings);
     query_set_deinit(&table->groups);
     query_set_deinit(&table->distinct);
     text_deinit(&table->key);
@@ -86,8 +86,9 @@ static struct query_value best_of(const struct query_group_table *table, const u
 {
     struct query_value value = total->best.value;
     if (query_values_has_bytes(&value))
-        value.bytes.data = value.bytes.size ? (const uint8_t *)table->texts.data + total->best.start
-                                            : (const uint8_t *)"";
+        value.bytes.data = value.bytes.size
+                               ? (const uint8_t *)table->strings.data + total->best.start
+                               : (const uint8_t *)"";
     return value;
 }
 
@@ -108,15 +109,16 @@ static bool best_set(struct query_group_table *table, union total *total,
     size_t size = query_values_has_bytes(value) ? value->bytes.size : 0;
     if (size > total->best.capacity) {
         size_t capacity = MAX(size, 2 * (size_t)total->best.capacity);
-        if (table->texts_size + capacity > INT32_MAX ||
-            !query_meter_reserve(table->groups.memory, &table->texts, table->texts_size + capacity))
+        if (table->strings_size + capacity > INT32_MAX ||
+            !query_meter_reserve(table->groups.memory, &table->strings,
+                                 table->strings_size + capacity))
             return false;
-        total->best.start = (uint32_t)table->texts_size;
+        total->best.start = (uint32_t)table->strings_size;
         total->best.capacity = (uint32_t)capacity;
-        table->texts_size += capacity;
+        table->strings_size += capacity;
     }
     if (size > 0)
-        memcpy((uint8_t *)table->texts.data + total->best.start, value->bytes.data, size);
+        memcpy((uint8_t *)table->strings.data + total->best.start, value->bytes.data, size);
     total->best.value = *value;
     total->best.value.mark = 0;
     return true;
