@@ -17,7 +17,8 @@ SIDES = ("{}.x", "{}.y", "{}._key", "{}.n.z", "lower({}.x)", "{}.y + 1", "CAST({
          "CAST({}.y AS INTEGER)", "coalesce({}.x, 1)", "{}._timestamp", "{}._partition")
 FILTERS = ("b.x = 1", "b.y = 'a'", "b._key = '1'", "b.x = :p", "b._partition = 1", "b._offset > 5",
            "b._offset < a._offset", "b._timestamp >= a._timestamp", "b._timestamp > 1002",
-           "b._offset BETWEEN a._offset - 1 AND a._offset + 1")
+           "b._offset BETWEEN a._offset - 1 AND a._offset + 1",
+           "(b.x = a.y AND b.y = 1 OR a.x = 2 AND b.x = a.y)", "(b.x = a.y OR b.y = a.y)")
 TABLES = ("two", "one", "LATEST(two)", "(SELECT * FROM two WHERE y IS NOT 2)")
 FORMS = ("SELECT a._partition, a._offset, b._offset, b.x FROM one a CROSS JOIN {table} b ON {on}",
          "SELECT a._partition, a._offset, b._offset, b.n FROM one a LEFT JOIN {table} b ON {on}",
@@ -107,7 +108,11 @@ class LinearTest(JoinCase):
                  "(SELECT lower(email) AS e FROM users) u USING (e)", 2),
                 ("orders o, clicks c, users u WHERE u.id = o.user_id AND u.id = c.user_id + 0 "
                  "AND o.tenant = :one AND c.tenant = :one", 4),
-                ("users u WHERE NOT EXISTS (SELECT 1 FROM orders o WHERE o.tenant = u.tenant "
+                ("orders o, users u WHERE u.id = o.user_id AND u.country = 'DE' "
+                 "OR u.id = o.user_id AND o.user_id < 0", 1),
+                ("orders o, clicks c, users u WHERE c.tenant = o.tenant AND u.id = o.user_id "
+                 "AND c.user_id = u.id", 4),
+                ("users u WHERE NOT EXISTS (SELECT * FROM orders o WHERE o.tenant = u.tenant "
                  "AND o.buyer.id = u.id + 0.5)", 1),
                 ("orders o WHERE (SELECT p._offset FROM orders p WHERE p.user_id = o.user_id AND "
                  "p._offset < o._offset ORDER BY p._offset DESC LIMIT 1) >= 0", 1)):

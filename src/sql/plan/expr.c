@@ -430,6 +430,18 @@ static void refuse_months(struct binder *binder, const struct syntax_expr *expr)
                          "subtracted from one.");
 }
 
+/* SQLite would ask a topic for every column, and its hash table would store them all. */
+static void drop_star(struct binder *binder, const struct syntax_query *query)
+{
+    struct syntax_core *core = query->cores;
+    if (!binder->request->is_ad_hoc || core->next || !core->from || core->items->next ||
+        core->items->kind != SYNTAX_EXPR_STAR || core->items->name_count > 0 || core->group ||
+        core->distinct_on || query->order || query->offset)
+        return;
+    core->items = plan_node_literal(binder, SLICE_LITERAL("1"));
+    core->items->alias = SLICE_LITERAL("_one");
+}
+
 /* Only + and - can use up an interval of months, so their operands are checked after the binding.
  */
 static void bind_operation(struct binder *binder, struct syntax_expr *expr)
@@ -442,6 +454,8 @@ static void bind_operation(struct binder *binder, struct syntax_expr *expr)
         if (!is_sign)
             refuse_months(binder, operand);
     }
+    if (expr->kind == SYNTAX_EXPR_EXISTS)
+        drop_star(binder, expr->query);
     if (expr->query && !plan_array_list(binder, expr))
         plan_query_bind(binder, expr->query);
     bind_operator(binder, expr);

@@ -38,6 +38,7 @@ static const struct plan_topic *describe(struct binder *binder, const struct syn
             plan_node_exit(binder, err);
         }
         *binder->use_next = use;
+        binder->plan->table_count++;
     }
     const struct plan_topic *topic = (*binder->use_next)->topic;
     binder->use_next = &(*binder->use_next)->next;

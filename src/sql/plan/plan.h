@@ -92,6 +92,7 @@ struct plan {
     /* Of an ad-hoc query. A probe is an expression over one topic that a join compares, as SQL. */
     const char *probes[PLAN_PROBES_MAX];
     size_t probe_count;
+    size_t table_count; /* uses of topics and system tables */
     struct plan_constant *constants;
     const char *warning;       /* about a form that PostgreSQL reads differently, or NULL */
     enum plan_meaning meaning; /* as in the request */

@@ -198,8 +198,46 @@ static void constant_note(struct binder *binder, const struct syntax_expr *side,
     binder->plan->constants = constant;
 }
 
+/* Returns true if the condition cannot hold without the term that has this text. */
+static bool implies(struct binder *binder, const struct syntax_expr *condition, struct slice text)
+{
+    const struct syntax_expr *left = condition->operands;
+    if (syntax_tree_is_operator(condition, "AND"))
+        return implies(binder, left, text) || implies(binder, left->next, text);
+    if (syntax_tree_is_operator(condition, "OR"))
+        return implies(binder, left, text) && implies(binder, left->next, text);
+    return syntax_tree_is_operator(condition, "=") && binder->group_work < BINDER_GROUP_WORK_MAX &&
+           slice_equal(plan_group_text(binder, condition), text);
+}
+
+static void condition_visit(struct binder *binder, struct syntax_expr *expr, bool may_probe);
+
+/* Repeats each equality of a join after an OR that has it in every branch. */
+static void factor_out(struct binder *binder, struct syntax_expr *whole,
+                       const struct syntax_expr *term, bool may_probe)
+{
+    const struct syntax_expr *left = term->operands;
+    struct sources sources = {.binder = binder};
+    if (syntax_tree_is_operator(term, "AND OR"))
+        factor_out(binder, whole, left, may_probe);
+    if (syntax_tree_is_operator(term, "AND"))
+        factor_out(binder, whole, left->next, may_probe);
+    if (!syntax_tree_is_operator(term, "=") || !plan_node_has_columns(left) ||
+        !plan_node_has_columns(left->next) || !sources_add(&sources, term) ||
+        !implies(binder, whole, plan_group_text(binder, term)))
+        return;
+    struct syntax_expr *copy = plan_node_copy(binder, term);
+    condition_visit(binder, copy, may_probe);
+    plan_node_enclose(binder, whole, SYNTAX_EXPR_BINARY, "AND");
+    plan_node_append(whole, copy);
+}
+
 static void condition_visit(struct binder *binder, struct syntax_expr *expr, bool may_probe)
 {
+    if (syntax_tree_is_operator(expr, "OR") && !binder->has_collation) {
+        factor_out(binder, expr, expr->operands, may_probe);
+        return;
+    }
     if (!syntax_tree_is_operator(expr, "AND ="))
         return;
     struct syntax_expr *left = expr->operands, *right = left->next;

@@ -36,6 +36,8 @@ struct query_field {
     /* The type that the schemas of all sampled records give the field, or ANY. */
     struct syntax_data_type schema_type;
     uint8_t schema_scale; /* of such a TIMESTAMP: a number counts 10^-scale seconds */
+    uint32_t value_count; /* if has_value_count: that of a sample, or 0 for many; not saved */
+    bool has_value_count;
     bool has_fractions;
     bool has_spellings; /* the sample has variants of the name that differ in case */
     bool is_ambiguous;  /* a single record has variants that differ in case */

@@ -129,7 +129,7 @@ static void weigh_range(struct chooser *chooser, char letter, char sign)
 }
 
 /* SQLite must prefer the plan that has more conditions of a join, and a join to a cross product. */
-static void weigh_equality(struct chooser *chooser, bool is_constant)
+static void weigh_equality(struct chooser *chooser, bool is_constant, double matches)
 {
     double all = (double)chooser->topic->record_count + 10;
     /* A hash table copies the topic, so prefer copying the smaller side of a join. */
@@ -137,7 +137,7 @@ static void weigh_equality(struct chooser *chooser, bool is_constant)
         chooser->cost = MIN(chooser->cost, 10 + all * all / 1e6);
     if (!is_constant) {
         chooser->cost *= 0.8;
-        chooser->rows = 0;
+        chooser->rows = MIN(chooser->rows, matches);
     } else if (!chooser->has_constant) {
         chooser->rows /= 100;
     }
@@ -163,7 +163,9 @@ static void take_equality(struct chooser *chooser, int i, char letter, char sign
     if (letter == 't' && is_constant)
         weigh_range(chooser, letter, sign);
     else
-        weigh_equality(chooser, is_constant);
+        weigh_equality(
+            chooser, is_constant,
+            is_constant || letter == 'x' ? 0 : topic->matches_of(topic->arg, constraint->iColumn));
 }
 
 static void take_conditions(struct chooser *chooser)

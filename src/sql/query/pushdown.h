@@ -47,7 +47,9 @@ struct query_pushdown_topic {
     uint32_t serial; /* tells this plan from the topic's others */
     /* Returns true if the query compares the column with a parameter or a similar value. */
     bool (*is_constant)(const void *arg, int column);
-    const void *arg;
+    /* Estimates the records that have one value of the column, or returns 0 for very few. */
+    double (*matches_of)(void *arg, int column);
+    void *arg;
 };
 /* Returns true if the topic is read as LATEST, with = or IN on all columns of a key. */
 bool query_pushdown_has_key(const struct query_pushdown_topic *topic, sqlite3_index_info *info);

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "lib/base/hash.h"
 #include "sql/query/cursor.h"
 #include "sql/query/declaration.h"
 #include "sql/query/hints.h"
@@ -176,6 +177,41 @@ enum query_topic_search query_topic_search(struct query_topic *topic, struct sli
     }
     query_fields_deinit(&fields);
     return result;
+}
+
+/* Returns the number of a field's values if the newest records show that it has only a few, and
+ * otherwise 0. Neighbours with the same value count once, because a topic may be sorted by it. */
+static uint32_t values_count(struct query_topic *topic, const struct query_field *field)
+{
+    uint32_t hashes[SAMPLE_RECORDS], last = 0, count = 0, run_count = 0, partition = 0;
+    struct slice value = SLICE_NULL, object;
+    struct query_wanted wanted = {.fields = &field, .values = &value, .count = 1};
+    struct text scratch = {0}, document = {0};
+    struct sample sample;
+    const struct query_span *spans = topic->source.spans;
+    for (uint32_t i = 0; i < topic->source.topic->partition_count; i++)
+        if (spans[i].high - spans[i].low > spans[partition].high - spans[partition].low)
+            partition = i;
+    if (!sample_begin(topic, partition, &sample))
+        return 0;
+    for (unsigned i = 0; i < SAMPLE_RECORDS && !query_reader_next(&sample.reader); i++) {
+        (void)query_envelope_open(
+            topic->fields.envelope,
+            query_decode_value(&topic->decode, &sample.reader.record, &scratch), &document,
+            &object);
+        if (!query_fields_extract(&wanted, object) || !value.data)
+            continue;
+        uint32_t hash = hash_murmur2(value), at = 0;
+        while (at < count && hashes[at] != hash)
+            at++;
+        run_count += count == 0 || hash != last;
+        last = hashes[at] = hash;
+        count += at == count;
+    }
+    text_deinit(&document);
+    text_deinit(&scratch);
+    query_reader_close(&sample.reader);
+    return count == 1 || 3 * count <= 2 * run_count ? count : 0;
 }
 
 enum query_source_status query_topic_open(struct query_engine *engine, struct slice name,
@@ -378,6 +414,19 @@ static bool is_constant(const void *arg, int column)
     return constant != NULL;
 }
 
+/* Two topics are joined in the same order whatever their values are. */
+static double matches_of(void *arg, int column)
+{
+    struct query_topic *topic = arg;
+    if (column < QUERY_COLUMN_FIELDS || topic->engine->plan.table_count < 3)
+        return 0;
+    struct query_field *field = &topic->fields.list[column - QUERY_COLUMN_FIELDS];
+    if (!field->has_value_count && !field->computed)
+        field->value_count = values_count(topic, field);
+    field->has_value_count = true;
+    return field->value_count ? (double)topic->record_count / field->value_count : 0;
+}
+
 static int table_find_function(sqlite3_vtab *base, int count, const char *name,
                                void (**out_call)(sqlite3_context *, int, sqlite3_value **),
                                void **out_arg)
@@ -400,6 +449,7 @@ static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)
         .record_count = table->topic->record_count,
         .serial = table->topic->plan_count++,
         .is_constant = is_constant,
+        .matches_of = matches_of,
         .arg = table->topic,
         .looked_up_column = (int)query_topic_column_count(table->topic)};
     const struct query_fields *fields = &table->topic->fields;
