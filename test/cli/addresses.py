@@ -33,6 +33,6 @@ class AddressesTest(unittest.TestCase):
 if __name__ == "__main__":
     if "LEAT_INSIDE" not in os.environ:
         os.environ["LEAT_INSIDE"] = "yes"
-        os.execvp("unshare", ["unshare", "--map-root-user", "--net", sys.executable, *sys.argv])
+        os.execvp("unshare", [*leatd.UNSHARE, "--net", sys.executable, *sys.argv])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     unittest.main()

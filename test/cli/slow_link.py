@@ -6,6 +6,7 @@ import sys
 import unittest
 
 from lib import command
+from lib import leatd
 
 RATE, SIZE, TIMEOUT = "20mbit", 20000000, "3s"  # the transfer takes 8 s
 
@@ -24,7 +25,7 @@ class SlowLinkTest(command.CommandCase):
 if __name__ == "__main__":
     if "LEAT_INSIDE" not in os.environ:
         os.environ["LEAT_INSIDE"] = "yes"
-        os.execvp("unshare", ["unshare", "--map-root-user", "--net", sys.executable, *sys.argv])
+        os.execvp("unshare", [*leatd.UNSHARE, "--net", sys.executable, *sys.argv])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     subprocess.run(["tc", "qdisc", "add", "dev", "lo", "root", "tbf", "rate", RATE, "burst", "128k",
                     "latency", "100ms"], check=True)

@@ -15,7 +15,7 @@ from lib import leatd
 
 FENCE = re.compile(r"^( *)```(.*)\n((?s:.*?))^\1```$", re.MULTILINE)
 MARKS = {"file", "needs", "online", "fails", "retry", "skip"}
-ISOLATED = ("unshare", "--map-root-user", "--net", "sh", "-c",
+ISOLATED = (*leatd.UNSHARE, "--net", "sh", "-c",
             'ip link set lo up && exec "$@"', "-")
 TIMEOUT_S = 300 * leatd.SLOWER
 OUTPUT_TIMEOUT_S = (300 if leatd.IS_FOUNDED else 60) * leatd.SLOWER  # a cluster starts a JVM

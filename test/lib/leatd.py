@@ -26,6 +26,8 @@ LINES_SHOWN = 60
 # What a server is told that is not to take a fixed port.
 QUIET = ("--nats-listen", "none")
 # The launcher that applies the system call filter of the service, and the filter.
+# In a user namespace, root could not read a checkout in another user's home.
+UNSHARE = ["unshare", *(["--map-root-user"] if os.geteuid() else [])]
 CONFINE = ([f"{os.environ['LEAT_CONFINE']}/{name}" for name in ("confine", "leat.bpf")]
            if os.environ.get("LEAT_CONFINE") else [])
 # The contents of the block "encryption". With LEAT_TEST_ENCRYPTED=1, every server has them.

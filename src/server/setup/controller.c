@@ -140,7 +140,7 @@ enum err server_controller_find(const struct conf_source *source,
         diag_set(diag,
                  "a cluster with JetStream runs Apache Kafka's controller, but its jars are not in "
                  "%.200s: install the package leat-controller, or name their directory in "
-                 "LEAT_KAFKA_JARS",
+                 "LEAT_KAFKA_JARS, such as libs of Kafka 4.3 or 4.4",
                  jars);
     else
         return ERR_OK;
