@@ -37,6 +37,8 @@ WAITING = {
     "texts": ("SELECT max(CAST(price AS TEXT)) AS v FROM items", "1.0", "REAL and TEXT in CAST"),
     "lengths": ("SELECT sum(length(price)) AS v FROM items", 3, "REAL and TEXT in length"),
     "elements": ("SELECT count(*) AS v FROM items, json_each(doc)", 1, "the function json_each"),
+    "parsed": ("SELECT sum(shop * 1.0 + 1) AS v FROM items", 1, "REAL and TEXT in *"),
+    "cut": ("SELECT max(substr(shop, id + 1)) AS v FROM items", "a", "position in substr"),
     "huge": ("SELECT count(*) AS v FROM items WHERE price < 1e200", 1, "the number 1e200"),
 }
 

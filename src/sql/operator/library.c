@@ -17,8 +17,10 @@
 #include "sql/function/fixed.h"
 #include "sql/function/function.h"
 #include "sql/operator/plan.h"
+#include "sql/query/json.h"
 
-#define PROBE_COUNT 256
+#define PROBE_COUNT  256
+#define POSITION_MAX 1000000
 
 /* The differences between two fingerprints. */
 enum difference {
@@ -149,8 +151,7 @@ static bool may_be_real(const struct syntax_expr *expr)
 static bool converts_real(const struct syntax_expr *expr)
 {
     if (expr->kind == SYNTAX_EXPR_CAST)
-        return (expr->target.kind == SYNTAX_TEXT && may_be_real(expr->operands)) ||
-               (expr->target.kind == SYNTAX_REAL && expr->operands->type.kind == SYNTAX_TEXT);
+        return expr->target.kind == SYNTAX_TEXT && may_be_real(expr->operands);
     size_t count = 0, index = 0;
     for (const struct syntax_expr *operand = expr->operands; operand; operand = operand->next)
         count++;
@@ -166,9 +167,69 @@ static bool converts_real(const struct syntax_expr *expr)
     return false;
 }
 
+/* Of a value without a type, only the sample tells. */
+static bool may_be_text(const struct operator_plan *plan, const struct syntax_expr *expr)
+{
+    if (expr->kind != SYNTAX_EXPR_NAME || expr->type.kind != SYNTAX_ANY)
+        return expr->type.kind == SYNTAX_TEXT;
+    for (size_t i = 0; i < plan->summary.input_count; i++) {
+        const struct query_field *field =
+            query_fields_find(&plan->sources[i].fields, expr->names[expr->name_count - 1]);
+        if (field && field->seen & 1U << QUERY_JSON_TEXT)
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if SQLite may read a string as a real. */
+static bool parses_real(const struct operator_plan *plan, const struct syntax_expr *expr)
+{
+    size_t count = 0, index = 0;
+    bool has_real = false;
+    for (const struct syntax_expr *operand = expr->operands; operand; operand = operand->next) {
+        count++;
+        has_real |= operand->type.kind == SYNTAX_REAL && operand->kind != SYNTAX_EXPR_LITERAL;
+    }
+    const struct function *function =
+        expr->kind == SYNTAX_EXPR_CALL ? function_find(expr->text, count) : NULL;
+    bool takes_number = syntax_tree_is_operator(expr, "+ - * / %") ||
+                        (expr->kind == SYNTAX_EXPR_UNARY && slice_equal_text(expr->text, "-")) ||
+                        (expr->kind == SYNTAX_EXPR_CAST && expr->target.kind == SYNTAX_REAL) ||
+                        (has_real && syntax_tree_is_operator(expr, "= <> < <= > >= IS"));
+    for (const struct syntax_expr *operand = expr->operands; operand; operand = operand->next) {
+        if (function)
+            takes_number =
+                function_argument(function, index++) == FUNCTION_TAKES_NUMBER ||
+                syntax_token_is(&(struct syntax_token){.kind = SYNTAX_WORD, .text = expr->text},
+                                "sum total avg abs round");
+        if (takes_number && may_be_text(plan, operand))
+            return true;
+    }
+    return false;
+}
+
+/* Version 3.40 reduces a position of substr() to 32 bits, and later versions do not. */
+static bool is_small(const struct syntax_expr *expr)
+{
+    int64_t number;
+    if (plan_chain_constant(expr, &number))
+        return llabs(number) < POSITION_MAX;
+    if (syntax_tree_is_operator(expr, "+ -"))
+        return is_small(expr->operands) && is_small(expr->operands->next);
+    return expr->kind == SYNTAX_EXPR_CALL &&
+           (slice_equal_text(expr->text, "length") || slice_equal_text(expr->text, "instr"));
+}
+
 static bool expr_visit(void *arg, const struct syntax_expr *expr, struct text *out)
 {
-    if (converts_real(expr))
+    const struct search *search = arg;
+    bool is_substr =
+        expr->kind == SYNTAX_EXPR_CALL && expr->operands &&
+        (slice_equal_text(expr->text, "substr") || slice_equal_text(expr->text, "substring"));
+    for (const struct syntax_expr *at = is_substr ? expr->operands->next : NULL; at; at = at->next)
+        if (!is_small(at))
+            found_set(arg, "a computed position in", expr->text);
+    if (converts_real(expr) || parses_real(search->plan, expr))
         found_set(arg, "a conversion between REAL and TEXT in",
                   expr->kind == SYNTAX_EXPR_CAST ? SLICE_LITERAL("CAST") : expr->text);
     return false;
