@@ -40,8 +40,10 @@ struct session {
     bool is_first;   /* JSON: no row has been printed yet */
     bool has_reader; /* stdout still has a reader */
     bool is_interactive;
-    bool is_continuous; /* EMIT CHANGES or SUBSCRIBE: print rows as they arrive */
-    bool is_change;     /* CREATE, ALTER or DROP: the result is a confirmation */
+    bool is_continuous;  /* EMIT CHANGES or SUBSCRIBE: print rows as they arrive */
+    bool is_change;      /* a definition: the result is a confirmation */
+    bool shows_progress; /* the last line of the terminal has a report */
+    int64_t start_ms;
     uint64_t rows_max;  /* 0 if there is no limit */
     uint64_t bytes_max; /* 0 if there is no limit */
     struct diag error;  /* an error that arrived after some rows */
@@ -214,6 +216,29 @@ static enum cli_exit read_rows(struct session *session)
     return result;
 }
 
+/* --- progress --------------------------------------------------------------------------------- */
+
+static unsigned long long number_after(const char *report, const char *name)
+{
+    const char *at = strstr(report, name);
+    return at ? strtoull(at + strlen(name), NULL, 10) : 0;
+}
+
+/* Each report replaces the last one, and none remains before the result. */
+static void progress_show(struct cli_http *http, const char *report)
+{
+    struct session *session = CONTAINER_OF(http, struct session, http);
+    if (session->shows_progress)
+        (void)fputs("\r\033[K", stderr);
+    session->shows_progress = report != NULL;
+    if (report)
+        (void)fprintf(stderr, "Read %llu records (%.1f MB) in %lld s",
+                      number_after(report, "records="),
+                      (double)number_after(report, "bytes=") / 1e6,
+                      (long long)(cli_conn_now_ms() - session->start_ms) / 1000);
+    (void)fflush(stderr);
+}
+
 /* --- limits ----------------------------------------------------------------------------------- */
 
 /* Leaves *out unchanged if the flag is absent. */
@@ -240,7 +265,11 @@ static enum cli_exit run_query(struct session *session, struct slice query)
     session->is_continuous = cli_script_begins(query, "subscribe") ||
                              strcasestr(cli_string(cli, query), "emit changes") != NULL;
     session->is_change = cli_script_begins(query, "create") || cli_script_begins(query, "alter") ||
-                         cli_script_begins(query, "drop");
+                         cli_script_begins(query, "drop") || cli_script_begins(query, "refresh");
+    bool has_progress = cli->error_is_terminal && !session->is_continuous &&
+                        !cli_flags_has(&cli->flags, CLI_FLAG_QUIET);
+    session->http.on_progress = has_progress ? progress_show : NULL;
+    session->start_ms = cli_conn_now_ms();
     text_init(&body);
     json_object(w, NULL);
     json_string(w, "sql", query);
@@ -262,6 +291,7 @@ static enum cli_exit run_query(struct session *session, struct slice query)
     enum cli_exit result = cli_http_post(&session->http, "/api/v1/sql", text_slice(&body));
     if (!result)
         result = session->http.status == 200 ? read_rows(session) : read_error(session, query);
+    session->http.on_progress = NULL;
     cli_sql_table_deinit(&session->table);
     cli_http_close(&session->http);
     text_deinit(&body);

@@ -218,6 +218,8 @@ static enum err open_query(struct server_http *http, const struct monitor_pages_
         .schemas_arg = &http->registry,
         .describe = describe_topic,
         .describe_arg = http,
+        .views = &continuous_plain_ops,
+        .views_arg = &http->continuous,
         .dialect = settings->has_postgres_dialect ? SYNTAX_POSTGRES : SYNTAX_SQLITE,
         .tables = http->tables.tables,
         .table_count = COUNT_OF(http->tables.tables),

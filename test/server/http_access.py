@@ -25,7 +25,7 @@ SCHEMA = ("/subjects/s/versions", '{"schema": "\\"int\\""}')
 def enter_namespace():
     if "LEAT_INSIDE" not in os.environ:
         os.environ["LEAT_INSIDE"] = "yes"
-        os.execvp("unshare", ["unshare", "--map-root-user", "--net", sys.executable, *sys.argv])
+        os.execvp("unshare", [*leatd.UNSHARE, "--net", sys.executable, *sys.argv])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     for address in (NEAR, FAR):
         subprocess.run(["ip", "address", "add", f"{address}/32", "dev", "lo"], check=True)

@@ -561,7 +561,7 @@ class EncryptionTest(ContinuousCase):
 
 
 @needs_leat
-class RightsTest(ContinuousCase):
+class RightsCase(ContinuousCase):
     user = "admin"
     kafka = ContinuousCase.kafka + """, leat.audit.log: true
         super.users: "User:admin;User:carol"
@@ -601,6 +601,8 @@ class RightsTest(ContinuousCase):
         finally:
             del self.user
 
+
+class RightsTest(RightsCase):
     def test_a_query_has_the_rights_of_its_creator(self):
         self.make_topic(name="secrets")
         self.write("secrets", [{"n": 1}])

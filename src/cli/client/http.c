@@ -170,6 +170,8 @@ static enum cli_exit send_all(struct cli_http *http, const char *request, struct
                     http->host, is_v6 ? "]" : "", http->port);
     if (http->authorization)
         text_add_format(&text, "Authorization: %s\r\n", http->authorization);
+    if (http->on_progress)
+        text_add_text(&text, "Leat-Progress: ?1\r\n");
     text_add_format(
         &text,
         "User-Agent: leat/" LEAT_VERSION "\r\nContent-Type: application/json\r\n"
@@ -183,13 +185,13 @@ static enum cli_exit send_all(struct cli_http *http, const char *request, struct
     return err ? fail_io(http, err) : CLI_OK;
 }
 
-static enum cli_exit read_head(struct cli_http *http)
+/* Reads an interim or the final head. A status below 100 means that it is not HTTP. */
+static enum err read_one_head(struct cli_http *http, char *line)
 {
-    char *line = cli_alloc(http->cli, LINE_SIZE_MAX, 1);
     enum err err = cli_conn_read_line(&http->conn, http->deadline_ms, line, LINE_SIZE_MAX);
     http->status = !err && strncmp(line, "HTTP/1.1 ", 9) == 0 ? (int)strtol(line + 9, NULL, 10) : 0;
     if (err || http->status < 100)
-        return err ? fail_io(http, err) : unreachable(http, "the response is not HTTP");
+        return err;
     while (!(err = cli_conn_read_line(&http->conn, http->deadline_ms, line, LINE_SIZE_MAX)) &&
            *line) {
         struct http_head_field field = http_head_field(slice_text(line));
@@ -197,8 +199,24 @@ static enum cli_exit read_head(struct cli_http *http)
             http->left = strtoull((const char *)field.value.data, NULL, 10);
         else if (http_head_equal(field.name, "transfer-encoding"))
             http->is_chunked = strcasestr(line, "chunked") != NULL;
+        else if (http_head_equal(field.name, "leat-progress") && http->on_progress)
+            http->on_progress(http, (const char *)field.value.data);
     }
-    return err ? fail_io(http, err) : CLI_OK;
+    return err;
+}
+
+static enum cli_exit read_head(struct cli_http *http)
+{
+    char *line = cli_alloc(http->cli, LINE_SIZE_MAX, 1);
+    enum err err;
+    do
+        err = read_one_head(http, line);
+    while (!err && http->status >= 100 && http->status < 200);
+    if (http->on_progress)
+        http->on_progress(http, NULL);
+    if (err)
+        return fail_io(http, err);
+    return http->status < 100 ? unreachable(http, "the response is not HTTP") : CLI_OK;
 }
 
 static enum cli_exit start(struct cli_http *http, const char *request, struct slice body,

@@ -14,6 +14,8 @@ struct cli_http {
     bool use_tls;
     struct slice others;      /* the addresses to try if this one accepts no connection */
     const char *port_default; /* NULL for bootstrap addresses, whose ports are not for HTTP */
+    /* If set, it gets each report of the server's progress, and NULL before the response. */
+    void (*on_progress)(struct cli_http *http, const char *report);
     /* the current response */
     struct cli_conn conn;
     int64_t deadline_ms;

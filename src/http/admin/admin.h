@@ -158,6 +158,9 @@ void admin_refuse(struct admin_call *call, int status, const char *words);
 
 /* An answer in pieces: begin, write as often as you like, end. */
 void admin_begin(struct admin_call *call, const struct admin_http_head *head);
+/* Before that, sends an interim response with one header field, unless the client is behind or
+ * speaks HTTP/1.0. */
+void admin_inform(struct admin_call *call, const char *field);
 /* The piece is copied. False: nobody reads it any more; end the answer. */
 bool admin_write(struct admin_call *call, struct slice piece);
 /* Whether the client has much to read yet: go on when drained was called. */

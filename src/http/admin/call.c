@@ -260,6 +260,15 @@ void admin_begin(struct admin_call *call, const struct admin_http_head *head)
                      call->is_chunked ? ADMIN_HTTP_CHUNKS : ADMIN_HTTP_TO_END, keeps_alive(call));
 }
 
+void admin_inform(struct admin_call *call, const char *field)
+{
+    if (!call->conn || call->request.is_old || admin_output_size(call) > 0)
+        return;
+    struct conn *conn = call->conn->conn;
+    (void)(conn_write(conn, SLICE_LITERAL("HTTP/1.1 102 Processing\r\n")) &&
+           conn_write(conn, slice_text(field)) && conn_write(conn, SLICE_LITERAL("\r\n\r\n")));
+}
+
 bool admin_write(struct admin_call *call, struct slice piece)
 {
     char size[24];

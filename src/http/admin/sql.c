@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "http/admin/sql.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "http/admin/events.h"
@@ -15,6 +17,7 @@
 /* Half of the port's connections, so that health checks and other requests still get one. */
 #define SUBSCRIPTIONS_MAX 128
 #define HEARTBEAT_NS      UINT64_C(15000000000)
+#define PROGRESS_NS       UINT64_C(500000000)
 
 /* A running query and the HTTP call that receives its rows. */
 struct running_query {
@@ -23,7 +26,7 @@ struct running_query {
     size_t *subscription_count; /* NULL for a query */
     const char *content_type;
     struct core *core;
-    struct core_timer heartbeat; /* of server-sent events */
+    struct core_timer heartbeat; /* of server-sent events, or for reports of progress */
     bool has_events;
     bool is_csv;
     bool has_begun;  /* the response head has been sent */
@@ -89,6 +92,21 @@ static void on_heartbeat(struct core *core, struct core_timer *timer)
     if (running_query->has_begun && admin_output_size(running_query->call) == 0)
         (void)admin_write(running_query->call, SLICE_LITERAL(ADMIN_EVENTS_HEARTBEAT));
     core_timer_set(core, timer, core_now_ns(core) + HEARTBEAT_NS);
+}
+
+/* Interim responses leave the status open, so a later error still gets its own. */
+static void on_progress(struct core *core, struct core_timer *timer)
+{
+    const struct running_query *running_query =
+        CONTAINER_OF(timer, struct running_query, heartbeat);
+    char field[96];
+    if (running_query->has_begun)
+        return;
+    const struct query_progress progress = query_progress(running_query->query);
+    (void)snprintf(field, sizeof(field), "Leat-Progress: records=%" PRIu64 ", bytes=%" PRIu64,
+                   progress.records, progress.bytes);
+    admin_inform(running_query->call, field);
+    core_timer_set(core, timer, core_now_ns(core) + PROGRESS_NS);
 }
 
 static void on_rows(void *arg, struct slice bytes)
@@ -292,9 +310,13 @@ static void start(struct admin_sql *sql, struct parsed *parsed, struct admin_cal
     running_query->content_type = running_query->is_csv ? ADMIN_SQL_CSV : call->page->content_type;
     running_query->has_events = admin_method(call) == ADMIN_GET;
     running_query->core = reactor_core(call->admin->options.reactor, 0);
-    core_timer_init(&running_query->heartbeat, on_heartbeat);
+    core_timer_init(&running_query->heartbeat,
+                    running_query->has_events ? on_heartbeat : on_progress);
     if (running_query->has_events)
         on_heartbeat(running_query->core, &running_query->heartbeat);
+    else if (admin_http_field(admin_request(call), "leat-progress").data)
+        core_timer_set(running_query->core, &running_query->heartbeat,
+                       core_now_ns(running_query->core) + PROGRESS_NS);
     admin_watch(call, &(struct admin_watch){on_disconnect, on_writable, running_query});
 }
 

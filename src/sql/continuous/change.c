@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/mask_letters.h"
 #include "broker/registry/node.h"
 #include "broker/tenant.h"
 #include "lib/base/point.h"
@@ -19,10 +18,20 @@
 
 #define APPLY_NS_MAX UINT64_C(5000000000)
 
-static const char *const kinds[] = {
-    [SYNTAX_SOURCE] = "source", [SYNTAX_VIEW] = "view", [SYNTAX_SINK] = "sink"};
-static const char *const nouns[] = {
-    [SYNTAX_SOURCE] = "source", [SYNTAX_VIEW] = "materialized view", [SYNTAX_SINK] = "sink"};
+static const struct {
+    const char *kind, *noun;
+    uint8_t key;
+} objects[] = {
+    [SYNTAX_SOURCE] = {"source", "source", CONTINUOUS_KEY_SOURCE},
+    [SYNTAX_VIEW] = {"view", "materialized view", CONTINUOUS_KEY_QUERY},
+    [SYNTAX_SINK] = {"sink", "sink", CONTINUOUS_KEY_QUERY},
+    [SYNTAX_PLAIN_VIEW] = {"plain view", "view", CONTINUOUS_KEY_PLAIN},
+};
+
+const char *continuous_change_noun(enum syntax_object object)
+{
+    return objects[object].noun;
+}
 
 /* --- results ---------------------------------------------------------------------------------- */
 
@@ -37,7 +46,7 @@ enum err continuous_change_fail(struct continuous_change *change, enum err err, 
     return change->result.err = err;
 }
 
-static enum err fail_for_memory(struct continuous_change *change)
+enum err continuous_change_fail_for_memory(struct continuous_change *change)
 {
     return continuous_change_fail(change, ERR_NO_MEMORY,
                                   "The server is low on memory. Try again later.");
@@ -51,14 +60,44 @@ static void confirm(struct continuous_change *change)
     if (result->err || !result->action || strcmp(result->action, "unchanged") == 0)
         return;
     diag_set(&result->message, "%c%s %s %s.%s%s", result->action[0] - 'a' + 'A', result->action + 1,
-             nouns[change->statement.object], (const char *)result->name.data,
+             objects[change->statement.object].noun, (const char *)result->name.data,
              note.text[0] ? " " : "", note.text);
+}
+
+/* Has the statement run again before any other. */
+static void requeue(struct continuous_change *change)
+{
+    struct continuous *continuous = change->continuous;
+    operator_plan_free(change->plan);
+    change->plan = NULL;
+    change->query = NULL;
+    change->draft = (struct continuous_definition){0};
+    change->is_removing = false;
+    change->step = 0;
+    if (!change->result.is_stored)
+        change->result.message.text[0] = 0;
+    list_push_front(&continuous->statements, &change->node);
+    continuous->statement_count++;
+    continuous->change = NULL;
+    continuous_proceed(continuous);
 }
 
 void continuous_change_end(struct continuous_change *change)
 {
     struct continuous *continuous = change->continuous;
     size_t *offset = &change->result.offset;
+    if (change->has_more && !change->result.err && continuous->is_stopping)
+        (void)continuous_change_fail(change, ERR_CLOSED, "The server is stopping.");
+    if (change->has_more && !change->result.err) {
+        change->part_count++;
+        change->result.is_stored = false;
+        requeue(change);
+        return;
+    }
+    change->result.is_stored |= change->part_count > 0;
+    if (change->statement.cascades && change->part_count > 0 && !change->result.message.text[0])
+        diag_set(&change->result.message, "CASCADE has dropped %zu more that depended on it.",
+                 change->part_count);
     confirm(change);
     if (*offset != SIZE_MAX && *offset > change->added_at)
         *offset -= MIN(change->added_size, *offset - change->added_at);
@@ -132,18 +171,17 @@ void continuous_change_repeat(struct continuous_change *change)
         return;
     }
     SOMETIMES("continuous: a statement conflicts with another node", true);
-    operator_plan_free(change->plan);
-    change->plan = NULL;
-    change->query = NULL;
-    change->draft = (struct continuous_definition){0};
-    change->is_removing = false;
-    change->step = 0;
-    if (!change->result.is_stored)
-        change->result.message.text[0] = 0;
-    list_push_front(&continuous->statements, &change->node);
-    continuous->statement_count++;
-    continuous->change = NULL;
-    continuous_proceed(continuous);
+    requeue(change);
+}
+
+void continuous_change_submit(struct continuous_change *change)
+{
+    struct continuous *continuous = change->continuous;
+    enum err err = continuous_threads_start(&continuous->threads, continuous->options.query);
+    if (err)
+        change->job.done(&change->job, err);
+    else
+        continuous_threads_submit(&continuous->threads, &change->job, true);
 }
 
 /* --- names and rights ------------------------------------------------------------------------- */
@@ -153,7 +191,7 @@ enum err continuous_change_name(struct continuous_change *change, struct slice n
 {
     struct slice stored = broker_tenant_topic(change->caller.principal, name, &change->arena);
     if (!stored.data)
-        return fail_for_memory(change);
+        return continuous_change_fail_for_memory(change);
     if (broker_topic_name_validate(name) != BROKER_TOPIC_NAME_OK ||
         broker_topic_name_is_hidden(name) || broker_query_names_has(name) ||
         stored.size > BROKER_TOPIC_NAME_SIZE_MAX)
@@ -164,8 +202,22 @@ enum err continuous_change_name(struct continuous_change *change, struct slice n
             (int)MIN(name.size, (size_t)BROKER_TOPIC_NAME_SIZE_MAX), (const char *)name.data,
             BROKER_TOPIC_NAME_SIZE_MAX);
     *out = (struct continuous_topic){0};
-    return continuous_definition_name(out, stored, &change->arena) ? ERR_OK
-                                                                   : fail_for_memory(change);
+    return continuous_definition_name(out, stored, &change->arena)
+               ? ERR_OK
+               : continuous_change_fail_for_memory(change);
+}
+
+enum err continuous_change_select(struct continuous_change *change, uint8_t kind,
+                                  struct slice stored)
+{
+    uint8_t *key = arena_alloc(&change->arena, 1 + stored.size);
+    if (!key)
+        return continuous_change_fail_for_memory(change);
+    key[0] = kind;
+    memcpy(key + 1, stored.data, stored.size);
+    change->key = slice_make(key, 1 + stored.size);
+    change->query = continuous_find(change->continuous, kind, stored);
+    return ERR_OK;
 }
 
 enum err continuous_change_authorize(struct continuous_change *change,
@@ -198,14 +250,16 @@ enum err continuous_change_check_shared(struct continuous_change *change,
 }
 
 /* A view takes its topic with it, so even its creator needs the right to delete that. */
-static enum err authorize_existing(struct continuous_change *change)
+static enum err authorize_existing(struct continuous_change *change,
+                                   const struct continuous_topic *name)
 {
     const struct continuous_definition *definition = change->query->definition;
     if (change->statement.verb == SYNTAX_DROP && definition->statement.object == SYNTAX_VIEW)
         return continuous_change_authorize(change, SECURITY_ACL_DELETE, &definition->target);
     return continuous_rights_is_creator(definition, &change->caller)
                ? ERR_OK
-               : continuous_change_authorize(change, SECURITY_ACL_ALTER, &definition->target);
+               : continuous_change_authorize(change, SECURITY_ACL_ALTER,
+                                             definition->target.name ? &definition->target : name);
 }
 
 /* --- statements ------------------------------------------------------------------------------- */
@@ -222,8 +276,9 @@ static enum err check_room(struct continuous_change *change)
         return continuous_change_fail(change, ERR_INVALID,
                                       "An account can have at most %d sources, views and sinks.",
                                       CONTINUOUS_DEFINITIONS_MAX);
-    return budget_admits(reactor_budget(continuous->options.reactor)) ? ERR_OK
-                                                                      : fail_for_memory(change);
+    return budget_admits(reactor_budget(continuous->options.reactor))
+               ? ERR_OK
+               : continuous_change_fail_for_memory(change);
 }
 
 /* Ends a statement that cannot apply, which IF EXISTS or IF NOT EXISTS turns into a success. */
@@ -235,12 +290,13 @@ static enum err refuse(struct continuous_change *change, bool is_tolerated, cons
     change->result.action = "unchanged";
     change->result.offset = statement->name_offset;
     (void)continuous_change_fail(change, is_tolerated ? ERR_OK : ERR_INVALID, "The %s %s %s.",
-                                 nouns[object], (const char *)statement->name.data, why);
+                                 objects[object].noun, (const char *)statement->name.data, why);
     return ERR_INVALID;
 }
 
 /* Checks that the name is defined or free, as the statement requires. */
-static enum err check_existence(struct continuous_change *change)
+static enum err check_existence(struct continuous_change *change,
+                                const struct continuous_topic *name)
 {
     const struct syntax_statement *statement = &change->statement;
     bool creates = statement->verb == SYNTAX_CREATE;
@@ -259,7 +315,7 @@ static enum err check_existence(struct continuous_change *change)
     if (definition->is_unreadable && statement->verb != SYNTAX_DROP)
         return refuse(change, false,
                       "can only be dropped, because this version cannot read its definition");
-    return statement->object == SYNTAX_SOURCE ? ERR_OK : authorize_existing(change);
+    return statement->object == SYNTAX_SOURCE ? ERR_OK : authorize_existing(change, name);
 }
 
 static enum err widen_times(struct continuous_change *change)
@@ -278,10 +334,6 @@ static enum err widen_times(struct continuous_change *change)
 static enum err prepare_source(struct continuous_change *change,
                                const struct continuous_topic *topic)
 {
-    if (change->statement.verb == SYNTAX_DROP) {
-        change->is_removing = true;
-        return ERR_OK;
-    }
     if (broker_topic_find(change->continuous->core, BROKER_SCOPE_BOTH, topic->stored))
         return continuous_change_check_shared(change, topic) ? change->result.err
                                                              : widen_times(change);
@@ -291,75 +343,6 @@ static enum err prepare_source(struct continuous_change *change,
         change, ERR_INVALID,
         "There is no topic %s. A source describes an existing topic; create the topic first.",
         topic->name);
-}
-
-/* Returns a query that reads the topic, or NULL. */
-static const struct continuous_definition *reader_of(struct continuous *continuous,
-                                                     const struct continuous_topic *topic)
-{
-    list_for_each (node, &continuous->queries) {
-        const struct continuous_definition *other =
-            LIST_ENTRY(node, struct continuous_query, node)->definition;
-        for (size_t i = 0; other->phase != CONTINUOUS_DROPPING && i < other->input_count; i++)
-            if (slice_equal(other->inputs[i].stored, topic->stored))
-                return other;
-    }
-    return NULL;
-}
-
-/* Gives the draft a readable statement, of which dropping needs only the name and the number of
- * tasks. Topics that the record does not identify are left alone. */
-static enum err prepare_unreadable(struct continuous_change *change)
-{
-    struct continuous_definition *draft = &change->draft;
-    if (!draft->state.stored.data) {
-        diag_set(&change->result.message, "Its topics are not known, and remain.");
-        change->is_removing = true;
-        return ERR_OK;
-    }
-    const struct broker_topic *state =
-        broker_topic_find_id(change->continuous->core, BROKER_SCOPE_CLUSTER, &draft->state.id);
-    uint32_t count = state ? state->partition_count / (draft->by_key.stored.data ? 2 : 1) : 1;
-    bool is_view = draft->statement.object == SYNTAX_VIEW;
-    text_clear(&change->value);
-    text_add_format(&change->value, "CREATE %s \"%s\"%s WITH (parallelism = %u) AS SELECT 1",
-                    is_view ? "MATERIALIZED VIEW" : "SINK",
-                    (const char *)draft->statement.name.data, is_view ? "" : " INTO unknown",
-                    MAX(MIN(count, (uint32_t)SYNTAX_PARALLELISM_MAX), 1u));
-    draft->statement.text = arena_copy(&change->arena, text_slice(&change->value));
-    return change->value.failed || !draft->statement.text.data ? fail_for_memory(change) : ERR_OK;
-}
-
-static enum err prepare_drop(struct continuous_change *change)
-{
-    struct continuous *continuous = change->continuous;
-    struct continuous_definition *draft = &change->draft;
-    bool has_topic = broker_topic_find_id(continuous->core, BROKER_SCOPE_BOTH, &draft->target.id);
-    const struct continuous_definition *reader =
-        has_topic ? reader_of(continuous, &draft->target) : NULL;
-    if (reader)
-        return continuous_change_fail(
-            change, ERR_INVALID, "The %s %s reads this view and must be dropped first.",
-            nouns[reader->statement.object], (const char *)reader->statement.name.data);
-    const struct broker_topic *letters =
-        broker_topic_find_id(continuous->core, BROKER_SCOPE_BOTH, &draft->dead.id);
-    bool keeps_letters = draft->dead.stored.data &&
-                         (reader_of(continuous, &draft->dead) ||
-                          !continuous_rights_allows(continuous, &change->caller,
-                                                    SECURITY_ACL_DELETE, draft->dead.stored));
-    if ((keeps_letters || !broker_settings_now(continuous->core)->delete_topic_enable) && letters &&
-        broker_mask_letters_needs_query(continuous->core, letters))
-        return continuous_change_fail(
-            change, ERR_INVALID,
-            "The topic %s would remain without the protection of its source's mask. First delete "
-            "it, or set " BROKER_MASK_LETTERS_SETTINGS ".",
-            draft->dead.name);
-    if (keeps_letters) {
-        diag_set(&change->result.message, "The topic %s remains.", draft->dead.name);
-        draft->dead = (struct continuous_topic){0};
-    }
-    draft->phase = CONTINUOUS_DROPPING;
-    return draft->is_unreadable ? prepare_unreadable(change) : ERR_OK;
 }
 
 /* Resuming a query that has reported lost input is the agreement to go on without it. */
@@ -394,13 +377,21 @@ static enum err prepare(struct continuous_change *change, const struct continuou
         return prepare_resume(change);
     case SYNTAX_DROP:
         *action = "dropped";
-        return statement->object == SYNTAX_SOURCE ? prepare_source(change, name)
-                                                  : prepare_drop(change);
+        change->is_removing = !syntax_is_continuous(statement);
+        return change->is_removing ? ERR_OK : continuous_drop_prepare(change);
+    case SYNTAX_RENAME:
+        *action = "renamed";
+        return continuous_plain_rename(change);
+    case SYNTAX_REFRESH:
+        *action = "refreshed";
+        return ERR_OK;
     default:
         *action = change->query ? "replaced" : "created";
         draft->statement = *statement;
         if (!change->request.addition)
             draft->creator = continuous_rights_creator(&change->caller);
+        if (statement->object == SYNTAX_PLAIN_VIEW && !change->query)
+            return continuous_plain_check_name(change, name);
         return statement->object == SYNTAX_SOURCE ? prepare_source(change, name) : ERR_OK;
     }
 }
@@ -434,9 +425,11 @@ static enum err check_releases(struct continuous_change *change)
 {
     struct continuous *continuous = change->continuous;
     const struct syntax_statement *statement = &change->statement;
-    const char *feature = "The statement uses a newer option or type";
+    bool needs_0_6 = statement->is_after_0_5 || statement->verb == SYNTAX_REFRESH;
+    const char *feature =
+        needs_0_6 ? "The statement has a newer form" : "The statement uses a newer option or type";
     struct diag why;
-    if (statement->verb != SYNTAX_CREATE)
+    if (statement->verb != SYNTAX_CREATE && statement->verb != SYNTAX_REFRESH)
         return ERR_OK;
     enum err err = broker_registry_node_check_levels(continuous->core, feature, &why);
     change->is_legacy = err != ERR_OK;
@@ -448,8 +441,8 @@ static enum err check_releases(struct continuous_change *change)
     /* The planner itself finds out whether a node of 0.4 can run a plan of 0.5. */
     change->meaning = err ? PLAN_MEANING_0_5 : PLAN_MEANING_NEWEST;
     if (err == ERR_NO_MEMORY)
-        return fail_for_memory(change);
-    return (change->is_legacy && syntax_is_extended(statement)) ||
+        return continuous_change_fail_for_memory(change);
+    return (err && needs_0_6) || (change->is_legacy && syntax_is_extended(statement)) ||
                    (change->has_0_4 && statement->is_after_0_4)
                ? continuous_change_fail(change, ERR_INVALID, "%s.", why.text)
                : ERR_OK;
@@ -462,14 +455,16 @@ static enum err look_up(struct continuous_change *change, struct continuous_topi
     enum err err = continuous_change_name(change, change->statement.name, out_name);
     if (err)
         return err;
-    struct slice stored = out_name->stored;
-    uint8_t *key = arena_alloc(&change->arena, 1 + stored.size);
-    if (!key)
-        return fail_for_memory(change);
-    key[0] = is_source ? CONTINUOUS_KEY_SOURCE : CONTINUOUS_KEY_QUERY;
-    memcpy(key + 1, stored.data, stored.size);
-    change->key = slice_make(key, 1 + stored.size);
-    change->query = continuous_find(change->continuous, key[0], stored);
+    uint8_t kind = objects[change->statement.object].key;
+    err = continuous_change_select(change, kind, out_name->stored);
+    if (err)
+        return err;
+    /* All views and sinks share their names. */
+    if (!change->query && !is_source)
+        change->query = continuous_find(change->continuous,
+                                        kind == CONTINUOUS_KEY_PLAIN ? CONTINUOUS_KEY_QUERY
+                                                                     : CONTINUOUS_KEY_PLAIN,
+                                        out_name->stored);
     /* A source changes what every query of the topic returns. */
     return is_source ? continuous_change_authorize(change, SECURITY_ACL_ALTER, out_name) : ERR_OK;
 }
@@ -478,6 +473,7 @@ static void begin(struct continuous_change *change)
 {
     const struct syntax_statement *statement = &change->statement;
     struct continuous_topic name;
+    change->has_more = false;
     enum err err = check_server(change);
     if (!err)
         err = check_releases(change);
@@ -488,13 +484,17 @@ static void begin(struct continuous_change *change)
     if (statement->is_explain)
         change->query = NULL;
     else if (!err)
-        err = check_existence(change);
+        err = check_existence(change, &name);
     if (!err)
         err = prepare(change, &name);
     if (err)
         continuous_change_end(change);
-    else if (statement->verb == SYNTAX_CREATE && statement->object != SYNTAX_SOURCE)
+    else if (statement->verb == SYNTAX_CREATE && syntax_is_continuous(statement))
         continuous_create_begin(change);
+    else if (statement->verb == SYNTAX_CREATE && statement->object == SYNTAX_PLAIN_VIEW)
+        continuous_plain_create(change);
+    else if (statement->verb == SYNTAX_REFRESH)
+        continuous_refresh_begin(change);
     else
         continuous_settle_store(change);
 }
@@ -585,6 +585,10 @@ static enum audit_action audit_action_of(enum syntax_verb verb)
         return AUDIT_QUERY_PAUSE;
     case SYNTAX_RESUME:
         return AUDIT_QUERY_RESUME;
+    case SYNTAX_RENAME:
+        return AUDIT_QUERY_RENAME;
+    case SYNTAX_REFRESH:
+        return AUDIT_QUERY_REFRESH;
     case SYNTAX_QUERY:
         break;
     }
@@ -614,7 +618,7 @@ static enum err admit(struct continuous_change *change)
         (statement->is_explain && statement->object == SYNTAX_SOURCE))
         return continuous_change_fail(change, ERR_INVALID,
                                       "Only a materialized view or a sink can be explained.");
-    result->kind = kinds[statement->object];
+    result->kind = objects[statement->object].kind;
     result->name = statement->name;
     result->statement = statement->text;
     result->audit_action = audit_action_of(statement->verb);

@@ -5,6 +5,8 @@
 #include "sql/continuous/port.h"
 #include "sql/continuous/state.h"
 
+struct query_engine;
+
 #define CONTINUOUS_CHANGE_SETTINGS_MAX 10
 
 /* Core 0 owns it, except while its job runs. */
@@ -30,13 +32,17 @@ struct continuous_change {
     bool has_0_4;              /* a node runs version 0.4, or an earlier one */
     bool is_stopping;          /* waits for the query's tasks to stop */
     bool is_removing;          /* writes a tombstone instead of the draft */
-    size_t step;               /* the next topic to create or delete, or the next task to fence */
-    struct list *copied;       /* downgrade.c: the query that was stored again last, or NULL */
-    struct text value;         /* the encoded draft */
+    /* RENAME and CASCADE change several definitions, each in a *part* of the statement. */
+    bool has_more;       /* another part follows this one */
+    size_t part_count;   /* of those that have ended */
+    size_t step;         /* the next topic to create or delete, or the next task to fence */
+    struct list *copied; /* downgrade.c: the query that was stored again last, or NULL */
+    struct text value;   /* the encoded draft */
     char transactional_id[CONTINUOUS_PORT_NAME_SIZE];
     struct broker_setting_pair settings[CONTINUOUS_CHANGE_SETTINGS_MAX];
     char mark[24];           /* the value of a setting */
     int64_t offset;          /* in __queries, of the definition for which the answer waits */
+    int64_t refreshed;       /* the frontier for which REFRESH waits instead */
     struct core_timer timer; /* ends that wait */
     union {
         struct broker_call enter;
@@ -57,8 +63,13 @@ void continuous_change_refuse_all(struct continuous *continuous);
 /* Sets the result's message and returns err, which becomes the result's error. */
 enum err continuous_change_fail(struct continuous_change *change, enum err err, const char *format,
                                 ...) PRINTF_LIKE(3, 4);
+enum err continuous_change_fail_for_memory(struct continuous_change *change);
+/* Returns a name such as "materialized view". */
+const char *continuous_change_noun(enum syntax_object object);
 /* Gives the change up because another node has changed the catalogue. A statement runs again. */
 void continuous_change_repeat(struct continuous_change *change);
+/* Runs change->job on a thread. If none can be started, it calls its done inside the call. */
+void continuous_change_submit(struct continuous_change *change);
 /* Answers the client and frees the change. */
 void continuous_change_end(struct continuous_change *change);
 /* Lets the next change begin. If the statement has paused or replaced a query, the answer follows
@@ -69,6 +80,10 @@ void continuous_change_answer(struct continuous *continuous);
 /* Returns the stored form of a name in the caller's account. Errors: ERR_INVALID, ERR_NO_MEMORY. */
 NODISCARD enum err continuous_change_name(struct continuous_change *change, struct slice name,
                                           struct continuous_topic *out);
+/* Makes the definition of this kind and stored name the one that the change stores. Errors:
+ * ERR_NO_MEMORY. */
+NODISCARD enum err continuous_change_select(struct continuous_change *change, uint8_t kind,
+                                            struct slice stored);
 /* Fails the change with ERR_ACCESS unless the caller may perform the operation on the topic. */
 NODISCARD enum err continuous_change_authorize(struct continuous_change *change,
                                                enum security_acl_operation operation,
@@ -82,6 +97,32 @@ NODISCARD enum err continuous_change_check_shared(struct continuous_change *chan
 void continuous_create_begin(struct continuous_change *change);
 /* If the draft needs a dead-letter topic and has none, has it created. */
 NODISCARD enum err continuous_create_dead_topic(struct continuous_change *change);
+
+/* --- plain.c --- */
+/* Fails the change unless the caller may create a plain view of that name, and it is free. */
+NODISCARD enum err continuous_plain_check_name(struct continuous_change *change,
+                                               const struct continuous_topic *name);
+/* Checks the query of CREATE VIEW on a thread, then stores it. */
+void continuous_plain_create(struct continuous_change *change);
+/* Prepares a part of RENAME. */
+NODISCARD enum err continuous_plain_rename(struct continuous_change *change);
+/* Sets out to the statement with the queries of its plain views in place of their names. It runs
+ * in the job of the change, and describes an error in the change. */
+NODISCARD enum err continuous_plain_expand(struct continuous_change *change,
+                                           struct query_engine *engine,
+                                           const struct syntax_statement *statement,
+                                           struct syntax_statement *out);
+
+/* --- drop.c --- */
+/* Fills in the draft for DROP of a materialized view or a sink, or for a part of its CASCADE. */
+NODISCARD enum err continuous_drop_prepare(struct continuous_change *change);
+
+/* --- refresh.c --- */
+/* Checks REFRESH, and stores the view with a new serial number. */
+void continuous_refresh_begin(struct continuous_change *change);
+/* Lets the next change begin, and answers when the view has reached that number. */
+void continuous_refresh_wait(struct continuous_change *change);
+void continuous_refresh_refuse_all(struct continuous *continuous);
 
 /* --- downgrade.c --- */
 /* Call for each definition that is read from continuous.log or appended to it. */

@@ -68,6 +68,7 @@ void continuous_define(struct continuous_query *query,
         budget_charge_always(budget, take_definition->arena.size_total);
         query->damage = continuous_damage(continuous);
         continuous->serial = MAX(continuous->serial, take_definition->serial);
+        continuous->serial = MAX(continuous->serial, take_definition->refreshed);
         return;
     }
     continuous_task_free_all(query);
@@ -147,7 +148,7 @@ static enum err record_load(struct statelog_partition *partition, const struct b
     struct continuous *continuous = CONTAINER_OF(partition->statelog, struct continuous, log);
     struct slice key = record->key;
     /* A kind of definition that a later release adds must not count as damage. */
-    if (key.size > 0 && key.data[0] != CONTINUOUS_KEY_SOURCE && key.data[0] != CONTINUOUS_KEY_QUERY)
+    if (key.size > 0 && !continuous_definition_is_kind(key.data[0]))
         return ERR_OK;
     enum err err = continuous_load(continuous, key, record->value);
     struct continuous_query *query = err ? NULL : map_get(&continuous->by_key, key);
@@ -348,6 +349,7 @@ enum err continuous_open(const struct continuous_options *options, struct contin
     list_init(&continuous->queries);
     list_init(&continuous->statements);
     list_init(&continuous->answers);
+    list_init(&continuous->refreshes);
     list_init(&continuous->unsettled);
     list_init(&continuous->delayed);
     list_init(&continuous->waiters);
@@ -379,6 +381,7 @@ void continuous_stop(struct continuous *continuous)
     core_timer_cancel(continuous->core, &continuous->letters.timer);
     loading_end(continuous);
     continuous_change_refuse_all(continuous);
+    continuous_refresh_refuse_all(continuous);
     if (continuous->shared)
         continuous_shared_stop(continuous->shared);
     list_for_each (node, &continuous->queries)

@@ -79,9 +79,9 @@ struct continuous_result {
     size_t offset;           /* of the error in the statement; SIZE_MAX if unknown */
     enum syntax_fault fault; /* of the error ERR_INVALID */
     const char *operation;   /* "create", "alter" or "drop"; NULL for EXPLAIN and syntax errors */
-    const char *kind;        /* "source", "view" or "sink" */
-    const char *action; /* "created", "replaced", "paused", "resumed", "dropped", "unchanged" */
-    bool is_stored;     /* the catalogue has changed, even if a later part of the work failed */
+    const char *kind;        /* "source", "view", "sink" or "plain view" */
+    const char *action;      /* such as "created", "replaced", "dropped" or "unchanged" */
+    bool is_stored; /* the catalogue has changed, even if a later part of the work failed */
     enum audit_action audit_action; /* set with operation */
     struct slice name;
     struct slice statement;
@@ -100,9 +100,11 @@ struct continuous_request {
     void (*done)(void *arg, const struct continuous_result *result);
     void *arg;
 };
-/* Executes CREATE, ALTER, DROP or EXPLAIN CREATE. Statements run one at a time. */
+/* Executes CREATE, ALTER, REFRESH, DROP or EXPLAIN CREATE. Statements run one at a time. */
 void continuous_execute(struct continuous *continuous, const struct continuous_request *request);
 
 /* Tells an ad-hoc query what the definitions say about a topic. */
 void continuous_describe(const struct continuous *continuous, const struct broker_topic *topic,
                          struct query_declaration *out);
+/* Their argument is the address of a pointer to the service, which is opened after sql/query. */
+extern const struct query_views_ops continuous_plain_ops;

@@ -232,21 +232,31 @@ static enum err library_record(struct continuous_change *change)
     return ERR_OK;
 }
 
-static enum err plan_run(struct continuous_job *job)
+static void error_report(const struct planning *planning, struct syntax_error *error)
 {
-    struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
+    struct continuous_change *change = planning->change;
+    size_t start = (size_t)(change->statement.select.data - change->statement.text.data);
+    if (error->offset != SIZE_MAX && error->offset >= start) {
+        error->offset -= start;
+        syntax_views_locate(&planning->engine.views, &error->offset, &error->diag);
+        error->offset += start;
+    }
+    change->diag = error->diag;
+    change->result.offset = error->offset;
+    change->result.fault = planning->lacks_topic ? SYNTAX_FAULT_NO_TABLE : error->fault;
+}
+
+/* The plan has the expanded statement, and the definition the one that the user wrote. */
+static enum err plan_expanded(struct planning *planning, const struct syntax_statement *expanded)
+{
+    struct continuous_change *change = planning->change;
+    struct continuous_job *job = &change->job;
     const struct continuous_sink_ops *sink = continuous_sink_of(&change->draft, NULL);
-    struct planning planning = {.change = change,
-                                .engine = {.options = change->continuous->threads.host.options,
-                                           .replies = job->replies,
-                                           .meter = &job->meter,
-                                           .typed_output = change->statement.options.typed_output,
-                                           .caller = &change->caller}};
     bool keeps_state = change->query && !continuous_replace_rebuilds(change);
     const struct operator_plan_request request = {
-        .statement = &change->statement,
+        .statement = expanded,
         .describe = describe,
-        .arg = &planning,
+        .arg = planning,
         .meter = &job->meter,
         .frozen = frozen_plan,
         .is_legacy = change->is_legacy,
@@ -257,25 +267,40 @@ static enum err plan_run(struct continuous_job *job)
                                : NULL,
         .meaning = change->meaning};
     struct syntax_error error = {0};
-    enum err err = plan_make(&planning, &request, &error);
+    enum err err = plan_make(planning, &request, &error);
     if (!err) {
         change->draft.meaning = operator_plan_summary(change->plan)->meaning;
         change->draft.has_meaning = change->draft.meaning < PLAN_MEANING_COUNT;
     }
     if (err) {
-        change->diag = error.diag;
-        change->result.offset = error.offset;
-        change->result.fault = planning.lacks_topic ? SYNTAX_FAULT_NO_TABLE : error.fault;
+        error_report(planning, &error);
     } else if (!keeps_state) {
-        err = inputs_fill(&planning);
+        err = inputs_fill(planning);
     } else if (change->query->plan && !change->is_legacy) {
         err = operator_plan_inherit(&change->plan, change->query->plan, &job->meter);
         change->diag = job->meter.diag;
     }
     if (!err)
         err = library_record(change);
-    if (!err && sink->planned)
-        err = sink->planned(change, planning.typed);
+    return !err && sink->planned ? sink->planned(change, planning->typed) : err;
+}
+
+static enum err plan_run(struct continuous_job *job)
+{
+    struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
+    struct planning planning = {.change = change,
+                                .engine = {.options = change->continuous->threads.host.options,
+                                           .replies = job->replies,
+                                           .meter = &job->meter,
+                                           .typed_output = change->statement.options.typed_output,
+                                           .caller = &change->caller}};
+    struct syntax_statement expanded;
+    enum err err = continuous_plain_expand(change, &planning.engine, &change->statement, &expanded);
+    /* The samples of topics must not depend on the dialect. source_for() applies it. */
+    planning.engine.dialect = SYNTAX_SQLITE;
+    if (!err)
+        err = plan_expanded(&planning, &expanded);
+    arena_deinit(&planning.engine.arena);
     continuous_follow_plan_release(planning.typed);
     while (planning.engine.topics) {
         struct query_topic *topic = planning.engine.topics;
@@ -467,12 +492,7 @@ static void plan_done(struct continuous_job *job, enum err err)
 
 void continuous_create_begin(struct continuous_change *change)
 {
-    struct continuous *continuous = change->continuous;
     change->job.run = plan_run;
     change->job.done = plan_done;
-    enum err err = continuous_threads_start(&continuous->threads, continuous->options.query);
-    if (err)
-        plan_done(&change->job, err);
-    else
-        continuous_threads_submit(&continuous->threads, &change->job, true);
+    continuous_change_submit(change);
 }

@@ -1,13 +1,14 @@
 // Writes and reads definitions and the progress of tasks.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Both are JSON objects. The key of a definition in __queries is 's' for a source or 'q' for a view
-// or sink, followed by the name in the stored form of a topic name, which includes the account.
+// Both are JSON objects. The key of a definition in __queries is 's' for a source, 'q' for a
+// materialized view or a sink, or 'v' for a plain view, followed by the name in the stored form of
+// a topic name, which includes the account. Versions before 0.6 skip the last kind.
 //
 //   {"version":1, "statement":"CREATE ...", "phase":"ready", "created":MS,
 //    "login":"kafka", "account":"$G", "user":"alice", "address":BASE64,
-//    "paused":true, "serial":N, "defaults":N, "skips":N, "plan":BASE64, "partitions":N,
-//    "revision":N, "generations":[N, ...], "former":[STORED_NAME, ...],
+//    "paused":true, "serial":N, "refreshed":N, "defaults":N, "skips":N, "plan":BASE64,
+//    "partitions":N, "revision":N, "generations":[N, ...], "former":[STORED_NAME, ...],
 //    "library":{"version":N, "conversions":N, "mathematics":N, "icu":true}, "meaning":"0.6",
 //    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "by_key":TOPIC, "inputs":[TOPIC, ...],
 //    "schema":{"id":N, "type":"AVRO", "text":TEXT, "imports":[{"name":NAME, "text":TEXT,
@@ -27,7 +28,8 @@
 // the earlier inputs of a query with "generations" are unknown. Without the second, a setting names
 // the SQLite. Without the third, a replacement tries each meaning (plan/meaning.h).
 //
-// A source has only the first two lines. Progress is the record 'r' of a state topic:
+// A source and a plain view have only the first two lines. Progress is the record 'r' of a state
+// topic:
 //
 //   {"in":N, "out":N, "dead":N, "skipped":N, "rounded":N, "skips":N, "frontier":N,
 //    "revision":BASE64, "clocked":true, "topics":[UUID, ...]}
@@ -179,9 +181,10 @@ void continuous_definition_encode(const struct continuous_definition *definition
     json_string(w, "account", creator->account);
     json_string(w, "user", creator->name);
     json_base64(w, "address", slice_make(creator->address, sizeof(creator->address)));
-    if (definition->statement.object != SYNTAX_SOURCE) {
+    if (syntax_is_continuous(&definition->statement)) {
         json_flag(w, "paused", definition->is_paused);
         json_int_nonzero(w, "serial", definition->serial);
+        json_int_nonzero(w, "refreshed", definition->refreshed);
         json_int(w, "defaults", definition->has_old_defaults ? DEFAULTS_OLD : DEFAULTS);
         json_int(w, "skips", definition->skip_count);
         json_int_nonzero(w, "revision", definition->revision);
@@ -373,6 +376,7 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
     out->is_paused = json_is(json_get(root, "paused"), JSON_TRUE);
     out->skip_count = json_get_int(root, "skips");
     out->serial = MIN(json_get_int(root, "serial"), INT64_MAX / 2);
+    out->refreshed = MIN(json_get_int(root, "refreshed"), INT64_MAX / 2);
     int64_t defaults = json_get_int(root, "defaults");
     out->has_old_defaults = defaults ? defaults == DEFAULTS_OLD : out->serial == 0;
     out->revision = MIN(json_get_int(root, "revision"), INT64_MAX / 2);
@@ -438,7 +442,7 @@ static enum err root_decode(const struct json_node *root, struct continuous_defi
         err = ERR_CORRUPT;
     if (!err)
         err = creator_decode(root, &out->arena, &out->creator);
-    return err || out->statement.object == SYNTAX_SOURCE ? err : query_decode(root, out);
+    return err || !syntax_is_continuous(&out->statement) ? err : query_decode(root, out);
 }
 
 static struct continuous_definition *definition_new(void)
@@ -475,9 +479,10 @@ static enum err root_salvage(struct slice key, const struct json_node *root,
                              struct continuous_definition *out)
 {
     bool is_source = key.data[0] == CONTINUOUS_KEY_SOURCE;
+    bool is_query = key.data[0] == CONTINUOUS_KEY_QUERY;
     struct continuous_topic own = {0};
     enum err err = creator_decode(root, &out->arena, &out->creator);
-    if (!err && !is_source)
+    if (!err && is_query)
         err = query_decode(root, out);
     if (err == ERR_NO_MEMORY ||
         !continuous_definition_name(&own, slice_make(key.data + 1, key.size - 1), &out->arena))
@@ -486,13 +491,14 @@ static enum err root_salvage(struct slice key, const struct json_node *root,
         *out = (struct continuous_definition){
             .arena = out->arena, .creator = out->creator, .target = own};
     /* A statement names its inputs, so it is hidden if the rights on them cannot be checked. */
-    struct slice text = err && !is_source ? SLICE_NULL : json_get_string(root, "statement");
+    struct slice text = err && is_query ? SLICE_NULL : json_get_string(root, "statement");
     bool is_sink = !err && uuid_is_zero(&out->target.id);
     out->statement =
         (struct syntax_statement){.verb = SYNTAX_CREATE,
-                                  .object = is_source ? SYNTAX_SOURCE
-                                            : is_sink ? SYNTAX_SINK
-                                                      : SYNTAX_VIEW,
+                                  .object = is_source   ? SYNTAX_SOURCE
+                                            : !is_query ? SYNTAX_PLAIN_VIEW
+                                            : is_sink   ? SYNTAX_SINK
+                                                        : SYNTAX_VIEW,
                                   .text = arena_copy(&out->arena, slice_or_empty(text)),
                                   .name = slice_text(own.name),
                                   .options.parallelism = 1};
@@ -505,8 +511,7 @@ static enum err root_salvage(struct slice key, const struct json_node *root,
 enum err continuous_definition_salvage(struct slice key, struct slice value,
                                        struct continuous_definition **out)
 {
-    if (key.size < 2 ||
-        (key.data[0] != CONTINUOUS_KEY_SOURCE && key.data[0] != CONTINUOUS_KEY_QUERY) ||
+    if (key.size < 2 || !continuous_definition_is_kind(key.data[0]) ||
         !is_topic_name(slice_make(key.data + 1, key.size - 1)))
         return ERR_CORRUPT;
     struct continuous_definition *definition = definition_new();

@@ -8,6 +8,13 @@
 /* The first byte of a key of __queries. */
 #define CONTINUOUS_KEY_SOURCE 's'
 #define CONTINUOUS_KEY_QUERY  'q'
+#define CONTINUOUS_KEY_PLAIN  'v'
+
+static inline bool continuous_definition_is_kind(uint8_t kind)
+{
+    return kind == CONTINUOUS_KEY_SOURCE || kind == CONTINUOUS_KEY_QUERY ||
+           kind == CONTINUOUS_KEY_PLAIN;
+}
 
 /* Each phase is stored before its work begins, so that the work continues after a crash. */
 enum continuous_phase {
@@ -36,9 +43,10 @@ struct continuous_definition {
     int64_t created_ms;
     enum continuous_phase phase;
     bool is_unreadable; /* see continuous_definition_salvage() */
-    /* The rest is for views and sinks. */
+    /* The rest is for materialized views and sinks. */
     bool is_paused;
-    int64_t serial; /* greater than that of every earlier query; 0 if an old release stored it */
+    int64_t serial;    /* greater than that of every earlier query; 0 if an old release stored it */
+    int64_t refreshed; /* the serial number of the last REFRESH, or 0 */
     bool has_old_defaults; /* version 0.3 has created the query; see continuous_step_on_idle() */
     int64_t skip_count;    /* how often a user has agreed to skip input that is lost */
     /* The number of rebuilds. For the plan before each, the bits from 32 on have

@@ -157,6 +157,7 @@ enum err continuous_replace_check(struct continuous_change *change)
             "window, keys and use of ttl, and no new aggregate. Drop the query and create it "
             "again, or add the option rebuild = true.");
     change->draft.revision +=
-        after->can_restate && !has_same_rows(&old->statement, &change->statement);
+        after->can_restate &&
+        !has_same_rows(operator_plan_summary(change->query->plan)->statement, after->statement);
     return ERR_OK;
 }

@@ -145,10 +145,12 @@ static void version_add(struct query_rows *rows, const struct continuous_definit
     bool is_new = continuous_definition_newer_part(definition) ||
                   definition->statement.is_after_0_4 ||
                   operator_plan_is_after_0_4(definition->plan);
-    const char *version = continuous_definition_is_legacy(definition)    ? "0.3"
-                          : operator_plan_is_after_0_5(definition->plan) ? "0.6"
-                          : is_new                                       ? "0.5"
-                                                                         : "0.4";
+    bool is_newest =
+        definition->statement.is_after_0_5 || operator_plan_is_after_0_5(definition->plan);
+    const char *version = continuous_definition_is_legacy(definition) ? "0.3"
+                          : is_newest                                 ? "0.6"
+                          : is_new                                    ? "0.5"
+                                                                      : "0.4";
     query_rows_add_text(rows, slice_text(definition->is_unreadable ? NULL : version));
 }
 
@@ -211,9 +213,9 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
         rows, slice_text(definition->has_meaning ? plan_meaning_name(definition->meaning) : NULL));
 }
 
-static bool is_source(const struct continuous_query *query)
+static bool runs(const struct continuous_query *query)
 {
-    return query->definition->statement.object == SYNTAX_SOURCE;
+    return syntax_is_continuous(&query->definition->statement);
 }
 
 static void rows_end(const struct continuous *continuous, struct query_rows *rows)
@@ -227,7 +229,7 @@ void continuous_report_queries(struct continuous *continuous, struct query_rows 
 {
     list_for_each (node, &continuous->queries) {
         struct continuous_query *query = LIST_ENTRY(node, struct continuous_query, node);
-        if (!is_source(query) && is_visible(query, query_rows_caller(rows)))
+        if (runs(query) && is_visible(query, query_rows_caller(rows)))
             query_add(rows, query);
     }
     rows_end(continuous, rows);
@@ -237,12 +239,28 @@ void continuous_report_sources(struct continuous *continuous, struct query_rows 
 {
     list_for_each (node, &continuous->queries) {
         const struct continuous_query *query = LIST_ENTRY(node, struct continuous_query, node);
-        if (!is_source(query) || !is_visible(query, query_rows_caller(rows)))
+        if (query->definition->statement.object != SYNTAX_SOURCE ||
+            !is_visible(query, query_rows_caller(rows)))
             continue;
         query_rows_add_text(rows, query->definition->statement.name);
         query_rows_add_text(rows, query->definition->statement.text);
         creation_add(rows, query->definition);
         version_add(rows, query->definition);
+    }
+    rows_end(continuous, rows);
+}
+
+void continuous_report_views(struct continuous *continuous, struct query_rows *rows)
+{
+    list_for_each (node, &continuous->queries) {
+        const struct continuous_query *query = LIST_ENTRY(node, struct continuous_query, node);
+        const struct syntax_statement *statement = &query->definition->statement;
+        if (statement->object != SYNTAX_PLAIN_VIEW || !is_visible(query, query_rows_caller(rows)))
+            continue;
+        query_rows_add_text(rows, statement->name);
+        query_rows_add_text(rows, statement->text);
+        query_rows_add_text(rows, statement->select);
+        creation_add(rows, query->definition);
     }
     rows_end(continuous, rows);
 }
@@ -312,18 +330,30 @@ static void samples_add(struct text *out, enum family family, struct continuous_
     }
 }
 
+/* After a RESUME, the tasks have the user's pause as their reason until they start. */
+static bool is_halted(const struct summary *summary)
+{
+    return summary->state == CONTINUOUS_STATE_PAUSED &&
+           strcmp(summary->reason, CONTINUOUS_TASK_PAUSED) != 0;
+}
+
+int64_t continuous_report_frontier(struct continuous_query *query, bool *out_is_stopped)
+{
+    const struct summary summary = summary_of(query);
+    *out_is_stopped = query->definition->is_paused || is_halted(&summary) ||
+                      summary.state == CONTINUOUS_STATE_DROPPING;
+    return summary.frontier;
+}
+
 size_t continuous_report_count_halted(struct continuous *continuous)
 {
     size_t count = 0;
     list_for_each (node, &continuous->queries) {
         struct continuous_query *query = LIST_ENTRY(node, struct continuous_query, node);
-        if (is_source(query) || query->definition->is_paused)
+        if (!runs(query) || query->definition->is_paused)
             continue;
-        /* After a RESUME, the tasks have the user's pause as their reason until they start. */
-        struct summary summary = summary_of(query);
-        if (summary.state == CONTINUOUS_STATE_PAUSED &&
-            strcmp(summary.reason, CONTINUOUS_TASK_PAUSED) != 0)
-            count++;
+        const struct summary summary = summary_of(query);
+        count += is_halted(&summary);
     }
     return count;
 }
@@ -334,7 +364,7 @@ void continuous_report_metrics(struct continuous *continuous, struct text *out)
         exposition_family(out, families[i][0], families[i][1], families[i][2]);
         list_for_each (node, &continuous->queries) {
             struct continuous_query *query = LIST_ENTRY(node, struct continuous_query, node);
-            if (!is_source(query))
+            if (runs(query))
                 samples_add(out, (enum family)i, query);
         }
     }

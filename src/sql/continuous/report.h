@@ -4,6 +4,8 @@
 
 #include "sql/continuous/continuous.h"
 
+struct continuous_query;
+
 #define CONTINUOUS_REPORT_QUERIES                                                                  \
     "name TEXT, kind TEXT, statement TEXT, sources TEXT, target TEXT, target_kind TEXT, "          \
     "state TEXT, reason TEXT, node INTEGER, lag INTEGER, in_rate REAL, out_rate REAL, "            \
@@ -14,9 +16,15 @@
 #define CONTINUOUS_REPORT_SOURCES                                                                  \
     "name TEXT, statement TEXT, creator TEXT, created INTEGER, min_version TEXT"
 
-/* Fill sys.queries and sys.sources, which have the columns above. */
+#define CONTINUOUS_REPORT_VIEWS                                                                    \
+    "name TEXT, statement TEXT, query TEXT, creator TEXT, created INTEGER"
+
+/* Fill sys.queries, sys.sources and sys.views, which have the columns above. */
 void continuous_report_queries(struct continuous *continuous, struct query_rows *rows);
 void continuous_report_sources(struct continuous *continuous, struct query_rows *rows);
+void continuous_report_views(struct continuous *continuous, struct query_rows *rows);
+/* Returns the least frontier of a query's tasks, and whether it is paused or being dropped. */
+int64_t continuous_report_frontier(struct continuous_query *query, bool *out_is_stopped);
 /* Counts the queries that are paused although no user has paused them. */
 size_t continuous_report_count_halted(struct continuous *continuous);
 /* Appends the metrics of all queries in the Prometheus text format. */

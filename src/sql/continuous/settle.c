@@ -423,7 +423,7 @@ void continuous_settle(struct continuous_change *change)
         log_warn(core_logger(continuous->core), "continuous", "%s: " CONTINUOUS_UNREADABLE,
                  (const char *)query->definition->statement.name.data);
     }
-    if (query->definition->statement.object == SYNTAX_SOURCE || query->definition->is_unreadable) {
+    if (!syntax_is_continuous(&query->definition->statement) || query->definition->is_unreadable) {
         continuous_change_end(change);
         return;
     }
@@ -444,6 +444,8 @@ void continuous_settle(struct continuous_change *change)
         create_next(change);
     } else if (continuous_task_start_all(query)) {
         postpone(change, ERR_NO_MEMORY, "The query cannot be started");
+    } else if (change->statement.verb == SYNTAX_REFRESH) {
+        continuous_refresh_wait(change);
     } else {
         continuous_change_end_when_applied(change);
     }

@@ -50,7 +50,9 @@ struct continuous {
     struct continuous_change *change; /* the one that is running, or NULL */
     struct list unsettled;            /* queries that must be started, completed or dropped */
     struct list delayed;              /* the same, after a failed attempt */
-    struct list answers; /* of continuous_change, done but waiting for the tasks of other nodes */
+    struct list answers;   /* of continuous_change, done but waiting for the tasks of other nodes */
+    struct list refreshes; /* of continuous_change, waiting for their views to catch up */
+    size_t refresh_count;
     struct list waiters;
     struct {
         struct core_timer timer;

@@ -236,7 +236,7 @@ enum err continuous_status_apply(struct continuous_shared *shared, struct slice 
     struct continuous_query *query = map_get(
         &continuous->by_key, slice_make(key.data + KEY_HEAD_SIZE, key.size - KEY_HEAD_SIZE));
     /* The number of tasks of an unreadable definition is not known. */
-    if (!query || query->definition->statement.object == SYNTAX_SOURCE ||
+    if (!query || !syntax_is_continuous(&query->definition->statement) ||
         query->definition->is_unreadable || index >= continuous_task_count(query->definition))
         return ERR_OK;
     if (continuous_task_new_all(query))

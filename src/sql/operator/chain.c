@@ -12,7 +12,7 @@ static const struct operator_stage_ops *const ops_by_kind[] = {
     [PLAN_UNION] = &operator_chain_union_ops,     [PLAN_AGGREGATE] = &operator_chain_aggregate_ops,
     [PLAN_TOP] = &operator_chain_top_ops,         [PLAN_PARTITION] = &operator_chain_partition_ops,
     [PLAN_JOIN] = &operator_chain_join_ops,       [PLAN_OVER] = &operator_chain_over_ops,
-    [PLAN_SESSION] = &operator_chain_session_ops,
+    [PLAN_SESSION] = &operator_chain_session_ops, [PLAN_CLOCK] = &operator_chain_clock_ops,
 };
 
 /* --- opening ---------------------------------------------------------------------------------- */
@@ -39,6 +39,7 @@ static void node_open(struct operator_task *task, struct operator_node *node,
     if (ops->open && !task->err)
         ops->open(node);
     task->chain->has_lookups |= stage->kind == PLAN_JOIN && stage->is_lookup;
+    task->chain->has_clock |= stage->kind == PLAN_CLOCK;
     task->chain->has_changing_scans |=
         stage->kind == PLAN_SCAN && stage->is_changing && !stage->is_lookup;
 }

@@ -50,6 +50,7 @@ struct operator_chain {
     struct plan_stage output_stage;
     struct operator_epoch epoch;
     bool is_loaded; /* the epoch and the queues match the file */
+    bool has_clock; /* a stage is a PLAN_CLOCK */
     bool has_lookups;
     bool has_changing_scans;
     uint32_t rereads; /* the tables of operator_reread(), for the next step */

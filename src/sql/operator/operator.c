@@ -7,6 +7,7 @@
 
 #define STEP_SIZE_MIN 4096 /* so that every step makes progress */
 #define PAGE_SIZE     4096
+#define CLOCK_TICK_MS 1000 /* between the steps of a query that compares rows with the clock */
 /* A watermark from 2001 in seconds up to this far after the clock suggests seconds. An idle query's
  * watermark moves on in milliseconds, so the margin is large. */
 #define SECONDS_LOW   1000000000
@@ -443,6 +444,8 @@ static void describe(struct operator_task *task, struct operator_result *out)
                       : operator_progress_due(task, pending_ms);
     int64_t write_ms = task->chain ? operator_chain_schedule(task) : OPERATOR_NEVER;
     out->due_ms = MIN(out->due_ms, write_ms);
+    if (task->chain && task->chain->has_clock)
+        out->due_ms = MIN(out->due_ms, task->step->monotonic_ms + CLOCK_TICK_MS);
 }
 
 void operator_set_step_size(struct operator_task *task, size_t size)

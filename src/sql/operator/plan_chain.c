@@ -78,7 +78,7 @@ static void stage_code(struct operator_coder *coder, struct plan_stage *stages, 
 {
     struct plan_stage *stage = &stages[index];
     int64_t counts[2] = {0, 0};
-    OPERATOR_CODE(coder, stage->kind, 0, index > 0 ? PLAN_SESSION : PLAN_SCAN);
+    OPERATOR_CODE(coder, stage->kind, 0, index > 0 ? PLAN_CLOCK : PLAN_SCAN);
     OPERATOR_CODE(coder, stage->column_count, 0, OPERATOR_COLUMNS_MAX);
     OPERATOR_CODE(coder, stage->is_changing, 0, 1);
     OPERATOR_CODE(coder, stage->is_lookup, 0, 1);
@@ -105,6 +105,8 @@ static void stage_code(struct operator_coder *coder, struct plan_stage *stages, 
     OPERATOR_CODE(coder, stage->limit, 0, INT64_MAX);
     OPERATOR_CODE(coder, stage->join, 0, PLAN_ANTI);
     OPERATOR_CODE(coder, stage->gap, 0, INT64_MAX);
+    if (stage->kind == PLAN_CLOCK)
+        OPERATOR_CODE(coder, stage->comparison, 0, PLAN_GREATER);
     lists_code(coder, stage, counts[0] - 1);
 }
 
@@ -195,6 +197,8 @@ static bool is_consistent(const struct plan_stage *stage, const struct plan_stag
         return has_time && count == left + stage->call_count;
     case PLAN_SESSION:
         return has_time && count == left + 2;
+    case PLAN_CLOCK:
+        return stage->sql && stage->key_count == 1 && count == left;
     default:
         return true;
     }
@@ -207,7 +211,9 @@ static void sql_check(struct operator_planner *planner, const struct plan_stage 
         planner->err = syntax_token_no_memory(&planner->select.tokens);
     sqlite3_stmt *statement = operator_plan_prepare(planner, sql);
     /* A stage without columns selects a constant. */
-    size_t count = stage->kind == PLAN_JOIN ? 1 : MAX(stage->column_count, (size_t)1);
+    size_t count = stage->kind == PLAN_JOIN || stage->kind == PLAN_CLOCK
+                       ? 1
+                       : MAX(stage->column_count, (size_t)1);
     if (sqlite3_bind_parameter_count(statement) > 0)
         OPERATOR_REFUSE(planner, 0, "A continuous query cannot have parameters.");
     if (!planner->err && (size_t)sqlite3_column_count(statement) != count)

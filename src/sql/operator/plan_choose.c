@@ -1,5 +1,18 @@
 // Chooses the plan of a new query, or of a replacement.
 // SPDX-License-Identifier: Apache-2.0
+//
+// Take "SELECT shop, sum(total) FROM orders GROUP BY shop":
+//
+// 1. The SELECT is bound with the newest meaning that all nodes know.
+// 2. plan_fast.c finds that a fold can run it. If orders had a primary key, that would fail, and
+//    the query would become a chain. Only a chain's refusal reaches the user, because a chain can
+//    run the most forms, and so knows the nearest one that works.
+// 3. The stages of a chain are built even for the fold, because they give the warnings.
+// 4. If the query replaces one whose state this plan cannot continue, steps 1 to 3 are repeated
+//    with each earlier meaning.
+//
+// This file itself refuses three things: a SELECT whose plan would be too large to store, a plan
+// that another node could not load, and EMIT ON WINDOW CLOSE in a query that would not wait.
 #include "sql/operator/plan.h"
 
 #define KEEPS_MEANING(release)                                                                     \
@@ -108,7 +121,9 @@ static enum err plan_choose(struct operator_binding *binding, struct operator_pl
         binding->request->statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
     if (!err && !is_misfit)
         plan_improve(binding, out);
-    if (err != ERR_INVALID && (err || !is_misfit))
+    /* A chain takes a query that the cheaper operators refuse or would get wrong. */
+    bool needs_chain = err == ERR_INVALID || (err == ERR_OK && is_misfit);
+    if (!needs_chain)
         return err;
     operator_plan_free(*out);
     *out = NULL;
@@ -116,6 +131,29 @@ static enum err plan_choose(struct operator_binding *binding, struct operator_pl
     if (binding->request->meter->err)
         return binding->request->meter->err;
     return plan_chain(binding, out, error);
+}
+
+static bool has_clock(const struct plan_chain *chain)
+{
+    for (size_t i = 0; i < chain->stage_count; i++)
+        if (chain->stages[i].kind == PLAN_CLOCK)
+            return true;
+    return false;
+}
+
+/* Only a chain evaluates a condition again while its group stays the same. The plan stays if a
+ * chain refuses an option, because earlier releases accepted the statement. */
+static void clock_adopt(struct operator_binding *binding, struct operator_plan **plan)
+{
+    struct operator_plan *chain = NULL;
+    struct syntax_error unused;
+    if (plan_chain(binding, &chain, &unused)) {
+        (*plan)->summary.note = "With ttl or parallelism, a condition with now() is evaluated only "
+                                "when a record changes its group.";
+        return;
+    }
+    operator_plan_free(*plan);
+    *plan = chain;
 }
 
 /* The stages give the warnings, and check that _key keeps the rows of a view apart. Their other
@@ -130,10 +168,17 @@ static enum err stages_consult(struct operator_binding *binding, struct operator
     has_key &= summary->is_changing && (*plan)->statement.object == SYNTAX_VIEW;
     enum err err = operator_plan_bind_chain(binding, error);
     const struct plan_chain *chain = &binding->chain;
+    if (!err && summary->is_changing && has_clock(chain) &&
+        plan_has(&binding->bound, PLAN_CLOCK_HAVING)) {
+        clock_adopt(binding, plan);
+        return ERR_OK;
+    }
     if (chain->note && (has_key || !summary->is_changing))
         (*plan)->summary.note = chain->note;
-    if ((*plan)->version != OPERATOR_PLAN_FAST || !has_key)
-        return err != ERR_INVALID || (has_key && chain->has_lossy_key) ? err : ERR_OK;
+    if ((*plan)->version != OPERATOR_PLAN_FAST || !has_key) {
+        bool is_tolerated = err == ERR_INVALID && !(has_key && chain->has_lossy_key);
+        return is_tolerated ? ERR_OK : err;
+    }
     if (err || chain->stages[chain->stage_count - 1].is_changing)
         return err;
     /* The stages append the groups of a GROUP BY without aggregates, and need no unique key. */
@@ -302,9 +347,9 @@ enum err operator_plan_new(const struct operator_plan_request *request, struct o
     enum err err = plan_meant(request, request->meaning, &plan, &is_newer, error);
     bool is_repeated = earlier && earlier->statement.emit == request->statement->emit &&
                        slice_equal(earlier->statement.select, request->statement->select);
-    bool needs_old = err ? err == ERR_INVALID && (is_newer || is_repeated)
-                         : earlier && !continues(request, &plan);
-    struct operator_plan *old = needs_old ? plan_older(request) : NULL;
+    bool worked_before = err == ERR_INVALID && (is_newer || is_repeated);
+    bool loses_state = !err && earlier && !continues(request, &plan);
+    struct operator_plan *old = worked_before || loses_state ? plan_older(request) : NULL;
     if (old) {
         old->summary.note =
             is_newer

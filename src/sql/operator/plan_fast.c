@@ -1,5 +1,15 @@
 // Recognizes the queries that pass, fold, hold or rank can run, and plans pass and windows.
 // SPDX-License-Identifier: Apache-2.0
+//
+// Each of these operators runs one SELECT, its *scan*, over new or held records:
+//
+//   SELECT id FROM orders WHERE total > 9           pass: the scan is the query
+//   SELECT shop, sum(total) FROM orders GROUP BY 1  fold: the scan gives shop and total
+//   SELECT median(total) FROM TUMBLE(orders, ...)   hold: the scan is the query, over one window
+//     GROUP BY window_start
+//
+// The stream whose new records a scan reads *drives* it. If a requirement below does not hold, the
+// query is not refused. plan_choose.c gives it to a chain, so the requirements have no messages.
 #include "sql/operator/plan_fast.h"
 
 #include "sql/plan/scope.h"
@@ -56,7 +66,8 @@ static bool note_over(void *arg, const struct syntax_expr *expr)
     return true;
 }
 
-/* Requires that the query gives its rows one by one, each from one new record. */
+/* Requires that the query gives its rows one by one, each from one new record. A scan sees only the
+ * records of one step, so a sort, a limit or a group would apply to each step separately. */
 static void query_drive(struct operator_fast *fast, const struct syntax_query *query)
 {
     bool collects = query->order || query->limit || query->offset;
@@ -165,10 +176,10 @@ static void sessions_plan(struct operator_fast *fast, const struct operator_item
     plan->kind = OPERATOR_SESSIONS;
     plan->driver = window->input;
     plan->after_ms = plan->size_ms;
-    (void)operator_plan_fast_require(
-        fast, operator_plan_fast_held_count(fast) == 1 &&
-                  (operator_plan_fast_groups_by(window->core, window->from, PLAN_BOUND_START) ||
-                   operator_plan_fast_groups_by(window->core, window->from, PLAN_BOUND_END)));
+    /* The scan runs for each session alone, so no group may span two of them. */
+    bool has_bound = operator_plan_fast_groups_by(window->core, window->from, PLAN_BOUND_START) ||
+                     operator_plan_fast_groups_by(window->core, window->from, PLAN_BOUND_END);
+    (void)operator_plan_fast_require(fast, operator_plan_fast_held_count(fast) == 1 && has_bound);
     for (const struct syntax_expr *key = window->from->arguments; key; key = key->next) {
         const char *name = (const char *)key->names[0].data;
         if (!operator_plan_fast_require(
@@ -190,6 +201,7 @@ static void windows_plan(struct operator_fast *fast, const struct operator_item 
     plan->size_ms = window->from->size_ms;
     plan->slide_ms = window->from->slide_ms;
     plan->is_final = plan->statement.emit != SYNTAX_EMIT_CHANGES;
+    /* The scan sees one window at a time, so all streams must have the same windows. */
     for (const struct operator_item *item = fast->items; item; item = item->next)
         if (item->is_stream &&
             operator_plan_fast_require(fast, item->from->kind == window->from->kind &&
@@ -203,6 +215,7 @@ static void windows_plan(struct operator_fast *fast, const struct operator_item 
     for (const struct syntax_expr *term = top->group; term && !top->next && !top->is_distinct;
          term = term->next)
         plan->key_count++;
+    /* A hold evaluates a window once, when it closes, so it cannot emit changes. */
     if (operator_plan_fast_require(fast, plan->is_final && plan->key_count <= OPERATOR_TERMS_MAX))
         plan->scan_sql = operator_plan_fast_query(fast);
 }
@@ -221,10 +234,12 @@ static void choose(struct operator_fast *fast)
         rows_plan(fast);
     bool is_keyed = plan->kind == OPERATOR_FOLD || plan->kind == OPERATOR_RANK;
     plan->summary.is_changing = is_keyed && !plan->is_final && !plan->is_first_only;
-    (void)operator_plan_fast_require(
-        fast, !(is_keyed && operator_plan_fast_held_count(fast) > 0) &&
-                  !(plan->summary.is_changing && plan->statement.emit == SYNTAX_EMIT_FINAL) &&
-                  !(plan->statement.options.ttl_ms && (window || !is_keyed)));
+    /* An operator has one kind of state: entries for keys, or held rows. */
+    bool has_two_states = is_keyed && operator_plan_fast_held_count(fast) > 0;
+    bool is_never_final = plan->summary.is_changing && plan->statement.emit == SYNTAX_EMIT_FINAL;
+    bool has_nothing_to_expire = plan->statement.options.ttl_ms && (window || !is_keyed);
+    (void)operator_plan_fast_require(fast,
+                                     !has_two_states && !is_never_final && !has_nothing_to_expire);
 }
 
 /* SQLite has one bit for all later columns, so some only seem to be used. Their bad values must

@@ -1,5 +1,17 @@
 // Finds how far in time each stream of a join can be from the driving one.
 // SPDX-License-Identifier: Apache-2.0
+//
+// In "o JOIN p ON p.id = o.id AND p.ts BETWEEN o.ts AND o.ts + INTERVAL '1' HOUR", o drives, and p
+// has the span [0, 1 h]. A row of o is therefore complete when the watermark is one hour past it,
+// and the join then runs once for it. The column id is the *route*, by which tasks share the rows.
+// A third stream with "s.ts BETWEEN p.ts - INTERVAL '5' MINUTE AND p.ts" has the span [-5 min, 1
+// h].
+//
+// These joins are left to a chain:
+// - A stream is bounded in only one direction. Its rows could never be forgotten, or a driving row
+//   would never be complete.
+// - The first stream does not drive, or the query is a compound. No single row then determines when
+//   a result is complete.
 #include "sql/operator/plan_fast.h"
 
 #define UNBOUNDED  (OPERATOR_TIME_MS_MAX / 2)
@@ -77,6 +89,7 @@ static void bound(struct spans *spans, const struct operand *low, const struct o
         span->low_ms = MAX(span->low_ms, low->span->low_ms + low->shift_ms - high->shift_ms);
 }
 
+/* The first equality with the driver chooses the route. Later streams must equal that column. */
 static void equate(struct spans *spans, const struct operand *own, const struct operand *other)
 {
     struct span *span = &spans->list[spans->count - 1];
@@ -141,12 +154,14 @@ void operator_plan_fast_spans(struct operator_fast *fast)
             continue;
         struct span *span = &spans.list[spans.count++];
         *span = (struct span){.item = item, .low_ms = -UNBOUNDED, .high_ms = UNBOUNDED};
-        for (int round = 0; round < 2; round++) { /* the first can determine the time columns */
+        /* A later condition may reveal the time column that an earlier one compares. */
+        for (int round = 0; round < 2; round++) {
             condition_read(&spans, item->on);
             condition_read(&spans, item->core->where);
         }
-        (void)operator_plan_fast_require(fast, span->low_ms > -UNBOUNDED / 2 &&
-                                                   span->high_ms < UNBOUNDED / 2);
+        /* Shifts may have been added to UNBOUNDED, so it is not compared exactly. */
+        bool is_bounded = span->low_ms > -UNBOUNDED / 2 && span->high_ms < UNBOUNDED / 2;
+        (void)operator_plan_fast_require(fast, is_bounded);
         plan->before_ms = MAX(plan->before_ms, -span->low_ms);
         plan->after_ms = MAX(plan->after_ms, span->high_ms);
     }

@@ -235,7 +235,7 @@ static void add_interval(struct binder *binder, struct syntax_expr *expr, struct
         expr->type = BINDER_MILLIS;
     } else {
         if (plan_idiom_is_interval(binder, time))
-            expr->shape = SLICE_LITERAL(PLAN_SHAPE_DURATION);
+            expr->shape = SYNTAX_SHAPE(DURATION);
         plan_cast_number(binder, time);
         expr->type = time->type.kind == SYNTAX_REAL ? BINDER_TYPE(REAL) : BINDER_TYPE(INTEGER);
     }
@@ -252,7 +252,7 @@ static void subtract_times(struct binder *binder, struct syntax_expr *expr)
                  : type.precision == 6    ? BINDER_TYPE(REAL)
                                           : BINDER_TYPE(SPAN);
     if (type.precision == 6)
-        expr->shape = SLICE_LITERAL(PLAN_SHAPE_DURATION);
+        expr->shape = SYNTAX_SHAPE(DURATION);
 }
 
 /* Version 0.4 adds a REAL to a time as a number, whatever it was computed from. */
@@ -407,12 +407,12 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
     if (sign == '+' && b->type.precision != 6)
         shift_time(binder, expr, b, a);
     /* A date or a time in the unit of its schema remains one. */
-    expr->shape = SLICE_LITERAL(PLAN_SHAPE_NUMBER);
+    expr->shape = SYNTAX_SHAPE(NUMBER);
     if (is_additive && plan_nested_is_time(a) && b->type.kind == SYNTAX_INTEGER)
         expr->shape = a->shape;
     else if (sign == '+' && plan_nested_is_time(b) && a->type.kind == SYNTAX_INTEGER)
         expr->shape = b->shape;
     plan_dialect_arithmetic(binder, expr);
     if (is_interval && expr->type.kind == SYNTAX_REAL)
-        expr->shape = SLICE_LITERAL(PLAN_SHAPE_DURATION);
+        expr->shape = SYNTAX_SHAPE(DURATION);
 }

@@ -3,6 +3,7 @@
 //
 // A name can reveal a field after a * has been expanded without it, and a parameter can get its
 // type after an earlier use. The text is then parsed and bound again, so that no list has to grow.
+#include "lib/base/slice_prefix.h"
 #include "sql/plan/state.h"
 
 #define PASSES_MAX 8
@@ -58,8 +59,32 @@ static void numbers_mark(const struct syntax_results *results)
 {
     for (size_t i = 0; i < results->count; i++)
         if (results->list[i].type.kind == SYNTAX_ANY)
-            results->list[i].type.is_numeric =
-                slice_equal_text(results->list[i].shape, PLAN_SHAPE_NUMBER);
+            results->list[i].type.is_numeric = results->list[i].shape.kind == SYNTAX_SHAPE_NUMBER;
+}
+
+/* SQLite's parser nests only about fifteen subqueries, so the views are defined side by side. */
+static void query_write(struct binder *binder, const struct syntax_printer *printer)
+{
+    static const char with[] = "WITH ";
+    struct text *out = printer->out;
+    syntax_tree_print(printer, binder->plan->tree.query);
+    if (!binder->views)
+        return;
+    struct slice query = plan_node_take_text(binder);
+    for (const struct binder_view *view = binder->views; view; view = view->next) {
+        text_add_text(out, view == binder->views ? with : ", ");
+        text_add(out, view->from->sql);
+        for (const struct syntax_expr *name = view->from->column_names; name; name = name->next) {
+            text_add_text(out, name == view->from->column_names ? "(" : ", ");
+            syntax_tree_print_quoted(out, name->names[0], '"');
+        }
+        text_add_text(out, view->from->column_names ? ") AS (" : " AS (");
+        syntax_tree_print(printer, view->from->query);
+        text_add_text(out, ")");
+    }
+    size_t skipped = slice_has_prefix_text(query, with) ? strlen(with) : 0;
+    text_add_text(out, skipped ? ", " : " ");
+    text_add(out, slice_make(query.data + skipped, query.size - skipped));
 }
 
 /* columns is NULL for a SELECT. */
@@ -83,6 +108,7 @@ static void run_pass(struct binder *binder, const struct syntax_results *columns
     plan->constants = NULL;
     binder->needs_pass = false;
     binder->use_next = &binder->uses;
+    binder->views = NULL;
     binder->deferred = NULL;
     binder->deferred_end = &binder->deferred;
     if (columns)
@@ -97,7 +123,7 @@ static void run_pass(struct binder *binder, const struct syntax_results *columns
     if (columns)
         syntax_tree_print_expr(&printer, *out_expr);
     else
-        syntax_tree_print(&printer, plan->tree.query);
+        query_write(binder, &printer);
     plan->sql = plan_node_take_text(binder);
 }
 
@@ -122,7 +148,7 @@ static void run(struct binder *binder, const struct syntax_results *columns,
 enum err plan_bind_expr(const struct plan_request *request, const struct syntax_results *columns,
                         struct plan *out, struct syntax_expr **out_expr)
 {
-    struct binder binder = {.request = request, .plan = out};
+    struct binder binder = {.request = request, .plan = out, .dialect = request->dialect};
     *out = (struct plan){.tree = {.tokens = {.text = request->text,
                                              .arena = request->arena,
                                              .error = request->error},

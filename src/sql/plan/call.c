@@ -11,8 +11,8 @@
 /* The properties of the arguments before their conversion. */
 struct arguments {
     struct syntax_data_type common;
-    struct slice shape;      /* of the common arguments */
-    struct syntax_time time; /* of the first time */
+    struct syntax_shape shape; /* of the common arguments */
+    struct syntax_time time;   /* of the first time */
     uint8_t time_digits;
     bool has_only_integers;
 };
@@ -239,12 +239,12 @@ static void convert_json(struct binder *binder, struct syntax_expr *argument)
     bool is_nested = argument->type.kind == SYNTAX_JSON
                          ? is_name
                          : plan_nested_is_sampled(argument->shape) && !is_member;
-    bool is_unknown = is_name && plan_idiom_is_open(argument) && !argument->shape.data;
+    bool is_unknown = is_name && plan_idiom_is_open(argument) && !argument->shape.kind;
     int forms = is_nested ? FUNCTION_ANY_NESTED : 0;
     if (plan_dialect_is_on(binder) && plan_idiom_is_open(argument))
-        forms |= slice_equal_text(argument->shape, PLAN_SHAPE_TRUTH) ? FUNCTION_ANY_TRUTH
-                 : is_name || is_member                              ? FUNCTION_MARKED_TRUTH
-                                                                     : 0;
+        forms |= argument->shape.kind == SYNTAX_SHAPE_TRUTH ? FUNCTION_ANY_TRUTH
+                 : is_name || is_member                     ? FUNCTION_MARKED_TRUTH
+                                                            : 0;
     if ((!forms && !is_unknown) || !plan_has(binder->plan, PLAN_JSON_ARGUMENTS)) {
         plan_cast_json(binder, argument);
         return;
@@ -471,11 +471,11 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
     }
     call->type = type;
     call->shape = function->result == FUNCTION_GIVES_NUMBER || is(call, "date_part")
-                      ? SLICE_LITERAL(PLAN_SHAPE_NUMBER)
+                      ? SYNTAX_SHAPE(NUMBER)
                       : arguments.shape;
     if (type.kind == SYNTAX_REAL && is(call, "sum avg abs") &&
         plan_idiom_is_interval(binder, call->operands))
-        call->shape = SLICE_LITERAL(PLAN_SHAPE_DURATION);
+        call->shape = SYNTAX_SHAPE(DURATION);
     if (lag_ms >= 0)
         call->time = (struct syntax_time){true, arguments.time.lag_ms + lag_ms};
     if (call->order)

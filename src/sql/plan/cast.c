@@ -276,7 +276,7 @@ void plan_cast_condition(struct binder *binder, struct syntax_expr *expr)
 static void unmark(struct binder *binder, struct syntax_expr *expr)
 {
     bool is_nested = expr->type.kind == SYNTAX_ANY && plan_idiom_is_open(expr) &&
-                     !slice_equal_text(expr->shape, PLAN_SHAPE_NUMBER);
+                     expr->shape.kind != SYNTAX_SHAPE_NUMBER;
     if ((is_nested || expr->type.kind == SYNTAX_JSON) && plan_has(binder->plan, PLAN_JSON_AS_TEXT))
         plan_node_operate(binder, expr, "||", "''");
 }

@@ -12,7 +12,9 @@
 #define PLAN_CHAIN_COLUMN "leat_column"
 /* The table of a PLAN_PARTITION stage, whose columns are c0, c1 and so on. */
 #define PLAN_CHAIN_ROWS "leat_rows"
-#define PLAN_CHAIN_ALL  INT64_MAX /* the limit of a PLAN_TOP that sorts the rows of each window */
+/* The name of the value of a PLAN_CLOCK stage, by which a saved plan shows that it has one. */
+#define PLAN_CHAIN_BOUND "leat_bound"
+#define PLAN_CHAIN_ALL   INT64_MAX /* the limit of a PLAN_TOP that sorts the rows of each window */
 #define PLAN_CHAIN_EACH_WINDOW                                                                     \
     "DISTINCT, LIMIT and OVER apply to each window separately. To apply them across windows, "     \
     "use EMIT CHANGES, or write the windows to a view and query that."
@@ -39,7 +41,12 @@ enum plan_stage_kind {
     PLAN_OVER,
     /* Each row of an append-only input, followed by the start and the end of its session. */
     PLAN_SESSION,
+    /* The rows of a changing input whose first column has the comparison with the present value of
+     * sql. That value reads the clock, so rows come and go without a record. */
+    PLAN_CLOCK,
 };
+
+enum plan_comparison { PLAN_LESS, PLAN_LESS_OR_EQUAL, PLAN_GREATER_OR_EQUAL, PLAN_GREATER };
 
 enum plan_function {
     PLAN_COUNT,
@@ -110,7 +117,8 @@ struct plan_stage {
     size_t inputs[2]; /* earlier stages; a stage may be the input of several */
     size_t column_count;
     bool is_changing; /* it may retract rows */
-    /* MAP and PARTITION: a SELECT. JOIN: the rest of the condition as an expression, or NULL. */
+    /* MAP, PARTITION and CLOCK: a SELECT. JOIN: the rest of the condition as an expression, or
+     * NULL. */
     const char *sql;
     /* MAP: for each column, the input column that it copies or -1. Set only if the stage gives one
      * row for each row. If it has no -1, sql need not run. */
@@ -141,6 +149,7 @@ struct plan_stage {
     enum plan_join join;
     /* SESSION, in the unit of the time column */
     int64_t gap;
+    enum plan_comparison comparison; /* CLOCK */
     enum plan_part part;
     /* For each input of PLAN_FRONT to a stage of PLAN_BACK: the columns that choose a row's task.
      * Without any, it is the first task. */

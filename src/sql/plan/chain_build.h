@@ -299,6 +299,12 @@ bool plan_chain_frame_is_alike(const struct chain_frame *a, const struct chain_f
 void plan_chain_frame_join(struct chain_builder *builder, const struct chain_link *link,
                            struct chain_relation *const *sides, enum plan_join join);
 
+/* --- chain_clock.c --- */
+
+/* Applies a condition that compares changing rows with the clock. Returns false for any other. */
+bool plan_chain_clock(struct chain_builder *builder, struct chain_scope *scope,
+                      const struct syntax_expr *condition);
+
 /* --- chain_key.c --- */
 
 /* Refuses a column _key that does not identify the changing rows. expr gives the position. */
@@ -341,6 +347,7 @@ struct chain_column *plan_chain_resolve(struct chain_builder *builder,
 /* Returns a column with the value of the expression. */
 struct chain_column *plan_chain_value(struct chain_builder *builder, struct chain_scope *scope,
                                       const struct syntax_expr *expr);
+enum chain_affinity plan_chain_affinity(const struct syntax_expr *expr);
 /* Returns the SQL of a column after the conversion for a comparison with another one. */
 const char *plan_chain_convert(struct chain_builder *builder, const struct chain_column *column,
                                const struct chain_column *other);

@@ -203,7 +203,7 @@ const char *plan_chain_recheck(struct chain_builder *builder, const struct chain
 }
 
 /* Apart from a column, only CAST has an affinity in SQLite. */
-static enum chain_affinity affinity_of(const struct syntax_expr *expr)
+enum chain_affinity plan_chain_affinity(const struct syntax_expr *expr)
 {
     if (expr->kind != SYNTAX_EXPR_CAST)
         return AFFINITY_NONE;
@@ -221,7 +221,7 @@ static struct chain_column operand_of(struct chain_term *term, const struct synt
     const struct chain_column *column = plan_chain_resolve(term->builder, term->scope, plain);
     struct chain_column operand =
         column ? *column
-               : (struct chain_column){.type = plain->type, .affinity = affinity_of(plain)};
+               : (struct chain_column){.type = plain->type, .affinity = plan_chain_affinity(plain)};
     if (!column && plain->kind == SYNTAX_EXPR_NAME)
         operand.affinity = AFFINITY_BLOB;
     operand.ref = print(term, expr);
@@ -479,7 +479,7 @@ struct chain_column *plan_chain_value(struct chain_builder *builder, struct chai
     column->type = expr->type;
     column->expr = expr;
     column->known = scope->known;
-    column->affinity = affinity_of(expr);
+    column->affinity = plan_chain_affinity(expr);
     column->unstable = term.unstable;
     column->is_arrival = term.unstable == expr && slice_equal_text(expr->text, "now");
     plan_chain_derive(builder, scope, expr, column);

@@ -42,7 +42,8 @@ static void use_sources(struct chain_builder *builder, const struct chain_node *
         plan_chain_refuse(builder, column->unstable,
                           "This function is not deterministic, so a row that changes could not be "
                           "retracted. Apply it to a stream before the join or aggregate, or when "
-                          "you read the view.");
+                          "you read the view. WHERE can compare a column with the clock, as in ts "
+                          "> now() - INTERVAL '1' HOUR.");
 }
 
 /* The consumer of the node has been marked before. */
@@ -98,7 +99,7 @@ static void lay_out(struct chain_builder *builder, struct chain_node *node)
         node->layout = node->keys[0];
     if (kind == PLAN_MAP || (kind == PLAN_PARTITION && !node->is_grouping))
         add_live(builder, node, node->inputs[0]->layout);
-    else if (kind == PLAN_TOP || kind == PLAN_JOIN || kind == PLAN_OVER || kind == PLAN_SESSION)
+    else if (kind == PLAN_TOP || kind == PLAN_JOIN || kind >= PLAN_OVER)
         node->layout = node->inputs[0]->layout;
     if (kind == PLAN_JOIN && node->stage.join < PLAN_SEMI)
         add_all(builder, &node->layout, node->inputs[1]->layout);
@@ -287,6 +288,8 @@ static const char *state_of(const struct plan_chain *chain, const struct plan_st
                    : "rows until the watermark passes them";
     case PLAN_SESSION:
         return "the rows of open sessions";
+    case PLAN_CLOCK:
+        return "every row of its input, in the order of its time";
     default:
         return "none";
     }
@@ -303,7 +306,7 @@ bool plan_chain_keeps_streams(const struct plan_chain *chain, size_t index)
 void plan_chain_explain(const struct plan_chain *chain, size_t index, struct text *out)
 {
     static const char *const kinds[] = {"scan",      "map",  "union", "aggregate", "top",
-                                        "partition", "join", "over",  "session"};
+                                        "partition", "join", "over",  "session",   "clock"};
     static const char *const joins[] = {"inner",    "left", "right", "full",
                                         "temporal", "semi", "anti"};
     const struct plan_stage *stage = &chain->stages[index];
@@ -324,7 +327,7 @@ void plan_chain_explain(const struct plan_chain *chain, size_t index, struct tex
         text_add(out, stage->names[i]);
         text_add_text(out, i + 1 == stage->column_count ? ")" : "");
     }
-    if (stage->key_count > 0)
+    if (stage->key_count > 0 && stage->kind != PLAN_CLOCK)
         text_add_format(out, " by %zu %s", stage->key_count, stage->key_count > 1 ? "keys" : "key");
     text_add_format(out, "; %s; state: %s", stage->is_changing ? "changing" : "append-only",
                     state_of(chain, stage));

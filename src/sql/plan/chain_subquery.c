@@ -256,6 +256,8 @@ void plan_chain_where(struct chain_builder *builder, struct chain_scope *scope,
             continue;
         }
         plan_chain_require(&term);
+        if (term.unstable && plan_chain_clock(builder, scope, each->expr))
+            continue;
         plan_chain_filter(builder, &scope->rows, term.sql)->unstable = term.unstable;
     }
 }

@@ -10,7 +10,7 @@
 
 bool plan_dialect_is_on(const struct binder *binder)
 {
-    return binder->request->dialect == SYNTAX_POSTGRES;
+    return binder->dialect == SYNTAX_POSTGRES;
 }
 
 static void make_call(struct syntax_expr *expr, const char *function)

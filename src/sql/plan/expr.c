@@ -77,8 +77,8 @@ static void bind_negation(struct binder *binder, struct syntax_expr *expr)
     enum syntax_type kind = value->type.kind;
     if (kind == SYNTAX_INTEGER || kind == SYNTAX_REAL || kind == SYNTAX_SPAN)
         expr->type = value->type;
-    expr->shape = plan_idiom_is_interval(binder, value) ? SLICE_LITERAL(PLAN_SHAPE_DURATION)
-                                                        : SLICE_LITERAL(PLAN_SHAPE_NUMBER);
+    expr->shape =
+        plan_idiom_is_interval(binder, value) ? SYNTAX_SHAPE(DURATION) : SYNTAX_SHAPE(NUMBER);
     if (kind == SYNTAX_INTEGER)
         plan_dialect_arithmetic(binder, expr); /* the lowest integer overflows */
 }
@@ -340,7 +340,7 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
 /* Returns true for a value that is json or jsonb in PostgreSQL, and not an array. */
 static bool is_document(const struct syntax_expr *expr)
 {
-    if (plan_node_is(expr->shape, "JSON JSONB"))
+    if (expr->shape.kind == SYNTAX_SHAPE_DECLARED && plan_node_is(expr->shape.text, "JSON JSONB"))
         return true;
     expr = plan_idiom_origin(expr);
     return expr->kind == SYNTAX_EXPR_CALL &&
@@ -353,7 +353,7 @@ static void bind_cast(struct binder *binder, struct syntax_expr *cast)
     bool is_json = plan_dialect_is_on(binder) && plan_node_is(cast->text, "JSON JSONB");
     plan_cast_bind(binder, cast);
     if (is_json)
-        cast->shape = SLICE_LITERAL("JSON");
+        cast->shape = (struct syntax_shape){SYNTAX_SHAPE_DECLARED, SLICE_LITERAL("JSON")};
 }
 
 static void bind_subscript(struct binder *binder, struct syntax_expr *expr)

@@ -197,20 +197,37 @@ static void fix_random_columns(struct binder *binder, struct syntax_from *from)
         plan_query_fence(binder, from->query);
 }
 
+/* The view gets a name, which bind.c defines before the query. */
+static void view_hoist(struct binder *binder, struct syntax_from *from)
+{
+    struct binder_view *view = plan_node_array(binder, 1, sizeof(*view));
+    *view = (struct binder_view){binder->views, from};
+    binder->views = view;
+    from->sql = plan_node_format(binder, "_view%zu", binder->view_count++);
+}
+
 static void bind_subquery(struct binder *binder, struct syntax_from *from)
 {
     struct binder_scope *scope = binder->scope;
+    enum syntax_dialect dialect = binder->dialect;
+    bool was_in_view = binder->is_in_view;
     struct binder_recursion *outer = binder->recursion;
     if (from->name.data) {
         binder->recursion = plan_node_array(binder, 1, sizeof(*binder->recursion));
         *binder->recursion = (struct binder_recursion){.outer = outer, .from = from};
     }
-    binder->scope = from->is_lateral ? scope : scope->outer;
+    binder->scope = from->is_view ? NULL : from->is_lateral ? scope : scope->outer;
+    binder->dialect = from->is_view ? from->dialect : dialect;
+    binder->is_in_view |= from->is_view;
     plan_query_bind(binder, from->query);
+    binder->is_in_view = was_in_view;
+    binder->dialect = dialect;
     binder->scope = scope;
     binder->recursion = outer;
     fix_random_columns(binder, from);
     plan_from_take_columns(binder, from, &from->query->columns);
+    if (from->is_view && binder->request->is_ad_hoc)
+        view_hoist(binder, from);
 }
 
 /* --- functions -------------------------------------------------------------------------------- */
@@ -290,14 +307,14 @@ static void bind_function(struct binder *binder, struct syntax_from *from)
 /* As in Flink, several names for an array of rows stand for its members. Returns NULL for
  * anything else. */
 static const struct slice *member_names(struct binder *binder, const struct syntax_from *from,
-                                        struct slice shape)
+                                        struct syntax_shape shape)
 {
     size_t count = plan_node_count(from->column_names);
     if (count < 2U + from->has_ordinality || !plan_nested_is_array(shape))
         return NULL;
     count -= from->has_ordinality;
     struct slice *names = plan_node_array(binder, count, sizeof(*names));
-    struct slice row = plan_nested_shape(binder, shape, SLICE_NULL);
+    struct syntax_shape row = plan_nested_shape(binder, shape, SLICE_NULL);
     size_t member_count = plan_nested_members(binder, row, names, count);
     if (member_count != count)
         plan_node_refuse(binder, from->range,
@@ -308,7 +325,8 @@ static const struct slice *member_names(struct binder *binder, const struct synt
 
 /* Gives UNNEST its element or the members of that, and its position. For an object it has the key
  * and the value. shape is that of the argument. */
-static void rename_function(struct binder *binder, struct binder_item *item, struct slice shape)
+static void rename_function(struct binder *binder, struct binder_item *item,
+                            struct syntax_shape shape)
 {
     struct syntax_from *from = item->from;
     bool is_series = plan_node_is(from->name, "generate_series");
@@ -395,10 +413,10 @@ static struct binder_item *add_item(struct binder *binder, struct syntax_from *f
     struct binder_item *item = plan_node_array(binder, 1, sizeof(*item)), **end = &scope->items;
     size_t use_count = scope->use_count;
     bool is_unnest = from->kind == SYNTAX_FROM_FUNCTION && plan_node_is(from->name, "unnest");
-    struct slice shape =
+    struct syntax_shape shape =
         is_unnest && from->arguments && plan_has(binder->plan, PLAN_NESTED_ELEMENTS)
             ? plan_name_shape(binder, from->arguments)
-            : SLICE_NULL;
+            : SYNTAX_SHAPE(NONE);
     plan_from_bind_table(binder, from);
     const struct syntax_from *named = from;
     while (named->left)

@@ -115,7 +115,7 @@ static void adapt(struct binder *binder, struct syntax_expr *string,
         return;
     plan_node_call(binder, string, "leat_adapt");
     for (size_t i = first; i < MIN(count, first + OTHERS_MAX); i++)
-        if (slice_equal_text(others[i]->shape, PLAN_SHAPE_NUMBER))
+        if (others[i]->shape.kind == SYNTAX_SHAPE_NUMBER)
             plan_node_append_integer(binder, string, 0);
         else if (binder->request->is_ad_hoc || !has_query(others[i]))
             plan_node_append(string, plan_node_copy(binder, others[i]));
@@ -129,8 +129,8 @@ static void adapt(struct binder *binder, struct syntax_expr *string,
 static bool has_only_numbers(const struct syntax_expr *expr)
 {
     if (expr->type.kind == SYNTAX_ANY)
-        return plan_node_is(expr->shape,
-                            PLAN_SHAPE_NUMBER " " PLAN_SHAPE_UNQUOTED " " PLAN_SHAPE_TRUTH);
+        return expr->shape.kind == SYNTAX_SHAPE_NUMBER ||
+               expr->shape.kind == SYNTAX_SHAPE_UNQUOTED || expr->shape.kind == SYNTAX_SHAPE_TRUTH;
     expr = plan_idiom_origin(expr);
     return (expr->type.kind == SYNTAX_INTEGER || expr->type.kind == SYNTAX_REAL) &&
            (expr->kind == SYNTAX_EXPR_CALL || expr->kind == SYNTAX_EXPR_BINARY);
@@ -206,7 +206,7 @@ void plan_idiom_extend_list(struct binder *binder, struct syntax_expr *in)
 bool plan_idiom_is_interval(const struct binder *binder, const struct syntax_expr *expr)
 {
     return expr->type.kind == SYNTAX_SPAN ||
-           (expr->type.kind == SYNTAX_REAL && slice_equal_text(expr->shape, PLAN_SHAPE_DURATION) &&
+           (expr->type.kind == SYNTAX_REAL && expr->shape.kind == SYNTAX_SHAPE_DURATION &&
             plan_has(binder->plan, PLAN_FINE_INTERVALS));
 }
 

@@ -229,6 +229,8 @@ static void bind_unknown(struct binder *binder, const struct syntax_expr *expr, 
 {
     const struct syntax_from *source = NULL;
     size_t count = 0;
+    /* SQLite would look for a view's name in the query around it. */
+    bool is_closed = !binder->request->is_ad_hoc || binder->is_in_view;
     if (plan_node_is(name, "rowid oid _rowid_") && binder->request->is_ad_hoc)
         return;
     for (const struct binder_scope *scope = binder->scope; scope; scope = scope->outer) {
@@ -249,7 +251,7 @@ static void bind_unknown(struct binder *binder, const struct syntax_expr *expr, 
     }
     if (count == 1)
         (void)plan_name_add_field(binder, source, name);
-    else if (count == 0 && !binder->request->is_ad_hoc && !binder->needs_pass)
+    else if (count == 0 && is_closed && !binder->needs_pass)
         refuse_name(binder, expr, name);
 }
 
@@ -302,16 +304,17 @@ static bool has_empty_topic(const struct binder *binder)
     return false;
 }
 
-struct slice plan_name_shape(struct binder *binder, const struct syntax_expr *expr)
+struct syntax_shape plan_name_shape(struct binder *binder, const struct syntax_expr *expr)
 {
     if (expr->kind != SYNTAX_EXPR_NAME)
-        return SLICE_NULL;
+        return SYNTAX_SHAPE(NONE);
     size_t at = expr->name_count > 1 && is_table(binder, expr->names[0]);
     struct match match = {0};
     for (struct binder_scope *scope = binder->scope; scope && !match.count; scope = scope->outer)
         match = scope_search(binder, scope, at ? expr->names[0] : SLICE_NULL, expr->names[at]);
-    struct slice shape =
-        match.count == 1 ? plan_name_columns(match.item)->list[match.column].shape : SLICE_NULL;
+    struct syntax_shape shape = match.count == 1
+                                    ? plan_name_columns(match.item)->list[match.column].shape
+                                    : SYNTAX_SHAPE(NONE);
     while (++at < expr->name_count)
         shape = plan_nested_shape(binder, shape, expr->names[at]);
     return shape;

@@ -1,9 +1,17 @@
 // Binds paths into JSON, and gives members and elements the types that a source declares.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A *shape* is the text of a declared type that has parts, such as ARRAY<ROW<sku STRING>>. It stays
-// with a column through subqueries. A part of an unknown type has none, like an undeclared field.
-// A sample or a schema can give such a field a shape without a type; see plan.h.
+// With the column "items ARRAY<ROW<sku STRING, price DOUBLE>>", the value items[1].price is bound
+// from the inside out:
+//
+//   items           JSON, with the declared shape ARRAY<ROW<sku STRING, price DOUBLE>>
+//   items[1]        leat_subscript(items, 1): JSON, with the shape ROW<sku STRING, price DOUBLE>
+//   items[1].price  leat_member(..., 'r', 'price'): REAL, so 3 and "3" both become 3.0
+//
+// A shape stays with a column through subqueries. The shape of an undeclared field is a sampled
+// value, whose parts get no types: a later record may have others. For the same reason, a path that
+// the declaration lacks is not refused, and is treated like an undeclared field. Only a path into a
+// value that cannot be JSON, such as a number or a time, is refused, because it is always NULL.
 #include <ctype.h>
 
 #include "lib/json/json.h"
@@ -14,52 +22,55 @@
 
 enum form { NO_PARTS, ROW, ARRAY, MAP };
 
-bool plan_nested_is_sampled(struct slice shape)
+bool plan_nested_is_sampled(struct syntax_shape shape)
 {
-    return shape.size > 0 && (shape.data[0] == '{' || shape.data[0] == '[');
+    return shape.kind == SYNTAX_SHAPE_SAMPLED && shape.text.size > 0 &&
+           (shape.text.data[0] == '{' || shape.text.data[0] == '[');
 }
 
 /* Returns the sampled member of that name, or the first part, if it is an object or an array. The
  * result also has the text after that value. */
-static struct slice sampled_part(struct slice shape, struct slice name)
+static struct syntax_shape sampled_part(struct slice sample, struct slice name)
 {
     struct json_reader reader;
     struct json_token key = {0}, value;
-    bool is_object = shape.data[0] == '{';
-    json_reader_init(&reader, shape);
+    bool is_object = sample.data[0] == '{';
+    json_reader_init(&reader, sample);
     bool has_more = json_next(&reader, &value) && (is_object || !name.data);
     while (has_more && (!is_object || (json_next(&reader, &key) && key.kind != JSON_END)) &&
            json_next(&reader, &value)) {
         if (!name.data || syntax_token_alike(key.raw, name)) {
             size_t at = reader.position - 1;
             return value.kind == JSON_OBJECT || value.kind == JSON_ARRAY
-                       ? slice_make(shape.data + at, shape.size - at)
-                       : SLICE_NULL;
+                       ? (struct syntax_shape){SYNTAX_SHAPE_SAMPLED,
+                                               slice_make(sample.data + at, sample.size - at)}
+                       : SYNTAX_SHAPE(NONE);
         }
         has_more = json_skip(&reader, &value) == ERR_OK;
     }
-    return SLICE_NULL;
+    return SYNTAX_SHAPE(NONE);
 }
 
 /* Sets out_parts to the list of the parts' declarations. */
-static enum form form_of(struct slice shape, struct slice *out_parts)
+static enum form form_of(struct syntax_shape shape, struct slice *out_parts)
 {
-    struct slice rest = plan_nested_is_sampled(shape) ? SLICE_LITERAL("") : slice_or_empty(shape);
+    struct slice type = shape.kind == SYNTAX_SHAPE_DECLARED ? shape.text : SLICE_LITERAL("");
+    struct slice rest = type;
     struct syntax_token first = syntax_token_next(&rest), last = first;
     for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;)
         last = token;
     if (!first.kind || last.text.data == first.text.data)
         return NO_PARTS;
     if (syntax_token_is(&last, "ARRAY") || last.text.data[0] == '[') {
-        *out_parts = slice_make(shape.data, (size_t)(last.text.data - shape.data));
+        *out_parts = slice_make(type.data, (size_t)(last.text.data - type.data));
         return ARRAY;
     }
     size_t open = first.text.size;
-    while (open < shape.size && isspace(shape.data[open]))
+    while (open < type.size && isspace(type.data[open]))
         open++;
-    if (open + 2 > shape.size || (shape.data[open] != '<' && shape.data[open] != '('))
+    if (open + 2 > type.size || (type.data[open] != '<' && type.data[open] != '('))
         return NO_PARTS;
-    *out_parts = slice_make(shape.data + open + 1, shape.size - open - 2);
+    *out_parts = slice_make(type.data + open + 1, type.size - open - 2);
     return syntax_token_is(&first, "ROW STRUCT") ? ROW
            : syntax_token_is(&first, "ARRAY")    ? ARRAY
            : syntax_token_is(&first, "MAP")      ? MAP
@@ -98,11 +109,13 @@ static struct syntax_result part_of(struct binder *binder, struct slice declarat
         return part;
     const struct slice first = tokens.list[has_name].text, last = tokens.list[at - 1].text;
     if (part.type.kind == SYNTAX_JSON)
-        part.shape = slice_make(first.data, (size_t)(last.data - first.data) + last.size);
+        part.shape = (struct syntax_shape){
+            SYNTAX_SHAPE_DECLARED,
+            slice_make(first.data, (size_t)(last.data - first.data) + last.size)};
     if ((part.type.kind == SYNTAX_TIMESTAMP || part.type.kind == SYNTAX_DATE) &&
         plan_has(binder->plan, PLAN_NESTED_TIMES))
-        part.shape = slice_text(part.type.kind == SYNTAX_DATE ? PLAN_SHAPE_INNER_DATE
-                                                              : PLAN_SHAPE_INNER_TIME);
+        part.shape =
+            part.type.kind == SYNTAX_DATE ? SYNTAX_SHAPE(INNER_DATE) : SYNTAX_SHAPE(INNER_TIME);
     /* The unit and the encoding of the other types depend on options of the source. */
     if (part.type.kind > SYNTAX_JSON && (part.type.kind != SYNTAX_DECIMAL || !part.type.precision))
         part.type = BINDER_TYPE(ANY);
@@ -110,12 +123,13 @@ static struct syntax_result part_of(struct binder *binder, struct slice declarat
 }
 
 /* Returns the element of an array or a map, or the member of a row. name may be null. */
-static struct syntax_result part_find(struct binder *binder, struct slice shape, struct slice name)
+static struct syntax_result part_find(struct binder *binder, struct syntax_shape shape,
+                                      struct slice name)
 {
     struct slice rest;
-    plan_node_charge(binder, shape.size);
+    plan_node_charge(binder, shape.text.size);
     if (plan_nested_is_sampled(shape))
-        return (struct syntax_result){.shape = sampled_part(shape, name)};
+        return (struct syntax_result){.shape = sampled_part(shape.text, name)};
     enum form form = form_of(shape, &rest);
     if (form == MAP)
         (void)declaration_take(&rest);
@@ -130,18 +144,19 @@ static struct syntax_result part_find(struct binder *binder, struct slice shape,
     return (struct syntax_result){0};
 }
 
-struct slice plan_nested_shape(struct binder *binder, struct slice shape, struct slice name)
+struct syntax_shape plan_nested_shape(struct binder *binder, struct syntax_shape shape,
+                                      struct slice name)
 {
     return part_find(binder, shape, name).shape;
 }
 
-bool plan_nested_is_array(struct slice shape)
+bool plan_nested_is_array(struct syntax_shape shape)
 {
     struct slice parts;
     return form_of(shape, &parts) == ARRAY;
 }
 
-size_t plan_nested_members(struct binder *binder, struct slice shape, struct slice *out,
+size_t plan_nested_members(struct binder *binder, struct syntax_shape shape, struct slice *out,
                            size_t count_max)
 {
     struct slice rest;
@@ -156,25 +171,25 @@ size_t plan_nested_members(struct binder *binder, struct slice shape, struct sli
     return count;
 }
 
-struct slice plan_nested_common(struct syntax_expr *const *list, size_t count)
+struct syntax_shape plan_nested_common(struct syntax_expr *const *list, size_t count)
 {
-    struct slice shape = SLICE_NULL;
+    struct syntax_shape shape = {0};
     size_t duration_count = 0;
     for (size_t i = 0; i < count; i++)
         duration_count +=
-            plan_node_is_null(list[i]) || slice_equal_text(list[i]->shape, PLAN_SHAPE_DURATION);
+            plan_node_is_null(list[i]) || list[i]->shape.kind == SYNTAX_SHAPE_DURATION;
     if (count > 0 && duration_count == count)
-        return SLICE_LITERAL(PLAN_SHAPE_DURATION);
+        return SYNTAX_SHAPE(DURATION);
     for (size_t i = 0; i < count; i++) {
         if (plan_node_is_null(list[i]))
             continue;
         enum syntax_type kind = list[i]->type.kind;
-        struct slice own = kind == SYNTAX_INTEGER || kind == SYNTAX_REAL
-                               ? SLICE_LITERAL(PLAN_SHAPE_NUMBER)
-                           : kind == SYNTAX_ANY ? list[i]->shape
-                                                : SLICE_NULL;
-        if (!own.data || (shape.data && !slice_equal(shape, own)))
-            return SLICE_NULL;
+        struct syntax_shape own = kind == SYNTAX_INTEGER || kind == SYNTAX_REAL
+                                      ? SYNTAX_SHAPE(NUMBER)
+                                  : kind == SYNTAX_ANY ? list[i]->shape
+                                                       : SYNTAX_SHAPE(NONE);
+        if (!own.kind || (shape.kind && !syntax_tree_shape_equal(shape, own)))
+            return SYNTAX_SHAPE(NONE);
         shape = own;
     }
     return shape;
@@ -230,10 +245,11 @@ void plan_nested_follow(struct binder *binder, struct syntax_expr *expr, const s
     give_type(binder, expr, part);
 }
 
-static struct syntax_result element_of(struct binder *binder, struct slice shape, struct slice name)
+static struct syntax_result element_of(struct binder *binder, struct syntax_shape shape,
+                                       struct slice name)
 {
     struct syntax_result part = part_find(binder, shape, name);
-    bool is_scalar = part.type.kind < SYNTAX_BOOLEAN && !part.shape.data;
+    bool is_scalar = part.type.kind < SYNTAX_BOOLEAN && !part.shape.kind;
     return plan_has(binder->plan, is_scalar ? PLAN_ELEMENT_TYPES : PLAN_NESTED_ELEMENTS)
                ? part
                : (struct syntax_result){0};
@@ -267,21 +283,22 @@ void plan_nested_subscript(struct binder *binder, struct syntax_expr *expr)
     give_type(binder, expr, part);
 }
 
-void plan_nested_element(struct binder *binder, struct syntax_expr *expr, struct slice shape)
+void plan_nested_element(struct binder *binder, struct syntax_expr *expr, struct syntax_shape shape)
 {
     give_element(binder, expr, element_of(binder, shape, SLICE_NULL));
 }
 
 bool plan_nested_is_time(const struct syntax_expr *expr)
 {
+    enum syntax_shape_kind kind = expr->shape.kind;
     return expr->type.kind == SYNTAX_ANY &&
-           plan_node_is(expr->shape, PLAN_SHAPE_DAYS " " PLAN_SHAPE_MICROS " " PLAN_SHAPE_NANOS);
+           (kind == SYNTAX_SHAPE_DAYS || kind == SYNTAX_SHAPE_MICROS || kind == SYNTAX_SHAPE_NANOS);
 }
 
 void plan_nested_reveal(struct binder *binder, struct syntax_expr *expr)
 {
-    bool is_date = slice_equal_text(expr->shape, PLAN_SHAPE_DAYS);
-    bool is_nanos = slice_equal_text(expr->shape, PLAN_SHAPE_NANOS);
+    bool is_date = expr->shape.kind == SYNTAX_SHAPE_DAYS;
+    bool is_nanos = expr->shape.kind == SYNTAX_SHAPE_NANOS;
     if (!plan_nested_is_time(expr) || !plan_has(binder->plan, PLAN_SCHEMA_TIMES))
         return;
     plan_node_call(binder, expr, "leat_to_integer");

@@ -8,8 +8,7 @@
 
 bool plan_order_is_inner_time(const struct syntax_expr *expr)
 {
-    return expr->type.kind == SYNTAX_ANY &&
-           plan_node_is(expr->shape, PLAN_SHAPE_INNER_TIME " " PLAN_SHAPE_INNER_DATE);
+    return expr->type.kind == SYNTAX_ANY && syntax_tree_shape_is_inner(expr->shape);
 }
 
 /* A number keeps its value, because its unit is not known. */
@@ -18,7 +17,7 @@ static void time_convert(struct binder *binder, struct syntax_expr *expr)
     /* A continuous query has converted its event time. */
     if (!plan_order_is_inner_time(expr) || (expr->time.is_set && !binder->request->is_ad_hoc))
         return;
-    if (slice_equal_text(expr->shape, PLAN_SHAPE_INNER_DATE)) {
+    if (expr->shape.kind == SYNTAX_SHAPE_INNER_DATE) {
         plan_cast_to(binder, expr, BINDER_TYPE(DATE), true);
         return;
     }

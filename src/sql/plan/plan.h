@@ -12,24 +12,6 @@
 #define PLAN_RECORD_COLUMNS                                                                        \
     "_topic _partition _offset _timestamp _key _value _headers _subject _size"
 
-/* The shapes of undeclared numbers in the unit of a schema. The shape of an undeclared object or
- * array is the JSON of a sampled value, which may be truncated. */
-#define PLAN_SHAPE_DAYS   "DATE"
-#define PLAN_SHAPE_MICROS "TIMESTAMP(6)"
-#define PLAN_SHAPE_NANOS  "TIMESTAMP(9)"
-/* The shapes of a member or an element that is declared as a TIMESTAMP or a DATE. Its value stays
- * as the record has it, until it is compared or computed with. */
-#define PLAN_SHAPE_INNER_TIME "INNER_TIMESTAMP"
-#define PLAN_SHAPE_INNER_DATE "INNER_DATE"
-/* The shape of a computed number that may be an integer or a real. As a result column of a
- * continuous query, it has the type ANY with is_numeric. */
-#define PLAN_SHAPE_NUMBER "NUMBER"
-/* The shapes of an undeclared field whose sample has only numbers, or only booleans. */
-#define PLAN_SHAPE_UNQUOTED "UNQUOTED"
-#define PLAN_SHAPE_TRUTH    "BOOLEAN"
-/* The shape of a REAL that is an interval in milliseconds, such as a difference of microseconds. */
-#define PLAN_SHAPE_DURATION "INTERVAL"
-
 /* The functions that probe.c calls have this name and the index of their probe. */
 #define PLAN_PROBE_PREFIX "leat_probe_"
 #define PLAN_PROBES_MAX   64 /* further equalities of expressions only filter */

@@ -164,7 +164,7 @@ static bool has_marks(const struct syntax_results *columns)
     for (size_t i = 0; i < columns->count; i++) {
         const struct syntax_result *column = &columns->list[i];
         if (column->type.kind == SYNTAX_JSON || plan_nested_is_sampled(column->shape) ||
-            slice_equal_text(column->shape, PLAN_SHAPE_TRUTH))
+            column->shape.kind == SYNTAX_SHAPE_TRUTH)
             return true;
     }
     return false;

@@ -1,6 +1,7 @@
 // Binds the clauses of a SELECT, and the result columns of a compound.
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/plan/state.h"
+#include "sql/syntax/views.h"
 
 /* --- the select list -------------------------------------------------------------------------- */
 
@@ -66,6 +67,27 @@ void plan_query_expand(struct syntax_core *core)
     core->is_changed = true;
 }
 
+/* An expression is named as the user wrote it, without the queries of its plain views. */
+static struct slice written_name(struct binder *binder, struct syntax_range range)
+{
+    const struct syntax_token *list = binder->plan->tree.tokens.list;
+    struct slice rest = plan_node_source(binder, range);
+    for (uint32_t at = range.begin; at < range.end; at++) {
+        if (!syntax_token_is(&list[at], SYNTAX_VIEWS_MARK) || !syntax_token_is(&list[at + 1], "("))
+            continue;
+        /* The expansion has put a space before the mark. */
+        text_add(
+            &binder->scratch,
+            slice_make(rest.data, MAX((size_t)(list[at].text.data - rest.data), (size_t)1) - 1));
+        text_add(&binder->scratch, syntax_token_inner(&list[at + 2]));
+        at = list[at + 1].last;
+        const uint8_t *after = list[at].text.data + 1;
+        rest = slice_make(after, rest.size - (size_t)(after - rest.data));
+    }
+    text_add(&binder->scratch, rest);
+    return plan_node_take_text(binder);
+}
+
 /* A name is that of its column, which may differ in case, as in SQLite. */
 static void bind_item(struct binder *binder, struct syntax_expr *item)
 {
@@ -73,10 +95,8 @@ static void bind_item(struct binder *binder, struct syntax_expr *item)
     struct slice name = item->alias;
     if (!name.data && item->kind == SYNTAX_EXPR_NAME)
         name = item->names[item->name_count - 1];
-    if (!name.data) {
-        text_add(&binder->scratch, plan_node_source(binder, item->range));
-        name = plan_node_take_text(binder);
-    }
+    if (!name.data)
+        name = written_name(binder, item->range);
     plan_expr_bind(binder, item);
     if (!item->alias.data && item->kind == SYNTAX_EXPR_NAME && item->from &&
         syntax_token_alike(item->from->columns.list[item->column].name, name))
@@ -336,7 +356,8 @@ static void column_unify(struct binder *binder, struct syntax_query *query,
         values[i] = plan_node_array(binder, 1, sizeof(*values[i]));
         *values[i] = core->values ? (struct syntax_expr){.kind = SYNTAX_EXPR_NAME} : *own->expr;
         values[i]->type = own->type;
-        result->shape = slice_equal(result->shape, own->shape) ? result->shape : SLICE_NULL;
+        result->shape =
+            syntax_tree_shape_equal(result->shape, own->shape) ? result->shape : SYNTAX_SHAPE(NONE);
         result->time.is_set &= own->time.is_set && core->compound <= SYNTAX_COMPOUND_UNION;
         result->time.lag_ms = MAX(result->time.lag_ms, own->time.lag_ms);
     }

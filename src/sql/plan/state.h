@@ -97,11 +97,21 @@ struct binder_deferred {
     const struct syntax_order *order; /* of that SELECT */
 };
 
+/* A use of a plain view in an ad-hoc query. */
+struct binder_view {
+    struct binder_view *next;
+    const struct syntax_from *from;
+};
+
 struct binder {
     const struct plan_request *request;
     struct plan *plan;
+    enum syntax_dialect dialect; /* a plain view has its own */
     struct binder_scope *scope;
     struct binder_recursion *recursion;
+    struct binder_view *views;
+    size_t view_count;
+    bool is_in_view;
     struct binder_use *uses, **use_next;
     struct binder_field *fields;
     struct binder_deferred *deferred, **deferred_end;
@@ -287,8 +297,8 @@ void plan_dialect_compound(struct binder *binder, const struct syntax_query *que
 bool plan_nested_is_time(const struct syntax_expr *expr);
 /* Gives such a value that type. */
 void plan_nested_reveal(struct binder *binder, struct syntax_expr *expr);
-/* Returns the shape that all values of the list have, apart from NULL, or null. */
-struct slice plan_nested_common(struct syntax_expr *const *list, size_t count);
+/* Returns the shape that all values of the list have, apart from NULL, if any. */
+struct syntax_shape plan_nested_common(struct syntax_expr *const *list, size_t count);
 /* Makes the bound argument of UNNEST(x) AS t(key, value) fail if it is an array. */
 void plan_nested_need_object(struct binder *binder, struct syntax_expr *expr);
 
@@ -297,14 +307,16 @@ void plan_nested_follow(struct binder *binder, struct syntax_expr *expr, const s
                         size_t count);
 void plan_nested_subscript(struct binder *binder, struct syntax_expr *expr);
 /* Gives an element of an array or a map of this shape its type. */
-void plan_nested_element(struct binder *binder, struct syntax_expr *expr, struct slice shape);
-/* Returns the shape of a member, or with a null name that of the elements. It may be null. */
-struct slice plan_nested_shape(struct binder *binder, struct slice shape, struct slice name);
+void plan_nested_element(struct binder *binder, struct syntax_expr *expr,
+                         struct syntax_shape shape);
+/* Returns the shape of a member, or with a null name that of the elements. */
+struct syntax_shape plan_nested_shape(struct binder *binder, struct syntax_shape shape,
+                                      struct slice name);
 /* Returns true for the shape of an undeclared object or array. */
-bool plan_nested_is_sampled(struct slice shape);
-bool plan_nested_is_array(struct slice shape);
+bool plan_nested_is_sampled(struct syntax_shape shape);
+bool plan_nested_is_array(struct syntax_shape shape);
 /* Returns the number of a row's members, or 0, and stores the first names. */
-size_t plan_nested_members(struct binder *binder, struct slice shape, struct slice *out,
+size_t plan_nested_members(struct binder *binder, struct syntax_shape shape, struct slice *out,
                            size_t count_max);
 
 /* --- order.c: the values are bound --- */
@@ -334,8 +346,8 @@ bool plan_name_add_field(struct binder *binder, const struct syntax_from *from, 
 void plan_name_refer(struct binder *binder, struct syntax_expr *expr, size_t column);
 size_t plan_name_find_alias(struct binder *binder, const struct binder_scope *scope,
                             struct slice name);
-/* Returns the shape of a column or a path that is not bound yet, or null. */
-struct slice plan_name_shape(struct binder *binder, const struct syntax_expr *expr);
+/* Returns the shape of a column or a path that is not bound yet. */
+struct syntax_shape plan_name_shape(struct binder *binder, const struct syntax_expr *expr);
 void plan_name_bind(struct binder *binder, struct syntax_expr *expr);
 struct syntax_results *plan_name_columns(struct binder_item *item);
 bool plan_name_is_item(const struct binder_item *item, struct slice table);

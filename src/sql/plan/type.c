@@ -176,7 +176,7 @@ static void make_real(struct binder *binder, struct syntax_expr *expr)
     }
     expr->type = BINDER_TYPE(REAL);
     if (is_interval)
-        expr->shape = SLICE_LITERAL(PLAN_SHAPE_DURATION);
+        expr->shape = SYNTAX_SHAPE(DURATION);
 }
 
 /* Beside a time or its text, a field counts in the unit of its schema. */
@@ -186,7 +186,7 @@ static void reveal_times(struct binder *binder, struct syntax_expr **list, size_
     bool has_time = false, has_shape = false;
     int64_t us;
     for (size_t i = 0; i < count; i++)
-        has_shape |= list[i]->shape.data != NULL;
+        has_shape |= list[i]->shape.kind != SYNTAX_SHAPE_NONE;
     for (size_t i = 0; i < count && has_shape; i++) {
         struct slice text = reads_text ? plan_node_string(binder, list[i]) : SLICE_NULL;
         has_time |= list[i]->type.kind == SYNTAX_TIMESTAMP || list[i]->type.kind == SYNTAX_DATE ||

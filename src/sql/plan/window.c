@@ -90,7 +90,7 @@ void plan_window_bind(struct binder *binder, struct syntax_from *from)
                          "A window needs a TIMESTAMP or an integer of milliseconds, but %s is %s. "
                          "Cast it in a subquery or in a computed column of the source.",
                          (const char *)time->names[0].data, plan_type_name(time->type));
-    if (!from->left->topic && column && plan_node_is(column->shape, PLAN_SHAPE_INNER_TIME))
+    if (!from->left->topic && column && column->shape.kind == SYNTAX_SHAPE_INNER_TIME)
         binder->plan->warning = "A window over a subquery leaves out the nested times that are "
                                 "strings. Cast the time to TIMESTAMP in the subquery.";
     if (from->zone.data && from->size_ms % DAY_MS != 0)

@@ -419,14 +419,20 @@ static bool parse_copy(struct parser *p)
 
 static const char *definition_tag(struct parser *p)
 {
-    static const char *const tags[][3] = {
-        {"CREATE SOURCE", "CREATE SINK", "CREATE MATERIALIZED VIEW"},
-        {"ALTER SOURCE", "ALTER SINK", "ALTER MATERIALIZED VIEW"},
-        {"DROP SOURCE", "DROP SINK", "DROP MATERIALIZED VIEW"}};
+    static const char *const tags[][4] = {
+        {"CREATE SOURCE", "CREATE SINK", "CREATE MATERIALIZED VIEW", "CREATE VIEW"},
+        {"ALTER SOURCE", "ALTER SINK", "ALTER MATERIALIZED VIEW", "ALTER VIEW"},
+        {"DROP SOURCE", "DROP SINK", "DROP MATERIALIZED VIEW", "DROP VIEW"}};
+    p->out->may_wait = take(p, "REFRESH");
+    if (p->out->may_wait)
+        return "REFRESH MATERIALIZED VIEW";
     size_t verb = take(p, "CREATE") ? 0 : take(p, "ALTER") ? 1 : 2;
     (void)take(p, "DROP");
     (void)take_two(p, "OR", "REPLACE");
-    return tags[verb][take(p, "SOURCE") ? 0 : take(p, "SINK") ? 1 : 2];
+    return tags[verb][take(p, "SOURCE")         ? 0
+                      : take(p, "SINK")         ? 1
+                      : take(p, "MATERIALIZED") ? 2
+                                                : 3];
 }
 
 bool postgres_command_parse(struct slice text, struct arena *arena, struct postgres_command *out,

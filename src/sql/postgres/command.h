@@ -53,6 +53,7 @@ struct postgres_command {
     uint64_t count;     /* FETCH and MOVE; UINT64_MAX means ALL */
     int64_t timeout_ms; /* FETCH and MOVE; -1 without one */
     bool is_local;
+    bool may_wait;  /* REFRESH: unlike other definitions, it can be cancelled */
     bool is_held;   /* DECLARE ... WITH HOLD */
     bool is_binary; /* DECLARE and COPY */
     bool is_csv;

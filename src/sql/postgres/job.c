@@ -17,7 +17,10 @@ void postgres_job_clear(struct postgres_session *session)
 void postgres_job_cancel(struct postgres_session *session, const char *message)
 {
     struct postgres_error error;
-    if (!session->job.goal || session->job.portal->command.verb == POSTGRES_DEFINE)
+    if (!session->job.goal)
+        return;
+    const struct postgres_command *command = &session->job.portal->command;
+    if (command->verb == POSTGRES_DEFINE && !command->may_wait)
         return;
     (void)postgres_command_fail(&error, "57014", "%s", message);
     postgres_protocol_fail(session, &error, SLICE_NULL);

@@ -398,7 +398,7 @@ static void take_result(struct postgres_portal *portal, const struct continuous_
     }
     if (result->operation && result->message.text[0])
         postgres_protocol_notice(session, "NOTICE", "00000", result->message.text);
-    if (result->is_stored && session->status == 'T')
+    if (result->is_stored && session->status == 'T' && !portal->command.may_wait)
         postgres_protocol_notice(session, "WARNING", "01000",
                                  "The statement has taken effect, and ROLLBACK does not undo it.");
     for (size_t i = 0; i < result->plan_count && !result->operation; i++) {

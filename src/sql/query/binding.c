@@ -53,7 +53,8 @@ enum err query_binding_find(struct query_engine *engine, struct slice name,
 }
 
 static enum err describe_topic(struct query_engine *engine, struct query_topic *topic,
-                               struct slice time_column, struct plan_topic *out)
+                               const struct syntax_from *from, struct slice time_column,
+                               struct plan_topic *out)
 {
     /* A time column outside the sample is searched for like any other field. */
     struct query_field *time =
@@ -74,7 +75,7 @@ static enum err describe_topic(struct query_engine *engine, struct query_topic *
     /* The rows of a subscription are identified by _key. */
     for (size_t i = 0; i < QUERY_COLUMN_FIELDS; i++)
         out->columns.list[i].is_hidden |=
-            engine->dialect == SYNTAX_POSTGRES && topic->is_view && topic->fields.count > 0 &&
+            from->dialect == SYNTAX_POSTGRES && topic->is_view && topic->fields.count > 0 &&
             !(engine->is_tail && topic->is_changing && i == QUERY_COLUMN_KEY);
     out->name = query_source_name(&topic->source);
     out->is_changing = (out->is_changing || topic->is_changing) && !engine->is_tail;
@@ -128,7 +129,7 @@ static enum err describe(void *arg, const struct syntax_from *from, struct slice
     enum err err = from->schema.data && !syntax_token_alike(from->schema, SLICE_LITERAL("main"))
                        ? ERR_OK
                        : query_binding_find(engine, from->name, &topic);
-    return err || !topic ? err : describe_topic(engine, topic, time_column, description);
+    return err || !topic ? err : describe_topic(engine, topic, from, time_column, description);
 }
 
 const char *query_binding_row_key(struct query_engine *engine, const struct query_fields *fields)
@@ -239,7 +240,8 @@ enum err query_binding_bind(struct query_engine *engine)
     if (!err || engine->meter->err)
         return engine->meter->err;
     /* SQLite would give the text its own meaning. */
-    if (err != ERR_INVALID || engine->plan.is_parsed || engine->dialect != SYNTAX_SQLITE)
+    if (err != ERR_INVALID || engine->plan.is_parsed || engine->dialect != SYNTAX_SQLITE ||
+        engine->views.uses)
         return fail(engine, err, &engine->plan_error);
     engine->plan = (struct plan){0};
     return ERR_OK;

@@ -142,6 +142,7 @@ static enum err begin(struct query_call *call)
     call->engine.meter = &call->meter;
     call->engine.caller = &call->caller;
     call->engine.is_tail = call->is_tail;
+    call->engine.schedule = call->is_tail ? NULL : call->turn.schedule;
     call->engine.typed_output = call->request.typed_output;
     call->engine.has_untyped_parameters = call->request.parameters.size > 0;
     call->engine.dialect = call->request.dialect;
@@ -282,6 +283,8 @@ static void send_soon(struct query_call *call, uint64_t now_ns)
 static void tick(struct query_meter *meter, uint64_t now_ns)
 {
     struct query_call *call = CONTAINER_OF(meter, struct query_call, meter);
+    atomic_store_explicit(&call->shown_records, meter->records, memory_order_relaxed);
+    atomic_store_explicit(&call->shown_bytes, meter->bytes, memory_order_relaxed);
     send_soon(call, now_ns);
     query_schedule_check(&call->turn, now_ns);
 }
@@ -367,4 +370,10 @@ void query_call_run(struct query_call *call)
     enum pause pause = advance(call);
     query_schedule_end(&call->turn);
     hand_over(call, pause);
+}
+
+struct query_progress query_progress(const struct query_call *call)
+{
+    return (struct query_progress){atomic_load(&call->shown_records),
+                                   atomic_load(&call->shown_bytes)};
 }

@@ -34,7 +34,8 @@ struct query_call {
     struct broker_caller caller;
     struct core_message chunk_message;
     struct core_message end_message;
-    _Atomic int chunk_state; /* enum query_call_chunk */
+    _Atomic uint64_t shown_records, shown_bytes; /* copies of the meter's, for core 0 */
+    _Atomic int chunk_state;                     /* enum query_call_chunk */
     struct text chunk;
     struct query_end end;
     /* owned by the query thread */

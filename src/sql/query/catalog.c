@@ -50,32 +50,51 @@ static void add_key(struct query_rows *rows, struct slice text)
 
 /* Clients look a table up by its identifier in a later query, possibly on another node. It is a
  * hash of the name, and the next free number after a collision. */
-static void add_topic(struct query_rows *rows, const struct broker_topic *topic, struct map *taken)
+static void add_table(struct query_rows *rows, struct slice name, const char *kind,
+                      struct map *taken)
 {
     static const uint64_t key[2];
-    const struct query_options *options = query_rows_options(rows);
-    struct query_declaration declaration = {0};
-    uint64_t oid = OID_USER + hash_siphash(key, topic->name) % (1u << 30);
+    uint64_t oid = OID_USER + hash_siphash(key, name) % (1u << 30);
     while (map_get_u64(taken, oid))
         oid++;
     if (!map_put_u64(taken, oid, rows, NULL))
         query_rows_fail(rows);
+    query_rows_add_text(rows, SLICE_LITERAL("public"));
+    query_rows_add_name(rows, name);
+    query_rows_add_text(rows, slice_text(kind));
+    query_rows_add_integer(rows, (int64_t)oid);
+}
+
+static void add_topic(struct query_rows *rows, const struct broker_topic *topic, struct map *taken)
+{
+    const struct query_options *options = query_rows_options(rows);
+    struct query_declaration declaration = {0};
+    if (options->views &&
+        options->views->find(options->views_arg, query_rows_caller(rows), topic->name).data)
+        return; /* the view hides it */
     if (options->describe)
         options->describe(options->describe_arg, topic, &declaration);
     bool is_internal = topic->internal || broker_query_names_has(topic->name);
-    query_rows_add_text(rows, SLICE_LITERAL("public"));
-    query_rows_add_name(rows, topic->name);
-    query_rows_add_text(rows, slice_text(is_internal          ? "internal"
-                                         : declaration.fields ? "view"
-                                                              : "topic"));
-    query_rows_add_integer(rows, (int64_t)oid);
+    add_table(rows, topic->name,
+              is_internal          ? "internal"
+              : declaration.fields ? "view"
+                                   : "topic",
+              taken);
     add_key(rows, declaration.source);
 }
 
 struct listing {
     const struct broker_topic *topic;
     struct map taken;
+    struct query_rows *rows;
 };
+
+static void add_plain_view(void *arg, struct slice stored)
+{
+    struct listing *listing = arg;
+    add_table(listing->rows, stored, "plain view", &listing->taken);
+    query_rows_add_integer(listing->rows, 0);
+}
 
 static bool listing_next(void *state, struct core *core, struct query_rows *rows)
 {
@@ -89,6 +108,8 @@ static bool listing_next(void *state, struct core *core, struct query_rows *rows
             add_topic(rows, listing->topic, &listing->taken);
         return true;
     }
+    if (options->views)
+        options->views->list(options->views_arg, caller, add_plain_view, listing);
     map_deinit(&listing->taken);
     for (size_t i = 0; i < QUERY_TABLES_COUNT; i++)
         add_system(rows, &query_tables[i], i);
@@ -99,7 +120,7 @@ static bool listing_next(void *state, struct core *core, struct query_rows *rows
 
 void query_catalog_fill(void *arg, struct core *core, struct query_rows *rows)
 {
-    struct listing listing = {0};
+    struct listing listing = {.rows = rows};
     map_init(&listing.taken, core_random(core));
     query_steps_run(
         core, rows,
@@ -204,7 +225,9 @@ static int describe(struct columns_cursor *cursor, const struct columns_table *t
     for (int i = 0; !err && i < sqlite3_column_count(statement); i++) {
         struct wire_postgres_column column = query_postgres_types_column(&engine, statement, i);
         const struct query_field *field =
-            engine.topics ? query_fields_find(&engine.topics->fields, column.name) : NULL;
+            engine.topics && !engine.views.uses
+                ? query_fields_find(&engine.topics->fields, column.name)
+                : NULL;
         wire_postgres_add_column(&cursor->all, &column);
         wire_postgres_add_int16(&cursor->places, field ? (uint16_t)field->key_place : 0);
         cursor->all.failed |= !column.name.data || cursor->places.failed;

@@ -72,10 +72,9 @@ static enum err column_bind(struct plan_request request, const struct syntax_res
     field->computed = sql.data;
     field->type = expr->type;
     field->type.is_numeric = false;
-    bool is_time = slice_equal_text(expr->shape, PLAN_SHAPE_INNER_TIME) ||
-                   slice_equal_text(expr->shape, PLAN_SHAPE_INNER_DATE);
-    field->shape = is_time ? strndup((const char *)expr->shape.data, expr->shape.size) : NULL;
-    return sql.failed || (is_time && !field->shape) ? no_memory(request.error) : ERR_OK;
+    field->computed_shape =
+        syntax_tree_shape_is_inner(expr->shape) ? expr->shape.kind : SYNTAX_SHAPE_NONE;
+    return sql.failed ? no_memory(request.error) : ERR_OK;
 }
 
 enum err query_computed_bind(struct query_fields *fields, const struct syntax_statement *source,
@@ -107,7 +106,7 @@ enum err query_computed_bind(struct query_fields *fields, const struct syntax_st
             while (err == ERR_INVALID && is_stored && ++request.meaning < PLAN_MEANING_COUNT)
                 err = column_bind(request, &topic.columns, field);
             topic.columns.list[topic.columns.count].type = field->type;
-            topic.columns.list[topic.columns.count].shape = slice_text(field->shape);
+            topic.columns.list[topic.columns.count].shape.kind = field->computed_shape;
             if (err && error->offset != SIZE_MAX)
                 error->offset += (size_t)(column->computed.data - source->text.data);
             arena_reset(&scratch);

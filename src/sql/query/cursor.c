@@ -4,10 +4,15 @@
 
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
+#include "sql/query/ahead.h"
 #include "sql/query/find.h"
 #include "sql/query/key_lookup.h"
 #include "sql/query/lookup.h"
 #include "sql/query/recent.h"
+
+/* After each so many records, a scan tries to use other cores. */
+#define AHEAD_RECORDS SHRINKABLE("query: records before parsers", (uint64_t)16384, 1)
 
 void query_cursor_init(struct query_cursor *cursor, struct query_topic *topic)
 {
@@ -20,6 +25,10 @@ void query_cursor_init(struct query_cursor *cursor, struct query_topic *topic)
 
 static void parts_close(struct query_cursor *cursor)
 {
+    query_ahead_free(cursor->ahead);
+    cursor->ahead = NULL;
+    cursor->located = NULL;
+    cursor->scanned_count = 0;
     for (uint32_t i = 0; i < cursor->part_count; i++)
         if (cursor->parts[i].is_open)
             query_reader_close(&cursor->parts[i].reader);
@@ -153,6 +162,15 @@ static enum err next_sequential(struct query_cursor *cursor)
         if (err)
             return err;
     }
+}
+
+/* A scan that a hash table may replace counts its records, so it does not read ahead. */
+static enum err next_scanned(struct query_cursor *cursor)
+{
+    if (!cursor->ahead && ++cursor->scanned_count % AHEAD_RECORDS == 0 && cursor->is_extracted &&
+        cursor->at && cursor->topic->engine->schedule && !cursor->is_plain && !cursor->lookup)
+        cursor->ahead = query_ahead_new(cursor, next_sequential);
+    return cursor->ahead ? query_ahead_next(cursor->ahead) : next_sequential(cursor);
 }
 
 /* Keys are compared here, not in the reader, because a schema may have to decode them. */
@@ -450,7 +468,7 @@ enum err query_cursor_next(struct query_cursor *cursor)
     do {
         err = cursor->by_key                               ? next_by_key(cursor)
               : cursor->plan.order & QUERY_PUSHDOWN_MERGED ? next_merged(cursor)
-                                                           : next_sequential(cursor);
+                                                           : next_scanned(cursor);
         cursor->is_extracted = false;
         cursor->is_misfit = false;
         cursor->is_decoded = false;

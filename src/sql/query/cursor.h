@@ -34,8 +34,11 @@ struct query_cursor {
     struct heap heap;
     struct query_cursor_part *at; /* the part that holds the current record */
     struct query_row row;
-    bool is_misfit;    /* the current record is counted in the engine's misfit_count */
-    bool is_extracted; /* row shows the current record */
+    uint64_t scanned_count;      /* of a sequential scan */
+    struct query_ahead *ahead;   /* has its next records, or NULL */
+    const struct slice *located; /* the wanted members of the current record's value, or NULL */
+    bool is_misfit;              /* the current record is counted in the engine's misfit_count */
+    bool is_extracted;           /* row shows the current record */
     bool is_decoded;
     struct slice value; /* if is_decoded: the record's value, or its JSON in decoded */
     struct text decoded;

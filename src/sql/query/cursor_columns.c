@@ -23,6 +23,8 @@ struct query_row *query_cursor_fields(struct query_cursor *cursor)
     if (!cursor->is_extracted) {
         struct slice value = value_of(cursor);
         query_row_set(&cursor->row, value, text_slice(&cursor->marks));
+        if (cursor->located && query_row_locatable(&cursor->row, cursor->at->reader.record.value))
+            query_row_locate(&cursor->row, cursor->located);
     }
     cursor->is_extracted = true;
     return &cursor->row;

@@ -31,21 +31,25 @@ static bool is_timestamp(const struct query_field *field)
            !syntax_token_next(&rest).kind;
 }
 
-/* Returns the shape that the sample gives a field without a type, or NULL. */
-static const char *sampled_shape(const struct query_field *field)
+/* A field without a declaration gets its shape from the sample. The text is borrowed. */
+static struct syntax_shape shape_of(const struct query_field *field)
 {
     uint32_t seen = field->seen & ~(1U << QUERY_JSON_NULL);
-    if (field->type.kind != SYNTAX_ANY)
-        return NULL;
+    if (field->json_type)
+        return (struct syntax_shape){SYNTAX_SHAPE_DECLARED, slice_text(field->json_type)};
+    if (field->computed_shape || field->type.kind != SYNTAX_ANY)
+        return (struct syntax_shape){.kind = field->computed_shape};
     if (seen == 1U << QUERY_JSON_BOOL)
-        return PLAN_SHAPE_TRUTH;
+        return SYNTAX_SHAPE(TRUTH);
+    if (seen & 1U << QUERY_JSON_NESTED && field->example)
+        return (struct syntax_shape){SYNTAX_SHAPE_SAMPLED, slice_text(field->example)};
     if (seen != 1U << QUERY_JSON_NUMBER)
-        return seen & 1U << QUERY_JSON_NESTED ? field->example : NULL;
+        return SYNTAX_SHAPE(NONE);
     if (field->schema_type.kind != SYNTAX_TIMESTAMP)
-        return field->schema_type.kind == SYNTAX_DATE ? PLAN_SHAPE_DAYS : PLAN_SHAPE_UNQUOTED;
-    return field->schema_scale == 9   ? PLAN_SHAPE_NANOS
-           : field->schema_scale == 6 ? PLAN_SHAPE_MICROS
-                                      : PLAN_SHAPE_UNQUOTED;
+        return field->schema_type.kind == SYNTAX_DATE ? SYNTAX_SHAPE(DAYS) : SYNTAX_SHAPE(UNQUOTED);
+    return field->schema_scale == 9   ? SYNTAX_SHAPE(NANOS)
+           : field->schema_scale == 6 ? SYNTAX_SHAPE(MICROS)
+                                      : SYNTAX_SHAPE(UNQUOTED);
 }
 
 enum err query_describe(struct query_fields *fields, struct slice time_column, struct arena *arena,
@@ -77,9 +81,9 @@ enum err query_describe(struct query_fields *fields, struct slice time_column, s
         const struct query_field *field = &fields->list[i - QUERY_COLUMN_FIELDS];
         list[i].name = arena_copy(arena, slice_text(field->name));
         list[i].type = field->type;
-        const char *shape = field->shape ? field->shape : sampled_shape(field);
-        list[i].shape = arena_copy(arena, slice_text(shape));
-        if (!list[i].name.data || (shape && !list[i].shape.data))
+        const struct syntax_shape shape = shape_of(field);
+        list[i].shape = (struct syntax_shape){shape.kind, arena_copy(arena, shape.text)};
+        if (!list[i].name.data || (shape.text.data && !list[i].shape.text.data))
             return ERR_NO_MEMORY;
         if (field->key_place > 0)
             key[field->key_place - 1] = i;

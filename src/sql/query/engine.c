@@ -18,6 +18,7 @@
 #include "sql/query/table_names.h"
 #include "sql/query/tables.h"
 #include "sql/query/topic.h"
+#include "sql/query/views.h"
 
 #define NAME_SIZE_MAX  256
 #define SORT_SHARE     8   /* a sort may use this fraction (1/n) of the memory for queries */
@@ -253,7 +254,7 @@ static enum err create_system_table(struct query_engine *engine, const char *nam
             &engine->meter->diag,
             "There is no table sys.%s. The system tables are topics, partitions, settings, "
             "tables, columns, groups, lag, connections, users, acls, metrics, history, errors, "
-            "queries and sources.",
+            "queries, sources and views.",
             name);
         engine->fault = SYNTAX_FAULT_NO_TABLE;
         return fail(engine, ERR_INVALID);
@@ -444,18 +445,37 @@ static enum err prepare(struct query_engine *engine, struct slice sql, sqlite3_s
     return engine->meter->err;
 }
 
-enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out)
+/* Returns the text after EXPLAIN or EXPLAIN QUERY PLAN, if it begins with that. */
+static struct slice explained(struct slice sql, enum syntax_dialect dialect)
 {
     struct slice rest = sql;
     struct syntax_token first = syntax_token_next(&rest);
-    if (engine->dialect == SYNTAX_SQLITE || engine->is_tail || !syntax_token_is(&first, "EXPLAIN"))
-        return prepare(engine, sql, out);
+    if (!syntax_token_is(&first, "EXPLAIN"))
+        return sql;
+    struct slice after = rest;
+    struct syntax_token second = syntax_token_next(&after), third = syntax_token_next(&after);
+    bool has_plan = syntax_token_is(&second, "QUERY") && syntax_token_is(&third, "PLAN");
+    return has_plan && dialect == SYNTAX_SQLITE ? after : rest;
+}
+
+enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out)
+{
+    struct slice select = engine->is_tail ? sql : explained(sql, engine->dialect);
+    bool is_explain = select.size < sql.size;
     sqlite3_stmt *statement = NULL;
-    enum err err = prepare(engine, rest, &statement);
+    enum err err = query_views_expand(engine, select);
+    /* SQLite explains its own dialect, but knows no view. */
+    if (!err && is_explain && engine->dialect == SYNTAX_SQLITE && !engine->views.uses)
+        return prepare(engine, sql, out);
+    if (!err)
+        err = prepare(engine, engine->views.text, is_explain ? &statement : out);
     sqlite3_finalize(statement);
-    if (err && engine->error_at != SIZE_MAX)
-        engine->error_at += sql.size - rest.size;
-    return err ? err : query_explain_prepare(engine, out);
+    if (!err)
+        return is_explain ? query_explain_prepare(engine, out) : ERR_OK;
+    syntax_views_locate(&engine->views, &engine->error_at, &engine->meter->diag);
+    if (engine->error_at != SIZE_MAX)
+        engine->error_at += sql.size - select.size;
+    return err;
 }
 
 struct diag query_engine_take_note(struct query_engine *engine)

@@ -10,6 +10,7 @@
 #include "sql/query/sandbox.h"
 #include "sql/query/source.h"
 #include "sql/query/table_names.h"
+#include "sql/syntax/views.h"
 
 enum query_engine_limit {
     QUERY_ENGINE_TABLES_MAX = 64, /* per query */
@@ -22,9 +23,11 @@ struct query_engine {
     struct query_reply_queue *replies;
     struct query_meter *meter;
     const struct broker_caller *caller;
-    struct query_key_cache *keys; /* NULL: LATEST always scans */
-    bool is_tail;                 /* EMIT CHANGES or SUBSCRIBE */
+    struct query_key_cache *keys;    /* NULL: LATEST always scans */
+    struct query_schedule *schedule; /* NULL: scans use no other thread */
+    bool is_tail;                    /* EMIT CHANGES or SUBSCRIBE */
     bool typed_output;
+    bool is_defining; /* the query is part of a definition, which has read all earlier ones */
     /* As in struct plan_request. They may be set before query_engine_prepare(). */
     enum syntax_dialect dialect;
     struct slice time_zone;
@@ -37,7 +40,8 @@ struct query_engine {
     struct plan plan;
     /* private to the engine */
     sqlite3 *db;
-    struct slice written; /* the query as the user wrote it */
+    struct syntax_views views;
+    struct slice written; /* the query as the user wrote it, with the queries of its plain views */
     struct arena plan_arena;
     struct syntax_error plan_error;
     struct query_binding_topic *bound_topics; /* see sql/query/binding.h */

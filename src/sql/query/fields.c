@@ -19,7 +19,7 @@ void query_fields_remove(struct query_fields *fields, size_t index)
     CHECK(index < fields->count);
     free(field->name);
     free(field->computed);
-    free(field->shape);
+    free(field->json_type);
     free(field->example);
     memmove(field, field + 1, (--fields->count - index) * sizeof(*field));
 }
@@ -120,7 +120,7 @@ static enum err declare(struct query_fields *fields, const struct syntax_stateme
         return ERR_NO_MEMORY;
     for (size_t i = 0; i < source->column_count; i++) {
         struct query_field *field = query_fields_add(fields, source->columns[i].name);
-        if (!field || !name_set(&field->shape, source->columns[i].shape))
+        if (!field || !name_set(&field->json_type, source->columns[i].json_type))
             return ERR_NO_MEMORY;
         field->type = source->columns[i].type;
         field->format = source->columns[i].format;
@@ -163,7 +163,7 @@ enum err query_fields_declare(struct query_fields *fields, const struct syntax_s
 bool query_fields_may_be_iso(const struct query_field *field)
 {
     return field && field->type.kind == SYNTAX_ANY &&
-           (field->computed ? slice_equal_text(slice_text(field->shape), PLAN_SHAPE_INNER_TIME)
+           (field->computed ? field->computed_shape == SYNTAX_SHAPE_INNER_TIME
                             : field->seen & 1u << QUERY_JSON_TEXT);
 }
 
@@ -172,8 +172,7 @@ enum err query_fields_make_time(const struct query_fields *fields, struct query_
     field->type =
         (struct syntax_data_type){.kind = SYNTAX_TIMESTAMP, .precision = 3, .is_numeric = true};
     field->is_inferred = false;
-    free(field->shape);
-    field->shape = NULL;
+    field->computed_shape = SYNTAX_SHAPE_NONE;
     if (!field->computed)
         return ERR_OK;
     struct text sql = {0};

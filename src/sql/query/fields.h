@@ -4,7 +4,7 @@
 
 #include "sql/plan/meaning.h"
 #include "sql/query/json.h"
-#include "sql/syntax/syntax.h"
+#include "sql/syntax/tree.h"
 
 enum query_fields_limit {
     QUERY_FIELDS_MAX = 512,           /* fields discovered in a sample */
@@ -24,7 +24,9 @@ struct query_field {
     enum syntax_format format;
     /* Of a computed column: an expression for SQLite, in which ?N is column N - 1 of the topic. */
     char *computed;
-    char *shape;        /* see struct syntax_column; only the binder needs it, so it is not saved */
+    /* Only the binder needs these two, so they are not saved. */
+    char *json_type;                       /* see struct syntax_column */
+    enum syntax_shape_kind computed_shape; /* of an inner time or date; otherwise 0 */
     char *example;      /* the start of the longest sampled object or array, or NULL; not saved */
     uint32_t key_place; /* in the primary key, from 1; 0 for other fields */
     bool is_view_key;   /* part of the key of the view that writes it; only a hint for lookups */

@@ -164,6 +164,18 @@ static int total_add(struct query_group_table *table, uint32_t group, size_t cal
     return number == QUERY_SET_NONE ? SQLITE_ROW : SQLITE_OK;
 }
 
+/* Asked for its text, SQLite would copy each string in order to terminate it. */
+static bool key_read(sqlite3_value *key, struct query_value *out)
+{
+    if (sqlite3_value_type(key) != SQLITE_TEXT)
+        return query_value_read(key, out);
+    const void *data = sqlite3_value_blob(key);
+    *out = (struct query_value){.type = SQLITE_TEXT,
+                                .bytes =
+                                    slice_make(data ? data : "", (size_t)sqlite3_value_bytes(key))};
+    return true;
+}
+
 /* Returns SQLITE_ROW for a group that SQLite has not seen, or that is not in the table. */
 static int group_find(struct query_group_table *table, sqlite3_value **keys, size_t count,
                       uint32_t *out)
@@ -175,7 +187,7 @@ static int group_find(struct query_group_table *table, sqlite3_value **keys, siz
     text_add_text(&table->key, count ? "" : "-");
     for (size_t i = 0; i < count; i++) {
         struct query_value value;
-        if (!query_value_read(keys[i], &value))
+        if (!key_read(keys[i], &value))
             return SQLITE_NOMEM;
         query_values_put_key(&table->key, &value, 1);
     }

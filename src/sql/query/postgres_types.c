@@ -191,7 +191,7 @@ static uint32_t type_of(struct search *search, const struct syntax_expr *expr)
 {
     uint32_t type = query_postgres_types_of(expr->type);
     if (type == WIRE_POSTGRES_INT8 || type == WIRE_POSTGRES_FLOAT8 ||
-        (expr->type.kind == SYNTAX_ANY && slice_equal_text(expr->shape, PLAN_SHAPE_NUMBER)))
+        (expr->type.kind == SYNTAX_ANY && expr->shape.kind == SYNTAX_SHAPE_NUMBER))
         return WIRE_POSTGRES_NUMERIC;
     if (expr->type.kind != SYNTAX_ANY || ++search->steps > STEPS_MAX || search->depth == DEPTH_MAX)
         return query_postgres_types_is_sampled(type) ? type : WIRE_POSTGRES_TEXT;
@@ -215,7 +215,7 @@ struct wire_postgres_column query_postgres_types_column(const struct query_engin
     bool is_bound = query && query->columns.count == (size_t)sqlite3_column_count(statement);
     /* Released programs read such an interval as a number. */
     if (type.kind == SYNTAX_REAL && is_bound && engine->plan.tree.dialect == SYNTAX_POSTGRES &&
-        slice_equal_text(query->columns.list[column].shape, PLAN_SHAPE_DURATION))
+        query->columns.list[column].shape.kind == SYNTAX_SHAPE_DURATION)
         out.type = WIRE_POSTGRES_INTERVAL;
     if (type.kind != SYNTAX_ANY)
         return out;

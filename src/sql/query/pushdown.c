@@ -368,24 +368,35 @@ static void condition_read(struct query_pushdown *plan, char letter, char sign,
         narrow(letter == 'p' ? &plan->partitions : &plan->offsets, &bound);
 }
 
+/* A join reads its plan for each outer row, for which strtol() is too slow. */
+static uint64_t number_take(const char **text, unsigned base)
+{
+    uint64_t number = 0;
+    const char *at = *text + (**text == ' ');
+    for (; (*at >= '0' && *at <= '9') || (base == 16 && *at >= 'a'); at++)
+        number = number * base + (uint64_t)(*at >= 'a' ? *at - 'a' + 10 : *at - '0');
+    *text = at;
+    return number;
+}
+
 void query_pushdown_read(struct query_pushdown *plan, int number, const char *text,
                          sqlite3_value **values)
 {
-    char *letters;
+    const char *letters = text;
     sqlite3_value **first = values;
     const struct query_range all = {INT64_MIN, INT64_MAX, INT64_MIN};
-    *plan = (struct query_pushdown){.columns = strtoull(text, &letters, 16),
+    *plan = (struct query_pushdown){.columns = number_take(&letters, 16),
                                     .order = number & ~IS_LATEST,
                                     .is_latest = number & IS_LATEST,
                                     .offsets = all,
                                     .partitions = all};
-    plan->serial = (uint32_t)strtoul(letters, &letters, 10);
+    plan->serial = (uint32_t)number_take(&letters, 10);
     for (letters++; *letters && *letters != ' '; values++) {
         char letter = *letters++, sign = *letters++;
         condition_read(plan, letter, sign == '!' ? (char)'=' : sign, *values);
         if (isdigit(*letters))
             plan->equals[plan->equal_count++] =
-                (struct query_pushdown_equal){.index = (int)strtol(letters, &letters, 10),
+                (struct query_pushdown_equal){.index = (int)number_take(&letters, 10),
                                               .is_probe = letter == 'x',
                                               .is_fixed = sign == '!',
                                               .matches_null = sign == '~',
@@ -393,9 +404,9 @@ void query_pushdown_read(struct query_pushdown *plan, int number, const char *te
     }
     while (*letters) {
         struct query_pushdown_key *key = &plan->keys[plan->key_count++];
-        key->column = (int)strtol(letters, &letters, 10);
-        key->value = first[strtol(letters, &letters, 10)];
-        key->is_list = strtol(letters, &letters, 10) != 0;
+        key->column = (int)number_take(&letters, 10);
+        key->value = first[number_take(&letters, 10)];
+        key->is_list = number_take(&letters, 10) != 0;
     }
 }
 

@@ -84,6 +84,17 @@ struct query_declaration {
     bool is_required;                  /* the query fails if that wait times out */
 };
 
+/* The plain views. These run on core 0, and show only the views that the caller may describe. */
+struct query_views_ops {
+    /* Returns the text of the CREATE VIEW for a name in its stored form, or null. */
+    struct slice (*find)(void *arg, const struct broker_caller *caller, struct slice stored);
+    void (*list)(void *arg, const struct broker_caller *caller,
+                 void (*visit)(void *visit_arg, struct slice stored), void *visit_arg);
+    /* Returns true if this node has every view that existed at that time, and otherwise asks for
+     * them. */
+    bool (*are_known)(void *arg, uint64_t time_ns);
+};
+
 struct query_options {
     struct reactor *reactor;
     const char *data_dir; /* large sorts spill to a subdirectory of it; NULL disables spilling */
@@ -99,6 +110,8 @@ struct query_options {
     /* Fills in the zeroed declaration of a topic; runs on core 0. May be NULL. */
     void (*describe)(void *arg, const struct broker_topic *topic, struct query_declaration *out);
     void *describe_arg;
+    const struct query_views_ops *views; /* may be NULL */
+    void *views_arg;
     enum syntax_dialect dialect;      /* for the clients that name none */
     const struct query_table *tables; /* additional system tables; must outlive the service */
     size_t table_count;
@@ -163,6 +176,12 @@ struct query_request {
 struct query_call *query_start(struct query *query, const struct query_request *request);
 /* Returns the message for a statement that query_start() has refused. */
 const char *query_refusal(struct slice sql);
+/* Returns how much a running query had read a moment ago. */
+struct query_progress {
+    uint64_t records;
+    uint64_t bytes;
+};
+struct query_progress query_progress(const struct query_call *call);
 void query_continue(struct query_call *call);
 /* Cancels a query whose client has gone. No more output is delivered, and done follows soon. */
 void query_cancel(struct query_call *call);

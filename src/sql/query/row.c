@@ -204,6 +204,19 @@ void query_row_set(struct query_row *row, struct slice value, struct slice marks
     row->is_bad = row->is_extracted = false;
 }
 
+const struct query_wanted *query_row_locatable(const struct query_row *row, struct slice value)
+{
+    bool is_same = value.data && row->object.data == value.data && row->object.size == value.size;
+    return is_same && row->wanted.count > 0 ? &row->wanted : NULL;
+}
+
+void query_row_locate(struct query_row *row, const struct slice *members)
+{
+    for (size_t i = 0; i < row->wanted.count; i++)
+        row->wanted.values[i] = members[i];
+    row->is_extracted = true;
+}
+
 struct slice query_row_json(struct query_row *row, size_t field)
 {
     if (!row->is_extracted && !query_fields_extract(&row->wanted, row->object))

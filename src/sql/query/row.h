@@ -62,6 +62,11 @@ uint32_t query_row_columns(const struct query_fields *fields);
 
 /* Moves to a record. Both slices are from query_decode_marked(), and are borrowed. */
 void query_row_set(struct query_row *row, struct slice value, struct slice marks);
+/* Returns the fields whose members the row needs, if they are in these very bytes. Returns NULL if
+ * there are none, or if the current record was decoded or unwrapped. */
+const struct query_wanted *query_row_locatable(const struct query_row *row, struct slice value);
+/* Takes the members that query_fields_extract() has found for those fields in those bytes. */
+void query_row_locate(struct query_row *row, const struct slice *members);
 /* Returns a wanted field. Its bytes are valid until the next call with this row. A column of the
  * primary key that the value lacks comes from the record's key. */
 struct query_value query_row_field(struct query_row *row, size_t field);

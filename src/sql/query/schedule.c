@@ -46,6 +46,7 @@ enum err query_schedule_open(struct query_schedule *schedule, struct reactor *re
         lane->pool =
             (struct os_pool){.os = core_os(schedule->core), .run = run, .has_low_priority = true};
     }
+    schedule->parsers = (struct os_pool){.os = core_os(schedule->core), .has_low_priority = true};
     list_init(&schedule->permit_waiters);
     list_init(&schedule->grant_waiters);
     core_timer_init(&schedule->permit_timer, permits_due);
@@ -57,6 +58,7 @@ void query_schedule_close(struct query_schedule *schedule)
 {
     for (size_t kind = 0; kind < QUERY_LANE_COUNT; kind++)
         os_pool_stop(&schedule->lanes[kind].pool);
+    os_pool_stop(&schedule->parsers);
     core_timer_cancel(schedule->core, &schedule->permit_timer);
     free(schedule->permit_ends_ns);
 }
@@ -94,6 +96,28 @@ void query_schedule_requeue(struct query_turn *turn)
 bool query_schedule_must_yield(const struct query_turn *turn)
 {
     return !turn->has_grant && atomic_load(&turn->lane->active_count) > turn->lane->threads_max;
+}
+
+static void parsers_start(struct query_schedule *schedule)
+{
+    size_t wanted = MIN(schedule->permit_count - 1, (size_t)QUERY_PARSERS_MAX);
+    while (schedule->parsers.thread_count < wanted &&
+           os_pool_start_thread(&schedule->parsers, "parser", NULL) == ERR_OK)
+        atomic_store(&schedule->parser_count, schedule->parsers.thread_count);
+}
+
+size_t query_schedule_parser_count(const struct query_schedule *schedule)
+{
+    return atomic_load(&schedule->parser_count);
+}
+
+bool query_schedule_parse(struct query_schedule *schedule, struct os_work *work)
+{
+    size_t query_count = atomic_load(&schedule->lanes[QUERY_LANE_AD_HOC].active_count);
+    if (query_schedule_parser_count(schedule) == 0 || query_count >= schedule->permit_count)
+        return false;
+    os_pool_submit(&schedule->parsers, work);
+    return true;
 }
 
 /* --- permits and grants, on core 0 ------------------------------------------------------------ */
@@ -150,6 +174,8 @@ static void wait_begin(struct query_turn *turn, struct list *waiters)
 static void permit_request(struct core *core, struct query_core_call *core_call)
 {
     struct query_turn *turn = CONTAINER_OF(core_call, struct query_turn, request);
+    if (turn->lane == &turn->schedule->lanes[QUERY_LANE_AD_HOC])
+        parsers_start(turn->schedule);
     wait_begin(turn, &turn->schedule->permit_waiters);
     permits_serve(turn->schedule);
 }

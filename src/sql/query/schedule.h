@@ -7,6 +7,9 @@
 #include "sql/query/core_call.h"
 #include "sql/query/meter.h"
 
+/* Evaluation stays on one thread, which more parsers would only wait for. */
+#define QUERY_PARSERS_MAX 3
+
 /* Each kind of work has threads of its own, so that no kind can occupy those of another. */
 enum query_lane_kind {
     QUERY_LANE_AD_HOC,
@@ -26,6 +29,8 @@ struct query_schedule {
     struct core *core;
     struct query_memory *memory;
     struct query_lane lanes[QUERY_LANE_COUNT];
+    struct os_pool parsers; /* started for the first long query; see ahead.c */
+    _Atomic size_t parser_count;
     /* A permit lets a long query compute for a fixed time. They expire in the order of this ring.
      */
     uint64_t *permit_ends_ns;
@@ -80,6 +85,10 @@ void query_schedule_begin(struct query_turn *turn);
 void query_schedule_check(struct query_turn *turn, uint64_t now_ns);
 /* Returns true if the query should leave its thread to another one that waits for it. */
 bool query_schedule_must_yield(const struct query_turn *turn);
+size_t query_schedule_parser_count(const struct query_schedule *schedule);
+/* Gives the work to a parser, if there is one and the queries leave a core free. Returns false
+ * otherwise. */
+bool query_schedule_parse(struct query_schedule *schedule, struct os_work *work);
 void query_schedule_end(struct query_turn *turn);
 /* Queues the next turn after query_schedule_end(). Another thread may take it at once. */
 void query_schedule_requeue(struct query_turn *turn);

@@ -77,6 +77,11 @@ static const struct broker_topic *find(struct core *core, const struct query_sou
     return found;
 }
 
+bool query_source_exists(struct core *core, const struct broker_caller *caller, struct slice stored)
+{
+    return find(core, &(struct query_source){.caller = caller}, stored) != NULL;
+}
+
 /* --- partition offsets ------------------------------------------------------------------------ */
 
 void query_source_read_init(const struct query_source *source, int32_t partition,

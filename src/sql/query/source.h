@@ -62,3 +62,6 @@ bool query_source_is_allowed(const struct core *core, const struct query_source 
 /* Initializes a read_committed request for a partition, with retries if its leader is down. */
 void query_source_read_init(const struct query_source *source, int32_t partition,
                             struct broker_routed_call *look);
+/* Returns true if a name, in its stored form, stands for a topic in a query. Runs on core 0. */
+bool query_source_exists(struct core *core, const struct broker_caller *caller,
+                         struct slice stored);

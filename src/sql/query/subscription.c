@@ -229,6 +229,11 @@ enum err query_subscription_begin(struct query_call *call)
     struct query_subscription *subscription = call->subscription;
     struct query_topic *topic = subscription->topic;
     struct query_meter *meter = &call->meter;
+    if (call->engine.views.uses) {
+        diag_set(&meter->diag, "SUBSCRIBE cannot follow a plain view. Use a materialized view, or "
+                               "SELECT * FROM the view with EMIT CHANGES.");
+        return meter->err = ERR_INVALID;
+    }
     if (!topic || call->engine.topics != topic || call->engine.table_count != 1 ||
         query_tail_needs_all(call)) {
         diag_set(&meter->diag,

@@ -24,6 +24,7 @@ enum level {
 
 /* After the first error the parser takes no more tokens, so only the end needs to check err. */
 struct tree_parser {
+    struct syntax_tree *tree;
     struct syntax_tokens *tokens;
     const struct syntax_token *list;
     uint32_t at;
@@ -83,6 +84,8 @@ struct syntax_expr *syntax_tree_names(struct tree_parser *parser);
 bool syntax_tree_at_query(const struct tree_parser *parser);
 /* Parses a query in parentheses. */
 struct syntax_query *syntax_tree_subquery(struct tree_parser *parser);
+/* The same for the query of a plain view. */
+struct syntax_query *syntax_tree_view(struct tree_parser *parser, enum syntax_dialect dialect);
 /* Returns "SELECT * FROM from". */
 struct syntax_query *syntax_tree_select_all(struct tree_parser *parser, struct syntax_from *from);
 /* Turns a topic into a query if WITH defines its name. */

@@ -1,7 +1,8 @@
-// Parses CREATE, ALTER and DROP.
+// Parses CREATE, ALTER, REFRESH and DROP.
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/syntax/syntax.h"
 
+#include "sql/syntax/option.h"
 #include "sql/syntax/type.h"
 
 #define COMMIT_MS_DEFAULT       100
@@ -9,13 +10,11 @@
 #define TABLE_COMMIT_MS_DEFAULT 60000
 #define TABLE_COMMIT_MS_MAX     3600000
 #define SNAPSHOTS_DEFAULT       100
-#define COMMIT_RANGE                                                                               \
-    "The option commit is a duration from '1ms' to '30s', or to '1h' for an Iceberg table."
 
 bool syntax_is_definition(struct slice text)
 {
     struct syntax_token first = syntax_token_next(&text), second = syntax_token_next(&text);
-    return syntax_token_is(&first, "CREATE ALTER DROP") ||
+    return syntax_token_is(&first, "CREATE ALTER DROP REFRESH") ||
            (syntax_token_is(&first, "EXPLAIN") && syntax_token_is(&second, "CREATE"));
 }
 
@@ -64,11 +63,6 @@ static void require(struct parser *parser, const char *word)
         expected(parser, word);
 }
 
-static bool is_value(const struct syntax_token *token, const char *word)
-{
-    return syntax_token_alike(syntax_token_inner(token), slice_text(word));
-}
-
 static size_t offset_here(const struct parser *parser)
 {
     return (size_t)(peek(parser)->text.data - parser->tokens.text.data);
@@ -90,10 +84,53 @@ static struct slice take_name(struct parser *parser)
     return name;
 }
 
+/* As in a SELECT, every name of a database means the same one. */
+static struct slice take_qualified(struct parser *parser)
+{
+    const struct syntax_token *first = peek(parser);
+    uint32_t size = !syntax_token_is(first + 1, ".") ? 0 : syntax_token_is(first + 3, ".") ? 4 : 2;
+    if (size > 0 && !parser->err && syntax_option_is(first + size - 2, "public")) {
+        parser->at += size;
+        parser->statement->is_after_0_5 = true;
+    } else if (size == 4) {
+        refuse(parser, parser->at + 2,
+               "The only schema is public. Put a name that contains . in double quotes.");
+    }
+    return take_name(parser);
+}
+
+static size_t end_of_previous(const struct parser *parser)
+{
+    struct slice last = peek(parser)[-1].text;
+    return parser->err ? 0 : (size_t)(last.data + last.size - parser->tokens.text.data);
+}
+
+static void refuse_object(struct parser *parser)
+{
+    if (parser->err)
+        return;
+    bool creates = parser->statement->verb == SYNTAX_CREATE;
+    if (creates && syntax_token_is(peek(parser), "TABLE TEMP TEMPORARY UNLOGGED"))
+        refuse(parser, parser->at,
+               "Topics are read-only in SQL, so there is no CREATE TABLE. CREATE SOURCE declares "
+               "the columns of a topic, and CREATE MATERIALIZED VIEW stores the rows of a query.");
+    else if (creates && syntax_token_is(peek(parser), "SCHEMA"))
+        refuse(parser, parser->at, "The only schema is public. Use a prefix in names instead.");
+    expected(parser, "SOURCE, VIEW, MATERIALIZED VIEW or SINK. Topics themselves are read-only");
+    parser->tokens.error->fault = SYNTAX_FAULT_READ_ONLY;
+}
+
+/* PostgreSQL also renames a view with ALTER TABLE. */
+static bool renames_table(const struct parser *parser)
+{
+    const struct syntax_token *end = parser->tokens.list + parser->tokens.count;
+    return parser->tokens.count > 3 && syntax_token_is(peek(parser) - 1, "ALTER") &&
+           syntax_token_is(end - 3, "RENAME") && syntax_token_is(end - 2, "TO");
+}
+
 static void take_object(struct parser *parser)
 {
     struct syntax_statement *statement = parser->statement;
-    bool had_failed = parser->err != ERR_OK;
     if (take(parser, "SOURCE")) {
         statement->object = SYNTAX_SOURCE;
     } else if (take(parser, "SINK")) {
@@ -101,10 +138,11 @@ static void take_object(struct parser *parser)
     } else if (take(parser, "MATERIALIZED")) {
         statement->object = SYNTAX_VIEW;
         require(parser, "VIEW");
+    } else if (take(parser, renames_table(parser) ? "VIEW TABLE" : "VIEW")) {
+        statement->object = SYNTAX_PLAIN_VIEW;
+        statement->is_after_0_5 = true;
     } else {
-        expected(parser, "SOURCE, MATERIALIZED VIEW or SINK. Topics themselves are read-only");
-        if (!had_failed)
-            parser->tokens.error->fault = SYNTAX_FAULT_READ_ONLY;
+        refuse_object(parser);
     }
     if (statement->verb == SYNTAX_CREATE && take(parser, "IF")) {
         require(parser, "NOT");
@@ -115,7 +153,8 @@ static void take_object(struct parser *parser)
         statement->if_exists = true;
     }
     statement->target_offset = statement->name_offset = offset_here(parser);
-    statement->target = statement->name = take_name(parser);
+    statement->target = statement->name = take_qualified(parser);
+    statement->name_end = end_of_previous(parser);
 }
 
 /* --- sources ---------------------------------------------------------------------------------- */
@@ -162,7 +201,7 @@ static void take_format(struct parser *parser, struct syntax_column *column)
         [SYNTAX_FORMAT_NANOS] = "nanos",   [SYNTAX_FORMAT_BASE64] = "base64",
         [SYNTAX_FORMAT_HEX] = "hex"};
     for (size_t format = SYNTAX_FORMAT_ISO; format < COUNT_OF(names); format++)
-        if (is_value(peek(parser), names[format]))
+        if (syntax_option_is(peek(parser), names[format]))
             column->format = (enum syntax_format)format;
     enum syntax_type kind = column->type.kind;
     bool fits = kind == SYNTAX_TIMESTAMP || kind == SYNTAX_DATE;
@@ -224,15 +263,6 @@ static void take_key(struct parser *parser, struct slice column)
         parser->at++;
 }
 
-static const struct syntax_column *column_find(const struct syntax_statement *statement,
-                                               struct slice name)
-{
-    for (size_t i = 0; i < statement->column_count; i++)
-        if (syntax_token_alike(statement->columns[i].name, name))
-            return &statement->columns[i];
-    return NULL;
-}
-
 static void take_column(struct parser *parser)
 {
     struct syntax_statement *statement = parser->statement;
@@ -247,7 +277,7 @@ static void take_column(struct parser *parser)
         column.type = take_type(parser);
         struct slice last = peek(parser)[-1].text;
         if (column.type.kind == SYNTAX_JSON)
-            column.shape = slice_make(start, (size_t)(last.data + last.size - start));
+            column.json_type = slice_make(start, (size_t)(last.data + last.size - start));
     }
     while (!parser->err && syntax_token_is(peek(parser), "NOT NULL FORMAT PRIMARY")) {
         if (take(parser, "FORMAT")) {
@@ -259,7 +289,7 @@ static void take_column(struct parser *parser)
             require(parser, "NULL");
         }
     }
-    if (column_find(statement, column.name))
+    if (syntax_option_column(statement, column.name))
         refuse(parser, at, "This column is declared twice.");
     else if (statement->column_count == SYNTAX_COLUMNS_MAX)
         refuse(parser, at, "The source has too many columns.");
@@ -295,7 +325,7 @@ static void check_key(struct parser *parser)
     if (statement->key_count == 1 && syntax_token_alike(statement->key[0], SLICE_LITERAL("_key")))
         statement->key_count = 0;
     for (size_t i = 0; i < statement->key_count; i++) {
-        const struct syntax_column *column = column_find(statement, statement->key[i]);
+        const struct syntax_column *column = syntax_option_column(statement, statement->key[i]);
         if (column ? column->computed.data != NULL : statement->column_count > 0)
             refuse(parser, parser->key_at,
                    "A PRIMARY KEY consists of declared columns that are not computed, or of _key.");
@@ -328,7 +358,7 @@ static void take_columns(struct parser *parser)
     if (!time_at || statement->column_count == 0 ||
         syntax_token_alike(statement->time_column, SLICE_LITERAL("_timestamp")))
         return;
-    const struct syntax_column *time = column_find(statement, statement->time_column);
+    const struct syntax_column *time = syntax_option_column(statement, statement->time_column);
     if (!time || (time->type.kind != SYNTAX_INTEGER && time->type.kind != SYNTAX_TIMESTAMP &&
                   time->type.kind != SYNTAX_ANY))
         refuse(parser, time_at,
@@ -337,226 +367,13 @@ static void take_columns(struct parser *parser)
 
 /* --- options ---------------------------------------------------------------------------------- */
 
-static bool read_duration(const struct syntax_token *token, int64_t *out_ms)
-{
-    *out_ms = token->interval_ms;
-    return (token->kind == SYNTAX_INTERVAL ||
-            syntax_token_duration(syntax_token_inner(token), SLICE_NULL, out_ms)) &&
-           *out_ms > 0;
-}
-
-/* Returns NULL, or the message for an invalid option. */
-static const char *option_set(struct syntax_options *options, const struct syntax_token *name,
-                              const struct syntax_token *value)
-{
-    int64_t number = -1;
-    bool is_number = text_parse_i64(syntax_token_inner(value), &number) && number >= 0;
-    if (is_value(name, "start")) {
-        options->has_start = true;
-        options->start_ms = MAX(number, (int64_t)0);
-        options->start = is_number                   ? SYNTAX_AT_TIME
-                         : is_value(value, "latest") ? SYNTAX_LATEST
-                                                     : SYNTAX_EARLIEST;
-        return options->start != SYNTAX_EARLIEST || is_value(value, "earliest")
-                   ? NULL
-                   : "The option start is 'earliest', 'latest' or milliseconds since 1970.";
-    }
-    if (is_value(name, "on_error")) {
-        options->on_error = is_value(value, "skip")    ? SYNTAX_SKIP
-                            : is_value(value, "pause") ? SYNTAX_PAUSE_ON_ERROR
-                                                       : SYNTAX_DEAD_LETTER;
-        return options->on_error != SYNTAX_DEAD_LETTER || is_value(value, "dead_letter")
-                   ? NULL
-                   : "The option on_error is 'dead_letter', 'skip' or 'pause'.";
-    }
-    if (is_value(name, "parallelism")) {
-        options->parallelism = (uint32_t)number;
-        return number >= 1 && number <= SYNTAX_PARALLELISM_MAX
-                   ? NULL
-                   : "The option parallelism is a number from 1 to 256.";
-    }
-    if (is_value(name, "commit"))
-        return read_duration(value, &options->commit_ms) ? NULL : COMMIT_RANGE;
-    if (is_value(name, "on_idle")) {
-        options->has_on_idle = true;
-        options->advances_when_idle = is_value(value, "advance");
-        return options->advances_when_idle || is_value(value, "wait")
-                   ? NULL
-                   : "The option on_idle is 'wait' or 'advance'.";
-    }
-    /* Statements that name idle were written for a clock that moves the watermark. */
-    options->advances_when_idle |= is_value(name, "idle") && !options->has_on_idle;
-    if (!is_value(name, "idle") && !is_value(name, "ttl"))
-        return "The options are start, idle, on_idle, on_error, parallelism, ttl, commit, "
-               "typed_output, "
-               "dialect, time_zone, format, subject, version, envelope, rebuild, connector, "
-               "snapshots, "
-               "unencrypted, adopt, partition_by and retention.";
-    return read_duration(value, is_value(name, "ttl") ? &options->ttl_ms : &options->idle_ms) ||
-                   is_value(value, "off")
-               ? NULL
-               : "This option is a duration such as '10s', or 'off'.";
-}
-
-static const char *flag_set(bool *flag, const struct syntax_token *value)
-{
-    return text_parse_bool(syntax_token_inner(value), flag) ? NULL
-                                                            : "This option is true or false.";
-}
-
-static const char *string_set(struct parser *parser, struct slice *string)
-{
-    const struct syntax_token *value = peek(parser);
-    if (value->kind != SYNTAX_STRING || value->text.size == 2 ||
-        memchr(value->text.data, 0, value->text.size))
-        return "This option is a string in single quotes.";
-    *string = syntax_token_unquote(value, parser->tokens.arena);
-    if (!string->data)
-        parser->err = syntax_token_no_memory(&parser->tokens);
-    return NULL;
-}
-
-static const char *envelope_set(struct syntax_statement *statement,
-                                const struct syntax_token *value)
-{
-    statement->options.envelope =
-        is_value(value, "debezium") ? SYNTAX_ENVELOPE_DEBEZIUM : SYNTAX_ENVELOPE_UPSERT;
-    if (statement->object == SYNTAX_VIEW)
-        return "A view has no envelope. Use CREATE SINK.";
-    return is_value(value, "debezium") || is_value(value, "upsert")
-               ? NULL
-               : "The option envelope is 'upsert' or 'debezium'.";
-}
-
-static const char *key_format_set(struct syntax_statement *statement,
-                                  const struct syntax_token *value)
-{
-    const struct syntax_column *column =
-        statement->key_count == 1 ? column_find(statement, statement->key[0]) : NULL;
-    statement->is_after_0_4 = true;
-    statement->options.key_format =
-        is_value(value, "binary") ? SYNTAX_FORMAT_BINARY_KEY : SYNTAX_FORMAT_TEXT_KEY;
-    if (statement->key_count != 1 || (column && column->type.kind > SYNTAX_INTEGER))
-        return "The option key_format needs a source whose PRIMARY KEY is one INTEGER column.";
-    return is_value(value, "binary") || is_value(value, "text")
-               ? NULL
-               : "The option key_format is 'binary' or 'text'.";
-}
-
-static const char *table_option_set(struct syntax_statement *statement,
-                                    const struct syntax_token *name,
-                                    const struct syntax_token *value)
-{
-    struct syntax_options *options = &statement->options;
-    int64_t count = 0;
-    if (statement->object == SYNTAX_VIEW)
-        return "A view writes its own topic. Use CREATE SINK for an Iceberg table.";
-    if (is_value(name, "unencrypted"))
-        return flag_set(&options->is_unencrypted, value);
-    if (is_value(name, "adopt")) {
-        options->has_adopt = true;
-        return flag_set(&options->adopts, value);
-    }
-    if (is_value(name, "connector")) {
-        options->connector = SYNTAX_CONNECTOR_ICEBERG;
-        return is_value(value, "iceberg") ? NULL : "The only connector is 'iceberg'.";
-    }
-    bool is_number = text_parse_i64(syntax_token_inner(value), &count);
-    options->snapshot_count = (uint32_t)count;
-    return is_number && count >= 2 && count <= SYNTAX_SNAPSHOTS_MAX
-               ? NULL
-               : "The option snapshots is a number from 2 to 1000.";
-}
-
-/* Reads a value such as 'day(ts)'. */
-static const char *partition_set(struct parser *parser)
-{
-    static const char *const units[] = {"", "hour hours", "day days", "month months"};
-    struct syntax_options *options = &parser->statement->options;
-    struct syntax_token tokens[4];
-    struct slice text = SLICE_LITERAL("");
-    (void)string_set(parser, &text);
-    if (parser->err)
-        return NULL;
-    for (size_t i = 0; i < COUNT_OF(tokens); i++)
-        tokens[i] = syntax_token_next(&text);
-    for (enum syntax_partition by = SYNTAX_BY_HOUR; by <= SYNTAX_BY_MONTH; by++)
-        options->partition_by = syntax_token_is(&tokens[0], units[by]) ? by : options->partition_by;
-    if (!options->partition_by || !syntax_token_is(&tokens[1], "(") ||
-        (tokens[2].kind != SYNTAX_WORD && tokens[2].kind != SYNTAX_QUOTED) ||
-        !syntax_token_is(&tokens[3], ")") || syntax_token_next(&text).kind != SYNTAX_END)
-        return "The option partition_by is 'hour(COLUMN)', 'day(COLUMN)' or 'month(COLUMN)'.";
-    options->partition_column = syntax_token_unquote(&tokens[2], parser->tokens.arena);
-    if (!options->partition_column.data)
-        parser->err = syntax_token_no_memory(&parser->tokens);
-    return NULL;
-}
-
-/* Like option_set(), for all options. The value is the current token. */
-static const char *any_option_set(struct parser *parser, const struct syntax_token *name)
-{
-    struct syntax_statement *statement = parser->statement;
-    struct syntax_options *options = &statement->options;
-    const struct syntax_token *value = peek(parser);
-    const struct syntax_token word = {.kind = SYNTAX_WORD, .text = syntax_token_inner(name)};
-    int64_t number = 0;
-    statement->is_extended |= !syntax_token_is(&word, "start idle on_error parallelism ttl commit");
-    if (is_value(name, "time_zone"))
-        return string_set(parser, &options->time_zone);
-    if (is_value(name, "envelope"))
-        return envelope_set(statement, value);
-    if (is_value(name, "key_format"))
-        return key_format_set(statement, value);
-    if (is_value(name, "dialect")) {
-        statement->is_after_0_4 = options->has_dialect = true;
-        return syntax_dialect_parse(syntax_token_inner(value), &options->dialect)
-                   ? NULL
-                   : "The option dialect is 'sqlite' or 'postgres'.";
-    }
-    statement->is_after_0_4 |= is_value(name, "unavailable_value");
-    if (statement->object == SYNTAX_SOURCE)
-        return is_value(name, "unavailable_value")
-                   ? string_set(parser, &options->placeholder)
-                   : "The options of a source are time_zone, envelope, key_format, "
-                     "unavailable_value and dialect.";
-    if (syntax_token_is(&word, "connector snapshots unencrypted adopt"))
-        return table_option_set(statement, name, value);
-    if (is_value(name, "partition_by"))
-        return partition_set(parser);
-    if (is_value(name, "retention"))
-        return read_duration(value, &options->retention_ms)
-                   ? NULL
-                   : "The option retention is a duration such as '90d'.";
-    if (is_value(name, "typed_output"))
-        return flag_set(&options->typed_output, value);
-    if (is_value(name, "rebuild"))
-        return flag_set(&options->rebuild, value);
-    if (is_value(name, "subject"))
-        return string_set(parser, &options->subject);
-    if (is_value(name, "version")) {
-        bool is_number = text_parse_i64(syntax_token_inner(value), &number);
-        options->version = (int32_t)number;
-        return (is_number && number >= 1 && number <= INT32_MAX) || is_value(value, "latest")
-                   ? NULL
-                   : "The option version is a positive number or 'latest'.";
-    }
-    if (!is_value(name, "format"))
-        return option_set(options, name, value);
-    options->encoding = is_value(value, "avro")       ? SYNTAX_ENCODING_AVRO
-                        : is_value(value, "protobuf") ? SYNTAX_ENCODING_PROTOBUF
-                                                      : SYNTAX_ENCODING_JSON;
-    return options->encoding || is_value(value, "json")
-               ? NULL
-               : "The option format is 'json', 'avro' or 'protobuf'.";
-}
-
 /* Applies the limits and the defaults that depend on the connector. commit_at is 0 if that option
  * is not given. */
 static void check_connector(struct parser *parser, uint32_t first, uint32_t commit_at)
 {
     struct syntax_options *options = &parser->statement->options;
     if (options->commit_ms > (options->connector ? TABLE_COMMIT_MS_MAX : COMMIT_MS_MAX))
-        refuse(parser, commit_at, COMMIT_RANGE);
+        refuse(parser, commit_at, SYNTAX_OPTION_COMMIT_RANGE);
     if (!options->connector && (options->snapshot_count || options->is_unencrypted))
         refuse(parser, first, "The options snapshots and unencrypted need connector = 'iceberg'.");
     if (!options->connector && (options->partition_by || options->has_adopt))
@@ -578,8 +395,7 @@ static void take_options(struct parser *parser)
 {
     struct syntax_statement *statement = parser->statement;
     uint32_t first = parser->at + 2, commit_at = 0;
-    struct slice last = peek(parser)[-1].text;
-    statement->options_offset = (size_t)(last.data + last.size - parser->tokens.text.data);
+    statement->options_offset = end_of_previous(parser);
     if (!take(parser, "WITH"))
         return;
     require(parser, "(");
@@ -595,9 +411,11 @@ static void take_options(struct parser *parser)
         for (uint32_t i = first; i < at; i += 4)
             if (syntax_token_alike(syntax_token_inner(&list[i]), syntax_token_inner(&list[at])))
                 refuse(parser, at, "This option is given twice.");
-        commit_at = is_value(&list[at], "commit") ? at : commit_at;
-        const char *message = any_option_set(parser, &list[at]);
-        if (message)
+        commit_at = syntax_option_is(&list[at], "commit") ? at : commit_at;
+        const char *message = syntax_option_set(statement, &list[at], parser->tokens.arena);
+        if (message && !message[0])
+            parser->err = syntax_token_no_memory(&parser->tokens);
+        else if (message)
             refuse(parser, at, message);
         else
             parser->at++;
@@ -627,25 +445,54 @@ static void take_source(struct parser *parser)
         statement->options.envelope = SYNTAX_ENVELOPE_UPSERT;
 }
 
+static void take_column_names(struct parser *parser)
+{
+    size_t start = offset_here(parser);
+    if (!take(parser, "("))
+        return;
+    do
+        (void)take_name(parser);
+    while (take(parser, ","));
+    require(parser, ")");
+    if (!parser->err)
+        parser->statement->column_names =
+            slice_make(parser->tokens.text.data + start, end_of_previous(parser) - start);
+}
+
+static void take_select(struct parser *parser)
+{
+    const struct syntax_token *list = parser->tokens.list;
+    uint32_t first = parser->at;
+    if (!syntax_token_is(peek(parser), "SELECT WITH ("))
+        expected(parser, "SELECT");
+    parser->statement->is_after_0_5 |= syntax_token_is(peek(parser), "(");
+    while (!parser->err && peek(parser)->kind && !syntax_token_is(peek(parser), ";"))
+        parser->at++;
+    if (parser->err)
+        return;
+    uint32_t last = parser->at - 1;
+    for (; list[first].last == last && first + 1 < last; last--) /* parentheses enclose it */
+        first++;
+    const uint8_t *start = list[first].text.data;
+    parser->statement->select =
+        slice_make(start, (size_t)(list[last].text.data + list[last].text.size - start));
+}
+
 static void take_query(struct parser *parser)
 {
     struct syntax_statement *statement = parser->statement;
     if (statement->object == SYNTAX_SINK) {
         require(parser, "INTO");
         statement->target_offset = offset_here(parser);
-        statement->target = take_name(parser);
+        statement->target = take_qualified(parser);
     }
+    if (statement->object == SYNTAX_PLAIN_VIEW)
+        take_column_names(parser);
     take_options(parser);
     require(parser, "AS");
-    if (!syntax_token_is(peek(parser), "SELECT WITH"))
-        expected(parser, "SELECT");
-    const uint8_t *start = peek(parser)->text.data;
-    while (!parser->err && peek(parser)->kind && !syntax_token_is(peek(parser), ";"))
-        parser->at++;
-    if (!parser->err) {
-        struct slice last = peek(parser)[-1].text;
-        statement->select = slice_make(start, (size_t)(last.data + last.size - start));
-    }
+    take_select(parser);
+    if (statement->object == SYNTAX_PLAIN_VIEW && statement->emit)
+        refuse(parser, 0, "EMIT needs a MATERIALIZED VIEW. A plain view runs when it is read.");
 }
 
 static void take_create(struct parser *parser)
@@ -658,12 +505,49 @@ static void take_create(struct parser *parser)
     take_object(parser);
     if (statement->or_replace && statement->if_not_exists)
         refuse(parser, 0, "OR REPLACE and IF NOT EXISTS cannot be combined.");
-    if (statement->object != SYNTAX_SOURCE)
-        take_query(parser);
-    else if (statement->is_explain)
+    if (statement->is_explain && !syntax_is_continuous(statement))
         refuse(parser, 0, "EXPLAIN applies to materialized views and sinks.");
-    else
+    else if (statement->object == SYNTAX_SOURCE)
         take_source(parser);
+    else
+        take_query(parser);
+}
+
+static void take_alter(struct parser *parser)
+{
+    struct syntax_statement *statement = parser->statement;
+    take_object(parser);
+    if (statement->object == SYNTAX_SOURCE)
+        refuse(parser, 1, "To change a source, use CREATE OR REPLACE SOURCE.");
+    if (statement->object == SYNTAX_PLAIN_VIEW) {
+        statement->verb = SYNTAX_RENAME;
+        if (!take(parser, "RENAME") || !take(parser, "TO"))
+            expected(parser, "RENAME TO. Only a MATERIALIZED VIEW can be paused");
+        statement->target_offset = offset_here(parser);
+        statement->target = take_name(parser);
+        return;
+    }
+    if (syntax_token_is(peek(parser), "RENAME"))
+        refuse(parser, parser->at,
+               "Only a plain view can be renamed. Drop this query, and create it again.");
+    statement->verb = take(parser, "PAUSE") ? SYNTAX_PAUSE : SYNTAX_RESUME;
+    if (statement->verb == SYNTAX_RESUME && !take(parser, "RESUME"))
+        expected(parser, "PAUSE or RESUME");
+}
+
+static void take_refresh(struct parser *parser)
+{
+    struct syntax_statement *statement = parser->statement;
+    statement->verb = SYNTAX_REFRESH;
+    statement->object = SYNTAX_VIEW;
+    require(parser, "MATERIALIZED");
+    require(parser, "VIEW");
+    if (syntax_token_is_name(peek(parser) + 1))
+        (void)take(parser, "CONCURRENTLY"); /* readers are never blocked */
+    statement->name_offset = offset_here(parser);
+    statement->name = take_qualified(parser);
+    if (take(parser, "WITH"))
+        require(parser, "DATA");
 }
 
 static void take_statement(struct parser *parser)
@@ -676,14 +560,12 @@ static void take_statement(struct parser *parser)
     } else if (take(parser, "DROP")) {
         statement->verb = SYNTAX_DROP;
         take_object(parser);
+        statement->cascades = !take(parser, "RESTRICT") && take(parser, "CASCADE");
+    } else if (take(parser, "REFRESH")) {
+        take_refresh(parser);
     } else {
         require(parser, "ALTER");
-        take_object(parser);
-        if (statement->object == SYNTAX_SOURCE)
-            refuse(parser, 1, "To change a source, use CREATE OR REPLACE SOURCE.");
-        statement->verb = take(parser, "PAUSE") ? SYNTAX_PAUSE : SYNTAX_RESUME;
-        if (statement->verb == SYNTAX_RESUME && !take(parser, "RESUME"))
-            expected(parser, "PAUSE or RESUME");
+        take_alter(parser);
     }
     if (syntax_token_is(peek(parser), ";"))
         refuse(parser, parser->at, "Only one statement is allowed per query.");
@@ -708,6 +590,8 @@ enum err syntax_parse(struct arena *arena, struct slice text, struct syntax_stat
          parser.at++)
         if (syntax_token_is_misread(peek(&parser)))
             statement.misread_offset = offset_here(&parser);
+    statement.is_after_0_4 |= statement.is_after_0_5;
+    statement.is_extended |= statement.is_after_0_5;
     if (!parser.err)
         *out = statement;
     return parser.err;

@@ -35,8 +35,17 @@ struct syntax_error {
     enum syntax_fault fault;
 };
 
-enum syntax_verb { SYNTAX_QUERY, SYNTAX_CREATE, SYNTAX_DROP, SYNTAX_PAUSE, SYNTAX_RESUME };
-enum syntax_object { SYNTAX_SOURCE, SYNTAX_VIEW, SYNTAX_SINK };
+enum syntax_verb {
+    SYNTAX_QUERY,
+    SYNTAX_CREATE,
+    SYNTAX_DROP,
+    SYNTAX_PAUSE,
+    SYNTAX_RESUME,
+    SYNTAX_RENAME,
+    SYNTAX_REFRESH,
+};
+/* SYNTAX_VIEW is a materialized view. A plain view is only a stored SELECT; see views.h. */
+enum syntax_object { SYNTAX_SOURCE, SYNTAX_VIEW, SYNTAX_SINK, SYNTAX_PLAIN_VIEW };
 enum syntax_emit {
     SYNTAX_EMIT_DEFAULT,
     SYNTAX_EMIT_CHANGES,
@@ -129,9 +138,9 @@ struct syntax_column {
     struct slice name;
     struct syntax_data_type type;
     enum syntax_format format;
-    struct slice shape;    /* of JSON: the text of its type, such as ARRAY<INT>; otherwise null */
-    struct slice computed; /* the expression after AS, as part of the statement's text, or null */
-    size_t offset;         /* of the name */
+    struct slice json_type; /* of JSON: its text, such as ARRAY<INT>; otherwise null */
+    struct slice computed;  /* the expression after AS, as part of the statement's text, or null */
+    size_t offset;          /* of the name */
 };
 
 /* Names are unquoted and end with a NUL byte beyond their size. All slices are in the arena. */
@@ -142,18 +151,20 @@ struct syntax_statement {
     bool or_replace;
     bool if_not_exists;
     bool if_exists;
+    bool cascades;
     struct slice text; /* the whole statement */
     struct slice name;
-    size_t name_offset;
-    size_t options_offset; /* of the first option, or where WITH would be */
-    size_t misread_offset; /* of an interval outside the SELECT that CREATE refuses, or 0 */
+    size_t name_offset, name_end; /* with its schema */
+    size_t options_offset;        /* of the first option, or where WITH would be */
+    size_t misread_offset;        /* of an interval outside the SELECT that CREATE refuses, or 0 */
     bool has_options;
-    /* CREATE MATERIALIZED VIEW and CREATE SINK */
-    struct slice target; /* a view's target is its name */
+    /* Views and sinks */
+    struct slice target; /* a view's target is its name, and that of RENAME the new name */
     size_t target_offset;
     struct syntax_options options;
     struct slice select; /* part of text, without EMIT */
     enum syntax_emit emit;
+    struct slice column_names; /* of a plain view: a part of text such as "(a, b)", or null */
     /* CREATE SOURCE */
     struct syntax_column *columns;
     size_t column_count;
@@ -163,10 +174,16 @@ struct syntax_statement {
     size_t key_count;
     bool is_extended;  /* see syntax_is_extended() */
     bool is_after_0_4; /* version 0.4 cannot parse it */
+    bool is_after_0_5; /* nor can version 0.5 */
 };
 
-/* Returns true if the text begins with CREATE, ALTER, DROP or EXPLAIN CREATE. It allocates nothing
- * and reads only these words. */
+static inline bool syntax_is_continuous(const struct syntax_statement *statement)
+{
+    return statement->object == SYNTAX_VIEW || statement->object == SYNTAX_SINK;
+}
+
+/* Returns true if the text begins with CREATE, ALTER, REFRESH, DROP or EXPLAIN CREATE. It
+ * allocates nothing and reads only these words. */
 bool syntax_is_definition(struct slice text);
 /* Returns true if servers that know only version 1 of the stored definitions cannot parse the
  * statement. Its SELECT is not examined, except for the EMIT clause. */

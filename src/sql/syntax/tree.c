@@ -19,6 +19,7 @@ struct with_name {
 struct with_scope {
     struct with_scope *outer;
     struct with_name *names;
+    bool is_view; /* the names of the outer scopes are not visible */
 };
 
 void syntax_tree_refuse(struct tree_parser *parser, uint32_t at, const char *message)
@@ -225,7 +226,8 @@ void syntax_tree_resolve(struct tree_parser *parser, struct syntax_from *from)
     bool is_public = from->schema.data != NULL;
     from->schema = SLICE_NULL;
     from->is_changed |= is_public;
-    for (struct with_scope *scope = parser->scope; scope && !parser->err; scope = scope->outer)
+    for (struct with_scope *scope = parser->scope; scope && !parser->err; scope = scope->outer) {
+        is_public |= scope->is_view;
         for (struct with_name *name = scope->names; name; name = name->next)
             if (syntax_token_alike(name->with.name, from->name)) {
                 name->with.hides_topic |= is_public;
@@ -237,6 +239,7 @@ void syntax_tree_resolve(struct tree_parser *parser, struct syntax_from *from)
                 if (!is_public)
                     return;
             }
+    }
 }
 
 /* --- cores ------------------------------------------------------------------------------------ */
@@ -514,10 +517,23 @@ struct syntax_query *syntax_tree_subquery(struct tree_parser *parser)
     return query;
 }
 
+struct syntax_query *syntax_tree_view(struct tree_parser *parser, enum syntax_dialect dialect)
+{
+    struct with_scope scope = {.outer = parser->scope, .is_view = true};
+    bool was_postgres = parser->is_postgres;
+    parser->scope = &scope;
+    parser->is_postgres = dialect == SYNTAX_POSTGRES;
+    struct syntax_query *query = syntax_tree_subquery(parser);
+    parser->is_postgres = was_postgres;
+    parser->scope = scope.outer;
+    return query;
+}
+
 static struct tree_parser parser_start(struct syntax_tree *tree)
 {
     tree->tokens.has_subscripts = true;
-    struct tree_parser parser = {.tokens = &tree->tokens,
+    struct tree_parser parser = {.tree = tree,
+                                 .tokens = &tree->tokens,
                                  .packs = tree->packs,
                                  .is_postgres = tree->dialect == SYNTAX_POSTGRES};
     parser.err = tree->tokens.list ? ERR_OK : syntax_token_list(&tree->tokens);

@@ -15,12 +15,51 @@ struct syntax_time {
     int64_t lag_ms;
 };
 
+/* Bound. What is known about a value beyond its type. */
+enum syntax_shape_kind {
+    SYNTAX_SHAPE_NONE,
+    SYNTAX_SHAPE_DECLARED, /* text: a declared type of JSON, such as ARRAY<ROW<sku STRING>> */
+    SYNTAX_SHAPE_SAMPLED,  /* text: a value of an undeclared field, which may be truncated */
+    /* An undeclared field whose sample has only numbers, or only booleans. */
+    SYNTAX_SHAPE_UNQUOTED,
+    SYNTAX_SHAPE_TRUTH,
+    /* An undeclared number in the unit of a schema. */
+    SYNTAX_SHAPE_DAYS,
+    SYNTAX_SHAPE_MICROS,
+    SYNTAX_SHAPE_NANOS,
+    /* A member or an element that is declared as a TIMESTAMP or a DATE. Its value stays as the
+     * record has it, until it is compared or computed with. */
+    SYNTAX_SHAPE_INNER_TIME,
+    SYNTAX_SHAPE_INNER_DATE,
+    /* A computed number that may be an integer or a real. As a result column of a continuous
+     * query, it has the type ANY with is_numeric. */
+    SYNTAX_SHAPE_NUMBER,
+    /* A REAL that is an interval in milliseconds, such as a difference of microseconds. */
+    SYNTAX_SHAPE_DURATION,
+};
+
+struct syntax_shape {
+    enum syntax_shape_kind kind;
+    struct slice text; /* null except for the kinds that name it */
+};
+#define SYNTAX_SHAPE(name) ((struct syntax_shape){.kind = SYNTAX_SHAPE_##name})
+
+static inline bool syntax_tree_shape_equal(struct syntax_shape a, struct syntax_shape b)
+{
+    return a.kind == b.kind && slice_equal(a.text, b.text);
+}
+
+static inline bool syntax_tree_shape_is_inner(struct syntax_shape shape)
+{
+    return shape.kind == SYNTAX_SHAPE_INNER_TIME || shape.kind == SYNTAX_SHAPE_INNER_DATE;
+}
+
 /* Bound. A column of an item of FROM, or of a result. */
 struct syntax_result {
     struct slice name; /* unquoted, NUL-terminated */
     struct syntax_data_type type;
     struct syntax_time time;
-    struct slice shape;       /* that a source declares, or null; see struct syntax_column */
+    struct syntax_shape shape;
     bool is_processing;       /* of a topic: it is computed as PROCTIME(), and has no WATERMARK */
     bool is_hidden;           /* * leaves it out */
     bool is_used;             /* of an item of FROM: the query refers to it, also through * */
@@ -91,7 +130,7 @@ struct syntax_expr {
     struct slice sql; /* if set, it is printed in place of the node, unless is_canonical */
     struct syntax_data_type type;
     struct syntax_time time;
-    struct slice shape;
+    struct syntax_shape shape;
     struct syntax_from *from; /* of a name: its table; NULL if several open tables may have it */
     size_t column;            /* in from->columns */
     bool is_aggregate;        /* a call of an aggregate without OVER */
@@ -155,6 +194,8 @@ struct syntax_from {
     bool is_lateral;
     bool is_recursive; /* a WITH query's use of itself, which has no query */
     bool has_ordinality;
+    bool is_view; /* a plain view, whose query sees no outer names; its name is the default alias */
+    enum syntax_dialect dialect; /* of a plain view's query, or of the text that names a topic */
     bool is_implicit; /* bound: a LATEST over a changing topic that the text names without one */
     struct syntax_expr *time_column;
     int64_t size_ms, slide_ms, offset_ms;
@@ -229,6 +270,8 @@ struct syntax_tree {
     struct syntax_query *query;
     enum syntax_dialect dialect; /* set by the caller */
     bool packs;                  /* set by the caller to allow syntax_expr.packed */
+    /* Optional. Gets the tokens and the name of each use of a topic, possibly several times. */
+    void (*on_topic)(struct syntax_tree *tree, struct syntax_range range, struct slice name);
 };
 
 /* The caller sets text, arena and error of tree->tokens, and zeroes the rest. A second call with

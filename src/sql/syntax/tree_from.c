@@ -1,6 +1,7 @@
 // Parses FROM: topics, subqueries, functions, windows and joins.
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/syntax/state.h"
+#include "sql/syntax/views.h"
 
 static const char *const forms[][2] = {
     [SYNTAX_FROM_LATEST] = {"LATEST", "Write LATEST(topic)."},
@@ -176,6 +177,8 @@ static struct syntax_from *parse_window(struct tree_parser *parser, enum syntax_
     parser->at += 2;
     if (!parse_arguments(parser, from))
         syntax_tree_refuse(parser, at, forms[kind][1]);
+    if (!parser->err && from->left->is_view)
+        from->alias = from->left->alias;
     if (parser->err || kind == SYNTAX_FROM_LATEST)
         return from;
     if (from->size_ms % from->slide_ms != 0 ||
@@ -195,9 +198,28 @@ static struct syntax_from *parse_window(struct tree_parser *parser, enum syntax_
 
 /* --- items ------------------------------------------------------------------------------------ */
 
+static struct syntax_from *parse_view(struct tree_parser *parser)
+{
+    struct syntax_from *from = node(parser, SYNTAX_FROM_QUERY);
+    parser->at += 2;
+    from->is_view = from->is_changed = true;
+    from->alias = syntax_tree_name(parser);
+    from->column_names = syntax_state_is(parser, 0, "(") ? syntax_tree_names(parser) : NULL;
+    syntax_tree_require(parser, ",");
+    if (!syntax_dialect_parse(syntax_tree_name(parser), &from->dialect))
+        syntax_tree_expected(parser, "a dialect");
+    syntax_tree_require(parser, ",");
+    from->query = syntax_tree_view(parser, from->dialect);
+    syntax_tree_require(parser, ")");
+    return from;
+}
+
 static struct syntax_from *parse_named(struct tree_parser *parser)
 {
+    if (syntax_state_is(parser, 1, "(") && syntax_state_is(parser, 0, SYNTAX_VIEWS_MARK))
+        return parse_view(parser);
     struct syntax_from *from = node(parser, SYNTAX_FROM_TOPIC);
+    from->dialect = parser->is_postgres ? SYNTAX_POSTGRES : SYNTAX_SQLITE;
     /* Every name of a database means the same one. */
     if (syntax_state_is(parser, 1, ".") && syntax_state_is(parser, 3, ".") &&
         (syntax_token_alike(syntax_token_inner(&parser->list[parser->at + 2]),
@@ -247,6 +269,9 @@ struct syntax_from *syntax_tree_table(struct tree_parser *parser)
         syntax_tree_require(parser, ")");
     from->is_changed |= is_enclosed && kind == COUNT_OF(forms);
     from->range = syntax_state_since(parser, begin);
+    if (parser->tree->on_topic && !parser->err && from->kind == SYNTAX_FROM_TOPIC &&
+        !from->schema.data)
+        parser->tree->on_topic(parser->tree, from->range, from->name);
     parser->depth--;
     return from;
 }

@@ -244,16 +244,17 @@ const bare = (sql: string) =>
     .replace(/[\s;]+$/, '')
     .trim()
 
-const DROP = /^drop\s+(materialized\s+view|sink|source)\s*(?:if\s+exists\b\s*)?(.+)$/is
-const isChange = (sql: string) => /^(create|alter|drop)\b/i.test(bare(sql))
+const DROP =
+  /^drop\s+(materialized\s+view|view|sink|source)\s*(?:if\s+exists\b\s*)?(.+?)(\s+cascade|\s+restrict)?$/is
+const isChange = (sql: string) => /^(create|alter|refresh|drop)\b/i.test(bare(sql))
 
 type ConfirmProps = { sql: string; run: (sql: string) => Promise<void>; onClose: () => void }
 /** Says what a DROP statement removes, and asks before it runs. */
 export function ConfirmStatement({ sql, run, onClose }: ConfirmProps) {
-  const [, kind, target] = DROP.exec(bare(sql))!
+  const [, kind, target, scope = ''] = DROP.exec(bare(sql))!
   const name = target.replace(/^"(.*)"$/s, '$1').replaceAll('""', '"')
   const topic = useLive(topics)?.find((item) => item.name === name)
-  const isView = /view/i.test(kind)
+  const isView = /materialized/i.test(kind)
   return (
     <Confirm
       title={`Drop ${name}?`}
@@ -265,10 +266,13 @@ export function ConfirmStatement({ sql, run, onClose }: ConfirmProps) {
     >
       {isView
         ? `The query, its state and the topic ${name} with all its records` +
-          `${topic?.size ? ` (${size(topic.size)})` : ''} will be deleted.`
+          `${topic?.size ? ` (${size(topic.size)})` : ''} will be deleted.` +
+          (/cascade/i.test(scope) ? ' So will every materialized view that depends on it.' : '')
         : /sink/i.test(kind)
           ? 'The query and its state will be deleted. The records that it wrote remain.'
-          : 'The declaration will be deleted. The topic and its records remain.'}{' '}
+          : /view/i.test(kind)
+            ? 'The definition will be deleted. Views that name it will fail.'
+            : 'The declaration will be deleted. The topic and its records remain.'}{' '}
       This cannot be undone.
     </Confirm>
   )
@@ -278,7 +282,7 @@ export function ConfirmStatement({ sql, run, onClose }: ConfirmProps) {
 const Done = ({ row: { name, kind, action, message } }: { row: Row }) => (
   <p class="wrong" role="status">
     <strong>{String(message)}</strong>{' '}
-    {kind !== 'source' && action !== 'dropped' && (
+    {(kind === 'view' || kind === 'sink') && action !== 'dropped' && (
       <a href={link(['queries', String(name)])}>Open the query</a>
     )}
   </p>
