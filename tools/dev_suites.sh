@@ -309,10 +309,14 @@ run_sql_test() {
         'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' asyncpg==0.32.0 \
         psycopg==3.3.11 psycopg2-binary==2.9.13 SQLAlchemy==2.1.10 greenlet==3.5.6 pandas==3.1.2 \
         adbc-driver-postgresql==1.13.0 connectorx==0.4.6 pyarrow==27.0.0
+    # dbt has an environment of its own, because it pins libraries that the clients above use.
+    [ -x "$root/build/dbt/bin/python" ] || "$python" -m venv "$root/build/dbt"
+    "$root/build/dbt/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: \
+        dbt-core==1.11.17 dbt-postgres==1.11.0
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     for script in "$root/test/compat/sql_${1:-}"*.py; do
         "$tools/bin/python" -B -W ignore::ResourceWarning "$script" -v
-        case $script in */sql_drivers.py)
+        case $script in */sql_drivers.py | */sql_dbt.py)
             provide_cluster sql-test dev
             export PYTHONPATH="$root/test"
             rm -rf "$tools/templates" && mkdir "$tools/templates"
