@@ -78,7 +78,24 @@ class AnalystsTest(corrected.CorrectedCase):
                    "jsonb_agg(n) FILTER (WHERE n < 0) AS b, "
                    "json_object_agg(item, n) FILTER (WHERE n < 3) AS c FROM sales",
                    [("[2,1]", None, '{"x":1,"y":2}')])
-        self.refuses("SELECT * FROM sales, jsonb_array_elements(doc -> 'tags')", "UNNEST")
+
+    def test_table_functions_over_json(self):
+        mixed = """'["a\\"", true, null, {"k": 1.50}]'"""
+        self.gives(f"SELECT value::text, ordinality FROM jsonb_array_elements({mixed}) WITH ORDINALITY",
+                   [('"a\\""', 1), ("true", 2), ("null", 3), ('{"k": 1.50}', 4)])
+        self.gives(f"SELECT * FROM json_array_elements_text({mixed}) e",
+                   [('a"',), ("true",), (None,), ('{"k": 1.50}',)])
+        self.gives(f"SELECT json_typeof(e), e ->> 'k' IS NULL AS x FROM json_array_elements({mixed}) e "
+                   "WHERE json_typeof(e.value) <> 'string'",
+                   [("boolean", 1), ("null", 1), ("object", 0)])
+        self.check("t", "sales, jsonb_array_elements_text(doc -> 'tags') t", ["p", "p", "q", "q"], 5)
+        self.check("k", "sales, jsonb_object_keys(doc) AS k WHERE n = 1", ["tags", "at"], 5)
+        self.check("k || v::text", "sales, jsonb_each(doc -> 'at') e(k, v) WHERE n < 3",
+                   ["n1", "n2"], 5)
+        self.check("value", "sales LEFT JOIN jsonb_each_text(doc -> 'none') ON true WHERE n = 1",
+                   [None], 5)
+        self.refuses("SELECT * FROM sales, jsonb_array_elements(doc)", "a JSON array")
+        self.refuses("SELECT jsonb_each(doc) FROM sales", "Call it in FROM")
 
 
 if __name__ == "__main__":

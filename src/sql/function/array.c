@@ -340,6 +340,32 @@ void function_array_object(struct function_call *call)
         sqlite3_result_value(call->context, call->values[0]);
 }
 
+void function_array_entries(struct function_call *call)
+{
+    struct walk walk;
+    struct slice form = function_call_text(call, 1);
+    bool is_object = form.size == 2 && form.data[0] == 'o';
+    uint8_t part = form.size == 2 ? form.data[1] : 'j';
+    bool has_keys = is_object && part != 'k';
+    walk_init(&walk, call);
+    if (walk.kind != (is_object ? JSON_OBJECT : JSON_ARRAY))
+        function_call_reject(call, 0, is_object ? "a JSON object" : "a JSON array");
+    sqlite3_str *out = function_call_begin(call);
+    sqlite3_str_appendall(out, has_keys ? "{" : "[");
+    for (const char *comma = ""; !call->has_failed && walk_next(&walk); comma = ",") {
+        sqlite3_str_appendall(out, comma);
+        if (is_object)
+            function_call_add(out, walk.key.source);
+        sqlite3_str_appendall(out, has_keys ? ":" : "");
+        if (part == 't' && (walk.value.kind == JSON_STRING || walk.value.kind == JSON_NULL))
+            function_call_add(out, walk.value.source);
+        else if (part != 'k')
+            function_call_add_json(call, out, walk.value.source);
+    }
+    sqlite3_str_appendall(out, has_keys ? "}" : "]");
+    function_call_end(call, out);
+}
+
 void function_array_cardinality(struct function_call *call)
 {
     struct walk walk;

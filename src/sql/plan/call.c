@@ -584,6 +584,11 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
     rewrite_array_length(binder, call);
     if (is(call, "timezone") && plan_node_count(call->operands) == 2)
         localize_literal(binder, call);
+    if (plan_entries_find(call->text))
+        plan_node_refuse(binder, call->range,
+                         "There is no function %s in an expression. Call it in FROM, as in SELECT "
+                         "t.* FROM orders, %s(document) AS t.",
+                         (const char *)call->text.data, (const char *)call->text.data);
     const struct function *function = function_find(call->text, plan_node_count(call->operands));
     if (function ? function->flags & FUNCTION_INTERNAL
                  : !binder->request->is_ad_hoc || function_find_name(call->text) ||

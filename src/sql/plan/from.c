@@ -2,8 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/plan/state.h"
 
-enum each_column { EACH_KEY, EACH_VALUE };
-
 static struct syntax_results columns_new(struct binder *binder, size_t count)
 {
     plan_node_charge(binder, count * 8);
@@ -278,18 +276,10 @@ static void bind_function(struct binder *binder, struct syntax_from *from)
         from->columns.list[0].name = SLICE_LITERAL("value");
         from->columns.list[0].type =
             is_time_series(binder, from) ? BINDER_TIMESTAMP(3) : BINDER_TYPE(INTEGER);
-    } else if (plan_node_is(from->name,
-                            "json_array_elements jsonb_array_elements json_array_elements_text "
-                            "jsonb_array_elements_text json_each_text jsonb_each_text "
-                            "json_object_keys jsonb_object_keys")) {
-        plan_node_refuse(binder, from->range,
-                         "There is no table function %s. Write UNNEST(array) AS t(element), or "
-                         "UNNEST(object) AS t(key, value).",
-                         (const char *)from->name.data);
-    } else if (plan_node_is(from->name, "unnest json_each json_tree jsonb_each jsonb_tree")) {
+    } else if (plan_node_is(from->name, "unnest json_each json_tree jsonb_tree") ||
+               plan_entries_find(from->name)) {
         from->columns = columns_new(binder, COUNT_OF(each));
-        bool is_short =
-            plan_dialect_is_on(binder) && plan_node_is(from->name, "json_each jsonb_each");
+        bool is_short = plan_dialect_is_on(binder) && plan_node_is(from->name, "json_each");
         for (size_t i = 0; i < COUNT_OF(each); i++)
             from->columns.list[i] = (struct syntax_result){
                 .name = slice_text(each[i]), .is_hidden = i >= (is_short ? 2 : COUNT_OF(each) - 2)};
@@ -347,7 +337,8 @@ static void rename_function(struct binder *binder, struct binder_item *item,
     for (size_t i = 0; i < renamed.count; i++) {
         bool is_position = from->has_ordinality && i + 1 == renamed.count;
         bool is_key = is_series || is_position || (is_object && i == 0);
-        struct syntax_expr *value = plan_name_column(binder, item, is_key ? EACH_KEY : EACH_VALUE);
+        struct syntax_expr *value =
+            plan_name_column(binder, item, is_key ? BINDER_EACH_KEY : BINDER_EACH_VALUE);
         if (!is_key)
             plan_nested_element(binder, value, shape);
         if (is_position) {
@@ -432,9 +423,12 @@ static struct binder_item *add_item(struct binder *binder, struct syntax_from *f
     from->is_lateral &= item->is_packed;
     if (item->is_packed)
         plan_window_defer(binder, (struct binder_deferred){.from = from});
-    if (from->kind == SYNTAX_FROM_FUNCTION &&
-        (is_unnest || from->column_names || from->has_ordinality ||
-         (from->alias.data && is_time_series(binder, from))))
+    item->entries = from->kind == SYNTAX_FROM_FUNCTION ? plan_entries_find(from->name) : NULL;
+    if (item->entries)
+        plan_entries_bind(binder, item);
+    else if (from->kind == SYNTAX_FROM_FUNCTION &&
+             (is_unnest || from->column_names || from->has_ordinality ||
+              (from->alias.data && is_time_series(binder, from))))
         rename_function(binder, item, shape);
     for (size_t i = 0; i < plan_name_columns(item)->count && plan_dialect_is_on(binder); i++) {
         struct binder_place *place = *scope->place_end = plan_node_array(binder, 1, sizeof(*place));
@@ -625,6 +619,8 @@ static void bind_arguments(struct binder *binder, const struct binder_item *item
                              plan_type_name(argument->type));
         if (item->is_object)
             plan_nested_need_object(binder, argument);
+        if (item->entries)
+            plan_entries_convert(binder, item->entries, argument);
     }
 }
 

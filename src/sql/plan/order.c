@@ -29,7 +29,8 @@ static void time_convert(struct binder *binder, struct syntax_expr *expr)
 static bool is_json_value(const struct binder *binder, const struct syntax_expr *expr)
 {
     const struct syntax_expr *origin = plan_idiom_origin(expr);
-    return origin->kind == SYNTAX_EXPR_CALL && plan_node_is(origin->text, "leat_element") &&
+    return origin->kind == SYNTAX_EXPR_CALL &&
+           plan_node_is(origin->text, "leat_element json_extract_path") &&
            plan_has(binder->plan, PLAN_JSON_ORDER);
 }
 

@@ -36,6 +36,9 @@ struct binder_place {
     size_t column;
 };
 
+/* The first columns of json_each. */
+enum binder_each_column { BINDER_EACH_KEY, BINDER_EACH_VALUE };
+
 /* An item of FROM as names see it. */
 struct binder_item {
     struct binder_item *next;
@@ -45,7 +48,8 @@ struct binder_item {
     struct binder_merge *merges; /* one for each column */
     /* If set, the item has these columns in place of those of from, such as x of UNNEST(a) t(x). */
     struct syntax_results renamed;
-    bool is_object; /* UNNEST with names for a key and a value */
+    const struct binder_entries *entries; /* of a function such as jsonb_each; otherwise NULL */
+    bool is_object;                       /* UNNEST with names for a key and a value */
     bool is_packed; /* a lateral subquery, whose rows are JSON arrays in SQLite */
 };
 
@@ -301,6 +305,14 @@ void plan_nested_reveal(struct binder *binder, struct syntax_expr *expr);
 struct syntax_shape plan_nested_common(struct syntax_expr *const *list, size_t count);
 /* Makes the bound argument of UNNEST(x) AS t(key, value) fail if it is an array. */
 void plan_nested_need_object(struct binder *binder, struct syntax_expr *expr);
+
+/* Returns NULL unless the name is that of a table function of PostgreSQL over JSON. */
+const struct binder_entries *plan_entries_find(struct slice name);
+/* Gives such an item its columns, and turns it into json_each. */
+void plan_entries_bind(struct binder *binder, struct binder_item *item);
+/* Converts its bound argument for json_each. */
+void plan_entries_convert(struct binder *binder, const struct binder_entries *entries,
+                          struct syntax_expr *argument);
 
 /* Applies the names of a path to a bound value that holds JSON. */
 void plan_nested_follow(struct binder *binder, struct syntax_expr *expr, const struct slice *names,
