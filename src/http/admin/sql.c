@@ -295,6 +295,9 @@ static void start(struct admin_sql *sql, struct parsed *parsed, struct admin_cal
     parsed->request.output = on_rows;
     parsed->request.done = on_query_done;
     parsed->request.arg = running_query;
+    bool wants_progress = admin_method(call) != ADMIN_GET &&
+                          admin_http_field(admin_request(call), "leat-progress").data;
+    parsed->request.delays_names = wants_progress; /* reports must precede the result */
     bool is_subscription = syntax_subscribe_is(parsed->request.sql);
     if (running_query && (!is_subscription || sql->subscription_count < SUBSCRIPTIONS_MAX))
         running_query->query = query_start(sql->query, &parsed->request);
@@ -314,7 +317,7 @@ static void start(struct admin_sql *sql, struct parsed *parsed, struct admin_cal
                     running_query->has_events ? on_heartbeat : on_progress);
     if (running_query->has_events)
         on_heartbeat(running_query->core, &running_query->heartbeat);
-    else if (admin_http_field(admin_request(call), "leat-progress").data)
+    else if (wants_progress)
         core_timer_set(running_query->core, &running_query->heartbeat,
                        core_now_ns(running_query->core) + PROGRESS_NS);
     admin_watch(call, &(struct admin_watch){on_disconnect, on_writable, running_query});

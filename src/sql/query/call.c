@@ -285,7 +285,8 @@ static void tick(struct query_meter *meter, uint64_t now_ns)
     struct query_call *call = CONTAINER_OF(meter, struct query_call, meter);
     atomic_store_explicit(&call->shown_records, meter->records, memory_order_relaxed);
     atomic_store_explicit(&call->shown_bytes, meter->bytes, memory_order_relaxed);
-    send_soon(call, now_ns);
+    if (call->rows > 0 || !call->request.delays_names)
+        send_soon(call, now_ns);
     query_schedule_check(&call->turn, now_ns);
 }
 

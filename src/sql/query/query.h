@@ -163,6 +163,7 @@ struct query_request {
     struct query_limits limits;
     bool typed_output;   /* booleans are true and false, and all timestamps are ISO 8601 */
     bool has_statistics; /* JSON: add a first line "@columns" and a last line "@end" */
+    bool delays_names;   /* the line with the columns waits for the first row or the end */
     const struct broker_caller *caller; /* copied, with a reference to the principal */
     /* Delivers an output chunk. bytes stay valid, and no further chunk is delivered, until
      * query_continue(). */
