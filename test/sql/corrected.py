@@ -130,6 +130,10 @@ class CorrectedTest(CorrectedCase):
                              ("SELECT count(*) FROM LATEST(renamed)", "has no key"),
                              ("SELECT sum(1) / count(*) FROM renamed", "drops the fraction")):
             self.assertIn(words, self.sql(query, stats=True, dialect="postgres").end["note"])
+        for select in "total", "sum(total) AS s", "median(total) AS m":
+            name = self.view(f"SELECT {select} FROM renamed", 1)
+            (reason,), = self.values(f"SELECT reason FROM sys.queries WHERE name = '{name}'")
+            self.assertIn("has no column total", reason)
         client = http.client.HTTPConnection("127.0.0.1", self.http_port)
         self.addCleanup(client.close)
         body = json.dumps({"sql": "SELECT total FROM renamed", "format": "csv"})

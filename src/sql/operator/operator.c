@@ -434,7 +434,7 @@ static void describe(struct operator_task *task, struct operator_result *out)
     out->input_watermark_ms = task->progress.watermark_ms;
     out->watermark_ms = task->progress.output_watermark_ms;
     out->has_more = task->progress.has_more;
-    out->warning = warning_of(task, pending_ms);
+    out->warning = task->absent ? task->warning.text : warning_of(task, pending_ms);
     out->is_withheld = task->chain && task->chain->epoch.is_first;
     out->has_pending = out->has_more || out->is_withheld ||
                        (task->plan->summary.waits && pending_ms != OPERATOR_NEVER);

@@ -351,7 +351,7 @@ struct operator_result {
     size_t behind_input;
     int32_t behind_partition;
     int64_t watermark_ms; /* of the output, for views that read it */
-    const char *warning;  /* a constant text if the times look wrong, or NULL */
+    const char *warning;  /* about times or columns that look wrong, or NULL */
     bool has_pending;     /* state is waiting for the watermark */
     bool is_withheld;     /* the output does not yet reflect the records that were taken */
     bool is_revised;      /* CLEAR, RESTATE or RELEASE has ended */

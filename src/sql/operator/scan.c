@@ -42,6 +42,22 @@ static void fields_verify(struct operator_task *task, struct query_row *row)
         (void)operator_file_check(task, row->result);
 }
 
+/* After RENAME COLUMN, the old name would be NULL without any error. */
+static void absence_note(struct operator_task *task, struct query_row *row, size_t index,
+                         bool is_null)
+{
+    const struct query_fields *fields = row->context->fields;
+    const struct query_field *field = &fields->list[index];
+    bool is_absent = is_null && fields->is_declared && query_row_is_absent(row, index);
+    if (is_absent && !task->absent)
+        diag_set(&task->warning,
+                 "The schema of the latest record has no column %s, so it is NULL. If it has been "
+                 "renamed, declare both names, and use coalesce(new, old).",
+                 field->name);
+    if (task->absent == (is_absent ? NULL : field))
+        task->absent = is_absent ? field : NULL;
+}
+
 static struct query_value field_of(struct operator_task *task, int column)
 {
     struct query_row *row = operator_scan_fields(task);
@@ -50,6 +66,8 @@ static struct query_value field_of(struct operator_task *task, int column)
     if (task->plan->statement.options.connector &&
         query_row_is_inexact(row, (size_t)column - QUERY_COLUMN_FIELDS))
         value.mark = QUERY_VALUE_INEXACT;
+    if (value.type == SQLITE_NULL || task->absent)
+        absence_note(task, row, (size_t)column - QUERY_COLUMN_FIELDS, value.type == SQLITE_NULL);
     if (row->result || row->is_bad)
         fields_verify(task, row);
     return value;

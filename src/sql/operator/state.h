@@ -265,7 +265,10 @@ struct operator_task {
     /* The inputs, then the by-key topic, then the tasks that write it. */
     struct operator_partitions partitions[OPERATOR_INPUTS_MAX + 2];
     struct operator_fields *fields; /* for each input, while the file is open */
-    bool has_tombstones;            /* the file's table of that name may have rows */
+    /* A column that the schema of its latest record lacked, or NULL. */
+    const struct query_field *absent;
+    struct diag warning; /* about that column */
+    bool has_tombstones; /* the file's table of that name may have rows */
     /* The step */
     const struct operator_step *step;
     struct operator_result *out;
