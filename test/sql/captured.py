@@ -122,6 +122,22 @@ class DebeziumTest(CapturedCase):
             self.assert_rows(f"SELECT d, t, z FROM {topic}", 3,
                              [["2024-03-05", "2024-03-05T09:00:00.000Z", typed.ISO]] * 3)
 
+    def test_the_schema_applies_to_elements(self):
+        fields = [field("id", "int32"),
+                  field("prices", "array", items=field(
+                      None, "bytes", "org.apache.kafka.connect.data.Decimal",
+                      parameters={"scale": "2"})),
+                  field("times", "array", items=field(None, "int64", f"{TIMES}.MicroTimestamp")),
+                  field("raw", "array", items=field(None, "int64", f"{TIMES}.MicroTimestamp"))]
+        local_us = 1709632800000001
+        row = {"id": 1, "prices": ["BNI=", None, "/w=="], "times": [local_us], "raw": [local_us]}
+        topic = self.source("(id INT, prices ARRAY<DECIMAL(9, 2)>, times TIMESTAMP(6)[], "
+                            "raw ARRAY<BIGINT>) WITH (time_zone = 'Europe/Berlin')",
+                            json.dumps(wrapped(fields, row)).encode())
+        self.assert_rows(f"SELECT (prices[1] + prices[3])::text AS a, prices[2] AS b, "
+                         f"times[1] AS c, raw[1] AS d FROM {topic}", 1,
+                         [["12.33", None, "2024-03-05T09:00:00.000001Z", local_us]])
+
     def test_mongodb(self):
         def change(number, operation):
             document = {"_id": {"$oid": f"a{number}"}, "n": {"$numberLong": "5"}, "s": 'é"',

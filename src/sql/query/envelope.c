@@ -220,6 +220,9 @@ struct query_envelope_type query_envelope_type(struct slice schema, const char *
     struct slice row = member_of(after, "fields").data ? after : schema;
     struct slice field = field_find(row, column);
     type.is_absent = !field.data && member_of(row, "fields").data;
+    type.is_array = member_of(field, "items").data != NULL;
+    if (type.is_array)
+        field = member_of(field, "items");
     struct slice name = unquoted(member_of(field, "name"));
     for (size_t i = 0; i < COUNT_OF(times); i++)
         if (slice_equal_text(name, times[i].name))

@@ -34,6 +34,7 @@ NODISCARD bool query_envelope_spell(struct slice placeholder, struct text *out);
 /* The logical type of a column, from the schema in Kafka Connect's wrapper. */
 struct query_envelope_type {
     struct schemas_mark time; /* of a date or timestamp */
+    bool is_array;            /* the other members then describe its elements */
     bool is_decimal;
     bool is_string;
     bool is_absent; /* the schema lists its columns, and this is not among them */

@@ -107,7 +107,16 @@ static bool name_set(char **name, struct slice text)
     return *name || !text.data;
 }
 
-static enum err declare(struct query_fields *fields, const struct syntax_statement *source)
+static bool has_converted_parts(struct slice json_type)
+{
+    for (struct syntax_token token; json_type.data && (token = syntax_token_next(&json_type)).kind;)
+        if (syntax_token_is(&token, "DECIMAL NUMERIC TIMESTAMP TIMESTAMPTZ TIMESTAMP_LTZ"))
+            return true;
+    return false;
+}
+
+static enum err declare(struct query_fields *fields, const struct syntax_statement *source,
+                        enum plan_meaning meaning)
 {
     if (source->column_count > 0) {
         query_fields_deinit(fields);
@@ -124,6 +133,9 @@ static enum err declare(struct query_fields *fields, const struct syntax_stateme
             return ERR_NO_MEMORY;
         field->type = source->columns[i].type;
         field->format = source->columns[i].format;
+        if (plan_meaning_has(meaning, PLAN_ELEMENT_SCHEMAS) &&
+            has_converted_parts(source->columns[i].json_type))
+            field->format = SYNTAX_FORMAT_ISO;
         field->seen = 1u << QUERY_JSON_NULL;
         field->is_strict = source->options.has_strict_types &&
                            (field->type.kind == SYNTAX_INTEGER || field->type.kind == SYNTAX_REAL ||
@@ -147,7 +159,7 @@ enum err query_fields_declare_checked(struct query_fields *fields,
                                       const struct syntax_statement *source,
                                       struct syntax_error *error)
 {
-    return declare(fields, source)
+    return declare(fields, source, PLAN_MEANING_NEWEST)
                ? syntax_token_no_memory(&(struct syntax_tokens){.error = error})
                : query_computed_bind(fields, source, PLAN_MEANING_NEWEST, false, error);
 }
@@ -156,8 +168,9 @@ enum err query_fields_declare(struct query_fields *fields, const struct syntax_s
                               enum plan_meaning meaning)
 {
     struct syntax_error error;
-    return declare(fields, source) ? ERR_NO_MEMORY
-                                   : query_computed_bind(fields, source, meaning, true, &error);
+    return declare(fields, source, meaning)
+               ? ERR_NO_MEMORY
+               : query_computed_bind(fields, source, meaning, true, &error);
 }
 
 bool query_fields_may_be_iso(const struct query_field *field)

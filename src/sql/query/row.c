@@ -22,7 +22,7 @@ struct query_row_slot {
     struct query_value value;
     struct text bytes;
     struct query_envelope_type types[2]; /* according to row->heads */
-    struct text number;                  /* the digits of a decimal in binary form */
+    struct text number;                  /* the digits of a binary decimal, or a converted array */
     int *arguments;                      /* of a computed field: the columns that it uses */
     size_t argument_count;
 };
@@ -359,6 +359,35 @@ static const struct query_envelope_type *type_of(struct query_row *row, size_t i
     return &row->slots[index].types[is_key];
 }
 
+/* Returns an array whose decimals are numbers and whose times are ISO 8601, in slot->number. An
+ * element that does not fit stays as it is. */
+static struct slice elements_convert(struct query_row *row, struct query_row_slot *slot,
+                                     const struct query_envelope_type *type, struct slice json)
+{
+    struct query_typed_input time = {.mark = &type->time,
+                                     .type = {.kind = SYNTAX_TIMESTAMP, .precision = 6},
+                                     .zone = row->context->zone};
+    /* Milliseconds in UTC are already a nested time, which keeps its text. */
+    bool is_time = type->time.kind > SCHEMAS_MARK_DATE &&
+                   (type->time.scale > 3 || row->context->fields->time_zone);
+    struct slice rest = json;
+    struct text *out = &slot->number;
+    if ((!is_time && !type->is_decimal) || !query_json_begin_array(&rest))
+        return json;
+    text_clear(out);
+    text_add_text(out, "[");
+    for (const char *comma = ""; query_json_next_element(&rest, &time.json); comma = ",") {
+        struct query_value value;
+        text_add_text(out, comma);
+        if (!is_time || !query_typed_read(&time, &slot->bytes, &value) ||
+            !query_typed_add_json(out, &value, time.type))
+            text_add(out, query_envelope_number(*type, time.json, &slot->bytes));
+        out->failed |= slot->bytes.failed;
+    }
+    text_add_text(out, "]");
+    return out->failed ? json : text_slice(out);
+}
+
 /* json is the field's member, or null. */
 static struct query_value convert(struct query_row *row, size_t index, struct slice json)
 {
@@ -378,12 +407,16 @@ static struct query_value convert(struct query_row *row, size_t index, struct sl
                       (is_of_key ? row->may_unwrap : row->is_wrapped);
     const struct query_envelope_type *type =
         input.json.data && has_schema ? type_of(row, index, is_of_key) : NULL;
-    if (type) {
+    if (type && type->is_array) {
+        if (field->type.kind == SYNTAX_JSON && field->format == SYNTAX_FORMAT_ISO &&
+            !query_row_is_unchanged(row, index))
+            input.json = elements_convert(row, slot, type, input.json);
+    } else if (type) {
         input.may_be_hex = type->is_string;
         input.mark = &type->time;
         input.json = query_envelope_number(*type, input.json, &slot->number);
-        row->result = slot->number.failed ? SQLITE_NOMEM : row->result;
     }
+    row->result = slot->number.failed ? SQLITE_NOMEM : row->result;
     text_clear(&slot->bytes);
     if (query_fields_conversion(field) <= SYNTAX_JSON)
         value = query_value_field(input.json, query_fields_conversion(field), &slot->bytes);

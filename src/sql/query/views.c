@@ -67,7 +67,7 @@ static void fetch_try(struct core *core, struct core_timer *timer)
         core_timer_set(core, timer, core_now_ns(core) + RETRY_NS);
 }
 
-static void fetch_run(struct core *core, struct query_core_call *core_call)
+static void views_fetch_run(struct core *core, struct query_core_call *core_call)
 {
     struct fetch *fetch = CONTAINER_OF(core_call, struct fetch, core_call);
     fetch->start_ns = core_now_ns(core);
@@ -83,7 +83,7 @@ static enum err find(void *arg, struct slice name, struct slice *out, struct dia
     if (!fetch)
         return ERR_NO_MEMORY;
     arena_init(&fetch->arena, 0);
-    fetch->core_call.run = fetch_run;
+    fetch->core_call.run = views_fetch_run;
     fetch->engine = engine;
     fetch->name = broker_tenant_topic(engine->caller->principal, name, &fetch->arena);
     if (fetch->name.data) {

@@ -82,7 +82,7 @@ struct syntax_data_type {
 /* How a field of a record encodes its value. */
 enum syntax_format {
     SYNTAX_FORMAT_DEFAULT,
-    SYNTAX_FORMAT_ISO,
+    SYNTAX_FORMAT_ISO, /* also JSON: Connect's schema converts the elements of an array */
     SYNTAX_FORMAT_SECONDS,
     SYNTAX_FORMAT_MILLIS,
     SYNTAX_FORMAT_MICROS,
