@@ -20,7 +20,7 @@ SLOW = "SELECT sum(value) FROM generate_series(1, 3000000)"
 
 
 def value(n):
-    """Most values are alike. The others are those that a parser must leave as they are."""
+    """Most values are alike. A parser must leave the others as they are."""
     odd = {1: None, 2: b"no JSON", 3: b'{"n": 1, "x": ', 4: b'{"\\u006e": 2, "X": 0.1}',
            5: json.dumps({"payload": {"n": 3, "x": 1}, "schema": {"type": "struct"}}).encode()}
     padding = "p" * (300000 if n % 20011 == 0 else n % 90)
@@ -40,7 +40,8 @@ class ParsersTest(sql.SqlCase):
             for first in range(0, COUNT, 2000):
                 records = [(str(n).encode(), value(n), ((b"h", str(n).encode()),))
                            for n in range(first, first + 2000)]
-                assert client.produce("mixed", first // 2000 % 2, batch.build(records, first))[0] == 0
+                partition = first // 2000 % 2
+                assert client.produce("mixed", partition, batch.build(records, first))[0] == 0
         test.rows("CREATE SOURCE mixed (n INT, x REAL)")
 
     def parser_ns(self):

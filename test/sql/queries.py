@@ -58,7 +58,8 @@ class QueriesTest(sql.SqlCase):
         self.assertEqual(offset, 7)
         fault(400, "SELECT * FROM order_s", "There is no topic order_s. Did you mean orders?")
         fault(400, "SELECT :a", "The parameter :a has no value.")
-        fault(400, "DROP TABLE orders", "Syntax error: expected SOURCE, MATERIALIZED VIEW or SINK. "
+        fault(400, "DROP TABLE orders",
+              "Syntax error: expected SOURCE, VIEW, MATERIALIZED VIEW or SINK. "
               "Topics themselves are read-only.")
         fault(400, "DELETE FROM orders",
               "Queries are read-only: they must begin with SELECT, WITH or VALUES.")

@@ -199,6 +199,11 @@ QUERIES_V4 = {
     "exact_parallel": EXACT,
     "exact_ttl": EXACT,
 }
+# Version 0.6 has added the stage that compares rows with the clock.
+QUERIES_0_6 = {
+    "clock_rows": ("SELECT shop, price FROM prices WHERE ts > now() - INTERVAL '36500' DAY",
+                   lambda orders: latest(orders).items()),
+}
 
 
 def statement(name):

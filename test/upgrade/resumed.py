@@ -145,7 +145,8 @@ class OperatorsTest(Sample, unittest.TestCase):
         """The queries that are newer than a sample go into that of the next release."""
         def check():
             operators.settle(self.server.start())
-            statements = {name: operators.statement(name) for name in operators.QUERIES}
+            with unittest.mock.patch.dict(operators.QUERIES, operators.QUERIES_0_6):
+                statements = {name: operators.statement(name) for name in operators.QUERIES}
             self.assertLessEqual(self.statements().items(), statements.items())
             self.assertEqual(operators.unused_kinds(self.server, statements.values()), [])
         self.for_each("operators-plain", check)

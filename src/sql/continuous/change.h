@@ -34,7 +34,7 @@ struct continuous_change {
     bool is_removing;          /* writes a tombstone instead of the draft */
     /* RENAME and CASCADE change several definitions, each in a *part* of the statement. */
     bool has_more;       /* another part follows this one */
-    size_t part_count;   /* of those that have ended */
+    size_t part_count;   /* counts the parts that have ended */
     size_t step;         /* the next topic to create or delete, or the next task to fence */
     struct list *copied; /* downgrade.c: the query that was stored again last, or NULL */
     struct text value;   /* the encoded draft */

@@ -67,8 +67,8 @@ static size_t select_offset(const struct syntax_statement *statement)
 }
 
 /* Parses the statement with another text in place of a range. */
-static enum err splice(struct continuous_change *change, struct slice text, struct slice range,
-                       struct slice other, struct syntax_statement *out)
+static enum err range_replace(struct continuous_change *change, struct slice text,
+                              struct slice range, struct slice other, struct syntax_statement *out)
 {
     struct syntax_error error;
     struct text whole = {0};
@@ -94,9 +94,9 @@ enum err continuous_plain_expand(struct continuous_change *change, struct query_
     enum err err = query_views_expand(engine, statement->select);
     *out = *statement;
     if (!err)
-        return engine->views.uses
-                   ? splice(change, statement->text, statement->select, engine->views.text, out)
-                   : ERR_OK;
+        return engine->views.uses ? range_replace(change, statement->text, statement->select,
+                                                  engine->views.text, out)
+                                  : ERR_OK;
     change->diag = engine->meter->diag;
     if (engine->error_at != SIZE_MAX && statement == &change->statement)
         change->result.offset = select_offset(statement) + engine->error_at;
@@ -208,8 +208,8 @@ enum err continuous_plain_rename(struct continuous_change *change)
         slice_make(old->text.data + old->name_offset, old->name_end - old->name_offset);
     text_clear(&change->value);
     syntax_tree_print_quoted(&change->value, change->statement.target, '"');
-    if (change->value.failed ||
-        splice(change, old->text, range, text_slice(&change->value), &change->draft.statement))
+    if (change->value.failed || range_replace(change, old->text, range, text_slice(&change->value),
+                                              &change->draft.statement))
         return continuous_change_fail_for_memory(change);
     change->has_more = true;
     return continuous_change_select(change, CONTINUOUS_KEY_PLAIN, name.stored);

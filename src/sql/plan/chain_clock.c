@@ -3,7 +3,7 @@
 //
 // In "FROM orders WHERE placed > now() - INTERVAL '1' HOUR", placed is the value of a row, and the
 // other operand is the *bound*. The stage keeps the rows in the order of their values, and adds or
-// retracts the ones that the bound passes. A bound may be any expression of the clock alone.
+// retracts each row that the bound passes. A bound may be any expression of the clock alone.
 //
 // A row of a stream is instead compared once, when it arrives, because it cannot be retracted.
 #include "sql/plan/chain_build.h"

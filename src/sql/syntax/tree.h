@@ -15,7 +15,7 @@ struct syntax_time {
     int64_t lag_ms;
 };
 
-/* Bound. What is known about a value beyond its type. */
+/* Bound. The facts that are known about a value beyond its type. */
 enum syntax_shape_kind {
     SYNTAX_SHAPE_NONE,
     SYNTAX_SHAPE_DECLARED, /* text: a declared type of JSON, such as ARRAY<ROW<sku STRING>> */
