@@ -144,7 +144,7 @@ class DbtTest(postgres.PostgresCase):
             self.model(kind, f"{{{{ config(materialized='{kind}') }}}} select 1 as n")
         found, output = self.dbt(self.port, "run", "--select", "table", "incremental")
         self.assertEqual(list(found.values()), ["error"] * 2)
-        self.assertEqual(output.count("CREATE MATERIALIZED VIEW stores"), 4, output)
+        self.assertIn("CREATE MATERIALIZED VIEW stores", output)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,9 @@
 """Long scans use other cores without changing a result, and report their progress."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
+import functools
 import json
+import operator
 import os
 import pathlib
 import pty
@@ -61,7 +63,7 @@ class ParsersTest(sql.SqlCase):
         self.assertTrue(self.rows(select + " LIMIT 20000") == parts[:20000])
         self.assertGreater(self.parser_ns(), before_ns)
         self.assertEqual(self.rows("SELECT sum(x) AS s FROM mixed"),
-                         [{"s": sum(row["x"] or 0 for row in parts)}])
+                         [{"s": functools.reduce(operator.add, (row["x"] or 0 for row in parts))}])
 
     def test_interim_responses_report_progress_on_request(self):
         body = json.dumps({"sql": ENDLESS})
@@ -83,7 +85,7 @@ class ParsersTest(sql.SqlCase):
         with contextlib.suppress(OSError):  # a closed pty raises OSError
             while piece := os.read(master, 4096):
                 text += piece
-        self.assertRegex(text, rb"^(Read \d+ records \([\d.]+ MB\) in \d+ s\r\x1b\[K)+\x1b.*leat:")
+        self.assertRegex(text, rb"^(Read \d+ records \([\d.]+ MB\) in \d+ s\r\x1b\[K)+[^R]*leat:")
 
 
 if __name__ == "__main__":
