@@ -79,6 +79,32 @@ class AnalystsTest(corrected.CorrectedCase):
                    "json_object_agg(item, n) FILTER (WHERE n < 3) AS c FROM sales",
                    [("[2,1]", None, '{"x":1,"y":2}')])
 
+    def test_documents_are_equal_by_their_value(self):
+        docs = [{"a": 1, "b": [2.0]}, {"b": [2], "a": 1}, {"a": "1", "b": [2]}]
+        self.fill("docs", "n INT, j JSON", [{"n": n, "j": j} for n, j in enumerate(docs)])
+        for expression, rest, wanted in (
+                ("n", """docs WHERE j = '{"b":[2e0],"a":1}'""", [0, 1]),
+                ("n", """docs WHERE j -> 'b' IN ('[2.00]', '3') AND j['a'] <> '"1"' """, [0, 1]),
+                ("n", "docs WHERE j IN (SELECT j FROM docs WHERE n = 1)", [0, 1]),
+                ("count(*)", "docs a JOIN docs b ON a.j = b.j", [5]),
+                ("count(DISTINCT j)", "docs", [2]),
+                ("count(*)", "(SELECT DISTINCT * FROM (SELECT j FROM docs) a) b", [2]),
+                ("count(*)", "(SELECT j FROM docs UNION SELECT j FROM docs) a", [2]),
+                ("max(c)", "(SELECT j -> 'b' AS b, count(*) AS c FROM docs GROUP BY 1) a", [3]),
+                ("max(c)", "(SELECT j ->> 'a' AS a, count(*) AS c FROM docs GROUP BY j) a", [2]),
+                ("max(c)", "(SELECT count(*) OVER (PARTITION BY j) AS c FROM docs) a", [2])):
+            self.check(expression, rest, wanted, 3, ["postgres"])
+        self.assertEqual(self.values("SELECT j -> 'b' AS b, count(*) FROM docs GROUP BY ROLLUP (1) "
+                                     "ORDER BY 1", dialect="postgres"), [("[2]", 3), (None, 3)])
+        self.refuses("SELECT json_object_agg(shop, n) FROM sales", "must not be NULL")
+
+    def test_aliases_name_keys_and_series(self):
+        self.gives("SELECT 1 AS x, count(*) FROM sales GROUP BY ROLLUP (x) ORDER BY 1 NULLS LAST",
+                   [(1, 5), (None, 5)])
+        self.gives("SELECT item AS x, item AS y FROM sales WHERE n = 1 GROUP BY x, ROLLUP (y) "
+                   "ORDER BY 2 NULLS LAST", [("x", "x"), ("x", None)])
+        self.gives("SELECT g, g + g.value AS h FROM generate_series(1, 3) g WHERE g > 2", [(3, 6)])
+
     def test_table_functions_over_json(self):
         mixed = """'["a\\"", true, null, {"k": 1.50}]'"""
         self.gives(f"SELECT value::text, ordinality FROM jsonb_array_elements({mixed}) WITH ORDINALITY",

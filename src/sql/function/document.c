@@ -1,5 +1,7 @@
-// PostgreSQL's functions and operators that test a JSON document.
+// PostgreSQL's functions and operators that test or compare JSON documents.
 // SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
 #include "lib/json/json.h"
 #include "sql/function/call.h"
 
@@ -81,6 +83,97 @@ void function_document_exists(struct function_call *call)
     if (!call->has_failed)
         sqlite3_result_int(call->context, is_found);
     arena_deinit(&arena);
+}
+
+/* jsonb puts shorter names first. */
+static int member_compare(const void *a, const void *b)
+{
+    const struct json_node *first = a, *second = b;
+    if (first->key.size != second->key.size)
+        return first->key.size < second->key.size ? -1 : 1;
+    return first->key.size > 0 ? memcmp(first->key.data, second->key.data, first->key.size) : 0;
+}
+
+/* Drops the zeros at the end of a fraction. Only a number with an exponent passes a double. */
+static void number_add(sqlite3_str *out, struct slice text)
+{
+    double real;
+    if ((memchr(text.data, 'e', text.size) || memchr(text.data, 'E', text.size)) &&
+        text_parse_double(text, &real)) {
+        sqlite3_str_appendf(out, "%.15g", real);
+        return;
+    }
+    while (memchr(text.data, '.', text.size) && strchr("0.", text.data[text.size - 1]))
+        text.size--;
+    function_call_add(out, slice_equal_text(text, "-0") ? SLICE_LITERAL("0") : text);
+}
+
+static void normal_add(struct function_call *call, sqlite3_str *out, const struct json_node *node,
+                       struct arena *arena)
+{
+    bool is_object = node->kind == JSON_OBJECT;
+    if (node->kind == JSON_STRING) {
+        function_call_add_json(call, out, slice_or_empty(node->text));
+    } else if (node->kind == JSON_NUMBER) {
+        number_add(out, node->text);
+    } else if (!is_object && node->kind != JSON_ARRAY) {
+        sqlite3_str_appendall(out, node->kind == JSON_NULL   ? "null"
+                                   : node->kind == JSON_TRUE ? "true"
+                                                             : "false");
+    } else {
+        struct json_node *parts = arena_alloc_array(arena, node->count + 1, sizeof(*parts));
+        size_t count = 0;
+        if (!parts) {
+            function_call_fail(call, "the JSON has too many values");
+            return;
+        }
+        for (const struct json_node *part = node->first; part; part = part->next)
+            parts[count++] = *part;
+        if (is_object)
+            qsort(parts, count, sizeof(*parts), member_compare);
+        sqlite3_str_appendall(out, is_object ? "{" : "[");
+        for (size_t i = 0; i < count && !call->has_failed; i++) {
+            sqlite3_str_appendall(out, i > 0 ? "," : "");
+            if (is_object)
+                function_call_add_json(call, out, slice_or_empty(parts[i].key));
+            sqlite3_str_appendall(out, is_object ? ":" : "");
+            normal_add(call, out, &parts[i], arena);
+        }
+        sqlite3_str_appendall(out, is_object ? "}" : "]");
+    }
+}
+
+void function_document_normal(struct function_call *call)
+{
+    struct arena arena;
+    struct json_node *root = NULL;
+    enum err err = ERR_INVALID;
+    arena_init(&arena, TREE_SIZE_MAX);
+    if (function_call_type(call, 0) == SQLITE_TEXT) {
+        struct slice text = function_call_text(call, 0);
+        if (function_call_spend(call, text.size))
+            err = json_parse(text, JSON_TREE_UNIQUE, &arena, &root);
+    }
+    if (!err) {
+        sqlite3_str *out = function_call_begin(call);
+        normal_add(call, out, root, &arena);
+        function_call_end(call, out);
+        if (!call->has_failed)
+            sqlite3_result_subtype(call->context, FUNCTION_JSON_SUBTYPE);
+    } else if (err == ERR_NO_MEMORY) {
+        function_call_fail(call, "the JSON has too many values");
+    } else if (!call->has_failed) {
+        sqlite3_result_value(call->context, call->values[0]);
+    }
+    arena_deinit(&arena);
+}
+
+void function_document_name(struct function_call *call)
+{
+    if (function_call_type(call, 0) == SQLITE_NULL)
+        function_call_fail(call, "the name of a member must not be NULL");
+    else
+        sqlite3_result_value(call->context, call->values[0]);
 }
 
 void function_document_type(struct function_call *call)

@@ -110,8 +110,10 @@ static void bind_parts(struct binder *binder, struct syntax_expr *call,
     struct syntax_window *window = call->over;
     if (!window)
         return;
-    for (struct syntax_expr *key = window->partition; key; key = key->next)
+    for (struct syntax_expr *key = window->partition; key; key = key->next) {
         plan_expr_bind(binder, key);
+        plan_document_key(binder, key);
+    }
     bind_order(binder, window->order);
     bind_bound(binder, window, window->start.amount);
     bind_bound(binder, window, window->end.amount);
@@ -600,6 +602,8 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
         if (plan_dialect_call(binder, call))
             return;
         plan_order_extreme(binder, call);
+        if (call->is_distinct && call->operands)
+            plan_document_key(binder, call->operands);
         check_pattern(binder, call);
         if (is_first_percentile)
             rename_call(call, "leat_percentile_first");
@@ -607,6 +611,8 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
             is(call, "json_agg jsonb_agg") || (is(call, "array_agg") && plan_dialect_is_on(binder));
         bool is_object = is(call, "json_object_agg jsonb_object_agg");
         bind_known(binder, call, function_find(call->text, plan_node_count(call->operands)));
+        if (is_object) /* SQLite would write a member without a name */
+            plan_node_call(binder, call->operands, "leat_name");
         if (is_array || is_object)
             nullify_empty(binder, call, is_array ? "[]" : "{}");
         plan_dialect_result(binder, call);

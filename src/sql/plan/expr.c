@@ -325,6 +325,8 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
             plan_order_rank(binder, expr->operands);
         plan_idiom_make_list(binder, expr);
         compare(binder, expr);
+        if (kind == BINARY_EQUALITY)
+            plan_document_compare(binder, expr);
         return;
     }
     for (struct syntax_expr *operand = expr->operands; operand; operand = operand->next)
@@ -335,17 +337,6 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
     plan_dialect_logic(binder, expr);
     if (is_path(kind))
         plan_cast_plain_names(binder, expr->operands, right);
-}
-
-/* Returns true for a value that is json or jsonb in PostgreSQL, and not an array. */
-static bool is_document(const struct syntax_expr *expr)
-{
-    if (expr->shape.kind == SYNTAX_SHAPE_DECLARED && plan_node_is(expr->shape.text, "JSON JSONB"))
-        return true;
-    expr = plan_idiom_origin(expr);
-    return expr->kind == SYNTAX_EXPR_CALL &&
-           (plan_node_is(expr->text, "leat_element json_object json_patch") ||
-            (plan_node_is(expr->text, "leat_subscript") && is_document(expr->operands)));
 }
 
 static void bind_cast(struct binder *binder, struct syntax_expr *cast)
@@ -363,10 +354,16 @@ static void bind_subscript(struct binder *binder, struct syntax_expr *expr)
     struct slice name = plan_node_string(binder, key);
     int64_t index;
     bool may_be_index = name.data ? text_parse_i64(name, &index) : key->type.kind != SYNTAX_TEXT;
-    if (plan_dialect_is_on(binder) && is_document(expr->operands) && may_be_index)
+    if (plan_dialect_is_on(binder) && plan_document_is(expr->operands) && may_be_index)
         plan_node_refuse(binder, expr->range,
                          "A subscript counts from 1, and JSON from 0. Write x -> key, such as "
                          "x -> 0 for the first element.");
+    if (plan_dialect_is_on(binder) && plan_document_is(expr->operands) &&
+        plan_has(binder->plan, PLAN_JSON_SUBSCRIPTS)) {
+        expr->text = SLICE_LITERAL("->");
+        (void)plan_dialect_binary(binder, expr);
+        return;
+    }
     if (kind != SYNTAX_ANY && kind != SYNTAX_JSON && kind != SYNTAX_TEXT)
         plan_node_refuse(binder, expr->range, "A value of the type %s has no elements.",
                          plan_type_name(expr->operands->type));
@@ -392,6 +389,8 @@ static void bind_operator(struct binder *binder, struct syntax_expr *expr)
         else
             plan_order_rank(binder, expr->operands);
         compare(binder, expr);
+        if (expr->kind == SYNTAX_EXPR_IN)
+            plan_document_compare(binder, expr);
         expr->type = BINDER_CONDITION;
         break;
     case SYNTAX_EXPR_CASE:

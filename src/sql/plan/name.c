@@ -282,6 +282,21 @@ static bool resolve(struct binder *binder, struct syntax_expr *expr, struct slic
     return false;
 }
 
+/* In PostgreSQL, the alias of generate_series() also names its column. */
+static bool resolve_series(struct binder *binder, struct syntax_expr *expr)
+{
+    for (struct binder_scope *scope = binder->scope; scope; scope = scope->outer)
+        for (struct binder_item *item = scope->items; item; item = item->next)
+            if (item->from->kind == SYNTAX_FROM_FUNCTION && item->from->alias.data &&
+                plan_node_is(item->from->name, "generate_series") &&
+                syntax_token_alike(item->from->alias, expr->names[0])) {
+                plan_node_replace(expr, plan_name_column(binder, item, 0));
+                scope->use_count++;
+                return true;
+            }
+    return false;
+}
+
 static bool is_table(const struct binder *binder, struct slice name)
 {
     for (const struct binder_scope *scope = binder->scope; scope; scope = scope->outer)
@@ -339,7 +354,7 @@ void plan_name_bind(struct binder *binder, struct syntax_expr *expr)
         expr->name_count = at + 1;
         expr->is_changed = true;
     }
-    if (!resolve(binder, expr, table, names[at])) {
+    if (!resolve(binder, expr, table, names[at]) && (count > 1 || !resolve_series(binder, expr))) {
         /* A mistyped alias must not become a field that is always NULL. */
         if (at == 0 && count > 1 && !binder->request->is_ad_hoc && !has_empty_topic(binder))
             plan_node_refuse(binder, expr->range,

@@ -29,8 +29,9 @@ static void time_convert(struct binder *binder, struct syntax_expr *expr)
 static bool is_json_value(const struct binder *binder, const struct syntax_expr *expr)
 {
     const struct syntax_expr *origin = plan_idiom_origin(expr);
-    return origin->kind == SYNTAX_EXPR_CALL &&
-           plan_node_is(origin->text, "leat_element json_extract_path") &&
+    bool is_part = origin->kind == SYNTAX_EXPR_CALL &&
+                   plan_node_is(origin->text, "leat_element json_extract_path leat_jsonb");
+    return (is_part || (plan_dialect_is_on(binder) && plan_document_is(expr))) &&
            plan_has(binder->plan, PLAN_JSON_ORDER);
 }
 
@@ -38,6 +39,7 @@ static void json_convert(struct binder *binder, struct syntax_expr *expr)
 {
     (void)plan_type_infer(binder, expr, BINDER_TYPE(TEXT));
     plan_cast_text(binder, expr);
+    plan_node_call(binder, expr, "leat_jsonb");
     plan_node_call(binder, expr, "leat_json_order");
     expr->type = BINDER_TYPE(BLOB);
 }

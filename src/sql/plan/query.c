@@ -497,6 +497,8 @@ void plan_query_bind(struct binder *binder, struct syntax_query *query)
         } else {
             bind_compound_term(binder, query, without_collation(order->expr));
         }
+    if (!binder->needs_pass)
+        plan_document_select(binder, query);
     for (size_t i = 0; i < count && !binder->needs_pass; i++)
         core_finish(binder, query, &scopes[i], count == 1);
     binder->scope = NULL;

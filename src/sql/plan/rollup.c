@@ -9,7 +9,8 @@ enum presence { NOT_A_KEY, IN_SET, LEFT_OUT };
 
 struct reduction {
     struct binder *binder;
-    struct slice *keys; /* from plan_group_text() */
+    struct slice *keys;                 /* from plan_group_text() */
+    const struct syntax_expr **origins; /* the result column that a key names, or NULL */
     size_t key_count;
     uint64_t set;
     bool has_aggregate;
@@ -65,6 +66,20 @@ static void reduce(struct reduction *reduction, struct syntax_expr *expr)
             reduce(reduction, operand);
 }
 
+/* A term that is an alias or a number means that column, even if it is a constant, or if another
+ * column has the same expression. */
+static bool is_named_and_left_out(const struct reduction *reduction, const struct syntax_expr *item)
+{
+    bool is_named = false;
+    for (size_t i = 0; i < reduction->key_count; i++) {
+        bool is_it = reduction->origins[i] == item;
+        if (is_it && reduction->set >> i & 1)
+            return false;
+        is_named |= is_it;
+    }
+    return is_named;
+}
+
 void plan_rollup_apply(struct binder *binder, struct syntax_core *core,
                        const struct syntax_order *order)
 {
@@ -76,7 +91,10 @@ void plan_rollup_apply(struct binder *binder, struct syntax_core *core,
     struct reduction reduction = {.binder = binder, .set = core->set};
     reduction.keys =
         plan_node_array(binder, plan_node_count(core->group) + 1, sizeof(struct slice));
+    reduction.origins =
+        plan_node_array(binder, plan_node_count(core->group) + 1, sizeof(struct syntax_expr *));
     for (struct syntax_expr **link = &core->group; *link; reduction.key_count++) {
+        reduction.origins[reduction.key_count] = (*link)->origin;
         reduction.keys[reduction.key_count] = plan_group_text(binder, *link);
         if (core->set >> reduction.key_count & 1)
             link = &(*link)->next;
@@ -84,7 +102,10 @@ void plan_rollup_apply(struct binder *binder, struct syntax_core *core,
             *link = (*link)->next;
     }
     for (struct syntax_expr *item = core->items; item; item = item->next)
-        reduce(&reduction, item);
+        if (is_named_and_left_out(&reduction, item))
+            constant_set(binder, item, SLICE_LITERAL("NULL"));
+        else
+            reduce(&reduction, item);
     if (core->having)
         reduce(&reduction, core->having);
     for (; order; order = order->next)

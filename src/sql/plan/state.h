@@ -306,6 +306,14 @@ struct syntax_shape plan_nested_common(struct syntax_expr *const *list, size_t c
 /* Makes the bound argument of UNNEST(x) AS t(key, value) fail if it is an array. */
 void plan_nested_need_object(struct binder *binder, struct syntax_expr *expr);
 
+/* Returns true for a value that is json or jsonb in PostgreSQL, and not an array. */
+bool plan_document_is(const struct syntax_expr *expr);
+/* These make equal documents equal texts: in a bound key, in the operands of = or IN, and in the
+ * groups, the DISTINCT and the set operations of a bound query. */
+void plan_document_key(struct binder *binder, struct syntax_expr *expr);
+void plan_document_compare(struct binder *binder, struct syntax_expr *comparison);
+void plan_document_select(struct binder *binder, struct syntax_query *query);
+
 /* Returns NULL unless the name is that of a table function of PostgreSQL over JSON. */
 const struct binder_entries *plan_entries_find(struct slice name);
 /* Gives such an item its columns, and turns it into json_each. */

@@ -28,6 +28,19 @@ static const struct hint syntax[] = {
 
 static const char *const time_functions[] = {"date_sub", "timestamp", "getdate", "sysdate"};
 
+static const struct {
+    const char *name;
+    const char *text;
+} functions[] = {
+    {"jsonb_set", "Use json_set(document, '$.name', value)."},
+    {"jsonb_insert", "Use json_insert(document, '$.name', value)."},
+    {"jsonb_strip_nulls", "json_patch('{}', document) removes the members that are null."},
+    {"json_strip_nulls", "json_patch('{}', document) removes the members that are null."},
+    {"row_to_json", "Use json_build_object('name', value, ...), or the column _value."},
+    {"unnest", "Call it in FROM, as in SELECT t.x FROM orders, UNNEST(items) AS t(x)."},
+    {"generate_series", "Call it in FROM, as in SELECT n FROM generate_series(1, 10) AS n."},
+};
+
 static bool is_word(struct slice bytes, const char *word)
 {
     return bytes.size == strlen(word) &&
@@ -72,5 +85,8 @@ const char *query_hints_function(struct slice name)
     for (size_t i = 0; i < COUNT_OF(time_functions); i++)
         if (is_word(name, time_functions[i]))
             return QUERY_HINTS_TIME;
+    for (size_t i = 0; i < COUNT_OF(functions); i++)
+        if (is_word(name, functions[i].name))
+            return functions[i].text;
     return NULL;
 }
