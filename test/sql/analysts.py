@@ -103,18 +103,22 @@ class AnalystsTest(corrected.CorrectedCase):
                    [(1, 5), (None, 5)])
         self.gives("SELECT item AS x, item AS y FROM sales WHERE n = 1 GROUP BY x, ROLLUP (y) "
                    "ORDER BY 2 NULLS LAST", [("x", "x"), ("x", None)])
+        self.gives("SELECT db.public.sales.n FROM db.public.sales WHERE n = 1", [(1,)])
+        self.refuses("SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY _timestamp::timestamp) "
+                     "FROM sales", "epoch")
         self.gives("SELECT g, g + g.value AS h FROM generate_series(1, 3) g WHERE g > 2", [(3, 6)])
 
     def test_table_functions_over_json(self):
         mixed = """'["a\\"", true, null, {"k": 1.50}]'"""
-        self.gives(f"SELECT value::text, ordinality FROM jsonb_array_elements({mixed}) WITH ORDINALITY",
+        self.gives(f"SELECT value::text, ordinality FROM jsonb_array_elements({mixed}) "
+                   "WITH ORDINALITY",
                    [('"a\\""', 1), ("true", 2), ("null", 3), ('{"k": 1.50}', 4)])
         self.gives(f"SELECT * FROM json_array_elements_text({mixed}) e",
                    [('a"',), ("true",), (None,), ('{"k": 1.50}',)])
-        self.gives(f"SELECT json_typeof(e), e ->> 'k' IS NULL AS x FROM json_array_elements({mixed}) e "
-                   "WHERE json_typeof(e.value) <> 'string'",
+        self.gives(f"SELECT json_typeof(e), e ->> 'k' IS NULL AS x "
+                   f"FROM json_array_elements({mixed}) e WHERE json_typeof(e.value) <> 'string'",
                    [("boolean", 1), ("null", 1), ("object", 0)])
-        self.check("t", "sales, jsonb_array_elements_text(doc -> 'tags') t", ["p", "p", "q", "q"], 5)
+        self.check("t", "sales, jsonb_array_elements_text(doc -> 'tags') t", list("ppqq"), 5)
         self.check("k", "sales, jsonb_object_keys(doc) AS k WHERE n = 1", ["tags", "at"], 5)
         self.check("k || v::text", "sales, jsonb_each(doc -> 'at') e(k, v) WHERE n < 3",
                    ["n1", "n2"], 5)

@@ -3,6 +3,7 @@
 //
 // A plain view names its tables, and a continuous query has a copy of the views that it reads.
 // Neither therefore prevents a DROP or a RENAME, and neither is changed by one.
+#include "broker/cluster.h"
 #include "sql/continuous/change.h"
 #include "sql/continuous/rights.h"
 #include "sql/continuous/shared.h"
@@ -51,6 +52,8 @@ static bool are_known(void *arg, uint64_t time_ns)
     struct continuous_shared *shared = continuous->shared;
     if (!shared)
         return continuous->load_err != ERR_LOADING;
+    if (!broker_cluster_is_known(continuous->core)) /* a starting node has no topics yet */
+        return false;
     if (!continuous_shared_topic(shared) || shared->known_ns >= time_ns)
         return true;
     continuous_shared_hurry(shared);

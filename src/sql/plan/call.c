@@ -605,6 +605,12 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
         if (call->is_distinct && call->operands)
             plan_document_key(binder, call->operands);
         check_pattern(binder, call);
+        if (call->is_within_group && is(call, "percentile_cont percentile_disc") &&
+            (call->operands->type.kind == SYNTAX_TIMESTAMP ||
+             call->operands->type.kind == SYNTAX_DATE))
+            plan_node_refuse(binder, call->range,
+                             "A percentile is a number. Order by extract(epoch FROM time), and "
+                             "give the result to to_timestamp().");
         if (is_first_percentile)
             rename_call(call, "leat_percentile_first");
         bool is_array =

@@ -339,6 +339,12 @@ void plan_name_bind(struct binder *binder, struct syntax_expr *expr)
 {
     const struct slice *names = expr->names;
     size_t count = expr->name_count;
+    /* The database may have any name. */
+    if (count > 3 && !is_table(binder, names[0]) && plan_node_is(names[1], "public") &&
+        is_table(binder, names[2])) {
+        names = ++expr->names;
+        expr->name_count = --count;
+    }
     bool has_schema = count > 2 && !is_table(binder, names[0]) && is_table(binder, names[1]) &&
                       plan_node_is(names[0], "main sys public pg_catalog information_schema");
     /* SQLite knows only the first two of these schemas. */
