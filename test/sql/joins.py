@@ -19,6 +19,7 @@ FILTERS = ("b.x = 1", "b.y = 'a'", "b._key = '1'", "b.x = :p", "b._partition = 1
            "b._offset < a._offset", "b._timestamp >= a._timestamp", "b._timestamp > 1002",
            "b._offset BETWEEN a._offset - 1 AND a._offset + 1",
            "(b.x = a.y AND b.y = 1 OR a.x = 2 AND b.x = a.y)", "(b.x = a.y OR b.y = a.y)")
+GROUPS = "SELECT user_id AS id FROM clicks GROUP BY 1"
 TABLES = ("two", "one", "LATEST(two)", "(SELECT * FROM two WHERE y IS NOT 2)")
 FORMS = ("SELECT a._partition, a._offset, b._offset, b.x FROM one a CROSS JOIN {table} b ON {on}",
          "SELECT a._partition, a._offset, b._offset, b.n FROM one a LEFT JOIN {table} b ON {on}",
@@ -112,6 +113,14 @@ class LinearTest(JoinCase):
                  "OR u.id = o.user_id AND o.user_id < 0", 1),
                 ("orders o, clicks c, users u WHERE c.tenant = o.tenant AND u.id = o.user_id "
                  "AND c.user_id = u.id", 4),
+                ("orders o RIGHT JOIN LATEST(users) u ON u.id = o.user_id", 2),
+                (f"LATEST(users) a FULL JOIN ({GROUPS}) c USING (id)", 1),
+                (f"users u LEFT JOIN (SELECT id, rank() OVER (ORDER BY id) FROM ({GROUPS})) c "
+                 "ON c.id = u.id WHERE c.id IS NULL OR c.id >= 0", 1),
+                ("orders o LEFT JOIN LATEST(users) u ON lower(u.email) = lower(o.email)", 2),
+                (f"orders o RIGHT JOIN generate_series(1, {count}) g ON g = o.user_id + 1", 2),
+                ("clicks c JOIN (SELECT u.id FROM orders o LEFT JOIN LATEST(users) u "
+                 "ON u.id = o.user_id) j ON j.id = c.user_id", 4),
                 ("users u WHERE NOT EXISTS (SELECT * FROM orders o WHERE o.tenant = u.tenant "
                  "AND o.buyer.id = u.id + 0.5)", 1),
                 ("orders o WHERE (SELECT p._offset FROM orders p WHERE p.user_id = o.user_id AND "
@@ -121,6 +130,7 @@ class LinearTest(JoinCase):
                                   params={"one": 1} if ":one" in rest else {})
                 self.assertEqual((answer.rows, answer.error), ([{"n": share * count}], None))
                 self.assertLess(answer.end["records"], 15 * count)
+                self.assertLess(answer.end["milliseconds"], 15000 * case.SLOWER)
                 measure.below(answer.end["milliseconds"], 3000, "milliseconds")
 
 

@@ -617,6 +617,11 @@ static void bind_arguments(struct binder *binder, const struct binder_item *item
                              "A table function does not take a %s. Cast it to BIGINT, or give a "
                              "series of times a step such as INTERVAL '1' HOUR.",
                              plan_type_name(argument->type));
+        if (plan_node_is(item->name, "_elements") && plan_dialect_is_on(binder) &&
+            plan_has(binder->plan, PLAN_NULL_ARRAYS)) { /* the parser's form of = ANY */
+            plan_node_call(binder, argument, "coalesce");
+            plan_node_append(argument, plan_node_quoted(binder, SLICE_LITERAL("[null]")));
+        }
         if (item->is_object)
             plan_nested_need_object(binder, argument);
         if (item->entries)
@@ -628,6 +633,7 @@ void plan_from_bind(struct binder *binder, struct syntax_from *from)
 {
     binder->scope->place_end = &binder->scope->places;
     (void)add_items(binder, from);
+    binder->scope->must_qualify |= plan_outer_must_qualify(binder);
     if (binder->scope->places && binder->scope->turn > 0) /* a * is then expanded */
         qualify_all(binder);
     for (const struct binder_item *item = binder->scope->items; item; item = item->next)

@@ -158,19 +158,36 @@ static struct syntax_expr *probe_new(struct binder *binder, const struct syntax_
     return call;
 }
 
-/* SQLite's temporary tables lose the marks of JSON and of booleans. */
+bool plan_probe_is_marked(const struct syntax_result *column)
+{
+    return column->type.kind == SYNTAX_JSON || plan_nested_is_sampled(column->shape) ||
+           column->shape.kind == SYNTAX_SHAPE_TRUTH;
+}
+
 static bool has_marks(const struct syntax_results *columns)
 {
-    for (size_t i = 0; i < columns->count; i++) {
-        const struct syntax_result *column = &columns->list[i];
-        if (column->type.kind == SYNTAX_JSON || plan_nested_is_sampled(column->shape) ||
-            column->shape.kind == SYNTAX_SHAPE_TRUTH)
+    for (size_t i = 0; i < columns->count; i++)
+        if (columns->list[i].is_used && plan_probe_is_marked(&columns->list[i]))
             return true;
-    }
     return false;
 }
 
-/* Without a probe, a computed column of a subquery can only have SQLite's own automatic index. */
+/* Returns true if a subquery takes the name's value from the right side of a LEFT JOIN. */
+static bool is_optional(const struct syntax_expr *name)
+{
+    const struct syntax_expr *inner = name->from ? definition_of(name->from, name->column) : NULL;
+    inner = inner ? first_name(inner) : NULL;
+    if (!inner)
+        return false;
+    for (const struct syntax_from *join = name->from->query->cores->from;
+         join && join->kind == SYNTAX_FROM_JOIN; join = join->left)
+        if (join->right == inner->from && join->join == SYNTAX_JOIN_LEFT)
+            return true;
+    return is_optional(inner);
+}
+
+/* Without a probe, a computed column of a subquery can only have SQLite's own automatic index. The
+ * same holds for an optional one, which SQLite reads only after all the tables before it. */
 static void subquery_store(struct binder *binder, const struct syntax_expr *side,
                            const struct syntax_expr *other)
 {
@@ -178,7 +195,7 @@ static void subquery_store(struct binder *binder, const struct syntax_expr *side
     const struct syntax_expr *name = first_name(other);
     size_t column;
     if (from && name && name->from != from && binder->scope->item_count > 1 &&
-        definition_of(from, side->column) && !column_topic(side, &column) &&
+        definition_of(from, side->column) && (!column_topic(side, &column) || is_optional(side)) &&
         !has_marks(&from->columns))
         plan_query_fence(binder, from->query);
 }

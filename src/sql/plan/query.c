@@ -470,6 +470,7 @@ static void core_finish(struct binder *binder, struct syntax_query *query,
         plan_rollup_apply(binder, core, is_alone ? query->order : NULL);
     if (core->distinct_on)
         plan_distinct_apply(binder, query);
+    plan_outer_note(binder, scope, query);
     plan_group_note(binder, scope, is_alone && !core->distinct_on ? query->order : NULL);
 }
 

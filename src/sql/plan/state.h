@@ -93,12 +93,13 @@ struct binder_field {
     struct slice topic, name;
 };
 
-/* An item of FROM, or else a grouped SELECT, whose SQL is written when the whole query is bound. */
+/* An item of FROM, or else a SELECT, whose SQL is written when the whole query is bound. */
 struct binder_deferred {
     struct binder_deferred *next;
     struct syntax_from *from;
     struct syntax_core *core;
     const struct syntax_order *order; /* of that SELECT */
+    struct syntax_query *joins_of;    /* if set, the core's outer joins are due, not its groups */
 };
 
 /* A use of a plain view in an ad-hoc query. */
@@ -306,6 +307,15 @@ struct syntax_shape plan_nested_common(struct syntax_expr *const *list, size_t c
 /* Makes the bound argument of UNNEST(x) AS t(key, value) fail if it is an array. */
 void plan_nested_need_object(struct binder *binder, struct syntax_expr *expr);
 
+/* Returns true if the joins of the current scope may lose their USING. */
+bool plan_outer_must_qualify(const struct binder *binder);
+/* Notes a bound SELECT of the query, whose outer joins plan_outer_write() rewrites later. */
+void plan_outer_note(struct binder *binder, const struct binder_scope *scope,
+                     struct syntax_query *query);
+void plan_outer_write(struct binder *binder, struct syntax_core *core, struct syntax_query *query);
+/* Returns true for JSON and booleans, whose marks a temporary table of SQLite loses. */
+bool plan_probe_is_marked(const struct syntax_result *column);
+
 /* Returns true for a value that is json or jsonb in PostgreSQL, and not an array. */
 bool plan_document_is(const struct syntax_expr *expr);
 /* These make equal documents equal texts: in a bound key, in the operands of = or IN, and in the
@@ -313,6 +323,8 @@ bool plan_document_is(const struct syntax_expr *expr);
 void plan_document_key(struct binder *binder, struct syntax_expr *expr);
 void plan_document_compare(struct binder *binder, struct syntax_expr *comparison);
 void plan_document_select(struct binder *binder, struct syntax_query *query);
+/* SQLite forgets that a column of a subquery is JSON, so a view would store it as a string. */
+void plan_document_mark(struct binder *binder, struct syntax_query *query);
 
 /* Returns NULL unless the name is that of a table function of PostgreSQL over JSON. */
 const struct binder_entries *plan_entries_find(struct slice name);

@@ -399,6 +399,10 @@ void plan_window_write(struct binder *binder)
 {
     struct syntax_printer printer = {.tree = &binder->plan->tree, .out = &binder->scratch};
     for (const struct binder_deferred *use = binder->deferred; use; use = use->next) {
+        if (use->joins_of) {
+            plan_outer_write(binder, use->core, use->joins_of);
+            continue;
+        }
         if (use->core) {
             plan_group_write(binder, use->core, use->order);
             continue;

@@ -262,6 +262,7 @@ struct syntax_query {
     struct syntax_expr *offset;
     bool is_changed;
     struct syntax_results columns; /* bound */
+    struct slice helpers;          /* bound: the SQL of further entries of WITH, or null */
 };
 
 struct syntax_tree {

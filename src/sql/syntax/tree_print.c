@@ -513,7 +513,8 @@ static void write_query(struct writer *writer, const struct syntax_query *query)
     struct mark mark = mark_start(writer);
     /* A canonical print has a copy for each use of a name. */
     const struct syntax_with *with = writer->printer->is_canonical ? NULL : query->with;
-    for (const char *separator = "WITH "; with; with = with->next) {
+    const char *separator = "WITH ";
+    for (; with; with = with->next) {
         writer->change_count += with->hides_topic;
         if (with->hides_topic) /* each use prints a copy */
             continue;
@@ -532,6 +533,10 @@ static void write_query(struct writer *writer, const struct syntax_query *query)
             add(writer, "(SELECT NULL)");
         }
         add(writer, with->next && !with->next->hides_topic ? "" : " ");
+    }
+    if (query->helpers.data) {
+        writer->change_count++;
+        text_add_format(writer->out, "%s%s ", separator, (const char *)query->helpers.data);
     }
     for (const struct syntax_core *core = query->cores; core; core = core->next) {
         add(writer, compounds[core->compound]);
