@@ -1,5 +1,6 @@
 """PostgreSQL's forms for reports: DISTINCT ON, grouping sets, percentiles, series and JSON."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import unittest
 
 import corrected
@@ -97,6 +98,18 @@ class AnalystsTest(corrected.CorrectedCase):
         self.assertEqual(self.values("SELECT j -> 'b' AS b, count(*) FROM docs GROUP BY ROLLUP (1) "
                                      "ORDER BY 1", dialect="postgres"), [("[2]", 3), (None, 3)])
         self.refuses("SELECT json_object_agg(shop, n) FROM sales", "must not be NULL")
+
+    def test_null_and_json_keep_their_form(self):
+        self.gives("SELECT to_jsonb(shop) IS NULL AS a, to_jsonb(n)::text FROM sales WHERE n = 16",
+                   [(1, "16")])
+        self.check("'p' <> ALL(doc -> 'none')", "sales WHERE n = 1", [None], 5, ["postgres"])
+        for dialect in corrected.DIALECTS:
+            view = self.view("SELECT * FROM (SELECT doc -> 'tags' -> 0 AS t, doc -> 'at' AS a "
+                             "FROM sales WHERE n = 1) s", 5, dialect)
+            (value,), = self.values(f"SELECT _value FROM {view}")
+            self.assertEqual(json.loads(value), {"t": "p", "a": {"n": 1}})
+            self.assertEqual(self.values(f"""SELECT count(*) FROM {view} WHERE t = '"p"'""",
+                                         dialect="postgres"), [(1,)])
 
     def test_aliases_name_keys_and_series(self):
         self.gives("SELECT 1 AS x, count(*) FROM sales GROUP BY ROLLUP (x) ORDER BY 1 NULLS LAST",

@@ -143,28 +143,25 @@ static void normal_add(struct function_call *call, sqlite3_str *out, const struc
     }
 }
 
+/* A column of the type JSON gives a string without its quotes, so other text counts as one. */
 void function_document_normal(struct function_call *call)
 {
     struct arena arena;
     struct json_node *root = NULL;
-    enum err err = ERR_INVALID;
+    struct slice text = function_call_text(call, 0);
     arena_init(&arena, TREE_SIZE_MAX);
-    if (function_call_type(call, 0) == SQLITE_TEXT) {
-        struct slice text = function_call_text(call, 0);
-        if (function_call_spend(call, text.size))
-            err = json_parse(text, JSON_TREE_UNIQUE, &arena, &root);
-    }
-    if (!err) {
-        sqlite3_str *out = function_call_begin(call);
-        normal_add(call, out, root, &arena);
-        function_call_end(call, out);
-        if (!call->has_failed)
-            sqlite3_result_subtype(call->context, FUNCTION_JSON_SUBTYPE);
-    } else if (err == ERR_NO_MEMORY) {
+    enum err err = function_call_spend(call, text.size)
+                       ? json_parse(text, JSON_TREE_UNIQUE, &arena, &root)
+                       : ERR_CANCELLED;
+    if (err == ERR_NO_MEMORY)
         function_call_fail(call, "the JSON has too many values");
-    } else if (!call->has_failed) {
-        sqlite3_result_value(call->context, call->values[0]);
-    }
+    sqlite3_str *out = function_call_begin(call);
+    if (!call->has_failed)
+        normal_add(call, out, err ? &(struct json_node){.kind = JSON_STRING, .text = text} : root,
+                   &arena);
+    function_call_end(call, out);
+    if (!call->has_failed)
+        sqlite3_result_subtype(call->context, FUNCTION_JSON_SUBTYPE);
     arena_deinit(&arena);
 }
 

@@ -119,6 +119,8 @@ static void run_pass(struct binder *binder, const struct syntax_results *columns
         return;
     if (!columns && !binder->request->is_ad_hoc && plan_has(plan, PLAN_NUMERIC_RESULTS))
         numbers_mark(&plan->tree.query->columns);
+    if (!columns && !binder->request->is_ad_hoc)
+        plan_document_mark(binder, plan->tree.query);
     plan_window_write(binder);
     if (columns)
         syntax_tree_print_expr(&printer, *out_expr);

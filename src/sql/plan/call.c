@@ -615,10 +615,15 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
             rename_call(call, "leat_percentile_first");
         bool is_array =
             is(call, "json_agg jsonb_agg") || (is(call, "array_agg") && plan_dialect_is_on(binder));
+        if (is(call, "to_json to_jsonb") && plan_document_is(call->operands))
+            rename_call(call, "json_extract_path"); /* an empty path keeps the JSON null */
+        bool is_to_json = is(call, "to_json to_jsonb");
         bool is_object = is(call, "json_object_agg jsonb_object_agg");
         bind_known(binder, call, function_find(call->text, plan_node_count(call->operands)));
         if (is_object) /* SQLite would write a member without a name */
             plan_node_call(binder, call->operands, "leat_name");
+        if (is_to_json) /* it is NULL for NULL */
+            nullify_empty(binder, call, "null");
         if (is_array || is_object)
             nullify_empty(binder, call, is_array ? "[]" : "{}");
         plan_dialect_result(binder, call);

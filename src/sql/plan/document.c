@@ -59,7 +59,7 @@ void plan_document_compare(struct binder *binder, struct syntax_expr *comparison
     bool has_document = query && query->columns.count == 1 && !query->cores->values &&
                         is_compared(query->cores->columns.list[0].expr);
     for (const struct syntax_expr *expr = comparison->operands; expr; expr = expr->next)
-        has_document |= is_compared(expr);
+        has_document |= expr->type.kind == SYNTAX_JSON || is_compared(expr);
     if (!has_document || !is_on(binder) || comparison->operands->kind == SYNTAX_EXPR_ROW)
         return;
     plan_node_unpack(binder, comparison->operands);
@@ -104,6 +104,23 @@ static void group_normalize(struct binder *binder, struct syntax_core *core,
     if (term->origin) /* a number or an alias must not stay inside a call */
         plan_node_replace(term, plan_node_copy(binder, term->origin));
     normalize(binder, term);
+}
+
+void plan_document_mark(struct binder *binder, struct syntax_query *query)
+{
+    for (struct syntax_core *core = query->cores; core; core = core->next)
+        for (size_t i = 0; i < core->columns.count && !core->values; i++) {
+            struct syntax_expr *expr = core->columns.list[i].expr;
+            const struct syntax_expr *origin = plan_idiom_origin(expr);
+            if (origin == expr || !plan_has(binder->plan, PLAN_JSON_COLUMNS) ||
+                !plan_node_is(origin->text, "-> leat_element json_extract_path leat_jsonb") ||
+                (origin->kind != SYNTAX_EXPR_CALL && origin->kind != SYNTAX_EXPR_BINARY))
+                continue;
+            if (expr->range.begin == expr->range.end)
+                plan_query_expand(core);
+            plan_node_call(binder, expr, "json_extract_path");
+            expr->type = BINDER_TYPE(JSON);
+        }
 }
 
 void plan_document_select(struct binder *binder, struct syntax_query *query)
