@@ -99,6 +99,11 @@ class AnalystsTest(corrected.CorrectedCase):
                                      "ORDER BY 1", dialect="postgres"), [("[2]", 3), (None, 3)])
         self.refuses("SELECT json_object_agg(shop, n) FROM sales", "must not be NULL")
 
+    def test_a_field_may_hold_a_scalar(self):
+        self.fill("scalars", "j JSON", [{"j": j} for j in ("12", 12, True, "x")])
+        self.check("jsonb_typeof(j)", "scalars", ["string", "number", "boolean", "string"], 4)
+        self.check("_offset", """scalars WHERE j IN ('"12"', 'true')""", [0, 2], 4, ["postgres"])
+
     def test_null_and_json_keep_their_form(self):
         self.gives("SELECT to_jsonb(shop) IS NULL AS a, to_jsonb(n)::text FROM sales WHERE n = 16",
                    [(1, "16")])

@@ -143,16 +143,22 @@ static void normal_add(struct function_call *call, sqlite3_str *out, const struc
     }
 }
 
-/* A column of the type JSON gives a string without its quotes, so other text counts as one. */
+/* A field gives a string without its quotes, and a boolean as an integer with a mark. */
 void function_document_normal(struct function_call *call)
 {
     struct arena arena;
     struct json_node *root = NULL;
-    struct slice text = function_call_text(call, 0);
+    bool is_text = function_call_type(call, 0) == SQLITE_TEXT;
+    bool is_boolean = sqlite3_value_subtype(call->values[0]) == FUNCTION_BOOLEAN_SUBTYPE;
+    struct slice text = is_boolean
+                            ? slice_text(sqlite3_value_int(call->values[0]) ? "true" : "false")
+                            : function_call_text(call, 0);
+    bool is_string = is_text && !sqlite3_value_int(call->values[1]) &&
+                     (text.size == 0 || (text.data[0] != '{' && text.data[0] != '['));
     arena_init(&arena, TREE_SIZE_MAX);
-    enum err err = function_call_spend(call, text.size)
+    enum err err = function_call_spend(call, text.size) && !is_string
                        ? json_parse(text, JSON_TREE_UNIQUE, &arena, &root)
-                       : ERR_CANCELLED;
+                       : ERR_INVALID;
     if (err == ERR_NO_MEMORY)
         function_call_fail(call, "the JSON has too many values");
     sqlite3_str *out = function_call_begin(call);

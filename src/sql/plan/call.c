@@ -602,6 +602,9 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
         if (plan_dialect_call(binder, call))
             return;
         plan_order_extreme(binder, call);
+        if (is(call, "json_typeof jsonb_typeof") && call->operands->type.kind == SYNTAX_JSON &&
+            !plan_document_is_encoded(call->operands))
+            plan_document_normalize(binder, call->operands);
         if (call->is_distinct && call->operands)
             plan_document_key(binder, call->operands);
         check_pattern(binder, call);

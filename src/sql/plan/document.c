@@ -15,6 +15,35 @@ bool plan_document_is(const struct syntax_expr *expr)
             (plan_node_is(expr->text, "leat_subscript") && plan_document_is(expr->operands)));
 }
 
+/* Returns the first of the alternatives that is not NULL. In CASE, each follows a condition. */
+static const struct syntax_expr *alternative_of(const struct syntax_expr *list, bool is_case)
+{
+    for (;; list = list->next) {
+        list = is_case && list->next ? list->next : list;
+        if (!list->next || !plan_node_is_null(list))
+            return list;
+    }
+}
+
+/* One alternative decides for all. The parser bounds the depth of this recursion. */
+bool plan_document_is_encoded(const struct syntax_expr *expr)
+{
+    const struct syntax_query *query = expr->from ? expr->from->query : expr->query;
+    size_t column = expr->from ? expr->column : 0;
+    const struct syntax_expr *first = expr->operands;
+    if (query)
+        return column < query->cores->columns.count && query->cores->columns.list[column].expr &&
+               plan_document_is_encoded(query->cores->columns.list[column].expr);
+    if (expr->kind == SYNTAX_EXPR_CASE)
+        return plan_document_is_encoded(alternative_of(expr->has_base ? first->next : first, true));
+    if (first &&
+        plan_node_is(expr->text, "coalesce ifnull nullif min max lag lead first_value last_value "
+                                 "nth_value arg_min arg_max any_value"))
+        return plan_document_is_encoded(alternative_of(first, false));
+    return first && expr->type.kind == SYNTAX_JSON &&
+           !plan_node_is(expr->text, "leat_member leat_subscript");
+}
+
 static bool is_on(const struct binder *binder)
 {
     return plan_dialect_is_on(binder) && plan_has(binder->plan, PLAN_JSON_EQUALITY);
@@ -27,12 +56,14 @@ static bool is_compared(const struct syntax_expr *expr)
             plan_node_is(plan_idiom_origin(expr)->text, "json_extract_path"));
 }
 
-static void normalize(struct binder *binder, struct syntax_expr *expr)
+void plan_document_normalize(struct binder *binder, struct syntax_expr *expr)
 {
     const struct syntax_expr before = *expr;
     if (expr->kind == SYNTAX_EXPR_CALL && plan_node_is(expr->text, "leat_jsonb"))
         return;
+    bool is_encoded = expr->type.kind == SYNTAX_TEXT || plan_document_is_encoded(expr);
     plan_node_call(binder, expr, "leat_jsonb");
+    plan_node_append_integer(binder, expr, is_encoded);
     expr->type = before.type;
     expr->shape = before.shape;
 }
@@ -40,7 +71,7 @@ static void normalize(struct binder *binder, struct syntax_expr *expr)
 void plan_document_key(struct binder *binder, struct syntax_expr *expr)
 {
     if (is_on(binder) && is_compared(expr))
-        normalize(binder, expr);
+        plan_document_normalize(binder, expr);
 }
 
 static void column_normalize(struct binder *binder, struct syntax_core *core, size_t column)
@@ -50,7 +81,7 @@ static void column_normalize(struct binder *binder, struct syntax_core *core, si
         return;
     if (expr->range.begin == expr->range.end) /* the columns of a * have no range */
         plan_query_expand(core);
-    normalize(binder, expr);
+    plan_document_normalize(binder, expr);
 }
 
 void plan_document_compare(struct binder *binder, struct syntax_expr *comparison)
@@ -66,7 +97,7 @@ void plan_document_compare(struct binder *binder, struct syntax_expr *comparison
     for (struct syntax_expr *expr = comparison->operands; expr; expr = expr->next)
         if (expr->type.kind == SYNTAX_ANY || expr->type.kind == SYNTAX_TEXT ||
             expr->type.kind == SYNTAX_JSON)
-            normalize(binder, expr);
+            plan_document_normalize(binder, expr);
     for (struct syntax_core *core = query ? query->cores : NULL; core; core = core->next)
         if (core->columns.count == 1)
             column_normalize(binder, core, 0);
@@ -78,7 +109,7 @@ static void uses_normalize(struct binder *binder, struct syntax_expr *expr, stru
     if (expr->is_aggregate || expr->kind == SYNTAX_EXPR_STAR)
         return;
     if (is_compared(expr) && slice_equal(plan_group_text(binder, expr), key)) {
-        normalize(binder, expr);
+        plan_document_normalize(binder, expr);
     } else if (expr->kind != SYNTAX_EXPR_CALL || !plan_node_is(expr->text, "leat_jsonb")) {
         for (struct syntax_expr *operand = expr->operands; operand; operand = operand->next)
             uses_normalize(binder, operand, key);
@@ -103,7 +134,7 @@ static void group_normalize(struct binder *binder, struct syntax_core *core,
             uses_normalize(binder, order->expr, key);
     if (term->origin) /* a number or an alias must not stay inside a call */
         plan_node_replace(term, plan_node_copy(binder, term->origin));
-    normalize(binder, term);
+    plan_document_normalize(binder, term);
 }
 
 void plan_document_mark(struct binder *binder, struct syntax_query *query)

@@ -39,7 +39,7 @@ static void json_convert(struct binder *binder, struct syntax_expr *expr)
 {
     (void)plan_type_infer(binder, expr, BINDER_TYPE(TEXT));
     plan_cast_text(binder, expr);
-    plan_node_call(binder, expr, "leat_jsonb");
+    plan_document_normalize(binder, expr);
     plan_node_call(binder, expr, "leat_json_order");
     expr->type = BINDER_TYPE(BLOB);
 }

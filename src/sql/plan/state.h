@@ -318,7 +318,9 @@ bool plan_probe_is_marked(const struct syntax_result *column);
 
 /* Returns true for a value that is json or jsonb in PostgreSQL, and not an array. */
 bool plan_document_is(const struct syntax_expr *expr);
-/* These make equal documents equal texts: in a bound key, in the operands of = or IN, and in the
+/* Gives equal documents the same text, in which a string has its quotes. */
+void plan_document_normalize(struct binder *binder, struct syntax_expr *expr);
+/* These apply that where it matters: in a bound key, in the operands of = or IN, and in the
  * groups, the DISTINCT and the set operations of a bound query. */
 void plan_document_key(struct binder *binder, struct syntax_expr *expr);
 void plan_document_compare(struct binder *binder, struct syntax_expr *comparison);

@@ -228,38 +228,11 @@ struct wire_postgres_column query_postgres_types_column(const struct query_engin
     return out;
 }
 
-/* Returns the first of the alternatives that is not NULL. In CASE, each follows a condition. */
-static const struct syntax_expr *alternative_of(const struct syntax_expr *list, bool is_case)
-{
-    for (;; list = list->next) {
-        list = is_case && list->next ? list->next : list;
-        if (!list->next || list->kind != SYNTAX_EXPR_LITERAL || !is_one_of(list, "NULL"))
-            return list;
-    }
-}
-
-/* One alternative decides for all. The parser bounds the depth of this recursion. */
-static bool is_encoded(const struct syntax_expr *expr)
-{
-    const struct syntax_query *query = expr->from ? expr->from->query : expr->query;
-    size_t column = expr->from ? expr->column : 0;
-    const struct syntax_expr *first = expr->operands;
-    if (query)
-        return column < query->cores->columns.count && query->cores->columns.list[column].expr &&
-               is_encoded(query->cores->columns.list[column].expr);
-    if (expr->kind == SYNTAX_EXPR_CASE)
-        return is_encoded(alternative_of(expr->has_base ? first->next : first, true));
-    if (first && is_one_of(expr, "coalesce ifnull nullif min max lag lead first_value last_value "
-                                 "nth_value arg_min arg_max any_value"))
-        return is_encoded(alternative_of(first, false));
-    return first && expr->type.kind == SYNTAX_JSON &&
-           !is_one_of(expr, "leat_member leat_subscript");
-}
-
 bool query_postgres_types_is_encoded(const struct query_engine *engine, int column)
 {
     struct syntax_from result = {.query = engine->plan.tree.query};
-    return is_encoded(&(struct syntax_expr){.from = &result, .column = (size_t)column});
+    return plan_document_is_encoded(
+        &(struct syntax_expr){.from = &result, .column = (size_t)column});
 }
 
 /* --- parameters ------------------------------------------------------------------------------- */
