@@ -305,7 +305,8 @@ static int function_add(sqlite3 *db, uint16_t *slot)
     if (function->result == FUNCTION_GIVES_JSON || function->result == FUNCTION_GIVES_ANY ||
         function->result == FUNCTION_GIVES_COMMON)
         flags |= SQLITE_RESULT_SUBTYPE;
-    if (implementation->scalar == function_array_nested)
+    if (implementation->scalar == function_array_nested ||
+        implementation->scalar == function_document_normal)
         flags |= SQLITE_SUBTYPE;
     if (implementation->scalar)
         return sqlite3_create_function(db, function->name, -1, flags, slot, on_call, NULL, NULL);
