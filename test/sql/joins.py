@@ -1,5 +1,6 @@
 """Ad-hoc joins and subqueries on equalities take linear time, and return what plain loops do."""
 # SPDX-License-Identifier: Apache-2.0
+import itertools
 import json
 import os
 import random
@@ -20,6 +21,7 @@ FILTERS = ("b.x = 1", "b.y = 'a'", "b._key = '1'", "b.x = :p", "b._partition = 1
            "b._offset BETWEEN a._offset - 1 AND a._offset + 1",
            "(b.x = a.y AND b.y = 1 OR a.x = 2 AND b.x = a.y)", "(b.x = a.y OR b.y = a.y)")
 GROUPS = "SELECT user_id AS id FROM clicks GROUP BY 1"
+BUYERS = "SELECT user_id FROM clicks GROUP BY 1"
 TABLES = ("two", "one", "LATEST(two)", "(SELECT * FROM two WHERE y IS NOT 2)")
 FORMS = ("SELECT a._partition, a._offset, b._offset, b.x FROM one a CROSS JOIN {table} b ON {on}",
          "SELECT a._partition, a._offset, b._offset, b.n FROM one a LEFT JOIN {table} b ON {on}",
@@ -28,6 +30,23 @@ FORMS = ("SELECT a._partition, a._offset, b._offset, b.x FROM one a CROSS JOIN {
          "SELECT a.x FROM one a WHERE NOT EXISTS (SELECT 1 FROM {table} b WHERE {on})",
          "SELECT a.x, (SELECT b._offset FROM {table} b WHERE {on} ORDER BY b._offset DESC LIMIT 1) "
          "AS s FROM one a")
+STORED = ("{}", "(SELECT id FROM {} GROUP BY id)", "(SELECT DISTINCT id FROM {})",
+          "(SELECT * FROM {} LIMIT 9000)", "(SELECT id FROM {0} UNION SELECT id FROM {0})")
+BESIDE_KEY = (
+    "SELECT b.id FROM names a JOIN {} b ON b.id = a._key",
+    "SELECT * FROM {} b, LATEST(names) a WHERE a._key = b.id",
+    "SELECT b.id FROM names a LEFT JOIN {} b ON b.id = a._key",
+    "SELECT b.id FROM {} b RIGHT JOIN LATEST(names) a ON a._key IS b.id",
+    "SELECT * FROM (SELECT _key FROM names GROUP BY 1) a CROSS JOIN {} b ON b.id = a._key",
+    "WITH b AS MATERIALIZED (SELECT id FROM {}) SELECT id FROM b "
+    "WHERE id IN (SELECT _key FROM names)",
+    "WITH b AS MATERIALIZED (SELECT id FROM {}) SELECT id FROM b "
+    "WHERE EXISTS (SELECT 1 FROM names a WHERE a._key = b.id)",
+    "SELECT id FROM {} WHERE id IN (SELECT _key FROM names)",
+    "SELECT id FROM {} b WHERE id = (SELECT _key FROM names WHERE _key = b.id)",
+    "WITH RECURSIVE r(id, n) AS (SELECT id, 0 FROM {} UNION ALL SELECT r.id, 1 FROM r "
+    "JOIN (SELECT DISTINCT _key FROM names) a ON a._key = r.id WHERE n = 0) SELECT id FROM r WHERE n",
+    "WITH j AS MATERIALIZED (SELECT b.id FROM {} b JOIN names a ON b.id = a._key) SELECT id FROM j")
 
 
 class JoinCase(sql.SqlCase):
@@ -81,6 +100,20 @@ class SameRowsTest(JoinCase):
                     f"SELECT count(b._offset) AS n FROM keyed a {join} JOIN (SELECT * FROM keyed "
                     f"WHERE id IS NOT 2) b ON {on} WHERE a._offset + 0 = 0"), [{"n": count}], on)
 
+    def test_a_field_beside_a_key_keeps_its_strings(self):
+        ids = (1, "1", 1.5, "1.5", "2", "x")
+        self.make_topic(1, name="names")
+        self.append("names", [(key, {"tag": 0}) for key in (b"1", b"1.5", b"x")])
+        # The sample of the second topic has only numbers.
+        for topic, later in ("mixed", 0), ("older", 5000):
+            self.make_topic(1, name=topic)
+            self.append(topic, [(None, {"id": value}) for value in (*ids, *[7] * later)])
+            for side, query in itertools.product(STORED, BESIDE_KEY):
+                with self.subTest(topic=topic, side=side, query=query):
+                    rows = self.rows(query.format(side.format(topic)))
+                    self.assertCountEqual([repr(row["id"]) for row in rows],
+                                          [repr(value) for value in ids if value != "2"])
+
     def test_an_expression_may_fail_for_records_that_the_query_leaves_out(self):
         self.make_topic(1, name="codes")
         self.append("codes", [(None, {"n": n, "doc": "{" if n == 3 else str(n)}) for n in range(6)])
@@ -130,6 +163,11 @@ class LinearTest(JoinCase):
                 (f"orders o RIGHT JOIN generate_series(1, {count}) g ON g = o.user_id + 1", 2),
                 ("clicks c JOIN (SELECT u.id FROM orders o LEFT JOIN LATEST(users) u "
                  "ON u.id = o.user_id) j ON j.id = c.user_id", 4),
+                (f"LATEST(users) u JOIN ({BUYERS}) c ON c.user_id = u._key", 1),
+                (f"users u LEFT JOIN ({BUYERS}) c ON c.user_id = u._key", 1),
+                ("users u WHERE (SELECT n FROM (SELECT user_id, count(*) AS n FROM clicks "
+                 "GROUP BY 1) c WHERE c.user_id = u._key) = 2", 1),
+                (f"(SELECT _key FROM users GROUP BY 1) u, ({BUYERS}) c WHERE user_id = u._key", 1),
                 ("users u WHERE NOT EXISTS (SELECT * FROM orders o WHERE o.tenant = u.tenant "
                  "AND o.buyer.id = u.id + 0.5)", 1),
                 ("orders o WHERE (SELECT p._offset FROM orders p WHERE p.user_id = o.user_id AND "

@@ -80,6 +80,17 @@ class LookupTest(postgres.PostgresCase, continuous.ContinuousCase):
             self.assertEqual(connection.execute("SELECT n FROM two WHERE u = %s AND d = %s",
                                                 ("K7", 1)).fetchall(), [(7,)])
 
+    def test_a_stored_subquery_looks_up_its_numbers(self):
+        self.make_topic(name="shops")
+        self.make_topic(name="buys")
+        self.append("shops", [(str(n), {"city": f"c{n}"}) for n in range(3000)])
+        self.append("buys", [("", {"shop": shop}) for shop in (7, 7, "8", "none")])
+        rows, read = self.repeated(
+            "SELECT shop, city FROM (SELECT shop FROM buys GROUP BY 1 LIMIT 5) b "
+            "JOIN LATEST(shops) s ON s._key = b.shop")
+        self.assertEqual(rows, [("8", "c8"), (7, "c7")])
+        self.assertLess(read, 100)
+
     @staticmethod
     def read_for(query, wanted):
         return wanted[0][0] if "count(*)" in query else len(wanted)

@@ -106,6 +106,19 @@ void function_cast_adapt(struct function_call *call)
         sqlite3_result_value(call->context, call->values[0]);
 }
 
+void function_cast_numeric(struct function_call *call)
+{
+    /* SQLite converts in place, and the argument may be in use elsewhere. */
+    sqlite3_value *copy = sqlite3_value_dup(call->values[0]);
+    if (!copy) {
+        function_call_fail_memory(call);
+        return;
+    }
+    (void)sqlite3_value_numeric_type(copy);
+    sqlite3_result_value(call->context, copy);
+    sqlite3_value_free(copy);
+}
+
 static bool time_of(struct function_call *call, struct function_time_zone zone, int64_t *out_us)
 {
     int type = function_call_type(call, 0);

@@ -128,6 +128,40 @@ static struct syntax_expr *first_cell(struct syntax_expr *operand, struct syntax
     return operand->kind == SYNTAX_EXPR_ROW ? operand->operands : operand;
 }
 
+const struct syntax_result *plan_expr_column_behind(const struct syntax_expr *value)
+{
+    value = plan_idiom_origin(value);
+    if (value->kind == SYNTAX_EXPR_COLLATE)
+        return plan_expr_column_behind(value->operands);
+    if (value->kind == SYNTAX_EXPR_SUBQUERY && value->query->cores->columns.count > 0)
+        return plan_expr_column_behind(value->query->cores->columns.list[0].expr);
+    bool is_column = value->kind == SYNTAX_EXPR_NAME && value->from &&
+                     value->column < value->from->columns.count;
+    return is_column ? &value->from->columns.list[value->column] : NULL;
+}
+
+static bool is_key(const struct syntax_expr *value)
+{
+    const struct syntax_result *column = plan_expr_column_behind(value);
+    return column && plan_node_is(column->name, "_key");
+}
+
+/* A numeric field matches the keys that spell its number. In the list of IN, only the affinity of
+ * the left side counts. */
+static void convert_beside_key(struct binder *binder, struct syntax_expr **cells, size_t count,
+                               bool is_list)
+{
+    bool has_field = false, has_key = false;
+    for (size_t i = 0; i < count && binder->request->is_ad_hoc; i++) {
+        const struct syntax_result *column = plan_expr_column_behind(cells[i]);
+        has_field |= column && column->is_converted_beside_key && (i == 0 || !is_list);
+        has_key |= is_key(cells[i]);
+    }
+    for (size_t i = 0; i < count && has_field && has_key; i++)
+        plan_node_call(binder, cells[i], PLAN_NUMERIC);
+    binder->has_converted_key |= has_field && has_key;
+}
+
 /* Converts the operands of a comparison to common types. An operand is a value, a row or a
  * subquery, and IN may have a subquery after them. cells has one column of each at a time.
  *
@@ -159,9 +193,11 @@ static void compare(struct binder *binder, struct syntax_expr *expr)
     }
     for (size_t column = 0; column < width; column++) {
         plan_type_compare(binder, cells, cell_count);
+        convert_beside_key(binder, cells, cell_count, is_list && !query);
         plan_idiom_adapt(binder, cells, count, is_list);
         if (query)
             plan_idiom_adapt_column(binder, cells[count], cells[0]);
+        binder->plan->has_key_list |= query && is_key(cells[count]);
         for (size_t i = 0; i < cell_count; i++)
             cells[i] = cells[i]->next;
     }

@@ -172,8 +172,12 @@ static void bind_recursive(struct binder *binder, struct syntax_from *from)
     plan_from_take_columns(binder, &named, &named.query->cores->columns);
     from->columns = named.columns;
     from->columns.is_open = false;
-    for (size_t i = 0; i < from->columns.count; i++)
+    for (size_t i = 0; i < from->columns.count; i++) {
+        const struct syntax_expr *first = named.query->cores->columns.list[i].expr;
+        const struct syntax_result *behind = first ? plan_expr_column_behind(first) : NULL;
         from->columns.list[i].time = (struct syntax_time){0};
+        from->columns.list[i].is_converted_beside_key = behind && behind->is_converted_beside_key;
+    }
     recursion->is_used = true;
 }
 

@@ -64,6 +64,15 @@ static struct syntax_from *last_numbered(struct syntax_from *from)
     return count > 1 && count <= ITEMS_MAX && may_copy(first) ? from : NULL;
 }
 
+/* Returns true if a * can be replaced by qualified names. */
+static bool may_expand(const struct binder_scope *scope)
+{
+    bool may = true;
+    for (const struct binder_item *item = scope->items; item; item = item->next)
+        may &= item->name.data && item->from->columns.count > 0;
+    return may;
+}
+
 /* SQLite would store a WITH query only once, even if it depends on an outer row. */
 static bool may_rewrite(const struct binder *binder, const struct binder_scope *scope)
 {
@@ -71,9 +80,7 @@ static bool may_rewrite(const struct binder *binder, const struct binder_scope *
                scope->core->from && scope->item_count > 1;
     for (const struct binder_recursion *each = binder->recursion; each; each = each->outer)
         may &= !each->from->with || !each->from->with->is_recursive;
-    for (const struct binder_item *item = scope->items; item; item = item->next)
-        may &= item->name.data && item->from->columns.count > 0;
-    return may;
+    return may && may_expand(scope);
 }
 
 bool plan_outer_must_qualify(const struct binder *binder)
@@ -84,8 +91,12 @@ bool plan_outer_must_qualify(const struct binder *binder)
 void plan_outer_note(struct binder *binder, const struct binder_scope *scope,
                      struct syntax_query *query)
 {
-    if (may_rewrite(binder, scope))
-        plan_window_defer(binder, (struct binder_deferred){.core = scope->core, .joins_of = query});
+    bool may = may_rewrite(binder, scope);
+    bool may_compare = scope->core->from && (scope->outer || scope->item_count > 1);
+    if (may || (binder->has_converted_key && may_compare && may_expand(scope)))
+        plan_window_defer(binder, (struct binder_deferred){.core = scope->core,
+                                                           .joins_of = query,
+                                                           .has_only_keys = !may});
 }
 
 /* A copy would lose the marks of undeclared JSON and booleans. A stored side has none. */
@@ -335,13 +346,64 @@ static void estimate_raise(struct rewrite *rewrite, struct syntax_from **link)
     }
 }
 
-void plan_outer_write(struct binder *binder, struct syntax_core *core, struct syntax_query *query)
+/* --- fields beside keys ----------------------------------------------------------------------- */
+
+/* Appends each converted column of the item in an equality, and refers to the copy instead. */
+static void converted_write(struct rewrite *rewrite, const struct syntax_from *item,
+                            struct syntax_expr *term, size_t *count)
 {
-    struct rewrite rewrite = {.binder = binder,
-                              .printer = {.tree = &binder->plan->tree, .out = &binder->scratch},
-                              .query = query};
+    struct binder *binder = rewrite->binder;
+    if (syntax_tree_is_operator(term, "AND =")) {
+        converted_write(rewrite, item, term->operands, count);
+        converted_write(rewrite, item, term->operands->next, count);
+    } else if (term->kind == SYNTAX_EXPR_CALL && plan_node_is(term->text, PLAN_NUMERIC) &&
+               term->operands->kind == SYNTAX_EXPR_NAME && term->operands->from == item) {
+        text_add_text(rewrite->printer.out, ", ");
+        syntax_tree_print_expr(&rewrite->printer, term);
+        text_add_format(rewrite->printer.out, " AS _leat_key%zu", *count);
+        struct slice name = plan_node_format(binder, "_leat_key%zu", (*count)++);
+        plan_node_replace(term, plan_node_name(binder, name_of(item), name));
+    }
+}
+
+/* The conversion has made an expression of a subquery's plain column, which SQLite would have
+ * indexed in any join. Returns true if an item has been replaced by a copy with that expression. */
+static bool converted_copy(struct rewrite *rewrite, struct syntax_core *core,
+                           struct syntax_from **link)
+{
+    struct syntax_from *item = *link;
+    struct text *out = rewrite->printer.out;
+    size_t count = 0;
+    if (item->kind == SYNTAX_FROM_JOIN) {
+        bool has_left = converted_copy(rewrite, core, &item->left);
+        return converted_copy(rewrite, core, &item->right) || has_left;
+    }
+    if (!item->query || !may_copy(item) || has_marks(item))
+        return false;
+    text_add_text(out, "(SELECT *");
+    for (struct syntax_from *join = core->from; join->kind == SYNTAX_FROM_JOIN; join = join->left)
+        if (join->on)
+            converted_write(rewrite, item, join->on, &count);
+    if (core->where)
+        converted_write(rewrite, item, core->where, &count);
+    text_add_text(out, " FROM ");
+    syntax_tree_print_from(&rewrite->printer, item);
+    text_add_text(out, MANY " LIMIT -1 OFFSET 0)");
+    plan_node_charge(rewrite->binder, out->size);
+    struct slice sql = plan_node_take_text(rewrite->binder);
+    if (count > 0)
+        *link = item_new(rewrite->binder, sql, name_of(item));
+    return count > 0;
+}
+
+/* --- a SELECT --------------------------------------------------------------------------------- */
+
+/* Returns true if an item has been replaced by a copy. */
+static bool outer_joins_copy(struct rewrite *rewrite, struct syntax_core *core)
+{
+    struct binder *binder = rewrite->binder;
     struct syntax_from *last = last_numbered(core->from);
-    bool has_star = false, has_copy = false;
+    bool has_copy = false;
     if (last && has_marks(last))
         last = NULL;
     for (struct syntax_from *join = core->from; join != last && join->kind == SYNTAX_FROM_JOIN;
@@ -350,7 +412,7 @@ void plan_outer_write(struct binder *binder, struct syntax_core *core, struct sy
         if (join->join != SYNTAX_JOIN_LEFT || join->using || join->is_natural ||
             item->kind == SYNTAX_FROM_TOPIC || !may_copy(item))
             continue;
-        struct slice select = copy_write(&rewrite, item, join, false);
+        struct slice select = copy_write(rewrite, item, join, false);
         if (!select.data)
             continue;
         has_copy = true;
@@ -359,10 +421,23 @@ void plan_outer_write(struct binder *binder, struct syntax_core *core, struct sy
             name_of(item));
     }
     if (last)
-        joins_number(&rewrite, last);
-    estimate_raise(&rewrite, &core->from);
+        joins_number(rewrite, last);
+    return has_copy || last;
+}
+
+void plan_outer_write(struct binder *binder, const struct binder_deferred *noted)
+{
+    struct rewrite rewrite = {.binder = binder,
+                              .printer = {.tree = &binder->plan->tree, .out = &binder->scratch},
+                              .query = noted->joins_of};
+    struct syntax_core *core = noted->core;
+    bool has_star = false, has_copy = !noted->has_only_keys && outer_joins_copy(&rewrite, core);
+    if (binder->has_converted_key)
+        has_copy |= converted_copy(&rewrite, core, &core->from);
+    if (!noted->has_only_keys)
+        estimate_raise(&rewrite, &core->from);
     for (const struct syntax_expr *item = core->items; item; item = item->next)
         has_star |= item->kind == SYNTAX_EXPR_STAR;
-    if (has_star && (has_copy || last)) /* it would have the columns that a copy adds */
+    if (has_star && has_copy) /* it would have the columns that a copy adds */
         plan_query_expand(core);
 }

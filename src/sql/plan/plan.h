@@ -16,6 +16,9 @@
 #define PLAN_PROBE_PREFIX "leat_probe_"
 #define PLAN_PROBES_MAX   64 /* further equalities of expressions only filter */
 
+/* The function that converts both sides if a column with is_converted_beside_key meets _key. */
+#define PLAN_NUMERIC "leat_numeric"
+
 /* The table function and the functions that the SQL of match.c calls. A saved plan shows by the
  * first name that it has a pattern. */
 #define PLAN_MATCH_TABLE  "leat_match"
@@ -88,6 +91,7 @@ struct plan {
     const char *warning;       /* about a form that PostgreSQL reads differently, or NULL */
     enum plan_meaning meaning; /* as in the request */
     bool has_groups;           /* it calls the functions of group.c */
+    bool has_key_list;         /* the subquery of an IN returns _key */
     bool has_random_column;    /* in a subquery, which SQLite would evaluate at each use */
     bool is_deterministic;     /* it calls nothing like now() or random() */
     bool is_parsed;            /* also set after an error, unless the parser reported it */

@@ -101,6 +101,7 @@ struct binder_deferred {
     struct syntax_core *core;
     const struct syntax_order *order; /* of that SELECT */
     struct syntax_query *joins_of;    /* if set, the core's outer joins are due, not its groups */
+    bool has_only_keys;               /* its joins stay, and only its calls of PLAN_NUMERIC move */
 };
 
 /* A use of a plain view in an ad-hoc query. */
@@ -124,10 +125,11 @@ struct binder {
     struct slice time_column; /* that a window names in the item that is being bound */
     size_t work;
     size_t group_work;
-    size_t random_count; /* of the calls such as random() that have been bound */
-    size_t call_depth;   /* of the deepest expansion of a function in the current argument */
-    bool has_collation;  /* the statement has the word COLLATE */
-    bool needs_pass;     /* a field or the type of a parameter became known too late */
+    size_t random_count;    /* of the calls such as random() that have been bound */
+    size_t call_depth;      /* of the deepest expansion of a function in the current argument */
+    bool has_converted_key; /* a comparison calls PLAN_NUMERIC */
+    bool has_collation;     /* the statement has the word COLLATE */
+    bool needs_pass;        /* a field or the type of a parameter became known too late */
     struct text scratch;
     enum err err;
     enum syntax_fault fault; /* of the refusal that follows */
@@ -224,6 +226,8 @@ void plan_arithmetic_decimal(struct binder *binder, struct syntax_expr *expr, ch
 bool plan_arithmetic_fold(struct binder *binder, struct syntax_expr *expr);
 void plan_call_bind(struct binder *binder, struct syntax_expr *call);
 /* The operand is bound. */
+/* Returns the column that gives a bound value its affinity, through subqueries, or NULL. */
+const struct syntax_result *plan_expr_column_behind(const struct syntax_expr *value);
 void plan_expr_bind_cast(struct binder *binder, struct syntax_expr *cast);
 
 /* --- function.c --- */
@@ -323,7 +327,7 @@ bool plan_outer_must_qualify(const struct binder *binder);
 /* Notes a bound SELECT of the query, whose outer joins plan_outer_write() rewrites later. */
 void plan_outer_note(struct binder *binder, const struct binder_scope *scope,
                      struct syntax_query *query);
-void plan_outer_write(struct binder *binder, struct syntax_core *core, struct syntax_query *query);
+void plan_outer_write(struct binder *binder, const struct binder_deferred *noted);
 /* Returns true for JSON and booleans, whose marks a temporary table of SQLite loses. */
 bool plan_probe_is_marked(const struct syntax_result *column);
 

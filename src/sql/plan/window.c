@@ -400,7 +400,7 @@ void plan_window_write(struct binder *binder)
     struct syntax_printer printer = {.tree = &binder->plan->tree, .out = &binder->scratch};
     for (const struct binder_deferred *use = binder->deferred; use; use = use->next) {
         if (use->joins_of) {
-            plan_outer_write(binder, use->core, use->joins_of);
+            plan_outer_write(binder, use);
             continue;
         }
         if (use->core) {

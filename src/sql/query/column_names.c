@@ -18,7 +18,7 @@ static void name_is_used(void *arg, struct slice name, bool is_compared_with_key
     struct query_field *field = query_fields_find(naming->fields, name);
     if (!field)
         return;
-    field->is_compared_with_key |= is_compared_with_key;
+    field->is_compared_with_key |= is_compared_with_key && !field->is_converted_beside_key;
     if (field->is_named && field->is_ambiguous && !slice_equal_text(name, field->spelling)) {
         meter->err = ERR_INVALID;
         diag_set(&meter->diag,
@@ -49,26 +49,39 @@ static bool has_numeric_beside_key(const struct query_engine *engine)
     return false;
 }
 
-enum err query_column_names_finish(struct query_engine *engine, sqlite3_stmt *statement)
+enum err query_column_names_check_affinity(struct query_engine *engine, sqlite3_stmt *statement,
+                                           bool *out_is_unsafe)
 {
-    sqlite3_stmt *program = NULL;
-    engine->converts_strings = false;
-    if (sqlite3_libversion_number() < 3041000 || sqlite3_stmt_isexplain(statement) ||
-        !has_numeric_beside_key(engine))
+    sqlite3_stmt *steps = NULL;
+    *out_is_unsafe = false;
+    if (sqlite3_stmt_isexplain(statement) || !has_numeric_beside_key(engine))
         return ERR_OK;
-    char *text = sqlite3_mprintf("EXPLAIN %s", sqlite3_sql(statement));
+    *out_is_unsafe = engine->plan.has_key_list;
+    char *text = sqlite3_mprintf("EXPLAIN QUERY PLAN %s", sqlite3_sql(statement));
     bool was_trusted = engine->is_trusted;
     engine->is_trusted = true;
-    int result = text ? sqlite3_prepare_v2(engine->db, text, -1, &program, NULL) : SQLITE_NOMEM;
-    while (!result && (result = sqlite3_step(program)) == SQLITE_ROW) {
-        const char *opcode = (const char *)sqlite3_column_text(program, 1);
-        engine->converts_strings |= opcode && strcmp(opcode, "OpenAutoindex") == 0;
-        result = opcode ? SQLITE_OK : SQLITE_NOMEM;
+    int result = text ? sqlite3_prepare_v2(engine->db, text, -1, &steps, NULL) : SQLITE_NOMEM;
+    while (!result && (result = sqlite3_step(steps)) == SQLITE_ROW) {
+        const char *step = (const char *)sqlite3_column_text(steps, 3);
+        *out_is_unsafe |= step && (strstr(step, "MATERIALIZE ") || strstr(step, " AUTOMATIC "));
+        result = step ? SQLITE_OK : SQLITE_NOMEM;
     }
-    sqlite3_finalize(program);
+    sqlite3_finalize(steps);
     engine->is_trusted = was_trusted;
     sqlite3_free(text);
     return result == SQLITE_DONE ? ERR_OK : query_engine_fail(engine, result);
+}
+
+void query_column_names_drop_affinity(struct query_engine *engine)
+{
+    for (struct query_topic *topic = engine->topics; topic; topic = topic->next)
+        for (size_t i = 0; i < topic->fields.count; i++) {
+            struct query_field *field = &topic->fields.list[i];
+            if (!query_fields_is_numeric_beside_key(field))
+                continue;
+            field->is_compared_with_key = false;
+            field->is_converted_beside_key = topic->is_changed = true;
+        }
 }
 
 /* --- fields that the sample lacks ------------------------------------------------------------- */

@@ -9,11 +9,14 @@
  * case. */
 NODISCARD enum err query_column_names_apply(struct query_fields *fields, char *sql,
                                             struct query_meter *meter);
-/* Call when the statement is final. SQLite 3.40 converts numeric strings when it stores a subquery
- * with a column of numeric affinity. Later versions assume that the table has done so, and their
- * automatic index would miss such rows. For them this sets engine->converts_strings. Errors:
- * ERR_NO_MEMORY, and those of the meter. */
-NODISCARD enum err query_column_names_finish(struct query_engine *engine, sqlite3_stmt *statement);
+/* A field that is compared with _key has numeric affinity, although it may hold strings. That is
+ * unsafe if the statement stores a subquery: SQLite 3.40 then converts the strings that spell
+ * numbers, and later versions miss them in an automatic index. These also convert the left side of
+ * IN in place. Errors: ERR_NO_MEMORY, and those of the meter. */
+NODISCARD enum err query_column_names_check_affinity(struct query_engine *engine,
+                                                     sqlite3_stmt *statement, bool *out_is_unsafe);
+/* Leaves the conversion of those fields to the binder, and marks their topics as changed. */
+void query_column_names_drop_affinity(struct query_engine *engine);
 /* Adds a field that the samples lack to the topics that may have it, and marks these topics as
  * changed. Errors: ERR_NOT_FOUND if no record of the query's topics has the field, ERR_NO_MEMORY,
  * and the errors of the meter. */

@@ -232,24 +232,6 @@ struct query_value query_cursor_value(struct query_cursor *cursor, int column)
     }
 }
 
-static void value_return(const struct query_cursor *cursor, sqlite3_context *context, int column,
-                         const struct query_value *value)
-{
-    const struct query_topic *topic = cursor->topic;
-    if (!topic->engine->converts_strings || column < QUERY_COLUMN_FIELDS ||
-        !query_fields_is_numeric_beside_key(&topic->fields.list[column - QUERY_COLUMN_FIELDS])) {
-        query_value_result(context, value);
-        return;
-    }
-    struct text scratch = {0};
-    const struct query_value number = query_value_numeric(*value, &scratch);
-    if (scratch.failed)
-        sqlite3_result_error_nomem(context);
-    else
-        query_value_result(context, &number);
-    text_deinit(&scratch);
-}
-
 void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, int column)
 {
     if ((size_t)column == query_topic_column_count(cursor->topic)) {
@@ -262,7 +244,7 @@ void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, 
         return;
     }
     if (cursor->is_found) {
-        value_return(cursor, context, column, query_lookup_value(cursor->lookup, column));
+        query_value_result(context, query_lookup_value(cursor->lookup, column));
         return;
     }
     struct query_value value = query_cursor_value(cursor, column);
@@ -271,5 +253,5 @@ void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, 
     else if (cursor->row.result)
         sqlite3_result_error_code(context, cursor->row.result);
     else
-        value_return(cursor, context, column, &value);
+        query_value_result(context, &value);
 }

@@ -343,6 +343,15 @@ static enum err recreate_topic_table(struct query_engine *engine, struct query_t
     return err ? err : create_table(engine, "main", topic->table, "leat_topic");
 }
 
+static enum err recreate_changed_tables(struct query_engine *engine)
+{
+    enum err err = ERR_OK;
+    for (struct query_topic *topic = engine->topics; topic && !err; topic = topic->next)
+        if (topic->is_changed)
+            err = recreate_topic_table(engine, topic);
+    return err;
+}
+
 /* Returns the unqualified name of the column that SQLite reports as missing, or null for any other
  * message. */
 static struct slice missing_column(const struct query_engine *engine, const char *message)
@@ -364,10 +373,7 @@ static enum err create_column(struct query_engine *engine, struct slice name, in
     if (err)
         return query_engine_fail(engine, err == ERR_NO_MEMORY ? SQLITE_NOMEM : result);
     engine->has_new_fields = engine->plan.sql.data != NULL;
-    for (struct query_topic *topic = engine->topics; topic && !err; topic = topic->next)
-        if (topic->is_changed)
-            err = recreate_topic_table(engine, topic);
-    return err;
+    return recreate_changed_tables(engine);
 }
 
 /* Creates the table or column that SQLite reports as missing. Other errors fail the query. */
@@ -435,8 +441,21 @@ static enum err create_hidden_topics(struct query_engine *engine)
     return err;
 }
 
+/* Makes the next preparation safe from the fault that query_column_names_check_affinity() finds. */
+static enum err avoid_affinity(struct query_engine *engine)
+{
+    if (!engine->plan.sql.data) { /* nothing can rewrite a text that the parser refuses */
+        int result = execute(engine, "PRAGMA automatic_index = OFF");
+        return result ? query_engine_fail(engine, result) : ERR_OK;
+    }
+    query_column_names_drop_affinity(engine);
+    enum err err = text_bind(engine);
+    return err ? err : recreate_changed_tables(engine);
+}
+
 static enum err prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out)
 {
+    bool was_unsafe = false;
     engine->written = sql;
     enum err err = text_bind(engine);
     err = err ? err : create_hidden_topics(engine);
@@ -448,11 +467,17 @@ static enum err prepare(struct query_engine *engine, struct slice sql, sqlite3_s
         err = result ? create_missing(engine, result) : check_statement(engine, statement, rest);
         if (!err && !result && engine->has_new_fields) {
             err = text_bind(engine); /* a * now has more columns */
-        } else if (!err && !result && !begins_counting(engine) &&
-                   !(err = query_binding_finish(engine, statement)) &&
-                   !(err = query_column_names_finish(engine, statement))) {
-            *out = statement;
-            return ERR_OK;
+        } else if (!err && !result && !begins_counting(engine)) {
+            bool is_unsafe = false;
+            if (!was_unsafe)
+                err = query_column_names_check_affinity(engine, statement, &is_unsafe);
+            was_unsafe |= is_unsafe;
+            if (!err && is_unsafe) {
+                err = avoid_affinity(engine);
+            } else if (!err && !(err = query_binding_finish(engine, statement))) {
+                *out = statement;
+                return ERR_OK;
+            }
         }
         sqlite3_finalize(statement);
     }

@@ -45,6 +45,7 @@ struct query_field {
     bool is_ambiguous;  /* a single record has variants that differ in case */
     bool is_named;      /* the query uses the field */
     bool is_compared_with_key;
+    bool is_converted_beside_key; /* by the binder; see query_column_names_drop_affinity() */
 };
 
 struct query_fields {

@@ -230,8 +230,10 @@ static int equality_find(const struct chooser *chooser, int column)
     int found = -1;
     for (int i = 0; i < info->nConstraint; i++) {
         const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
+        int probe = constraint->op - SQLITE_INDEX_CONSTRAINT_FUNCTION;
+        bool is_key_probe = probe >= 0 && chooser->topic->key_probes >> probe & 1;
         if (constraint->usable && constraint->iColumn == column &&
-            constraint->op == SQLITE_INDEX_CONSTRAINT_EQ &&
+            (constraint->op == SQLITE_INDEX_CONSTRAINT_EQ || is_key_probe) &&
             strcmp(sqlite3_vtab_collation(info, i), "BINARY") == 0 &&
             (found < 0 || sqlite3_vtab_in(info, found, -1)))
             found = i;

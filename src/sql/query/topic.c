@@ -452,6 +452,10 @@ static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)
         .matches_of = matches_of,
         .arg = table->topic,
         .looked_up_column = (int)query_topic_column_count(table->topic)};
+    const struct plan *plan = &table->topic->engine->plan;
+    for (size_t i = 0; i < plan->probe_count; i++)
+        if (strcmp(plan->probes[i], PLAN_NUMERIC "(\"_key\")") == 0)
+            topic.key_probes |= UINT64_C(1) << i;
     const struct query_fields *fields = &table->topic->fields;
     for (size_t i = 0; i < fields->count && topic.key_count < COUNT_OF(topic.keys); i++)
         if (fields->key_count > 0 ? fields->list[i].key_place > 0 : fields->list[i].is_view_key)

@@ -61,8 +61,9 @@ struct syntax_result {
     struct syntax_time time;
     struct syntax_shape shape;
     bool is_processing; /* of a topic: it is computed as PROCTIME(), and has no WATERMARK */
-    bool is_hidden;     /* * leaves it out */
-    bool is_used;       /* of an item of FROM: the query refers to it, also through * */
+    bool is_converted_beside_key; /* of a topic: it and _key are compared as numbers */
+    bool is_hidden;               /* * leaves it out */
+    bool is_used;                 /* of an item of FROM: the query refers to it, also through * */
     /* Of the result of a core: its value, also where it comes from *. Of a matcher: its origin. */
     struct syntax_expr *expr;
 };
