@@ -17,6 +17,9 @@
 #define CREATE_VERSION   7 /* the first version that returns the topic id */
 #define AS_ASSIGNED      (-1)
 #define BROKER_TEXT_SIZE 12
+/* A reassignment or a cancellation overrides whichever reassignment is in progress when it arrives.
+ * It is therefore given up early, and its sender decides again on newer metadata. */
+#define REASSIGN_TIMEOUT_MS 5000
 
 struct outcome {
     int16_t code;
@@ -142,10 +145,11 @@ static struct outcome unregister_outcome(const void *message)
 
 /* --- sending ---------------------------------------------------------------------------------- */
 
-#define KIND(api, name, version)                                                                   \
+#define KIND(api, name, version, timeout)                                                          \
     {                                                                                              \
-        {CLUSTER_RPC_CODECS(api), .version_min = (version), .code = name##_code}, name##_build,    \
-            name##_outcome                                                                         \
+        {CLUSTER_RPC_CODECS(api), .version_min = (version), .code = name##_code,                   \
+         .timeout_ms = (timeout)},                                                                 \
+            name##_build, name##_outcome                                                           \
     }
 #define CODE(name)                                                                                 \
     static int16_t name##_code(const void *message)                                                \
@@ -163,12 +167,13 @@ static const struct kind {
     void *(*build)(struct cluster_rpc *rpc, struct cluster_admin *admin);
     struct outcome (*outcome)(const void *message);
 } kinds[] = {
-    [CLUSTER_ADMIN_CREATE] = KIND(create_topics, create, CREATE_VERSION),
-    [CLUSTER_ADMIN_REASSIGN] = KIND(alter_partition_reassignments, reassign, 0),
-    [CLUSTER_ADMIN_CANCEL] = KIND(alter_partition_reassignments, reassign, 0),
-    [CLUSTER_ADMIN_ELECT] = KIND(elect_leaders, elect, 0),
-    [CLUSTER_ADMIN_CONFIGURE] = KIND(incremental_alter_configs, configure, 0),
-    [CLUSTER_ADMIN_UNREGISTER] = KIND(unregister_broker, unregister, 0),
+    [CLUSTER_ADMIN_CREATE] = KIND(create_topics, create, CREATE_VERSION, TIMEOUT_MS),
+    [CLUSTER_ADMIN_REASSIGN] =
+        KIND(alter_partition_reassignments, reassign, 0, REASSIGN_TIMEOUT_MS),
+    [CLUSTER_ADMIN_CANCEL] = KIND(alter_partition_reassignments, reassign, 0, REASSIGN_TIMEOUT_MS),
+    [CLUSTER_ADMIN_ELECT] = KIND(elect_leaders, elect, 0, TIMEOUT_MS),
+    [CLUSTER_ADMIN_CONFIGURE] = KIND(incremental_alter_configs, configure, 0, TIMEOUT_MS),
+    [CLUSTER_ADMIN_UNREGISTER] = KIND(unregister_broker, unregister, 0, TIMEOUT_MS),
 };
 
 static const struct cluster_rpc_error errors[] = {

@@ -3,6 +3,7 @@
 //
 // The controller receives the requests in the order in which they were sent. A request may be
 // delivered twice, or after its sender has given up, and the controller has no compare-and-set.
+// A reassignment or a cancellation is tried for 5 s, and any other request for 30 s.
 #pragma once
 
 #include "cluster/rpc.h"

@@ -150,6 +150,7 @@ static void rpc_send(struct cluster_rpc *rpc, struct cluster_target target,
                                                    .response = api->response,
                                                    .version_min = api->version_min,
                                                    .code = api->code,
+                                                   .timeout_ms = api->timeout_ms,
                                                    .done = responded};
     enum err err = rpc_queue(rpc, target);
     if (err)

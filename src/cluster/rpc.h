@@ -19,7 +19,8 @@ struct cluster_rpc_api {
     int16_t version_min; /* the oldest version that can express the request */
     /* Optional: returns the error code by which a controller says that it is not the active one. */
     int16_t (*code)(const void *response);
-    bool is_read; /* a client's read at the controller; see cluster_client_send_read() */
+    bool is_read;        /* a client's read at the controller; see cluster_client_send_read() */
+    unsigned timeout_ms; /* optional: how long the controller is tried, instead of 30 s */
 };
 
 struct cluster_rpc;

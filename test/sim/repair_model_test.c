@@ -489,6 +489,57 @@ static void late_move_to_a_dead_node_is_cancelled(void **state)
     history_free(h);
 }
 
+static void admin_done(struct cluster_admin *admin)
+{
+}
+
+/* A node loses the controller with a request pending, and reaches it again after its session has
+ * ended. The request would replace or cancel a reassignment that has begun meanwhile. */
+static void stale_request_check(enum cluster_admin_kind kind)
+{
+    struct totals totals = {0};
+    struct history *h = history_new(1);
+    struct trial *t = &h->trial;
+    struct controller *c = &t->controller;
+    const struct model_partition *p = &c->partitions[0];
+    struct node *sender = &t->nodes[4];
+    struct cluster_admin admin = {.done = admin_done,
+                                  .kind = kind,
+                                  .topic = SLICE_LITERAL(TOPIC_NAME),
+                                  .replicas = (const int32_t[]){1, 2, 4},
+                                  .replica_count = FACTOR};
+    h->calm_ns = NEVER;
+    h->is_advising = t->clients.is_over = true;
+    t->until_ns[NEW_NODE][FAULT_POWER] = 0;
+    history_run(h, BEGIN_MS * MS, &totals);
+    assert_int_equal(p->members, 0xe);
+    node_kill(t, &t->nodes[NEW_NODE], true);
+    t->until_ns[NEW_NODE][FAULT_POWER] = NEVER;
+
+    link_cut(t, sender->host.address, c->host.address, t->world.now_ns + CALM_MS * MS);
+    cluster_admin_send(sender->cluster, &admin);
+    host_wake(&sender->host);
+    history_run(h, t->world.now_ns + CALM_MS * MS, &totals);
+    h->named[0] = 1u << 4 | 1u << NEW_NODE;
+    reassign(c, 0, 0x6 | 1u << NEW_NODE);
+    faults_end(t, false);
+    history_run(h, t->world.now_ns + QUIET_MS * MS, &totals);
+    assert_false(c->brokers[sender->id].is_fenced);
+    assert_int_equal(p->adding, 1u << NEW_NODE);
+    assert_int_equal(admin.err, ERR_TIMEOUT);
+    history_free(h);
+}
+
+static void a_stale_reassignment_is_not_sent(void **state)
+{
+    stale_request_check(CLUSTER_ADMIN_REASSIGN);
+}
+
+static void a_stale_cancellation_is_not_sent(void **state)
+{
+    stale_request_check(CLUSTER_ADMIN_CANCEL);
+}
+
 /* The registry has just shrunk to three replicas when its leader is destroyed. Its minimum of
  * in-sync replicas is still the majority of four. */
 static void registry_recovers_from_a_minimum_that_is_too_high(void **state)
@@ -607,6 +658,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(late_move_to_a_dead_node_is_cancelled),
+        cmocka_unit_test(a_stale_reassignment_is_not_sent),
+        cmocka_unit_test(a_stale_cancellation_is_not_sent),
         cmocka_unit_test(registry_recovers_from_a_minimum_that_is_too_high),
         cmocka_unit_test(two_dead_nodes_are_replaced_together),
         cmocka_unit_test(the_registry_is_created_on_nodes_that_start_together),

@@ -18,6 +18,7 @@
 #define DROPS_MAX    3
 #define BUCKET_COUNT 64
 #define LEAVING      "this node is leaving the cluster"
+#define WAITED       "the request has expired in the queue for the controller"
 
 struct queue {
     struct queue *next; /* in the bucket */
@@ -171,7 +172,8 @@ static unsigned attempt_timeout_ms(const struct queue *queue, uint64_t left_ns)
     return (unsigned)(is_urgent ? MIN(left_ms, attempt_ms) : left_ms);
 }
 
-/* Requests expire in queue order, so only the first deadline is checked. */
+/* Only the first deadline is checked. A later request with a shorter timeout fails unsent when it
+ * becomes the first. */
 static void controller_run(struct core *core, struct core_timer *timer)
 {
     struct queue *queue = CONTAINER_OF(timer, struct queue, timer);
@@ -183,7 +185,7 @@ static void controller_run(struct core *core, struct core_timer *timer)
     if (cluster_channel_is_busy(queue->channel)) {
         target_check(queue);
     } else if (now_ns >= request->until_ns) {
-        request_finish(queue, NULL, queue->why.text);
+        request_finish(queue, NULL, queue->why.text[0] ? queue->why.text : WAITED);
         schedule(queue, 0);
     } else if (client->quorum->leader_id < 0) {
         diag_set(&queue->why, "no controller is active");
@@ -199,7 +201,8 @@ static void controller_run(struct core *core, struct core_timer *timer)
 
 static void controller_push(struct queue *queue, struct cluster_client_request *request)
 {
-    request->until_ns = core_now_ns(queue->client->core) + CONTROLLER_TIMEOUT_MS * NS_PER_MS;
+    unsigned timeout_ms = request->timeout_ms ? request->timeout_ms : CONTROLLER_TIMEOUT_MS;
+    request->until_ns = core_now_ns(queue->client->core) + timeout_ms * NS_PER_MS;
     request->drops = 0;
     list_push_back(&queue->waiting, &request->node);
     if (!cluster_channel_is_busy(queue->channel))
