@@ -9,7 +9,7 @@ import founded
 from lib import case
 from lib import founders
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
 
 import agreement
 

@@ -9,7 +9,7 @@ import sys
 import tempfile
 import unittest
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
 import confluent_kafka
 import load

@@ -22,7 +22,8 @@ from bucket import tables
 from lib import bucket
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path += [str(HERE.parent / "docs"), str(HERE.parent / "cluster")]
+sys.path.append(str(HERE.parent / "docs"))
+sys.path.insert(1, str(HERE.parent / "cluster"))
 import pages
 import table_sinks
 

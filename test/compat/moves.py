@@ -8,7 +8,7 @@ import unittest
 import urllib.parse
 import urllib.request
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
 import load
 import nodes

@@ -9,7 +9,7 @@ import time
 import unittest
 import unittest.mock
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
 import load
 import nodes

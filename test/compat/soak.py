@@ -7,7 +7,7 @@ import sys
 import tempfile
 import time
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
 import compacted
 import load

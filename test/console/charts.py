@@ -17,7 +17,7 @@ from lib import leatd
 from lib import raw
 
 FOLDER = pathlib.Path(__file__).resolve().parent
-sys.path.append(str(FOLDER.parent / "cluster"))
+sys.path.insert(1, str(FOLDER.parent / "cluster"))
 
 import trio
 

@@ -15,7 +15,7 @@ from lib import case
 from lib import command
 from lib import leatd
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
 
 import trio
 

@@ -29,7 +29,7 @@ from lib import tiered
 from mqtt import device
 
 FOLDER = pathlib.Path(__file__).resolve().parent
-sys.path.append(str(FOLDER.parent / "cluster"))
+sys.path.insert(1, str(FOLDER.parent / "cluster"))
 
 import trio
 from member import Member

@@ -20,7 +20,7 @@ from lib import kraft
 from lib import leatd
 
 FOLDER = pathlib.Path(__file__).resolve().parent
-sys.path.append(str(FOLDER.parent / "cluster"))
+sys.path.insert(1, str(FOLDER.parent / "cluster"))
 
 import founding
 import trio

@@ -237,7 +237,7 @@ def server(nats_config=None, **options):
     if os.environ.get("LEAT_TEST_ACLS"):
         options["config"] = (options.get("config") or "") + AUTHORIZER
     if (kind := os.environ.get("LEAT_TEST_CLUSTER")) in ("1", "distant"):
-        sys.path.append(os.path.join(os.path.dirname(__file__), "..", "cluster"))
+        sys.path.insert(1, os.path.join(os.path.dirname(__file__), "..", "cluster"))
         front = importlib.import_module("front")
         return (front.Distant if kind == "distant" else front.Front)(options.get("config") or "")
     return leatd.Server(nats=True, **options)

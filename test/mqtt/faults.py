@@ -20,7 +20,7 @@ from lib import cutter
 from lib import leatd
 from mqtt import device
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
 import trio
 

@@ -26,7 +26,7 @@ from lib import jetstream
 from lib import leatd
 from mqtt import device
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
 
 import trio
 

@@ -17,7 +17,7 @@ from lib import leatd
 from lib import tiered
 from upgrade import make
 
-sys.path.append(str(make.HERE.parent / "cluster"))
+sys.path.insert(1, str(make.HERE.parent / "cluster"))
 import tiering
 
 KINDS = {"plain": "7", "encrypted": "8"}

@@ -18,7 +18,7 @@ from upgrade import operators
 from upgrade import resumed
 from upgrade import views
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 import table_sinks
 
 WITHOUT_TRASH = unittest.mock.patch.object(
