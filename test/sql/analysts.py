@@ -106,6 +106,30 @@ class AnalystsTest(corrected.CorrectedCase):
                    4, ["postgres"])
         self.check("_offset", """scalars WHERE j IN ('"12"', 'true')""", [0, 2], 4, ["postgres"])
 
+    def test_a_scalar_keeps_its_kind_in_sorts_and_views(self):
+        values = [None, "1", "true", '{"b":1}', 1, 9, 10, False, True, {"b": 1}]  # as jsonb sorts
+        self.fill("wrapped", "doc JSON", [{"doc": {"a": value}} for value in values] + [{}])
+        first = self.view("SELECT doc -> 'a' AS j FROM wrapped", 11, "postgres")
+        copy = self.view(f"SELECT * FROM {first}", 11, "postgres")
+        groups = self.view(f"SELECT j, count(*) AS n FROM {copy} GROUP BY j", 11, "postgres")
+        avro = self.view(f"SELECT j FROM {first}", 11, "postgres", ", format = 'avro'")
+        for table in (first, copy, groups, avro, f"(SELECT j FROM {first} UNION SELECT NULL) u",
+                      f"{first} FULL JOIN {groups} USING (j)"):
+            rows = self.values(f"SELECT DISTINCT ON (j) j::text AS t FROM {table} ORDER BY j",
+                               dialect="postgres")
+            self.assertEqual([text and repr(json.loads(text)) for text, in rows],
+                             [*map(repr, values), None], table)
+        self.check("j + 1", f"{first} WHERE j > 5 AND j < 99", [10, 11], 11, ["postgres"])
+        self.gives(f"SELECT j FROM {first} WHERE _offset IN (1, 4, 8)", [("1",), (1,), (1,)])
+
+    def test_a_source_converts_null_and_spelled_documents(self):
+        self.fill("sent", "j JSON, twice AS j * 2",
+                  [{"j": j} for j in (None, '{"b":1}', "7", True)])
+        self.assertEqual(self.values(
+            "SELECT jsonb_typeof(j), max(twice) FROM (SELECT * FROM sent LIMIT 9) s GROUP BY j "
+            "ORDER BY min(_offset)", dialect="postgres"),
+            [(None, None), ("object", 0), ("string", 14), ("boolean", 2)])
+
     def test_null_and_json_keep_their_form(self):
         self.gives("SELECT to_jsonb(shop) IS NULL AS a, to_jsonb(n)::text FROM sales WHERE n = 16",
                    [(1, "16")])

@@ -33,11 +33,11 @@ class CorrectedCase(continuous.ContinuousCase):
         self.assertIsNone(answer.error, query)
         return [tuple(row.values()) for row in answer.rows]
 
-    def view(self, select, count, dialect="sqlite"):
+    def view(self, select, count, dialect="sqlite", options=""):
         CorrectedCase.view_count += 1
         name = f"v{self.view_count}"
-        self.values(f"CREATE MATERIALIZED VIEW {name} WITH ({continuous.QUICK}) AS {select}",
-                    dialect=dialect)
+        self.values(f"CREATE MATERIALIZED VIEW {name} WITH ({continuous.QUICK}{options}) "
+                    f"AS {select}", dialect=dialect)
         self.until(name, records_in=count, lag=0, dead_letters=0, meaning="0.6")
         return name
 

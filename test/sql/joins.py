@@ -45,7 +45,8 @@ BESIDE_KEY = (
     "SELECT id FROM {} WHERE id IN (SELECT _key FROM names)",
     "SELECT id FROM {} b WHERE id = (SELECT _key FROM names WHERE _key = b.id)",
     "WITH RECURSIVE r(id, n) AS (SELECT id, 0 FROM {} UNION ALL SELECT r.id, 1 FROM r "
-    "JOIN (SELECT DISTINCT _key FROM names) a ON a._key = r.id WHERE n = 0) SELECT id FROM r WHERE n",
+    "JOIN (SELECT DISTINCT _key FROM names) a ON a._key = r.id WHERE n = 0) "
+    "SELECT id FROM r WHERE n",
     "WITH j AS MATERIALIZED (SELECT b.id FROM {} b JOIN names a ON b.id = a._key) SELECT id FROM j")
 
 

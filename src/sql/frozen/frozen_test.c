@@ -160,6 +160,9 @@ static void a_replacement_keeps_the_meaning_of_its_state(void **state)
         enum plan_meaning meaning;
     } cases[] = {{"CREATE MATERIALIZED VIEW v AS SELECT a[1] AS k, count(*) AS n FROM t GROUP BY 1",
                   PLAN_MEANING_0_5},
+                 {"CREATE MATERIALIZED VIEW v WITH (dialect = 'postgres') AS "
+                  "SELECT k, arg_max(j, k) ->> 'a' AS n FROM t GROUP BY 1",
+                  PLAN_MEANING_0_5},
                  {"CREATE MATERIALIZED VIEW v AS SELECT k, count(*) AS n FROM t GROUP BY 1",
                   PLAN_MEANING_NEWEST}};
     const enum plan_meaning stored = PLAN_MEANING_0_5;
@@ -169,7 +172,8 @@ static void a_replacement_keeps_the_meaning_of_its_state(void **state)
     struct arena arena;
     fixture_init(&f);
     arena_init(&arena, 0);
-    assert_int_equal(syntax_parse(&arena, SLICE_LITERAL("CREATE SOURCE t (k INT, a ARRAY<DOUBLE>)"),
+    assert_int_equal(syntax_parse(&arena,
+                                  SLICE_LITERAL("CREATE SOURCE t (k INT, a ARRAY<DOUBLE>, j JSON)"),
                                   &source, &error),
                      ERR_OK);
     for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {

@@ -200,6 +200,18 @@ void function_array_member(struct function_call *call)
     text_deinit(&walk.scratch);
 }
 
+void function_array_scalar(struct function_call *call)
+{
+    struct walk walk = {.call = call};
+    json_reader_init(&walk.reader, function_call_text(call, 0));
+    if (function_call_type(call, 0) == SQLITE_TEXT && json_next(&walk.reader, &walk.value) &&
+        walk.value.kind != JSON_OBJECT && walk.value.kind != JSON_ARRAY)
+        give_member(&walk, 'a');
+    else
+        sqlite3_result_value(call->context, call->values[0]);
+    text_deinit(&walk.scratch);
+}
+
 void function_array_nested(struct function_call *call)
 {
     struct walk walk;

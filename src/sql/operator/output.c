@@ -131,6 +131,9 @@ static void add_member(struct operator_task *task, const struct query_value *val
         text_add_text(out, "\"");
         add_value(out, value, 0);
         text_add_text(out, "\"");
+    } else if (value->mark == QUERY_VALUE_JSON && value->type == SQLITE_TEXT &&
+               slice_equal_text(value->bytes, "null")) {
+        text_add_text(out, QUERY_ROW_JSON_NULL);
     } else {
         add_value(out, value,
                   kind == SYNTAX_JSON ? QUERY_VALUE_NESTED : plan->columns[column].mark);

@@ -19,11 +19,39 @@ static enum err fields_fill(const struct operator_topic *topic, enum plan_meanin
     return ERR_OK;
 }
 
+/* Returns true if the SELECT may read the field, and does not merely copy its record. A plan with
+ * is_encoded needs version 0.6, so the other fields stay as they are. */
+static bool may_read(struct slice select, const struct query_field *field)
+{
+    struct syntax_token before = {0};
+    bool has_star = false, has_steps = false;
+    for (struct syntax_token token; (token = syntax_token_next(&select)).kind; before = token) {
+        if (syntax_token_is_name(&token) &&
+            syntax_token_alike(syntax_token_inner(&token), slice_text(field->name)))
+            return true;
+        has_star |= syntax_token_is(&token, "*") && syntax_token_is(&before, "SELECT DISTINCT , .");
+        has_steps |= before.kind && syntax_token_is(&token, "SELECT JOIN OVER DISTINCT");
+    }
+    return has_star && has_steps;
+}
+
+static void json_form_choose(const struct operator_binding *binding, struct query_fields *fields)
+{
+    const struct syntax_statement *statement = binding->request->statement;
+    if (statement->options.dialect != SYNTAX_POSTGRES ||
+        !plan_meaning_has(binding->meaning, PLAN_JSON_SCALARS))
+        return;
+    for (struct query_field *field = fields->list; field < fields->list + fields->count; field++)
+        field->is_encoded |= query_fields_may_encode(field) && may_read(statement->select, field);
+}
+
 enum err operator_plan_describe(struct operator_binding *binding,
                                 const struct operator_topic *topic, struct slice name,
                                 struct query_fields *fields)
 {
     enum err err = fields_fill(topic, binding->meaning, fields);
+    if (!topic->fields) /* the fields of a stored plan keep their form */
+        json_form_choose(binding, fields);
     struct slice column = operator_plan_time_of(binding, name);
     struct query_field *time = column.data ? query_fields_find(fields, column) : NULL;
     if (err || !query_fields_may_be_iso(time))
@@ -118,7 +146,7 @@ static enum err describe_new(struct operator_binding *binding, const struct synt
         binding->request->statement->options.connector == SYNTAX_CONNECTOR_POSTGRES)
         err = operator_plan_adopt_key(topic.view, &binding->arena, out);
     for (size_t i = 0; i < fields.count; i++)
-        binding->is_extended |= is_new_type(fields.list[i].type);
+        binding->is_extended |= is_new_type(fields.list[i].type) || fields.list[i].is_encoded;
     query_fields_deinit(&fields);
     binding->is_extended |= topic.source && syntax_is_extended(topic.source);
     out->name = name;
@@ -337,5 +365,7 @@ void operator_plan_type_fields(struct operator_plan *plan)
         field->type = column->type;
         field->type.is_numeric &= !plan->statement.options.typed_output;
         field->is_inferred = true;
+        field->has_json_text =
+            plan->statement.options.encoding && !plan->statement.options.subject.data;
     }
 }

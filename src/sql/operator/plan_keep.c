@@ -130,12 +130,31 @@ void operator_plan_keep_put(struct slice layout, struct text *out)
     query_values_put(out, head, layout.data ? COUNT_OF(head) : 0);
 }
 
+/* Returns true if a JSON field that the earlier plan may have stored is now read in another form.
+ */
+static bool has_new_form(const struct operator_source *source,
+                         const struct operator_source *earlier)
+{
+    for (size_t i = 0; i < earlier->used_count; i++) {
+        if (earlier->used[i] < QUERY_COLUMN_FIELDS)
+            continue;
+        const struct query_field *old =
+            &earlier->fields.list[earlier->used[i] - QUERY_COLUMN_FIELDS];
+        const struct query_field *new = query_fields_find(&source->fields, slice_text(old->name));
+        if (new &&new->is_encoded && !old->is_encoded && old->type.kind == SYNTAX_JSON)
+            return true;
+    }
+    return false;
+}
+
 bool operator_plan_continues(const struct operator_plan *plan, const struct operator_plan *earlier)
 {
     struct slice own = plan->layout, other = earlier->layout;
     struct operator_slot slot, earlier_slot;
     bool is_kept = slice_equal(plan->summary.signature, earlier->summary.signature) &&
                    plan->summary.input_count == earlier->summary.input_count;
+    for (size_t i = 0; is_kept && plan->kind != OPERATOR_PASS && i < plan->summary.input_count; i++)
+        is_kept = !has_new_form(&plan->sources[i], &earlier->sources[i]);
     while (is_kept && slot_take(&own, &slot) && slot_take(&other, &earlier_slot))
         is_kept = earlier_slot.is_usable || !slot.is_usable;
     return is_kept;

@@ -92,17 +92,34 @@ static void bind_order(struct binder *binder, struct syntax_order *list)
     }
 }
 
+/* Returns true if the argument may be JSON text. SQLite would order such text by its bytes. */
+static bool takes_document(const struct syntax_expr *call, enum function_argument takes)
+{
+    if (is(call, "concat concat_ws format"))
+        return true;
+    if (takes == FUNCTION_TAKES_COMMON)
+        return !is(call, "greatest least min max") || !call->operands->next;
+    return takes == FUNCTION_TAKES_JSON ||
+           (takes == FUNCTION_TAKES_ANY &&
+            (is(call, "count") ||
+             (call->text.size >= 4 && plan_node_is(slice_make(call->text.data, 4), "json"))));
+}
+
 static void bind_parts(struct binder *binder, struct syntax_expr *call,
                        const struct function *function)
 {
     size_t index = 0;
     for (struct syntax_expr *argument = call->operands; argument; argument = argument->next) {
-        if (function && function_argument(function, index++) == FUNCTION_TAKES_UNIT &&
-            argument->kind == SYNTAX_EXPR_NAME && argument->name_count == 1 &&
+        enum function_argument takes =
+            function ? function_argument(function, index++) : FUNCTION_TAKES_ANY;
+        if (takes == FUNCTION_TAKES_UNIT && argument->kind == SYNTAX_EXPR_NAME &&
+            argument->name_count == 1 &&
             plan_node_is(argument->names[0], "year quarter month week day hour minute second "
                                              "millisecond microsecond"))
             plan_node_replace(argument, plan_node_quoted(binder, argument->names[0]));
         plan_expr_bind(binder, argument);
+        if (!function || !takes_document(call, takes))
+            plan_document_decode(binder, argument);
     }
     if (call->filter)
         plan_expr_bind_condition(binder, call->filter);

@@ -267,6 +267,7 @@ static void to_boolean(struct binder *binder, struct syntax_expr *expr, bool is_
 
 void plan_cast_condition(struct binder *binder, struct syntax_expr *expr)
 {
+    plan_document_decode(binder, expr);
     plan_dialect_condition(binder, expr);
     if (!plan_type_infer(binder, expr, BINDER_TYPE(BOOLEAN)) && plan_type_is_encoded(expr->type))
         plan_cast_to(binder, expr, BINDER_CONDITION, false);
@@ -406,6 +407,8 @@ void plan_cast_bind(struct binder *binder, struct syntax_expr *cast)
     struct syntax_expr *value = cast->operands;
     if (plan_array_cast(binder, cast))
         return;
+    if (cast->target.kind != SYNTAX_JSON && cast->target.kind != SYNTAX_TEXT)
+        plan_document_decode(binder, value);
     if ((cast->target.kind == SYNTAX_ANY && bind_untyped(binder, cast)) ||
         plan_idiom_bytea(binder, cast))
         return;

@@ -3,6 +3,9 @@
 //
 // SQLite compares the text, so {"a": 1, "b": 2} would differ from {"b":2,"a":1.0}. A document keeps
 // its text in results, and becomes a call of leat_jsonb only where it is compared or grouped.
+//
+// JSON has two forms. It is *encoded* if it is JSON text, as the result of -> is. A member of a
+// ROW, and any field in the dialect sqlite, is a plain value instead, such as 1 for true.
 #include "lib/json/json.h"
 #include "sql/plan/state.h"
 
@@ -35,23 +38,79 @@ static bool selects_argument(const struct syntax_expr *expr)
                                      "last_value nth_value arg_min arg_max any_value"));
 }
 
-/* One alternative decides for all. The parser bounds the depth of this recursion. */
-bool plan_document_is_encoded(const struct syntax_expr *expr)
+static bool is_encoded_field(const struct syntax_expr *expr)
 {
+    return expr->from && expr->column < expr->from->columns.count &&
+           expr->from->columns.list[expr->column].is_encoded_field;
+}
+
+/* Returns the expression whose value is passed on, or NULL. One alternative decides for all. The
+ * parser bounds the depth of this recursion. */
+static const struct syntax_expr *source_of(const struct syntax_expr *expr)
+{
+    if (!expr || is_encoded_field(expr))
+        return expr;
     const struct syntax_query *query = expr->from ? expr->from->query : expr->query;
     size_t column = expr->from ? expr->column : 0;
     const struct syntax_expr *first = expr->operands;
     if (expr->from && expr->from->match)
-        return plan_document_is_encoded(expr->from->columns.list[column].expr);
-    if (query)
-        return column < query->cores->columns.count && query->cores->columns.list[column].expr &&
-               plan_document_is_encoded(query->cores->columns.list[column].expr);
+        return source_of(expr->from->columns.list[column].expr);
+    for (const struct syntax_core *core = query ? query->cores : NULL; core; core = core->next) {
+        const struct syntax_expr *own =
+            column < core->columns.count ? core->columns.list[column].expr : NULL;
+        if (!own || !core->next || !plan_node_is_null(own))
+            return source_of(own);
+    }
     if (expr->kind == SYNTAX_EXPR_CASE)
-        return plan_document_is_encoded(alternative_of(expr->has_base ? first->next : first, true));
-    if (selects_argument(expr))
-        return plan_document_is_encoded(alternative_of(first, false));
-    return first && expr->type.kind == SYNTAX_JSON &&
-           !plan_node_is(expr->text, "leat_member leat_subscript");
+        return source_of(alternative_of(expr->has_base ? first->next : first, true));
+    return selects_argument(expr) ? source_of(alternative_of(first, false)) : expr;
+}
+
+bool plan_document_is_encoded(const struct syntax_expr *expr)
+{
+    expr = source_of(expr);
+    return expr &&
+           (is_encoded_field(expr) || (expr->operands && expr->type.kind == SYNTAX_JSON &&
+                                       !plan_node_is(expr->text, "leat_member leat_subscript")));
+}
+
+bool plan_document_is_field(const struct syntax_expr *expr)
+{
+    expr = expr->type.kind == SYNTAX_JSON ? source_of(expr) : NULL;
+    if (expr && expr->kind == SYNTAX_EXPR_CALL &&
+        plan_node_is(expr->text, "leat_jsonb leat_encoded"))
+        return plan_document_is_field(expr->operands);
+    return expr && is_encoded_field(expr);
+}
+
+bool plan_document_returns_field(struct syntax_query *query, size_t column)
+{
+    struct syntax_from result = {.query = query};
+    return plan_document_is_field(
+        &(struct syntax_expr){.from = &result, .column = column, .type = BINDER_TYPE(JSON)});
+}
+
+void plan_document_decode(struct binder *binder, struct syntax_expr *expr)
+{
+    if (!plan_document_is_field(expr))
+        return;
+    plan_node_call(binder, expr, "leat_scalar");
+    expr->type = BINDER_TYPE(ANY);
+}
+
+void plan_document_decode_mixed(struct binder *binder, struct syntax_expr **list, size_t count,
+                                bool compares)
+{
+    bool is_mixed = false;
+    for (size_t i = 0; i < count; i++) {
+        enum syntax_type kind = list[i]->type.kind;
+        bool may_be_json = kind == SYNTAX_JSON || plan_node_is_null(list[i]) ||
+                           (kind == SYNTAX_ANY && list[i]->kind == SYNTAX_EXPR_PARAMETER) ||
+                           (compares && (kind == SYNTAX_TEXT || kind == SYNTAX_ANY));
+        is_mixed |= !may_be_json;
+    }
+    for (size_t i = 0; i < count && is_mixed; i++)
+        plan_document_decode(binder, list[i]);
 }
 
 bool plan_document_is_passed(const struct binder *binder, const struct syntax_expr *expr)
@@ -68,7 +127,7 @@ static bool is_on(const struct binder *binder)
 
 static bool is_compared(const struct syntax_expr *expr)
 {
-    return plan_document_is(expr) ||
+    return plan_document_is(expr) || plan_document_is_field(expr) ||
            (expr->type.kind == SYNTAX_JSON &&
             plan_node_is(plan_idiom_origin(expr)->text, "json_extract_path"));
 }
@@ -99,7 +158,10 @@ void plan_document_align(struct binder *binder, struct syntax_expr **list, size_
         has_scalar |= text.data[0] != '[' && text.data[0] != '{';
         plan_cast_to(binder, list[i], BINDER_TYPE(JSON), false);
     }
-    /* The scalars of a field have another form than that of the literal. */
+    plan_document_decode_mixed(binder, list, count, false);
+    for (size_t i = 0; i < count; i++)
+        has_scalar |= plan_document_is_field(list[i]);
+    /* The scalars of a member have another form than these. */
     for (size_t i = 0; i < count && has_scalar; i++)
         if (list[i]->type.kind == SYNTAX_JSON && !plan_document_is_encoded(list[i]))
             plan_document_normalize(binder, list[i]);
@@ -181,8 +243,16 @@ void plan_document_mark(struct binder *binder, struct syntax_query *query)
             struct syntax_expr *expr = core->columns.list[i].expr;
             if (!plan_document_is_passed(binder, expr) || !plan_document_is_encoded(expr))
                 continue;
-            if (expr->range.begin == expr->range.end)
+            bool is_of_star = expr->range.begin == expr->range.end;
+            if (is_of_star && core->from->topic && !core->is_distinct)
+                continue; /* a field has its mark, and the * may copy the record */
+            if (is_of_star)
                 plan_query_expand(core);
+            if (!core->is_aggregate && plan_document_is_field(expr) &&
+                plan_node_is(query->columns.list[i].name, "_key _subject")) {
+                plan_document_decode(binder, expr);
+                continue;
+            }
             plan_node_call(binder, expr, "leat_encoded");
             expr->type = BINDER_TYPE(JSON);
         }

@@ -86,6 +86,7 @@ static void bind_negation(struct binder *binder, struct syntax_expr *expr)
 static void bind_unary(struct binder *binder, struct syntax_expr *expr)
 {
     struct syntax_expr *value = expr->operands;
+    plan_document_decode(binder, value);
     if (slice_equal_text(expr->text, "NOT")) {
         plan_cast_condition(binder, value);
         expr->type = BINDER_CONDITION;
@@ -192,6 +193,7 @@ static void compare(struct binder *binder, struct syntax_expr *expr)
         cells[count] = converted[count]->cores->items;
     }
     for (size_t column = 0; column < width; column++) {
+        plan_document_decode_mixed(binder, cells, cell_count, true);
         plan_type_compare(binder, cells, cell_count);
         convert_beside_key(binder, cells, cell_count, is_list && !query);
         plan_idiom_adapt(binder, cells, count, is_list);
@@ -264,6 +266,10 @@ static void bind_case(struct binder *binder, struct syntax_expr *expr)
     if (operand)
         results[result_count++] = operand;
     if (expr->has_base) {
+        plan_document_decode_mixed(binder, tests, test_count, true);
+        bool is_document = plan_document_is_field(tests[0]);
+        for (size_t i = 0; i < test_count && is_document; i++)
+            plan_document_normalize(binder, tests[i]);
         plan_type_compare(binder, tests, test_count);
         plan_idiom_adapt(binder, tests, test_count, false);
     }
@@ -347,6 +353,11 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
 {
     enum binary_kind kind = binary_kind_of(expr);
     const struct syntax_expr *right = expr->operands->next;
+    /* The dialect refuses || and - for JSON, to which PostgreSQL gives another meaning. */
+    for (struct syntax_expr *operand = expr->operands; operand; operand = operand->next)
+        if (kind == BINARY_BITS || kind == BINARY_PATTERN || (operand == right && is_path(kind)) ||
+            (kind == BINARY_ARITHMETIC && (operand == right || !slice_equal_text(expr->text, "-"))))
+            plan_document_decode(binder, operand);
     if (kind == BINARY_ARITHMETIC) {
         plan_arithmetic_bind(binder, expr);
         return;

@@ -154,7 +154,12 @@ void plan_from_take_columns(struct binder *binder, struct syntax_from *from,
         for (unsigned i = 1; plan_name_find(binder, columns, name) != SIZE_MAX; i++)
             name = plan_node_format(binder, "%s:%u", (const char *)base.data, i);
         columns->list[columns->count] = (struct syntax_result){
-            .name = name, .type = result->type, .time = result->time, .shape = result->shape};
+            .name = name,
+            .type = result->type,
+            .time = result->time,
+            .shape = result->shape,
+            .is_encoded_field = result->type.kind == SYNTAX_JSON && from->query &&
+                                plan_document_returns_field(from->query, columns->count)};
         names = names ? names->next : NULL;
     }
 }
@@ -485,9 +490,17 @@ static void merge(struct binder *binder, struct syntax_from *join, struct side l
         plan_node_refuse(binder, join->right->range,
                          "The columns named %s must be converted for this join. Use ON.",
                          (const char *)plan_name_columns(left.item)->list[left.column].name.data);
+    bool has_document = plan_document_is_field(equal) || plan_document_is_field(other);
+    binder->scope->joins_documents |= has_document;
+    if (has_document && a.kind != b.kind) {
+        plan_document_decode(binder, equal);
+        plan_document_decode(binder, other);
+    }
     plan_node_enclose(binder, equal, SYNTAX_EXPR_BINARY, "=");
     plan_node_append(equal, other);
     equal->type = BINDER_CONDITION;
+    if (has_document && a.kind == b.kind)
+        plan_document_compare(binder, equal);
     if (join->on) {
         plan_node_enclose(binder, join->on, SYNTAX_EXPR_BINARY, "AND");
         plan_node_append(join->on, equal);
@@ -639,7 +652,8 @@ void plan_from_bind(struct binder *binder, struct syntax_from *from)
 {
     binder->scope->place_end = &binder->scope->places;
     (void)add_items(binder, from);
-    binder->scope->must_qualify |= plan_outer_must_qualify(binder);
+    binder->scope->must_qualify |=
+        binder->scope->joins_documents || plan_outer_must_qualify(binder);
     if (binder->scope->places && binder->scope->turn > 0) /* a * is then expanded */
         qualify_all(binder);
     for (const struct binder_item *item = binder->scope->items; item; item = item->next)
@@ -678,6 +692,11 @@ void plan_from_bind_conditions(struct binder *binder, struct syntax_from *from)
     plan_from_bind_conditions(binder, from->right);
     if (from->on && !from->using && !from->is_natural)
         plan_expr_bind_condition(binder, from->on);
+    if (binder->scope->joins_documents) {
+        from->using = NULL;
+        from->is_natural = false;
+        from->is_changed = true;
+    }
     if (from->join >= SYNTAX_JOIN_RIGHT && binder->request->is_ad_hoc)
         unfix_joins(binder, from->left);
 }

@@ -31,7 +31,8 @@ static bool is_json_value(const struct binder *binder, const struct syntax_expr 
     const struct syntax_expr *origin = plan_idiom_origin(expr);
     bool is_part = origin->kind == SYNTAX_EXPR_CALL &&
                    plan_node_is(origin->text, "leat_element json_extract_path leat_jsonb");
-    return (is_part || (plan_dialect_is_on(binder) && plan_document_is(expr))) &&
+    return (is_part || plan_document_is_field(expr) ||
+            (plan_dialect_is_on(binder) && plan_document_is(expr))) &&
            plan_has(binder->plan, PLAN_JSON_ORDER);
 }
 
@@ -68,6 +69,12 @@ void plan_order_compare(struct binder *binder, struct syntax_expr **list, size_t
 void plan_order_rank(struct binder *binder, struct syntax_expr *operands)
 {
     bool has_json = false;
+    size_t count = 0;
+    struct syntax_expr **list =
+        plan_node_array(binder, plan_node_count(operands), sizeof(struct syntax_expr *));
+    for (struct syntax_expr *expr = operands; expr; expr = expr->next)
+        list[count++] = expr;
+    plan_document_decode_mixed(binder, list, count, true);
     for (const struct syntax_expr *expr = operands; expr; expr = expr->next)
         has_json |= is_json_value(binder, expr);
     for (struct syntax_expr *expr = operands; expr && has_json; expr = expr->next)

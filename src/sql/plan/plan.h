@@ -102,8 +102,13 @@ static inline bool plan_has(const struct plan *plan, enum plan_correction correc
     return plan_meaning_has(plan->meaning, correction);
 }
 
-/* Returns true if a string in this bound JSON has its quotes. That of a field has lost them. */
+/* Returns true if a string in this bound JSON has its quotes. That of a member has lost them. */
 bool plan_document_is_encoded(const struct syntax_expr *expr);
+/* Returns true if it comes from a topic's column with is_encoded_field. Such JSON is decoded where
+ * PostgreSQL would refuse JSON, so that j + 1 and upper(j) work in both dialects. */
+bool plan_document_is_field(const struct syntax_expr *expr);
+/* The same for a JSON column of a result. */
+bool plan_document_returns_field(struct syntax_query *query, size_t column);
 
 /* Returns true if a user's function cannot have the name, which is in lower case. */
 bool plan_function_is_builtin(struct slice name);

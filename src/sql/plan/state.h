@@ -69,11 +69,12 @@ struct binder_scope {
     size_t turn;
     /* The values of the select list, once it is bound, before a compound has converted them. */
     struct syntax_expr **results;
-    size_t use_count;  /* of its columns */
-    bool must_qualify; /* SQLite sees columns in it that the query does not */
-    bool has_window;   /* GROUP BY has Flink's TUMBLE, HOP or SESSION */
-    bool is_condition; /* WHERE or ON is being bound */
-    bool is_of_match;  /* MEASURES or DEFINE is being bound */
+    size_t use_count;     /* of its columns */
+    bool joins_documents; /* by USING or NATURAL, which must become ON to convert them */
+    bool must_qualify;    /* SQLite sees columns in it that the query does not */
+    bool has_window;      /* GROUP BY has Flink's TUMBLE, HOP or SESSION */
+    bool is_condition;    /* WHERE or ON is being bound */
+    bool is_of_match;     /* MEASURES or DEFINE is being bound */
     struct binder_span *spans;
 };
 
@@ -333,6 +334,11 @@ bool plan_probe_is_marked(const struct syntax_result *column);
 
 /* Returns true for a value that is json or jsonb in PostgreSQL, and not an array. */
 bool plan_document_is(const struct syntax_expr *expr);
+/* These decode a value for which plan_document_is_field() holds. The second does so if another
+ * value of the list is not JSON. In a comparison, text and ANY count as JSON. */
+void plan_document_decode(struct binder *binder, struct syntax_expr *expr);
+void plan_document_decode_mixed(struct binder *binder, struct syntax_expr **list, size_t count,
+                                bool compares);
 /* Returns true for JSON that another expression has computed, and whose mark may be lost. */
 bool plan_document_is_passed(const struct binder *binder, const struct syntax_expr *expr);
 /* In the dialect postgres, a literal is JSON if one of its alternatives is. */

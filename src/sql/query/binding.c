@@ -52,6 +52,18 @@ enum err query_binding_find(struct query_engine *engine, struct slice name,
     return engine->meter->err;
 }
 
+/* All uses of a topic share its table. A plain view in the dialect sqlite needs plain values. */
+static void json_form_choose(struct query_engine *engine, struct query_topic *topic,
+                             enum syntax_dialect dialect)
+{
+    topic->has_sqlite_use |= dialect == SYNTAX_SQLITE;
+    for (size_t i = 0; i < topic->fields.count; i++) {
+        struct query_field *field = &topic->fields.list[i];
+        engine->has_new_type |= field->is_encoded && topic->has_sqlite_use;
+        field->is_encoded = !topic->has_sqlite_use && query_fields_may_encode(field);
+    }
+}
+
 static enum err describe_topic(struct query_engine *engine, struct query_topic *topic,
                                const struct syntax_from *from, struct slice time_column,
                                struct plan_topic *out)
@@ -61,7 +73,8 @@ static enum err describe_topic(struct query_engine *engine, struct query_topic *
         time_column.data ? query_fields_find(&topic->fields, time_column) : NULL;
     bool converts = query_fields_may_be_iso(time);
     enum err err = converts ? query_fields_make_time(&topic->fields, time) : ERR_OK;
-    engine->has_new_time |= converts;
+    engine->has_new_type |= converts;
+    json_form_choose(engine, topic, from->dialect);
     if (!err)
         err = query_describe(&topic->fields, time ? time_column : SLICE_NULL, &engine->plan_arena,
                              out);
@@ -229,12 +242,12 @@ enum err query_binding_bind(struct query_engine *engine)
     if (engine->time_zone.data && check_zone(engine))
         return engine->meter->err;
     enum err err;
-    do { /* earlier uses of a topic have not seen the type that a window gives its time */
-        engine->has_new_time = false;
+    do { /* earlier uses of a topic have not seen what a later use did to its fields */
+        engine->has_new_type = false;
         arena_deinit(&engine->plan_arena);
         arena_init(&engine->plan_arena, engine->arena.size_max);
         err = plan_bind(&request, &engine->plan);
-    } while (!err && engine->has_new_time);
+    } while (!err && engine->has_new_type);
     if (!err && engine->plan.warning && !engine->note.text[0])
         diag_set(&engine->note, "%s", engine->plan.warning);
     if (!err || engine->meter->err)
@@ -275,7 +288,8 @@ enum err query_binding_finish(struct query_engine *engine, sqlite3_stmt *stateme
     const struct syntax_results *columns = &engine->plan.tree.query->columns;
     size_t count = (size_t)sqlite3_column_count(statement), at = 0;
     struct syntax_data_type *types = arena_alloc_array(&engine->plan_arena, count, sizeof(*types));
-    if (!types)
+    bool *encoded = arena_alloc_array(&engine->plan_arena, count, sizeof(*encoded));
+    if (!types || !encoded)
         return query_engine_fail(engine, SQLITE_NOMEM);
     /* A * over a window or LATEST also returns the hidden columns that the query names. */
     for (size_t i = 0; i < count && at < columns->count; i++) {
@@ -283,9 +297,14 @@ enum err query_binding_finish(struct query_engine *engine, sqlite3_stmt *stateme
         const struct syntax_result *column = &columns->list[at];
         if (!name)
             return query_engine_fail(engine, SQLITE_NOMEM);
-        if (count - i <= columns->count - at || is_same_column(name, column->name))
-            types[i] = columns->list[at++].type;
+        if (count - i > columns->count - at && !is_same_column(name, column->name))
+            continue;
+        types[i] = column->type;
+        encoded[i] = column->type.kind == SYNTAX_JSON &&
+                     plan_document_returns_field(engine->plan.tree.query, at);
+        at++;
     }
+    engine->fields_encoded = encoded;
     engine->types = types;
     return ERR_OK;
 }

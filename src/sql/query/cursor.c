@@ -360,7 +360,8 @@ static enum err equal_fill(struct query_cursor *cursor)
         size_t field = cursor->equal_field = (size_t)equal->index - QUERY_COLUMN_FIELDS;
         cursor->has_equal = !equal->is_probe && equal->index >= QUERY_COLUMN_FIELDS &&
                             is_plain_text(equal->value) && is_wanted(plan->columns, field) &&
-                            query_row_is_plain(&fields->list[field]);
+                            query_row_is_plain(&fields->list[field]) &&
+                            !fields->list[field].is_encoded;
         if (cursor->has_equal)
             return bytes_copy(equal->value, &cursor->equal);
     }

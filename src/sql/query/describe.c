@@ -81,6 +81,7 @@ enum err query_describe(struct query_fields *fields, struct slice time_column, s
         const struct query_field *field = &fields->list[i - QUERY_COLUMN_FIELDS];
         list[i].name = arena_copy(arena, slice_text(field->name));
         list[i].type = field->type;
+        list[i].is_encoded_field = field->is_encoded;
         list[i].is_converted_beside_key = field->is_converted_beside_key;
         const struct syntax_shape shape = shape_of(field);
         list[i].shape = (struct syntax_shape){shape.kind, arena_copy(arena, shape.text)};

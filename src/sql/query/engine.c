@@ -444,7 +444,7 @@ static enum err create_hidden_topics(struct query_engine *engine)
 /* Makes the next preparation safe from the fault that query_column_names_check_affinity() finds. */
 static enum err avoid_affinity(struct query_engine *engine)
 {
-    if (!engine->plan.sql.data) { /* nothing can rewrite a text that the parser refuses */
+    if (!engine->plan.sql.data) { /* the binder cannot rewrite an unparsed statement */
         int result = execute(engine, "PRAGMA automatic_index = OFF");
         return result ? query_engine_fail(engine, result) : ERR_OK;
     }

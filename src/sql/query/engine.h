@@ -37,6 +37,7 @@ struct query_engine {
     /* query_engine_prepare() sets these. types has an entry for each column of the statement, and
      * is NULL if all are SYNTAX_ANY. plan is zeroed if only SQLite understands the text. */
     const struct syntax_data_type *types;
+    const bool *fields_encoded; /* beside types; see plan_document_is_field() */
     struct plan plan;
     /* private to the engine */
     sqlite3 *db;
@@ -46,7 +47,7 @@ struct query_engine {
     struct syntax_error plan_error;
     struct query_binding_topic *bound_topics; /* see sql/query/binding.h */
     bool has_new_fields;                      /* since the query was bound */
-    bool has_new_time;                        /* a window has converted a field in this binding */
+    bool has_new_type;                        /* this binding has changed how a field is read */
     char *text; /* copy of the query text; table names in it may be rewritten */
     struct slice sql;
     char spellings[QUERY_TABLE_NAMES_MAX];

@@ -199,6 +199,13 @@ enum err query_fields_make_time(const struct query_fields *fields, struct query_
     return sql.failed ? ERR_NO_MEMORY : ERR_OK;
 }
 
+bool query_fields_may_encode(const struct query_field *field)
+{
+    const struct syntax_token type = {.kind = SYNTAX_WORD, .text = slice_text(field->json_type)};
+    return field->type.kind == SYNTAX_JSON && !field->computed && !field->key_place &&
+           (field->json_type ? syntax_token_is(&type, "JSON JSONB") : field->is_inferred);
+}
+
 enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more)
 {
     for (size_t i = 0; i < more->count; i++) {
@@ -219,6 +226,7 @@ enum err query_fields_merge(struct query_fields *fields, const struct query_fiel
         if (from->is_inferred) {
             field->type = from->type;
             field->format = from->format;
+            field->has_json_text = from->has_json_text;
             field->is_inferred = true;
         }
     }

@@ -14,6 +14,8 @@ enum query_fields_limit {
         1900, /* including fields that the query names; SQLite allows 2,000 columns */
 };
 
+#define QUERY_FIELDS_ENCODED "leat_encoded(?)" /* see fields_saved.c */
+
 struct query_field {
     char *name;     /* column name: unescaped UTF-8, unique even if case is ignored */
     char *spelling; /* preferred member name in a value; may differ from name in case */
@@ -35,6 +37,8 @@ struct query_field {
     bool is_strict;
     /* The type comes from a view or a schema; see query_fields_conversion(). */
     bool is_inferred;
+    bool is_encoded; /* its value is JSON text, also for a scalar; see query_fields_may_encode() */
+    bool has_json_text; /* of a view with a derived schema: the member is a string of JSON text */
     /* The type that the schemas of all sampled records give the field, or ANY. */
     struct syntax_data_type schema_type;
     uint8_t schema_scale; /* of such a TIMESTAMP: a number counts 10^-scale seconds */
@@ -91,6 +95,9 @@ bool query_fields_may_be_iso(const struct query_field *field);
  * ERR_NO_MEMORY. */
 NODISCARD enum err query_fields_make_time(const struct query_fields *fields,
                                           struct query_field *field);
+/* Returns true for a stored field of the type JSON. As a plain SQL value, its scalar is ambiguous:
+ * true is 1, and a string may spell an object. The dialect postgres therefore sets is_encoded. */
+bool query_fields_may_encode(const struct query_field *field);
 /* Adds the fields of another list that the first one lacks, and takes over the inferred types of
  * all. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more);

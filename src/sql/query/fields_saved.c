@@ -6,6 +6,8 @@
 // zone, the time column and the number of fields; then for each field its name, seen, its flags,
 // the kind, precision and scale of its type, its format, its place in the key, and its expression.
 // The placeholder follows only if there is one. Version 0.4 knows neither that nor IS_STRICT.
+// Version 0.5 does not know the later flags. A field with IS_ENCODED has QUERY_FIELDS_ENCODED as
+// its expression, by which a saved plan shows that without being loaded.
 #include <stdlib.h>
 
 #include "lib/base/varint.h"
@@ -14,7 +16,15 @@
 #define VERSION       1
 #define PRECISION_MAX 38
 
-enum flag { HAS_FRACTIONS = 1, IS_INFERRED = 2, IS_NUMERIC = 4, IS_STRICT = 8, FLAGS = 15 };
+enum flag {
+    HAS_FRACTIONS = 1,
+    IS_INFERRED = 2,
+    IS_NUMERIC = 4,
+    IS_STRICT = 8,
+    IS_ENCODED = 16,
+    HAS_JSON_TEXT = 32,
+    FLAGS = 63,
+};
 
 static void number_put(struct text *out, uint64_t number)
 {
@@ -43,13 +53,15 @@ void query_fields_save(const struct query_fields *fields, struct text *out)
         number_put(out, (field->has_fractions ? HAS_FRACTIONS : 0) |
                             (field->is_inferred ? IS_INFERRED : 0) |
                             (field->is_strict ? IS_STRICT : 0) |
+                            (field->is_encoded ? IS_ENCODED : 0) |
+                            (field->is_encoded && field->has_json_text ? HAS_JSON_TEXT : 0) |
                             (field->type.is_numeric ? IS_NUMERIC : 0));
         number_put(out, field->type.kind);
         number_put(out, field->type.precision);
         number_put(out, field->type.scale);
         number_put(out, field->format);
         number_put(out, field->key_place);
-        text_put(out, field->computed);
+        text_put(out, field->is_encoded ? QUERY_FIELDS_ENCODED : field->computed);
     }
     if (fields->placeholder)
         text_put(out, fields->placeholder);
@@ -118,6 +130,8 @@ static void field_take(struct loader *loader, struct query_fields *fields)
     uint32_t flags = number_take(loader, FLAGS);
     field->has_fractions = flags & HAS_FRACTIONS;
     field->is_strict = flags & IS_STRICT;
+    field->is_encoded = flags & IS_ENCODED;
+    field->has_json_text = flags & HAS_JSON_TEXT;
     field->is_inferred = flags & IS_INFERRED;
     field->type.is_numeric = flags & IS_NUMERIC;
     field->type.kind = (enum syntax_type)number_take(loader, SYNTAX_SPAN);
@@ -126,6 +140,12 @@ static void field_take(struct loader *loader, struct query_fields *fields)
     field->format = (enum syntax_format)number_take(loader, SYNTAX_FORMAT_BINARY_KEY);
     field->key_place = number_take(loader, QUERY_FIELDS_NAMED_MAX);
     field->computed = text_take(loader);
+    if (field->is_encoded) {
+        free(field->computed);
+        field->computed = NULL;
+        if (field->type.kind != SYNTAX_JSON || field->key_place > 0)
+            damaged(loader);
+    }
     fields->key_count += field->key_place > 0;
     if (!type_is_valid(field->type) || (field->key_place > 0 && field->computed))
         damaged(loader);

@@ -190,9 +190,10 @@ static void describe(struct query_key_lookup *lookup)
         const struct query_field *field = &fields->list[i];
         if (!is_read(lookup, i))
             continue;
-        text_add_format(out, "\n%u %s %d %d %d %d %d %d %u", field->name_size, field->spelling,
+        text_add_format(out, "\n%u %s %d %d %d %d %d %d %d %u", field->name_size, field->spelling,
                         query_fields_conversion(field), field->type.precision, field->type.scale,
-                        field->type.is_numeric, field->is_strict, field->format, field->key_place);
+                        field->type.is_numeric, field->is_strict, field->is_encoded, field->format,
+                        field->key_place);
         if (field->computed)
             query_fields_save(fields, out);
     }

@@ -58,12 +58,14 @@ enum err query_output_init(struct query_output *output, enum query_format format
     text_init(&output->text);
     output->names = calloc((size_t)output->count + 1, sizeof(*output->names));
     output->types = calloc((size_t)output->count + 1, sizeof(*output->types));
-    if (!output->names || !output->types)
+    output->is_decoded = calloc((size_t)output->count + 1, sizeof(*output->is_decoded));
+    if (!output->names || !output->types || !output->is_decoded)
         return ERR_NO_MEMORY;
     struct text name;
     text_init(&name);
     for (int i = 0; i < output->count; i++) {
         if (engine->types) {
+            output->is_decoded[i] = engine->fields_encoded[i];
             /* Without the option, even a declared BOOLEAN is 1 or 0. */
             output->types[i] = engine->types[i];
             output->types[i].is_numeric |= engine->types[i].kind == SYNTAX_BOOLEAN;
@@ -93,6 +95,8 @@ void query_output_deinit(struct query_output *output)
         text_deinit(&output->names[i]);
     free(output->names);
     free(output->types);
+    free(output->is_decoded);
+    text_deinit(&output->scratch);
     text_deinit(&output->text);
     *output = (struct query_output){0};
 }
@@ -146,7 +150,10 @@ void query_output_add_row(struct query_output *output, sqlite3_stmt *statement)
     struct text *out = &output->text;
     for (int i = 0; i < output->count; i++) {
         struct query_value value;
-        if (!query_value_read(sqlite3_column_value(statement, i), &value)) {
+        bool is_read = query_value_read(sqlite3_column_value(statement, i), &value);
+        if (is_read && output->is_decoded[i]) /* a field has the same form in both dialects */
+            value = query_value_decode(value, &output->scratch);
+        if (!is_read || output->scratch.failed) {
             out->failed = true;
         } else if (output->format == QUERY_FORMAT_CSV) {
             text_add_text(out, i ? "," : "");

@@ -11,6 +11,8 @@ struct query_output {
     enum query_format format;
     struct text *names;             /* JSON: each column's key, with quotes and colon */
     struct syntax_data_type *types; /* that decide the form of each column */
+    bool *is_decoded;               /* for each column; see plan_document_is_field() */
+    struct text scratch;
     int count;
     struct text text; /* output that has not been sent yet */
 };

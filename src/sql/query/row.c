@@ -388,6 +388,31 @@ static struct slice elements_convert(struct query_row *row, struct query_row_slo
     return out->failed ? json : text_slice(out);
 }
 
+/* Returns the member of a field with is_encoded as JSON text. */
+static struct query_value encoded_of(const struct query_row *row, const struct query_field *field,
+                                     struct slice json, struct text *scratch)
+{
+    enum query_json_kind kind = json.data ? query_json_kind(json) : QUERY_JSON_NULL;
+    struct query_value value = query_value_field(json, SYNTAX_JSON, scratch);
+    if (kind == QUERY_JSON_NULL) {
+        bool is_json_null =
+            json.data && field->is_inferred && json.data[-1] == QUERY_ROW_JSON_NULL[0];
+        value = is_json_null ? query_value_bytes(json) : value;
+    } else if (kind == QUERY_JSON_TEXT && value.type == SQLITE_TEXT) {
+        /* Debezium sends any JSON as a string, and other producers do so for objects and arrays. */
+        bool is_any =
+            field->has_json_text || row->context->fields->envelope == SYNTAX_ENVELOPE_DEBEZIUM;
+        bool is_nested = !field->is_inferred && value.bytes.size > 0 &&
+                         (value.bytes.data[0] == '{' || value.bytes.data[0] == '[');
+        if (!(is_any || is_nested) || !json_is_valid(value.bytes))
+            value = query_value_bytes(json);
+    } else if (kind != QUERY_JSON_NESTED && value.type != SQLITE_NULL) {
+        value = query_value_bytes(json);
+    }
+    value.mark = value.type == SQLITE_TEXT ? QUERY_VALUE_JSON : 0;
+    return value;
+}
+
 /* json is the field's member, or null. */
 static struct query_value convert(struct query_row *row, size_t index, struct slice json)
 {
@@ -418,7 +443,9 @@ static struct query_value convert(struct query_row *row, size_t index, struct sl
     }
     row->result = slot->number.failed ? SQLITE_NOMEM : row->result;
     text_clear(&slot->bytes);
-    if (query_fields_conversion(field) <= SYNTAX_JSON)
+    if (field->is_encoded)
+        value = encoded_of(row, field, input.json, &slot->bytes);
+    else if (query_fields_conversion(field) <= SYNTAX_JSON)
         value = query_value_field(input.json, query_fields_conversion(field), &slot->bytes);
     else if (!query_typed_read(&input, &slot->bytes, &value) && slot->is_read &&
              !query_row_is_unchanged(row, index))
@@ -479,11 +506,13 @@ static int prepare(struct query_row_context *context, size_t index, sqlite3_stmt
 static struct query_value known_field(struct query_row *row, size_t index)
 {
     struct query_row_slot *slot = &row->slots[index];
+    const struct query_field *field = &row->context->fields->list[index];
     struct query_value value = slot->value;
     if (slot->is_plain && !row->is_wrapped) {
-        value = query_value_field(query_row_json(row, index),
-                                  query_fields_conversion(&row->context->fields->list[index]),
-                                  &row->scratch);
+        struct slice json = query_row_json(row, index);
+        value = field->is_encoded
+                    ? encoded_of(row, field, json, &row->scratch)
+                    : query_value_field(json, query_fields_conversion(field), &row->scratch);
     } else if (slot->generation != row->generation) {
         slot->generation = row->generation;
         value = slot->value = convert(row, index, query_row_json(row, index));
@@ -509,6 +538,10 @@ static void compute(struct query_row *row, size_t index)
         size_t field = (size_t)column - QUERY_COLUMN_FIELDS;
         struct query_value argument =
             column < QUERY_COLUMN_FIELDS ? row->column(row->arg, column) : known_field(row, field);
+        /* The expression of a source does not depend on the dialect of its reader. */
+        if (column >= QUERY_COLUMN_FIELDS && row->context->fields->list[field].is_encoded)
+            argument = query_value_decode(argument, &slot->bytes);
+        row->result = slot->bytes.failed ? SQLITE_NOMEM : row->result;
         slot->is_unchanged |= column >= QUERY_COLUMN_FIELDS && query_row_is_unchanged(row, field);
         result = query_row_bind(statement, column + 1, &argument);
     }

@@ -22,6 +22,10 @@ void query_row_context_deinit(struct query_row_context *context); /* it may be u
 /* Returns a column of every topic (enum query_column) for the current record. */
 typedef struct query_value (*query_row_column_fn)(void *arg, int column);
 
+/* A view writes NULL as null, and the JSON null like this. Other readers of JSON see no difference.
+ */
+#define QUERY_ROW_JSON_NULL " null"
+
 struct query_row {
     /* Of the current record */
     enum query_envelope_change change;

@@ -181,6 +181,14 @@ struct query_value query_value_field(struct slice json, enum syntax_type type, s
     }
 }
 
+struct query_value query_value_decode(struct query_value value, struct text *scratch)
+{
+    bool is_scalar = value.type == SQLITE_TEXT && value.bytes.size > 0 &&
+                     query_json_kind(value.bytes) != QUERY_JSON_NESTED &&
+                     json_is_valid(value.bytes);
+    return is_scalar ? query_value_field(value.bytes, SYNTAX_JSON, scratch) : value;
+}
+
 /* --- SQLite and JSON -------------------------------------------------------------------------- */
 
 bool query_value_read(sqlite3_value *value, struct query_value *out)

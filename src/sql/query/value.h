@@ -41,6 +41,8 @@ struct query_value query_value_raw_headers(struct slice whole, struct text *scra
 /* Converts a member's JSON to the declared type, if that loses nothing. */
 struct query_value query_value_field(struct slice json, enum syntax_type type,
                                      struct text *scratch);
+/* Returns the value of a field with is_encoded as the field would have it without that. */
+struct query_value query_value_decode(struct query_value value, struct text *scratch);
 /* Converts a string that looks like a number, as numeric affinity does. */
 struct query_value query_value_numeric(struct query_value value, struct text *scratch);
 
