@@ -130,6 +130,31 @@ class AnalystsTest(corrected.CorrectedCase):
             "ORDER BY min(_offset)", dialect="postgres"),
             [(None, None), ("object", 0), ("string", 14), ("boolean", 2)])
 
+    def test_a_plain_view_of_json_keeps_its_dialect(self):
+        self.fill("either", "n INT, j JSON",
+                  [{"n": n, "j": j} for n, j in enumerate((True, 1, "x"))])
+        for dialect in corrected.DIALECTS:
+            self.values(f"CREATE VIEW as_{dialect} AS SELECT n, j, j::text AS t FROM either",
+                        dialect=dialect)
+        for dialect, kinds in ("sqlite", ["1", "1", "x"]), ("postgres", ["true", "1", '"x"']):
+            rows = self.values("SELECT a.t, b.t AS u, a.j::text AS v, b.j = 'x' AS w "
+                               "FROM as_sqlite a JOIN as_postgres b USING (n) ORDER BY n",
+                               dialect=dialect)
+            self.assertEqual(list(zip(*rows, strict=True)),
+                             [("1", "1", "x"), ("true", "1", '"x"'), tuple(kinds), (0, 0, 1)])
+
+    def test_a_computed_column_takes_json(self):
+        self.fill("derived", "j JSON, k AS j, kind AS jsonb_typeof(k), e AS to_jsonb(j)",
+                  [{"j": j} for j in (True, 1, "true", "x")], dialect="postgres")
+        self.check("kind", "derived", ["boolean", "number", "string", "string"], 4)
+        self.check("upper(k)", "derived", ["1", "1", "TRUE", "X"], 4)
+        for name in "k", "e", "greatest(j, 'null')", "nullif(j, '2.0')":
+            self.check("_offset", f"derived WHERE {name} = 'true'", [0], 4, ["postgres"])
+        self.check("j #>> '{}'", "derived", ["true", "1", "true", "x"], 4, ["postgres"])
+        self.check("least(j, '10', '9')::text", "derived", ["9", "1", '"true"', '"x"'], 4,
+                   ["postgres"])
+        self.check("_offset", "derived WHERE j = 'tr' || 'ue'", [2], 4, ["postgres"])
+
     def test_null_and_json_keep_their_form(self):
         self.gives("SELECT to_jsonb(shop) IS NULL AS a, to_jsonb(n)::text FROM sales WHERE n = 16",
                    [(1, "16")])

@@ -44,6 +44,8 @@ BESIDE_KEY = (
     "WHERE EXISTS (SELECT 1 FROM names a WHERE a._key = b.id)",
     "SELECT id FROM {} WHERE id IN (SELECT _key FROM names)",
     "SELECT id FROM {} b WHERE id = (SELECT _key FROM names WHERE _key = b.id)",
+    "SELECT id FROM {} b WHERE (SELECT _key FROM names WHERE _key = b.id || '') = id",
+    "SELECT n AS id FROM names JOIN (SELECT id AS n FROM {}) b ON n IS NOT DISTINCT FROM _key",
     "WITH RECURSIVE r(id, n) AS (SELECT id, 0 FROM {} UNION ALL SELECT r.id, 1 FROM r "
     "JOIN (SELECT DISTINCT _key FROM names) a ON a._key = r.id WHERE n = 0) "
     "SELECT id FROM r WHERE n",
@@ -114,6 +116,10 @@ class SameRowsTest(JoinCase):
                     rows = self.rows(query.format(side.format(topic)))
                     self.assertCountEqual([repr(row["id"]) for row in rows],
                                           [repr(value) for value in ids if value != "2"])
+        for keys in "names", "(SELECT _key FROM names GROUP BY _key)":
+            self.assertCountEqual(
+                self.rows(f"SELECT _key AS k FROM {keys} WHERE _key IN (SELECT id FROM mixed)"),
+                [{"k": key} for key in ("1", "1.5", "x")])
 
     def test_an_expression_may_fail_for_records_that_the_query_leaves_out(self):
         self.make_topic(1, name="codes")

@@ -127,6 +127,17 @@ class MeaningTest(DialectCase):
             answer = self.sql(f"SELECT {term} FROM {topic}", dialect="postgres")
             self.assertIn("Add a cast", answer.error["message"])
 
+    def test_a_parameter_beside_json_is_json(self):
+        values = True, 1, "1", "true", "a", {"b": 1}
+        topic = self.source("(id INT, j JSON)",
+                            *((n, {"id": n, "j": value}) for n, value in enumerate(values)))
+        with psycopg.connect(host="127.0.0.1", port=self.port, user="u") as connection:
+            connection.execute("SET dialect = postgres")
+            for n, value in enumerate(values):
+                for parameter in json.dumps(value), psycopg.types.json.Jsonb(value):
+                    found = connection.execute(f"SELECT id FROM {topic} WHERE j = %s", [parameter])
+                    self.assertEqual(found.fetchall(), [(n,)], value)
+
     def test_a_string_beside_an_undeclared_field(self):
         topic = self.source(None, *enumerate((
             {"id": 0, "n": 1, "b": True, "o": {"n": 1}, "m": 10},

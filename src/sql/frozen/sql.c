@@ -233,7 +233,7 @@ static sqlite3_stmt *prepare_adding(struct operator_planner *planner, const char
     sqlite3_stmt *statement = NULL;
     while (!planner->err && !statement) {
         for (size_t i = 0; i < planner->plan->summary.input_count; i++)
-            if (query_column_names_apply(&planner->plan->sources[i].fields, (char *)sql,
+            if (query_column_names_apply(&planner->plan->sources[i].fields, (char *)sql, true,
                                          planner->meter))
                 operator_plan_fail(planner, SQLITE_ERROR);
         operator_plan_connect(planner);

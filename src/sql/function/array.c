@@ -287,6 +287,10 @@ void function_array_path(struct function_call *call)
     struct json_token found = {.source = function_call_text(call, 0)};
     if (walk.reader.error)
         function_call_reject(call, 0, "valid JSON");
+    if (call->count == 1 && walk.kind == JSON_NULL) { /* an empty path unwraps a scalar */
+        json_reader_init(&walk.reader, found.source);
+        (void)json_next(&walk.reader, &found);
+    }
     for (int i = 1; i < call->count && found.source.data; i++) {
         struct slice step = function_call_text(call, i);
         int64_t index = 0;

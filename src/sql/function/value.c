@@ -36,25 +36,37 @@ int function_value_compare(sqlite3_value *a, sqlite3_value *b)
     return (order > 0) - (order < 0);
 }
 
-static void choose(struct function_call *call, int direction)
+/* The last count arguments are compared, and one of the first count is returned. */
+static void choose(struct function_call *call, int count, int direction)
 {
-    sqlite3_value *best = NULL;
-    for (int i = 0; i < call->count; i++)
-        if (function_call_type(call, i) != SQLITE_NULL &&
-            (!best || function_value_compare(call->values[i], best) * direction > 0))
-            best = call->values[i];
-    if (best)
-        sqlite3_result_value(call->context, best);
+    sqlite3_value **keys = call->values + call->count - count;
+    int best = -1;
+    for (int i = 0; i < count; i++)
+        if (sqlite3_value_type(keys[i]) != SQLITE_NULL &&
+            (best < 0 || function_value_compare(keys[i], keys[best]) * direction > 0))
+            best = i;
+    if (best >= 0)
+        sqlite3_result_value(call->context, call->values[best]);
 }
 
 void function_value_greatest(struct function_call *call)
 {
-    choose(call, 1);
+    choose(call, call->count, 1);
 }
 
 void function_value_least(struct function_call *call)
 {
-    choose(call, -1);
+    choose(call, call->count, -1);
+}
+
+void function_value_greatest_by(struct function_call *call)
+{
+    choose(call, call->count / 2, 1);
+}
+
+void function_value_least_by(struct function_call *call)
+{
+    choose(call, call->count / 2, -1);
 }
 
 void function_value_rand(struct function_call *call)

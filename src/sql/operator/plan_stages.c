@@ -92,7 +92,7 @@ static void spellings_apply(struct operator_planner *planner)
     struct slice sql = planner->binding->bound.sql;
     char *copy = (char *)operator_plan_format(planner, "%.*s", (int)sql.size, sql.data);
     for (size_t i = 0; i < plan->summary.input_count && !planner->err; i++)
-        if (query_column_names_apply(&plan->sources[i].fields, copy, planner->meter)) {
+        if (query_column_names_apply(&plan->sources[i].fields, copy, true, planner->meter)) {
             OPERATOR_REFUSE(planner, 0, "%s", planner->meter->diag.text);
             planner->err = planner->meter->err;
         }

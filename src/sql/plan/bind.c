@@ -110,6 +110,7 @@ static void run_pass(struct binder *binder, const struct syntax_results *columns
     binder->needs_pass = false;
     binder->use_next = &binder->uses;
     binder->views = NULL;
+    plan->key_partners = NULL;
     binder->deferred = NULL;
     binder->deferred_end = &binder->deferred;
     if (columns)

@@ -93,12 +93,13 @@ static void bind_order(struct binder *binder, struct syntax_order *list)
 }
 
 /* Returns true if the argument may be JSON text. SQLite would order such text by its bytes. */
-static bool takes_document(const struct syntax_expr *call, enum function_argument takes)
+static bool takes_document(const struct binder *binder, const struct syntax_expr *call,
+                           enum function_argument takes)
 {
     if (is(call, "concat concat_ws format"))
-        return true;
+        return plan_dialect_is_on(binder);
     if (takes == FUNCTION_TAKES_COMMON)
-        return !is(call, "greatest least min max") || !call->operands->next;
+        return plan_dialect_is_on(binder) && (!is(call, "min max") || !call->operands->next);
     return takes == FUNCTION_TAKES_JSON ||
            (takes == FUNCTION_TAKES_ANY &&
             (is(call, "count") ||
@@ -118,7 +119,7 @@ static void bind_parts(struct binder *binder, struct syntax_expr *call,
                                              "millisecond microsecond"))
             plan_node_replace(argument, plan_node_quoted(binder, argument->names[0]));
         plan_expr_bind(binder, argument);
-        if (!function || !takes_document(call, takes))
+        if (!function || !takes_document(binder, call, takes))
             plan_document_decode(binder, argument);
     }
     if (call->filter)
@@ -310,6 +311,11 @@ static struct arguments convert_arguments(struct binder *binder, struct syntax_e
     arguments.common = plan_type_unify(binder, common, common_count);
     if (is(call, "nullif") && common_count == 2)
         plan_idiom_adapt(binder, common, common_count, false);
+    bool compares_field = is(call, "nullif") && common_count == 2 &&
+                          arguments.common.kind == SYNTAX_JSON &&
+                          (plan_document_is_field(common[0]) || plan_document_is_field(common[1]));
+    for (size_t i = 0; i < common_count && compares_field; i++)
+        plan_document_normalize(binder, common[i]);
     arguments.shape = plan_nested_common(common, common_count);
     return arguments;
 }
@@ -650,6 +656,7 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
         bool is_to_json = is(call, "to_json to_jsonb");
         bool is_object = is(call, "json_object_agg jsonb_object_agg");
         bind_known(binder, call, function_find(call->text, plan_node_count(call->operands)));
+        plan_order_choose(binder, call);
         if (is_object) /* SQLite would write a member without a name */
             plan_node_call(binder, call->operands, "leat_name");
         if (is_to_json) /* it is NULL for NULL */

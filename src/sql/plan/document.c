@@ -34,8 +34,10 @@ static bool selects_argument(const struct syntax_expr *expr)
 {
     return expr->operands &&
            (expr->reference ||
-            plan_node_is(expr->text, "coalesce ifnull nullif min max lag lead first_value "
-                                     "last_value nth_value arg_min arg_max any_value"));
+            plan_node_is(
+                expr->text,
+                "coalesce ifnull nullif min max lag lead first_value "
+                "last_value nth_value arg_min arg_max any_value leat_greatest leat_least"));
 }
 
 static bool is_encoded_field(const struct syntax_expr *expr)
@@ -69,9 +71,13 @@ static const struct syntax_expr *source_of(const struct syntax_expr *expr)
 bool plan_document_is_encoded(const struct syntax_expr *expr)
 {
     expr = source_of(expr);
-    return expr &&
-           (is_encoded_field(expr) || (expr->operands && expr->type.kind == SYNTAX_JSON &&
-                                       !plan_node_is(expr->text, "leat_member leat_subscript")));
+    if (!expr)
+        return false;
+    if (expr->from && expr->column < expr->from->columns.count)
+        return is_encoded_field(expr) || expr->from->columns.list[expr->column].is_json_text;
+    return (expr->operands || expr->kind == SYNTAX_EXPR_PARAMETER) &&
+           expr->type.kind == SYNTAX_JSON &&
+           !plan_node_is(expr->text, "leat_member leat_subscript");
 }
 
 bool plan_document_is_field(const struct syntax_expr *expr)
@@ -101,12 +107,13 @@ void plan_document_decode(struct binder *binder, struct syntax_expr *expr)
 void plan_document_decode_mixed(struct binder *binder, struct syntax_expr **list, size_t count,
                                 bool compares)
 {
-    bool is_mixed = false;
+    bool is_mixed = !plan_dialect_is_on(binder);
     for (size_t i = 0; i < count; i++) {
         enum syntax_type kind = list[i]->type.kind;
-        bool may_be_json = kind == SYNTAX_JSON || plan_node_is_null(list[i]) ||
-                           (kind == SYNTAX_ANY && list[i]->kind == SYNTAX_EXPR_PARAMETER) ||
-                           (compares && (kind == SYNTAX_TEXT || kind == SYNTAX_ANY));
+        bool is_given =
+            list[i]->kind == SYNTAX_EXPR_PARAMETER || list[i]->kind == SYNTAX_EXPR_LITERAL;
+        bool may_be_json = kind == SYNTAX_JSON || (kind == SYNTAX_ANY && (compares || is_given)) ||
+                           (kind == SYNTAX_TEXT && compares && is_given);
         is_mixed |= !may_be_json;
     }
     for (size_t i = 0; i < count && is_mixed; i++)
@@ -244,7 +251,7 @@ void plan_document_mark(struct binder *binder, struct syntax_query *query)
             if (!plan_document_is_passed(binder, expr) || !plan_document_is_encoded(expr))
                 continue;
             bool is_of_star = expr->range.begin == expr->range.end;
-            if (is_of_star && core->from->topic && !core->is_distinct)
+            if (is_of_star && core->from && core->from->topic && !core->is_distinct)
                 continue; /* a field has its mark, and the * may copy the record */
             if (is_of_star)
                 plan_query_expand(core);

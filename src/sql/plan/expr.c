@@ -141,26 +141,32 @@ const struct syntax_result *plan_expr_column_behind(const struct syntax_expr *va
     return is_column ? &value->from->columns.list[value->column] : NULL;
 }
 
-static bool is_key(const struct syntax_expr *value)
-{
-    const struct syntax_result *column = plan_expr_column_behind(value);
-    return column && plan_node_is(column->name, "_key");
-}
-
 /* A numeric field matches the keys that spell its number. In the list of IN, only the affinity of
  * the left side counts. */
-static void convert_beside_key(struct binder *binder, struct syntax_expr **cells, size_t count,
-                               bool is_list)
+static void convert_beside_key(struct binder *binder, const struct syntax_expr *comparison,
+                               struct syntax_expr **cells, size_t count)
 {
-    bool has_field = false, has_key = false;
+    struct plan *plan = binder->plan;
+    bool is_list = comparison->kind == SYNTAX_EXPR_IN && !comparison->query;
+    const struct syntax_result *field = NULL;
+    bool has_key = false;
     for (size_t i = 0; i < count && binder->request->is_ad_hoc; i++) {
         const struct syntax_result *column = plan_expr_column_behind(cells[i]);
-        has_field |= column && column->is_converted_beside_key && (i == 0 || !is_list);
-        has_key |= is_key(cells[i]);
+        if (column && column->is_numeric_beside_key && (i == 0 || !is_list))
+            field = column;
+        has_key |= column && plan_node_is(column->name, "_key");
     }
-    for (size_t i = 0; i < count && has_field && has_key; i++)
+    if (!field || !has_key)
+        return;
+    struct plan_constant *partner = plan_node_array(binder, 1, sizeof(*partner));
+    *partner = (struct plan_constant){.next = plan->key_partners, .column = field->name};
+    plan->key_partners = partner;
+    /* A topic's own _key is looked up, and its value is not reused. */
+    bool is_own_key =
+        cells[0]->from && !cells[0]->from->query && plan_expr_column_behind(cells[0]) != field;
+    plan->has_key_list |= comparison->query && !is_own_key;
+    for (size_t i = 0; i < count && binder->request->converts_keys; i++)
         plan_node_call(binder, cells[i], PLAN_NUMERIC);
-    binder->has_converted_key |= has_field && has_key;
 }
 
 /* Converts the operands of a comparison to common types. An operand is a value, a row or a
@@ -195,11 +201,10 @@ static void compare(struct binder *binder, struct syntax_expr *expr)
     for (size_t column = 0; column < width; column++) {
         plan_document_decode_mixed(binder, cells, cell_count, true);
         plan_type_compare(binder, cells, cell_count);
-        convert_beside_key(binder, cells, cell_count, is_list && !query);
+        convert_beside_key(binder, expr, cells, cell_count);
         plan_idiom_adapt(binder, cells, count, is_list);
         if (query)
             plan_idiom_adapt_column(binder, cells[count], cells[0]);
-        binder->plan->has_key_list |= query && is_key(cells[count]);
         for (size_t i = 0; i < cell_count; i++)
             cells[i] = cells[i]->next;
     }
@@ -497,6 +502,9 @@ static void bind_operation(struct binder *binder, struct syntax_expr *expr)
     struct syntax_expr *first = expr->operands, *second = first ? first->next : NULL;
     for (struct syntax_expr *operand = first; operand; operand = operand->next) {
         bind_node(binder, operand);
+        if (!plan_dialect_is_on(binder) &&
+            !(operand == first && syntax_tree_is_operator(expr, "-> ->>")))
+            plan_document_decode(binder, operand);
         if (!is_sign)
             refuse_months(binder, operand);
     }

@@ -181,7 +181,7 @@ static void bind_recursive(struct binder *binder, struct syntax_from *from)
         const struct syntax_expr *first = named.query->cores->columns.list[i].expr;
         const struct syntax_result *behind = first ? plan_expr_column_behind(first) : NULL;
         from->columns.list[i].time = (struct syntax_time){0};
-        from->columns.list[i].is_converted_beside_key = behind && behind->is_converted_beside_key;
+        from->columns.list[i].is_numeric_beside_key = behind && behind->is_numeric_beside_key;
     }
     recursion->is_used = true;
 }

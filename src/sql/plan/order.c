@@ -103,6 +103,26 @@ void plan_order_key(struct binder *binder, struct syntax_expr *expr)
         time_convert(binder, expr);
 }
 
+void plan_order_choose(struct binder *binder, struct syntax_expr *call)
+{
+    struct syntax_expr *value = call->operands;
+    if (call->kind != SYNTAX_EXPR_CALL || !plan_node_is(call->text, "greatest least") ||
+        call->type.kind != SYNTAX_JSON)
+        return;
+    while (value && !is_json_value(binder, value))
+        value = value->next;
+    if (!value)
+        return;
+    value = call->operands;
+    for (size_t count = plan_node_count(value); count > 0; count--, value = value->next) {
+        struct syntax_expr *key = plan_node_copy(binder, value);
+        json_convert(binder, key);
+        plan_node_append(call, key);
+    }
+    call->text = slice_text(plan_node_is(call->text, "least") ? "leat_least" : "leat_greatest");
+    call->is_changed = true;
+}
+
 void plan_order_extreme(struct binder *binder, struct syntax_expr *call)
 {
     struct syntax_expr *value = call->operands;

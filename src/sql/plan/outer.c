@@ -93,7 +93,7 @@ void plan_outer_note(struct binder *binder, const struct binder_scope *scope,
 {
     bool may = may_rewrite(binder, scope);
     bool may_compare = scope->core->from && (scope->outer || scope->item_count > 1);
-    if (may || (binder->has_converted_key && may_compare && may_expand(scope)))
+    if (may || (binder->request->converts_keys && may_compare && may_expand(scope)))
         plan_window_defer(binder, (struct binder_deferred){.core = scope->core,
                                                            .joins_of = query,
                                                            .has_only_keys = !may});
@@ -432,7 +432,7 @@ void plan_outer_write(struct binder *binder, const struct binder_deferred *noted
                               .query = noted->joins_of};
     struct syntax_core *core = noted->core;
     bool has_star = false, has_copy = !noted->has_only_keys && outer_joins_copy(&rewrite, core);
-    if (binder->has_converted_key)
+    if (binder->request->converts_keys)
         has_copy |= converted_copy(&rewrite, core, &core->from);
     if (!noted->has_only_keys)
         estimate_raise(&rewrite, &core->from);

@@ -16,7 +16,7 @@
 #define PLAN_PROBE_PREFIX "leat_probe_"
 #define PLAN_PROBES_MAX   64 /* further equalities of expressions only filter */
 
-/* The function that converts both sides if a column with is_converted_beside_key meets _key. */
+/* The function that converts both sides of a comparison with _key; see converts_keys. */
 #define PLAN_NUMERIC "leat_numeric"
 
 /* The table function and the functions that the SQL of match.c calls. A saved plan shows by the
@@ -66,10 +66,12 @@ struct plan_request {
     bool has_untyped_parameters; /* none is inferred: their values are converted like fields */
     bool is_ad_hoc;              /* unknown names and functions are left for SQLite to report */
     bool hashes_groups;          /* the caller has the functions that group.c calls */
+    bool converts_keys;          /* no field has an affinity for its comparisons with _key */
     enum plan_meaning meaning;
 };
 
-/* A column that a condition equates with a parameter, or with another value without columns. */
+/* A column of a topic. A *constant* is equated with a parameter, or another value without columns.
+ */
 struct plan_constant {
     struct plan_constant *next;
     struct slice topic, column;
@@ -88,13 +90,15 @@ struct plan {
     size_t match_count;
     size_t table_count; /* uses of topics and system tables */
     struct plan_constant *constants;
+    struct plan_constant
+        *key_partners;         /* the numeric fields that meet _key, without their topics */
     const char *warning;       /* about a form that PostgreSQL reads differently, or NULL */
     enum plan_meaning meaning; /* as in the request */
     bool has_groups;           /* it calls the functions of group.c */
-    bool has_key_list;         /* the subquery of an IN returns _key */
-    bool has_random_column;    /* in a subquery, which SQLite would evaluate at each use */
-    bool is_deterministic;     /* it calls nothing like now() or random() */
-    bool is_parsed;            /* also set after an error, unless the parser reported it */
+    bool has_key_list; /* an IN compares one with _key, and may convert its left side in place */
+    bool has_random_column; /* in a subquery, which SQLite would evaluate at each use */
+    bool is_deterministic;  /* it calls nothing like now() or random() */
+    bool is_parsed;         /* also set after an error, unless the parser reported it */
 };
 
 static inline bool plan_has(const struct plan *plan, enum plan_correction correction)
@@ -105,7 +109,8 @@ static inline bool plan_has(const struct plan *plan, enum plan_correction correc
 /* Returns true if a string in this bound JSON has its quotes. That of a member has lost them. */
 bool plan_document_is_encoded(const struct syntax_expr *expr);
 /* Returns true if it comes from a topic's column with is_encoded_field. Such JSON is decoded where
- * PostgreSQL would refuse JSON, so that j + 1 and upper(j) work in both dialects. */
+ * PostgreSQL would refuse JSON, so that j + 1 and upper(j) work, and by all operators of the
+ * dialect sqlite. */
 bool plan_document_is_field(const struct syntax_expr *expr);
 /* The same for a JSON column of a result. */
 bool plan_document_returns_field(struct syntax_query *query, size_t column);

@@ -126,11 +126,10 @@ struct binder {
     struct slice time_column; /* that a window names in the item that is being bound */
     size_t work;
     size_t group_work;
-    size_t random_count;    /* of the calls such as random() that have been bound */
-    size_t call_depth;      /* of the deepest expansion of a function in the current argument */
-    bool has_converted_key; /* a comparison calls PLAN_NUMERIC */
-    bool has_collation;     /* the statement has the word COLLATE */
-    bool needs_pass;        /* a field or the type of a parameter became known too late */
+    size_t random_count; /* of the calls such as random() that have been bound */
+    size_t call_depth;   /* of the deepest expansion of a function in the current argument */
+    bool has_collation;  /* the statement has the word COLLATE */
+    bool needs_pass;     /* a field or the type of a parameter became known too late */
     struct text scratch;
     enum err err;
     enum syntax_fault fault; /* of the refusal that follows */
@@ -335,7 +334,7 @@ bool plan_probe_is_marked(const struct syntax_result *column);
 /* Returns true for a value that is json or jsonb in PostgreSQL, and not an array. */
 bool plan_document_is(const struct syntax_expr *expr);
 /* These decode a value for which plan_document_is_field() holds. The second does so if another
- * value of the list is not JSON. In a comparison, text and ANY count as JSON. */
+ * value of the list is not JSON. In a comparison, a string literal and ANY count as JSON. */
 void plan_document_decode(struct binder *binder, struct syntax_expr *expr);
 void plan_document_decode_mixed(struct binder *binder, struct syntax_expr **list, size_t count,
                                 bool compares);
@@ -390,6 +389,8 @@ bool plan_order_needs_key(const struct binder *binder, const struct syntax_expr 
 void plan_order_key(struct binder *binder, struct syntax_expr *expr);
 /* Makes min() or max() of such a value choose by its key. */
 void plan_order_extreme(struct binder *binder, struct syntax_expr *call);
+/* Makes a bound greatest() or least() of JSON compare by value. */
+void plan_order_choose(struct binder *binder, struct syntax_expr *call);
 
 /* --- name.c --- */
 

@@ -52,15 +52,17 @@ enum err query_binding_find(struct query_engine *engine, struct slice name,
     return engine->meter->err;
 }
 
-/* All uses of a topic share its table. A plain view in the dialect sqlite needs plain values. */
-static void json_form_choose(struct query_engine *engine, struct query_topic *topic,
+/* All uses of a topic share its table. The binder decodes a field for those in the dialect sqlite.
+ */
+static void json_form_choose(struct query_engine *engine, struct query_fields *fields,
                              enum syntax_dialect dialect)
 {
-    topic->has_sqlite_use |= dialect == SYNTAX_SQLITE;
-    for (size_t i = 0; i < topic->fields.count; i++) {
-        struct query_field *field = &topic->fields.list[i];
-        engine->has_new_type |= field->is_encoded && topic->has_sqlite_use;
-        field->is_encoded = !topic->has_sqlite_use && query_fields_may_encode(field);
+    if (dialect != SYNTAX_POSTGRES && engine->dialect != SYNTAX_POSTGRES)
+        return;
+    for (struct query_field *field = fields->list; field < fields->list + fields->count; field++) {
+        bool encodes = !field->is_encoded && query_fields_may_encode(field);
+        engine->has_new_type |= encodes && engine->dialect != SYNTAX_POSTGRES;
+        field->is_encoded |= encodes;
     }
 }
 
@@ -74,7 +76,7 @@ static enum err describe_topic(struct query_engine *engine, struct query_topic *
     bool converts = query_fields_may_be_iso(time);
     enum err err = converts ? query_fields_make_time(&topic->fields, time) : ERR_OK;
     engine->has_new_type |= converts;
-    json_form_choose(engine, topic, from->dialect);
+    json_form_choose(engine, &topic->fields, from->dialect);
     if (!err)
         err = query_describe(&topic->fields, time ? time_column : SLICE_NULL, &engine->plan_arena,
                              out);
@@ -238,7 +240,8 @@ enum err query_binding_bind(struct query_engine *engine)
                                          .parameter_count = engine->parameter_count,
                                          .has_untyped_parameters = engine->has_untyped_parameters,
                                          .is_ad_hoc = true,
-                                         .hashes_groups = true};
+                                         .hashes_groups = true,
+                                         .converts_keys = engine->converts_keys};
     if (engine->time_zone.data && check_zone(engine))
         return engine->meter->err;
     enum err err;

@@ -9,6 +9,7 @@
 struct naming {
     struct query_fields *fields;
     struct query_meter *meter;
+    bool has_key_affinity;
 };
 
 static void name_is_used(void *arg, struct slice name, bool is_compared_with_key)
@@ -18,7 +19,7 @@ static void name_is_used(void *arg, struct slice name, bool is_compared_with_key
     struct query_field *field = query_fields_find(naming->fields, name);
     if (!field)
         return;
-    field->is_compared_with_key |= is_compared_with_key && !field->is_converted_beside_key;
+    field->is_compared_with_key |= is_compared_with_key && naming->has_key_affinity;
     if (field->is_named && field->is_ambiguous && !slice_equal_text(name, field->spelling)) {
         meter->err = ERR_INVALID;
         diag_set(&meter->diag,
@@ -34,9 +35,10 @@ static void name_is_used(void *arg, struct slice name, bool is_compared_with_key
         memcpy(field->name, name.data, name.size);
 }
 
-enum err query_column_names_apply(struct query_fields *fields, char *sql, struct query_meter *meter)
+enum err query_column_names_apply(struct query_fields *fields, char *sql, bool has_key_affinity,
+                                  struct query_meter *meter)
 {
-    query_table_names_visit(sql, name_is_used, &(struct naming){fields, meter});
+    query_table_names_visit(sql, name_is_used, &(struct naming){fields, meter, has_key_affinity});
     return meter->err;
 }
 
@@ -44,8 +46,22 @@ static bool has_numeric_beside_key(const struct query_engine *engine)
 {
     for (const struct query_topic *topic = engine->topics; topic; topic = topic->next)
         for (size_t i = 0; i < topic->fields.count; i++)
-            if (query_fields_is_numeric_beside_key(&topic->fields.list[i]))
+            if (topic->fields.list[i].is_compared_with_key &&
+                query_fields_is_numeric_beside_key(&topic->fields.list[i]))
                 return true;
+    return false;
+}
+
+/* The tokens show only a name that stands right beside _key, while the binder follows aliases. */
+static bool lacks_affinity(const struct query_engine *engine)
+{
+    for (const struct plan_constant *partner = engine->plan.key_partners; partner;
+         partner = partner->next)
+        for (const struct query_topic *topic = engine->topics; topic; topic = topic->next) {
+            const struct query_field *field = query_fields_find(&topic->fields, partner->column);
+            if (field && !field->is_compared_with_key)
+                return true;
+        }
     return false;
 }
 
@@ -53,10 +69,9 @@ enum err query_column_names_check_affinity(struct query_engine *engine, sqlite3_
                                            bool *out_is_unsafe)
 {
     sqlite3_stmt *steps = NULL;
-    *out_is_unsafe = false;
-    if (sqlite3_stmt_isexplain(statement) || !has_numeric_beside_key(engine))
+    *out_is_unsafe = engine->plan.has_key_list || lacks_affinity(engine);
+    if (*out_is_unsafe || sqlite3_stmt_isexplain(statement) || !has_numeric_beside_key(engine))
         return ERR_OK;
-    *out_is_unsafe = engine->plan.has_key_list;
     char *text = sqlite3_mprintf("EXPLAIN QUERY PLAN %s", sqlite3_sql(statement));
     bool was_trusted = engine->is_trusted;
     engine->is_trusted = true;
@@ -74,13 +89,11 @@ enum err query_column_names_check_affinity(struct query_engine *engine, sqlite3_
 
 void query_column_names_drop_affinity(struct query_engine *engine)
 {
+    engine->converts_keys = true;
     for (struct query_topic *topic = engine->topics; topic; topic = topic->next)
         for (size_t i = 0; i < topic->fields.count; i++) {
-            struct query_field *field = &topic->fields.list[i];
-            if (!query_fields_is_numeric_beside_key(field))
-                continue;
-            field->is_compared_with_key = false;
-            field->is_converted_beside_key = topic->is_changed = true;
+            topic->is_changed |= topic->fields.list[i].is_compared_with_key;
+            topic->fields.list[i].is_compared_with_key = false;
         }
 }
 

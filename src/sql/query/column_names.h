@@ -8,11 +8,11 @@
  * ERR_INVALID, with a message in the meter's diag, if the query uses two fields that differ only in
  * case. */
 NODISCARD enum err query_column_names_apply(struct query_fields *fields, char *sql,
-                                            struct query_meter *meter);
+                                            bool has_key_affinity, struct query_meter *meter);
 /* A field that is compared with _key has numeric affinity, although it may hold strings. That is
  * unsafe if the statement stores a subquery: SQLite 3.40 then converts the strings that spell
- * numbers, and later versions miss them in an automatic index. These also convert the left side of
- * IN in place. Errors: ERR_NO_MEMORY, and those of the meter. */
+ * numbers, and later versions miss them in an automatic index. It is also unsafe in most forms of
+ * IN, and if the field has not got the affinity. Errors: ERR_NO_MEMORY, and those of the meter. */
 NODISCARD enum err query_column_names_check_affinity(struct query_engine *engine,
                                                      sqlite3_stmt *statement, bool *out_is_unsafe);
 /* Leaves the conversion of those fields to the binder, and marks their topics as changed. */

@@ -8,6 +8,9 @@
 #include "sql/query/topic.h"
 
 #define ARENA_SIZE_MAX (64 << 20)
+/* A saved plan has only the text of an expression, so these two spellings carry facts about it. */
+#define ENCODED_ARGUMENT "leat_encoded(?%zu)"
+#define PASSED_FIELD     "/* field */"
 
 bool query_computed_next(struct slice *rest, int *out_column)
 {
@@ -20,6 +23,18 @@ bool query_computed_next(struct slice *rest, int *out_column)
             return true;
         }
     return false;
+}
+
+bool query_computed_takes_encoded(const char *sql, int column)
+{
+    char argument[sizeof(ENCODED_ARGUMENT) + 20];
+    (void)snprintf(argument, sizeof(argument), ENCODED_ARGUMENT, (size_t)column + 1);
+    return strstr(sql, argument) != NULL;
+}
+
+bool query_computed_passes_field(const char *sql)
+{
+    return strncmp(sql, PASSED_FIELD, strlen(PASSED_FIELD)) == 0;
 }
 
 static enum err refuse(struct syntax_error *error, size_t offset, const char *message)
@@ -47,7 +62,8 @@ static bool print_name(void *arg, const struct syntax_expr *expr, struct text *o
 {
     if (expr->kind != SYNTAX_EXPR_NAME)
         return false;
-    text_add_format(out, " ?%zu ", expr->column + 1);
+    text_add_format(out, plan_document_is_field(expr) ? " " ENCODED_ARGUMENT : " ?%zu ",
+                    expr->column + 1);
     return true;
 }
 
@@ -68,7 +84,12 @@ static enum err column_bind(struct plan_request request, const struct syntax_res
                       "record, use _timestamp.");
     const struct syntax_printer printer = {
         .tree = &plan.tree, .out = &sql, .is_canonical = true, .replace = print_name};
+    bool passes_field = plan_document_is_field(expr);
+    text_add_text(&sql, passes_field ? PASSED_FIELD : "");
     syntax_tree_print_expr(&printer, expr);
+    field->computes_json_text = !passes_field && expr->type.kind == SYNTAX_JSON &&
+                                plan_document_is_encoded(expr) &&
+                                plan_has(&plan, PLAN_JSON_SCALARS);
     field->computed = sql.data;
     field->type = expr->type;
     field->type.is_numeric = false;
@@ -83,6 +104,8 @@ enum err query_computed_bind(struct query_fields *fields, const struct syntax_st
     struct arena arena, scratch;
     struct plan_topic topic = {0};
     enum err err = ERR_OK;
+    bool encodes =
+        source->options.dialect == SYNTAX_POSTGRES && plan_meaning_has(meaning, PLAN_JSON_SCALARS);
     arena_init(&arena, 0);
     arena_init(&scratch, ARENA_SIZE_MAX);
     for (size_t i = 0; i < source->column_count && !err; i++) {
@@ -102,6 +125,12 @@ enum err query_computed_bind(struct query_fields *fields, const struct syntax_st
                                            .time_zone = source->options.time_zone,
                                            .meaning = meaning};
             topic.columns.count = QUERY_COLUMN_FIELDS + (size_t)(field - fields->list);
+            for (size_t j = QUERY_COLUMN_FIELDS; j < topic.columns.count; j++) {
+                const struct query_field *earlier = &fields->list[j - QUERY_COLUMN_FIELDS];
+                topic.columns.list[j].is_json_text = earlier->computes_json_text;
+                topic.columns.list[j].is_encoded_field =
+                    encodes && query_fields_may_encode(earlier);
+            }
             err = column_bind(request, &topic.columns, field);
             while (err == ERR_INVALID && is_stored && ++request.meaning < PLAN_MEANING_COUNT)
                 err = column_bind(request, &topic.columns, field);

@@ -19,3 +19,9 @@ NODISCARD enum err query_computed_check(const struct syntax_statement *statement
                                         struct syntax_error *error);
 /* Takes the next use of a column from the rest of query_field.computed. */
 NODISCARD bool query_computed_next(struct slice *rest, int *out_column);
+
+/* In the dialect postgres, an expression takes a JSON field as JSON text. */
+bool query_computed_takes_encoded(const char *sql, int column);
+/* Returns true if the expression also returns such a field. Its result is JSON text, which a reader
+ * without is_encoded must decode. */
+bool query_computed_passes_field(const char *sql);

@@ -82,7 +82,8 @@ enum err query_describe(struct query_fields *fields, struct slice time_column, s
         list[i].name = arena_copy(arena, slice_text(field->name));
         list[i].type = field->type;
         list[i].is_encoded_field = field->is_encoded;
-        list[i].is_converted_beside_key = field->is_converted_beside_key;
+        list[i].is_numeric_beside_key = query_fields_is_numeric_beside_key(field);
+        list[i].is_json_text = field->computes_json_text;
         const struct syntax_shape shape = shape_of(field);
         list[i].shape = (struct syntax_shape){shape.kind, arena_copy(arena, shape.text)};
         if (!list[i].name.data || (shape.text.data && !list[i].shape.text.data))

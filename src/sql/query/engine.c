@@ -328,7 +328,8 @@ static enum err create_topic_table(struct query_engine *engine, const char *name
     bool needs_latest = topic->is_changing && !engine->is_tail && !engine->plan.sql.data;
     enum err err = needs_latest ? text_use_latest(engine, real) : ERR_OK;
     if (!err)
-        err = query_column_names_apply(&topic->fields, engine->text, engine->meter);
+        err = query_column_names_apply(&topic->fields, engine->text, !engine->converts_keys,
+                                       engine->meter);
     return err ? err : create_table(engine, "main", name, "leat_topic");
 }
 
@@ -339,7 +340,8 @@ static enum err recreate_topic_table(struct query_engine *engine, struct query_t
     sqlite3_free(sql);
     topic->is_changed = false;
     enum err err = result ? query_engine_fail(engine, result)
-                          : query_column_names_apply(&topic->fields, engine->text, engine->meter);
+                          : query_column_names_apply(&topic->fields, engine->text,
+                                                     !engine->converts_keys, engine->meter);
     return err ? err : create_table(engine, "main", topic->table, "leat_topic");
 }
 

@@ -59,6 +59,7 @@ struct query_engine {
     const struct query_table *systems[QUERY_ENGINE_TABLES_MAX];
     size_t system_count;
     size_t table_count;    /* topics plus system tables */
+    bool converts_keys;    /* see query_column_names_drop_affinity() */
     bool is_counting;      /* count-only query: a row represents many records (sql/query/count.h) */
     bool counts_times;     /* the rows also carry a partition's minimum and maximum timestamp */
     int64_t row_count;     /* number of records that the current row represents */

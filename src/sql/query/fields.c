@@ -202,7 +202,9 @@ enum err query_fields_make_time(const struct query_fields *fields, struct query_
 bool query_fields_may_encode(const struct query_field *field)
 {
     const struct syntax_token type = {.kind = SYNTAX_WORD, .text = slice_text(field->json_type)};
-    return field->type.kind == SYNTAX_JSON && !field->computed && !field->key_place &&
+    if (field->computed)
+        return query_computed_passes_field(field->computed);
+    return field->type.kind == SYNTAX_JSON && !field->key_place &&
            (field->json_type ? syntax_token_is(&type, "JSON JSONB") : field->is_inferred);
 }
 
@@ -352,8 +354,7 @@ const char *query_fields_type(const struct query_field *field)
 
 bool query_fields_is_numeric_beside_key(const struct query_field *field)
 {
-    return field->is_compared_with_key && query_fields_conversion(field) == SYNTAX_ANY &&
-           shown_of(field) != SHOWN_TEXT;
+    return query_fields_conversion(field) == SYNTAX_ANY && shown_of(field) != SHOWN_TEXT;
 }
 
 const char *query_fields_reported_type(const char *declared)

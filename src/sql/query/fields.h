@@ -26,8 +26,9 @@ struct query_field {
     enum syntax_format format;
     /* Of a computed column: an expression for SQLite, in which ?N is column N - 1 of the topic. */
     char *computed;
-    /* Only the binder needs these two, so they are not saved. */
+    /* Only the binder needs these three, so they are not saved. */
     char *json_type;                       /* see struct syntax_column */
+    bool computes_json_text;               /* as the operator -> does */
     enum syntax_shape_kind computed_shape; /* of an inner time or date; otherwise 0 */
     char *example;      /* the start of the longest sampled object or array, or NULL; not saved */
     uint32_t key_place; /* in the primary key, from 1; 0 for other fields */
@@ -49,7 +50,6 @@ struct query_field {
     bool is_ambiguous;  /* a single record has variants that differ in case */
     bool is_named;      /* the query uses the field */
     bool is_compared_with_key;
-    bool is_converted_beside_key; /* by the binder; see query_column_names_drop_affinity() */
 };
 
 struct query_fields {
@@ -125,7 +125,7 @@ bool query_fields_is_valid(struct slice value);
  * the type it has in its record. The exception is a field that is compared with _key: there, a
  * number equals the string of its digits. */
 const char *query_fields_type(const struct query_field *field);
-/* Whether that type has numeric affinity although the values may be strings. */
+/* Whether that exception gives the field numeric affinity, although its values may be strings. */
 bool query_fields_is_numeric_beside_key(const struct query_field *field);
 /* Returns the type to report to clients. For a field, it describes the sample: "INTEGER", "REAL",
  * "TEXT", or "" for mixed types. */

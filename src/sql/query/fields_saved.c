@@ -6,11 +6,12 @@
 // zone, the time column and the number of fields; then for each field its name, seen, its flags,
 // the kind, precision and scale of its type, its format, its place in the key, and its expression.
 // The placeholder follows only if there is one. Version 0.4 knows neither that nor IS_STRICT.
-// Version 0.5 does not know the later flags. A field with IS_ENCODED has QUERY_FIELDS_ENCODED as
-// its expression, by which a saved plan shows that without being loaded.
+// Version 0.5 does not know the later flags. A stored field with IS_ENCODED has
+// QUERY_FIELDS_ENCODED as its expression, by which a saved plan shows that without being loaded.
 #include <stdlib.h>
 
 #include "lib/base/varint.h"
+#include "sql/query/computed.h"
 #include "sql/query/fields.h"
 
 #define VERSION       1
@@ -61,7 +62,8 @@ void query_fields_save(const struct query_fields *fields, struct text *out)
         number_put(out, field->type.scale);
         number_put(out, field->format);
         number_put(out, field->key_place);
-        text_put(out, field->is_encoded ? QUERY_FIELDS_ENCODED : field->computed);
+        text_put(out,
+                 field->is_encoded && !field->computed ? QUERY_FIELDS_ENCODED : field->computed);
     }
     if (fields->placeholder)
         text_put(out, fields->placeholder);
@@ -140,7 +142,7 @@ static void field_take(struct loader *loader, struct query_fields *fields)
     field->format = (enum syntax_format)number_take(loader, SYNTAX_FORMAT_BINARY_KEY);
     field->key_place = number_take(loader, QUERY_FIELDS_NAMED_MAX);
     field->computed = text_take(loader);
-    if (field->is_encoded) {
+    if (field->is_encoded && !(field->computed && query_computed_passes_field(field->computed))) {
         free(field->computed);
         field->computed = NULL;
         if (field->type.kind != SYNTAX_JSON || field->key_place > 0)

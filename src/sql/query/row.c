@@ -517,11 +517,34 @@ static struct query_value known_field(struct query_row *row, size_t index)
         slot->generation = row->generation;
         value = slot->value = convert(row, index, query_row_json(row, index));
     }
+    if (field->computed && !field->is_encoded && query_computed_passes_field(field->computed))
+        value = query_value_decode(value, &row->scratch);
     if (!row->scratch.failed && !slot->bytes.failed)
         return value;
     text_clear(&row->scratch);
     row->result = SQLITE_NOMEM;
     return QUERY_VALUE_NULL;
+}
+
+/* The expression of a source does not depend on the dialect of its reader. */
+static struct query_value argument_of(struct query_row *row, size_t computed, int column)
+{
+    const struct query_field *list = row->context->fields->list;
+    const size_t index = (size_t)column - QUERY_COLUMN_FIELDS;
+    struct text *scratch = &row->slots[computed].bytes;
+    if (list[index].type.kind != SYNTAX_JSON)
+        return known_field(row, index);
+    struct query_value value;
+    if (query_computed_takes_encoded(list[computed].computed, column))
+        value = list[index].computed
+                    ? row->slots[index].value
+                    : encoded_of(row, &list[index], query_row_json(row, index), scratch);
+    else if (list[index].is_encoded)
+        value = query_value_decode(known_field(row, index), scratch);
+    else
+        value = known_field(row, index);
+    row->result = scratch->failed ? SQLITE_NOMEM : row->result;
+    return value;
 }
 
 static void compute(struct query_row *row, size_t index)
@@ -536,12 +559,9 @@ static void compute(struct query_row *row, size_t index)
     for (size_t i = 0; i < slot->argument_count && !result; i++) {
         int column = slot->arguments[i];
         size_t field = (size_t)column - QUERY_COLUMN_FIELDS;
-        struct query_value argument =
-            column < QUERY_COLUMN_FIELDS ? row->column(row->arg, column) : known_field(row, field);
-        /* The expression of a source does not depend on the dialect of its reader. */
-        if (column >= QUERY_COLUMN_FIELDS && row->context->fields->list[field].is_encoded)
-            argument = query_value_decode(argument, &slot->bytes);
-        row->result = slot->bytes.failed ? SQLITE_NOMEM : row->result;
+        struct query_value argument = column < QUERY_COLUMN_FIELDS
+                                          ? row->column(row->arg, column)
+                                          : argument_of(row, index, column);
         slot->is_unchanged |= column >= QUERY_COLUMN_FIELDS && query_row_is_unchanged(row, field);
         result = query_row_bind(statement, column + 1, &argument);
     }

@@ -28,7 +28,6 @@ struct query_topic {
     int64_t record_count;             /* estimate */
     int64_t lookup_cost; /* of the lookups by key so far, in records; see key_lookup.h */
     bool is_recent; /* a newest-first scan (recent.h) is reading the topic, so any order will do */
-    bool has_sqlite_use; /* the query reads it in that dialect */
     bool is_view;
     bool is_changing;               /* a view that replaces rows writes the topic */
     bool is_changed;                /* fields were added since the table was created */

@@ -60,11 +60,12 @@ struct syntax_result {
     struct syntax_data_type type;
     struct syntax_time time;
     struct syntax_shape shape;
-    bool is_processing;    /* of a topic: it is computed as PROCTIME(), and has no WATERMARK */
-    bool is_encoded_field; /* of an item of FROM; see plan_document_is_field() */
-    bool is_converted_beside_key; /* of a topic: it and _key are compared as numbers */
-    bool is_hidden;               /* * leaves it out */
-    bool is_used;                 /* of an item of FROM: the query refers to it, also through * */
+    bool is_processing;         /* of a topic: it is computed as PROCTIME(), and has no WATERMARK */
+    bool is_encoded_field;      /* of an item of FROM; see plan_document_is_field() */
+    bool is_json_text;          /* of a topic: a computed column that is encoded in every dialect */
+    bool is_numeric_beside_key; /* of a topic: an undeclared field that may hold numbers */
+    bool is_hidden;             /* * leaves it out */
+    bool is_used;               /* of an item of FROM: the query refers to it, also through * */
     /* Of the result of a core: its value, also where it comes from *. Of a matcher: its origin. */
     struct syntax_expr *expr;
 };

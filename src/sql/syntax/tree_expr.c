@@ -496,6 +496,8 @@ static struct syntax_expr *parse_steps(struct tree_parser *parser)
             parser, at, "Write the path as '{a,b}' without quotes inside, or as ARRAY['a', 'b'].");
         return NULL;
     }
+    if (strcmp(text, "'{}'") == 0) /* the whole value */
+        return NULL;
     for (text++; *text != '}' && !parser->err; text += strcspn(text, ",}")) {
         text += 1 + strspn(text + 1, " ");
         size_t size = strcspn(text, ",}");
