@@ -489,6 +489,33 @@ static void late_move_to_a_dead_node_is_cancelled(void **state)
     history_free(h);
 }
 
+/* A request for the earlier replicas arrives during a move. Kafka then lists the move's target as
+ * both adding and removing, and never completes the reassignment. */
+static void a_reverted_move_is_cancelled(void **state)
+{
+    struct totals totals = {0};
+    struct history *h = history_new(1);
+    struct trial *t = &h->trial;
+    h->calm_ns = t->until_ns[NEW_NODE][FAULT_POWER] = NEVER;
+    history_run(h, QUIET_MS * MS, &totals);
+    destroy_try(h);
+    int32_t at = t->controller.partitions[0].members & 1u << h->destroyed ? 0 : 1;
+    struct model_partition *p = &t->controller.partitions[at];
+    while (!p->adding && t->world.now_ns < TROUBLE_MS * MS)
+        history_run(h, t->world.now_ns + MS / 10, &totals);
+    unsigned target = p->members & ~p->removing;
+    assert_int_equal(p->removing, 1u << h->destroyed);
+
+    struct model_partition reverted = *p;
+    reverted.removing = p->adding;
+    assert_true(partition_update(&t->controller, at, &reverted, 0, ELECTION_ONLINE));
+    records_write(&t->controller);
+    history_run(h, t->world.now_ns + QUIET_MS * MS, &totals);
+    assert_int_equal(p->members, target);
+    assert_int_equal(p->in_sync, target);
+    history_free(h);
+}
+
 static void admin_done(struct cluster_admin *admin)
 {
 }
@@ -658,6 +685,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(late_move_to_a_dead_node_is_cancelled),
+        cmocka_unit_test(a_reverted_move_is_cancelled),
         cmocka_unit_test(a_stale_reassignment_is_not_sent),
         cmocka_unit_test(a_stale_cancellation_is_not_sent),
         cmocka_unit_test(registry_recovers_from_a_minimum_that_is_too_high),

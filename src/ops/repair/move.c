@@ -18,7 +18,7 @@
 /* A partition that the rate copies within this part of a second is not throttled. */
 #define SMALL_SHARE 50
 
-enum stage { STAGE_BEFORE, STAGE_MOVING, STAGE_AFTER, STAGE_FOREIGN };
+enum stage { STAGE_BEFORE, STAGE_MOVING, STAGE_AFTER, STAGE_REVERTED, STAGE_FOREIGN };
 
 static uint64_t now_of(const struct repair_move *move)
 {
@@ -201,6 +201,21 @@ static bool has_swaps(const struct kafka_partition_record *partition,
     return removing == 1 + entry->also_count && adding == repair_entry_copy_count(entry);
 }
 
+/* Whether a later request has dropped a target of the entry and has added no replica. Kafka then
+ * lists the target as both adding and removing, and never completes the reassignment. */
+static bool is_reverted(const struct kafka_partition_record *partition,
+                        const struct repair_entry *entry)
+{
+    size_t adding = partition->adding_replicas_count, removing = partition->removing_replicas_count;
+    for (size_t i = 0; i <= entry->also_count; i++) {
+        int32_t to = repair_entry_swap(entry, i).to;
+        if (repair_state_contains(partition->adding_replicas, adding, to) &&
+            repair_state_contains(partition->removing_replicas, removing, to))
+            return true;
+    }
+    return false;
+}
+
 /* A cancellation may change the order of the replicas, so they are compared as sets. */
 static enum stage stage_of(const struct repair_move *move,
                            const struct kafka_partition_record *partition)
@@ -209,9 +224,11 @@ static enum stage stage_of(const struct repair_move *move,
     size_t adding = partition->adding_replicas_count, removing = partition->removing_replicas_count;
     bool is_election = repair_entry_is_election(entry);
     if (adding + removing > 0) {
-        bool is_own = !is_election && has_swaps(partition, entry) &&
-                      has_replicas(partition, entry->replicas, entry->replica_count, adding);
-        return is_own ? STAGE_MOVING : STAGE_FOREIGN;
+        if (is_election || !has_replicas(partition, entry->replicas, entry->replica_count, adding))
+            return STAGE_FOREIGN;
+        if (is_reverted(partition, entry))
+            return STAGE_REVERTED;
+        return has_swaps(partition, entry) ? STAGE_MOVING : STAGE_FOREIGN;
     }
     if (has_replicas(partition, move->target, move->target_count, 0) &&
         (!is_election || partition->replicas[0] == entry->to))
@@ -255,7 +272,7 @@ static void started_step(struct repair_move *move, const struct cluster_image *i
     const struct repair_entry *entry = &move->entry;
     bool is_awaited = move->sent_ns && !has_passed(move, move->sent_ns, SHOWN_MS);
     move->was_seen |= stage == STAGE_MOVING;
-    if (stage == STAGE_FOREIGN) {
+    if (stage == STAGE_FOREIGN || stage == STAGE_REVERTED) {
         outcome_set(move, REPAIR_CANCELLED, "someone else has reassigned the partition");
     } else if (stage == STAGE_AFTER) {
         if (!repair_entry_is_election(entry) || partition->leader == entry->to)
@@ -286,7 +303,7 @@ static void ended_step(struct repair_move *move, const struct cluster_image *ima
 {
     if (stage == STAGE_AFTER && !repair_entry_is_election(&move->entry))
         outcome_set(move, REPAIR_DONE, "");
-    if (stage == STAGE_MOVING)
+    if (stage == STAGE_MOVING || stage == STAGE_REVERTED)
         request_send(move, image, CLUSTER_ADMIN_CANCEL);
     else if (move->entry.is_throttled && !move->is_clean)
         request_send(move, image, CLUSTER_ADMIN_CONFIGURE);
