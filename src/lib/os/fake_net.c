@@ -39,6 +39,7 @@ struct os_fake_socket {
     bool is_listening;
     bool is_dialing;
     bool is_shut;
+    bool resets_on_close;        /* SO_LINGER with a time of 0 */
     bool is_orphaned;            /* sent data to a host that no longer knows the stream */
     int error;                   /* errno of connect */
     uint64_t ready_ns;           /* when connect succeeds or fails */
@@ -117,6 +118,22 @@ static void packet_drop(struct os_fake_socket *socket)
     quiet_update(socket);
 }
 
+/* Drops the packets to this socket that a cut link has held back, which are always the last. */
+static void held_drop(struct os_fake_socket *socket)
+{
+    struct packet **at = &socket->first;
+    socket->last = NULL;
+    for (; *at && (*at)->at_ns != NEVER; at = &(*at)->next)
+        socket->last = *at;
+    while (*at) {
+        struct packet *packet = *at;
+        *at = packet->next;
+        socket->queued -= packet->size;
+        free(packet);
+    }
+    quiet_update(socket);
+}
+
 /* Handles a send on a stream that the remote host no longer knows. */
 static void reset_orphan(struct os_fake_net *net, struct os_fake_socket *socket)
 {
@@ -165,8 +182,11 @@ void os_fake_net_socket_close(struct os_fake_socket *socket)
     if (socket->peer) {
         socket->peer->peer = NULL;
         socket->peer->host->next_ns = 0;
+        if (socket->resets_on_close)
+            held_drop(socket->peer);
+        bool resets = socket->queued || socket->resets_on_close;
         if (!is_silent(net, socket->host))
-            (void)packet_send(net, socket->peer, socket->queued ? PACKET_RESET : PACKET_END, 0);
+            (void)packet_send(net, socket->peer, resets ? PACKET_RESET : PACKET_END, 0);
     }
     while (socket->first)
         packet_drop(socket);
@@ -300,7 +320,12 @@ int os_fake_net_sockname(struct os *os, int fd, struct sockaddr_storage *out)
 int os_fake_net_sockopt(struct os *os, int fd, int level, int name, const void *value,
                         socklen_t size)
 {
-    return socket_of(os, fd) ? 0 : -ENOTSUP;
+    struct os_fake_socket *socket = socket_of(os, fd);
+    if (socket && level == SOL_SOCKET && name == SO_LINGER) {
+        const struct linger *linger = value;
+        socket->resets_on_close = linger->l_onoff && linger->l_linger == 0;
+    }
+    return socket ? 0 : -ENOTSUP;
 }
 
 /* Supports only SO_ERROR, the one option that the server reads. */

@@ -168,6 +168,28 @@ static void test_a_cut_link_holds_bytes_back(void **state)
     assert_int_equal(put(w->client, other, "x"), 1);
 }
 
+static void test_a_close_without_linger_drops_held_bytes(void **state)
+{
+    struct world *w = *state;
+    struct os *os = w->client;
+    const struct linger none = {.l_onoff = 1};
+    int client, server;
+    connected(w, &client, &server);
+    assert_int_equal(os->ops->sockopt(os, client, SOL_SOCKET, SO_LINGER, &none, sizeof(none)), 0);
+    assert_int_equal(put(os, client, "sent"), 4);
+    os_fake_net_cut(w->net, 1, 2, true);
+    assert_int_equal(put(os, client, "held"), 4);
+    assert_int_equal(os->ops->close(os, client), 0);
+    os_fake_net_advance(w->net, MS);
+    assert_got(w->server, server, "sent");
+    os_fake_net_cut(w->net, 1, 2, false);
+    for (int step = 0; step < 1000; step++) {
+        assert_true(got(w->server, server) < 0);
+        os_fake_net_advance(w->net, MS / 1000);
+    }
+    assert_int_equal(got(w->server, server), -ECONNRESET);
+}
+
 static void test_both_ends_hear_of_a_reset(void **state)
 {
     struct world *w = *state;
@@ -250,6 +272,7 @@ int main(void)
         TEST(test_bytes_take_their_time),
         TEST(test_nobody_listens),
         TEST(test_a_cut_link_holds_bytes_back),
+        TEST(test_a_close_without_linger_drops_held_bytes),
         TEST(test_both_ends_hear_of_a_reset),
         TEST(test_a_host_without_power_is_silent),
         TEST(test_who_reads_slowly_stops_the_sender),
