@@ -521,8 +521,9 @@ static void admin_done(struct cluster_admin *admin)
 }
 
 /* A node loses the controller with a request pending, and reaches it again after its session has
- * ended. The request would replace or cancel a reassignment that has begun meanwhile. */
-static void stale_request_check(enum cluster_admin_kind kind)
+ * ended. The request would replace or cancel a reassignment that has begun meanwhile. On an
+ * open connection, the request waits in the node's kernel. */
+static void stale_request_check(enum cluster_admin_kind kind, bool is_connected)
 {
     struct totals totals = {0};
     struct history *h = history_new(1);
@@ -543,6 +544,13 @@ static void stale_request_check(enum cluster_admin_kind kind)
     node_kill(t, &t->nodes[NEW_NODE], true);
     t->until_ns[NEW_NODE][FAULT_POWER] = NEVER;
 
+    struct cluster_admin first = {
+        .done = admin_done, .kind = CLUSTER_ADMIN_CANCEL, .topic = admin.topic};
+    if (is_connected) {
+        cluster_admin_send(sender->cluster, &first);
+        host_wake(&sender->host);
+        history_run(h, t->world.now_ns + 100 * MS, &totals);
+    }
     link_cut(t, sender->host.address, c->host.address, t->world.now_ns + CALM_MS * MS);
     cluster_admin_send(sender->cluster, &admin);
     host_wake(&sender->host);
@@ -559,12 +567,14 @@ static void stale_request_check(enum cluster_admin_kind kind)
 
 static void a_stale_reassignment_is_not_sent(void **state)
 {
-    stale_request_check(CLUSTER_ADMIN_REASSIGN);
+    stale_request_check(CLUSTER_ADMIN_REASSIGN, false);
+    stale_request_check(CLUSTER_ADMIN_REASSIGN, true);
 }
 
 static void a_stale_cancellation_is_not_sent(void **state)
 {
-    stale_request_check(CLUSTER_ADMIN_CANCEL);
+    stale_request_check(CLUSTER_ADMIN_CANCEL, false);
+    stale_request_check(CLUSTER_ADMIN_CANCEL, true);
 }
 
 /* The registry has just shrunk to three replicas when its leader is destroyed. Its minimum of

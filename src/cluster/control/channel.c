@@ -131,6 +131,8 @@ static int16_t version_common(struct cluster_channel *channel)
 static void request_send(struct cluster_channel *channel)
 {
     int16_t version = version_common(channel);
+    if (channel->outgoing.is_perishable)
+        conn_reset_on_close(channel->conn);
     if (version < 0)
         finish(channel, NULL);
     else if (!message_write(channel, channel->outgoing.request, channel->outgoing.message, version))

@@ -14,6 +14,7 @@ struct cluster_request {
     const struct kafka_codec *response;
     int16_t version_min; /* the oldest version that can express the request */
     unsigned timeout_ms; /* includes the time to connect */
+    bool is_perishable;  /* the kernel must not retransmit it after the connection is closed */
     /* Called once, never inside cluster_channel_send(). response is valid during the call; if it is
      * NULL, why is the error message. The callback may send another request or free the channel. */
     void (*done)(void *arg, const void *response, const char *why);

@@ -76,6 +76,7 @@ static void request_send(struct queue *queue, const struct cluster_address *addr
         .response = request->response,
         .version_min = request->version_min,
         .timeout_ms = timeout_ms,
+        .is_perishable = request->timeout_ms > 0,
         .done = done,
         .arg = queue,
     };

@@ -21,7 +21,8 @@ struct cluster_client_request {
     /* Optional, for requests to the controller: returns the response's top-level error code. If
      * that is NOT_CONTROLLER, the request is retried. */
     int16_t (*code)(const void *response);
-    /* Optional, for requests to the controller: how long it is tried, instead of 30 s. */
+    /* Optional, for requests to the controller: how long it is tried, instead of 30 s. The kernel
+     * does not retransmit such a request after that time. */
     unsigned timeout_ms;
     /* Called once. response is valid during the call; if it is NULL, why is the error message. */
     void (*done)(struct cluster_client_request *request, const void *response, const char *why);

@@ -498,3 +498,10 @@ void conn_abort(struct conn *conn, enum conn_close_reason reason)
     conn->reason = reason;
     core_task_post(conn->core, &conn->task);
 }
+
+void conn_reset_on_close(struct conn *conn)
+{
+    struct os *os = conn->core->os;
+    const struct linger none = {.l_onoff = 1, .l_linger = 0};
+    os->ops->sockopt(os, conn->watch.fd, SOL_SOCKET, SO_LINGER, &none, sizeof(none));
+}
