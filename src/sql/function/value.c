@@ -36,7 +36,7 @@ int function_value_compare(sqlite3_value *a, sqlite3_value *b)
     return (order > 0) - (order < 0);
 }
 
-/* The last count arguments are compared, and one of the first count is returned. */
+/* The first count arguments are the values, and the last count arguments are their keys. */
 static void choose(struct function_call *call, int count, int direction)
 {
     sqlite3_value **keys = call->values + call->count - count;
