@@ -153,9 +153,12 @@ class ToolTest(unittest.TestCase):
     def test_a_signal_stops_all_and_removes_the_data(self):
         """The tool takes the default ports, so it gets its own network."""
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        build = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name, path in ("leatd", leatd.BINARY), ("leat", command.BINARY):
+            (build / name).symlink_to(pathlib.Path(path).resolve())
         with subprocess.Popen(
                 [*leatd.UNSHARE, "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "-",
-                 sys.executable, api.ROOT / "tools/demo.py", pathlib.Path(command.BINARY).parent],
+                 sys.executable, api.ROOT / "tools/demo.py", build],
                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                 env=os.environ | {"TMPDIR": str(folder)}) as process:
             try:
