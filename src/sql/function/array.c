@@ -289,7 +289,8 @@ void function_array_path(struct function_call *call)
         function_call_reject(call, 0, "valid JSON");
     if (call->count == 1 && walk.kind == JSON_NULL) { /* an empty path unwraps a scalar */
         json_reader_init(&walk.reader, found.source);
-        (void)json_next(&walk.reader, &found);
+        if (!json_next(&walk.reader, &found))
+            found.source = SLICE_NULL;
     }
     for (int i = 1; i < call->count && found.source.data; i++) {
         struct slice step = function_call_text(call, i);
