@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/query/computed.h"
 
+#include <stdio.h>
+
 #include "lib/os/zones.h"
 #include "sql/query/describe.h"
 #include "sql/query/pushdown.h"
