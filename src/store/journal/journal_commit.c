@@ -13,11 +13,15 @@ static enum err sync_once(int result)
     return result < 0 ? ERR_OFFLINE : ERR_OK;
 }
 
-/* Returns the offset in its piece at which the group ends. */
+/* These return the offsets in its piece at which the group starts and ends. */
+static uint64_t group_start(const struct journal_commit *commit)
+{
+    return commit->piece->used > 0 ? commit->piece->used : JOURNAL_BLOCK_SIZE;
+}
+
 static uint64_t group_end(const struct journal_commit *commit)
 {
-    uint64_t begin = commit->piece->used > 0 ? commit->piece->used : JOURNAL_BLOCK_SIZE;
-    return begin + journal_group_size(commit->body_size);
+    return group_start(commit) + journal_group_size(commit->body_size);
 }
 
 static bool is_known(const int *fds, unsigned count, int fd)
@@ -188,6 +192,30 @@ static void group_void(const struct journal_commit *commit, struct os *os)
     (void)os->ops->pwritev(os, piece->file.fd, &heads, 1, piece->used);
 }
 
+/* A write that fails only in the padding leaves a valid group. The logs use its LSNs again, so
+ * replay would take its entries in place of acknowledged ones. Returns false unless it is durably
+ * invalid. */
+static bool group_withdraw(const struct journal_commit *commit, struct os *os)
+{
+    const int fd = commit->piece->file.fd;
+    const uint64_t start = group_start(commit);
+    uint8_t own[JOURNAL_HEAD_SIZE], found[JOURNAL_HEAD_SIZE];
+    struct os_stat stat;
+    if (os->ops->fstat(os, fd, &stat) < 0)
+        return false;
+    if (stat.size_bytes < start + JOURNAL_HEAD_SIZE + commit->body_size)
+        return true;
+    if (os->ops->pread(os, fd, found, sizeof(found), start) != (ssize_t)sizeof(found))
+        return false;
+    journal_head_put(own, &commit->head);
+    if (memcmp(own, found, sizeof(own)) != 0)
+        return true;
+    memset(found, 0, sizeof(found));
+    const struct iovec zeros = {found, sizeof(found)};
+    return os->ops->pwritev(os, fd, &zeros, 1, start) == (ssize_t)sizeof(found) &&
+           os->ops->fdatasync(os, fd) >= 0;
+}
+
 static enum err group_sync(const struct journal_commit *commit, struct os *os, bool is_new)
 {
     const struct journal_piece *piece = commit->piece;
@@ -212,8 +240,11 @@ void journal_commit_run(struct core_work *work)
     bool is_new = commit->piece->file.fd < 0;
     if (err == ERR_OK)
         err = piece_open(commit, os);
-    if (err == ERR_OK)
+    if (err == ERR_OK) {
         err = group_write(commit, os);
+        if (err != ERR_OK && err != ERR_OFFLINE && !group_withdraw(commit, os))
+            err = ERR_OFFLINE;
+    }
     if (err == ERR_OK)
         err = group_sync(commit, os, is_new);
     if (err == ERR_OK && commit->manifest_fd >= 0) {

@@ -401,9 +401,9 @@ static void no_space_spares_control_entries(void **state)
 }
 
 /* A group that found no space is written again in the reserve: what is left of it is no damage. */
-static void given_up_group_is_no_damage(void **state)
+/* The disk is full after that many bytes of a group with 18,000. */
+static void group_give_up(size_t written_size)
 {
-    (void)state;
     struct fixture *f = opened(16);
     fixture_add(f, 0, 100, false, NULL);
     settle(f);
@@ -415,8 +415,8 @@ static void given_up_group_is_no_damage(void **state)
         fixture_turns(f, 3);
     }
     struct journal_piece *grown = journal_current(f->journal);
-    os_fake_fault_add(
-        f->fake, &(struct os_fake_fault){.kind = OS_FAKE_WRITE, .count = 1, .short_bytes = 4096});
+    os_fake_fault_add(f->fake, &(struct os_fake_fault){
+                                   .kind = OS_FAKE_WRITE, .count = 1, .short_bytes = written_size});
     os_fake_fault_add(f->fake, &(struct os_fake_fault){
                                    .kind = OS_FAKE_WRITE, .skip = 1, .count = 1, .error = ENOSPC});
     struct fixture_entry *append = fixture_add(f, 0, 9000, false, NULL);
@@ -437,6 +437,12 @@ static void given_up_group_is_no_damage(void **state)
     assert_int_equal(f->result.damage_count, 0);
     fixture_check_acked(f);
     fixture_free(f);
+}
+
+static void given_up_group_is_no_damage(void **state)
+{
+    group_give_up(4096);
+    group_give_up(20000); /* only its padding is missing */
 }
 
 static bool is_group_at(struct fixture *f, const char *path, uint64_t at)
