@@ -147,16 +147,20 @@ async function many() {
       { title: 'view', sql: 'SUBSCRIBE per_shop' },
     ],
   })
-  const open = new Set()
-  let most = 0
-  page.on(
-    'request',
-    (request) =>
-      request.url().endsWith('/panels') && (most = Math.max(most, open.add(request).size)),
-  )
-  for (const event of ['requestfinished', 'requestfailed'])
-    page.on(event, (request) => open.delete(request))
+  // The browser reports the end of a request late, so the page counts them until their abort.
+  await page.addInitScript(() => {
+    const plain = globalThis.fetch
+    let open = 0
+    globalThis.fetch = (url, options) => {
+      if (String(url).endsWith('/panels')) {
+        globalThis.mostOpen = Math.max(globalThis.mostOpen ?? 0, ++open)
+        options.signal.addEventListener('abort', () => open--)
+      }
+      return plain(url, options)
+    }
+  })
   await go('#/dashboards/many')
+  await page.reload()
   await until(async () => assert.equal(await page.locator('.badge.on').count(), 21))
   for (let n = 0; n < 20; n++) await order(`s${n}`, -n - 1)
   for (let n = 0; n < 20; n++) await figure(`live ${n}`, String(-n - 1))
@@ -170,7 +174,8 @@ async function many() {
   await rows('ALTER MATERIALIZED VIEW per_shop PAUSE')
   await panel('view').getByText('The query per_shop is paused.').waitFor()
   assert.equal(await page.getByText('may be missing').count(), 0)
-  assert.ok(most <= 5, `${most} requests`) // The end of one may be reported after the next start.
+  const most = await page.evaluate(() => globalThis.mostOpen)
+  assert.ok(most <= 4, `${most} requests`)
 }
 
 async function masked() {
