@@ -176,8 +176,8 @@ void conn_go(struct conn *conn);
 void conn_close(struct conn *conn);
 /* Closes at once and drops output. */
 void conn_abort(struct conn *conn, enum conn_close_reason reason);
-/* Makes the close of the socket, also at the death of the process, reset the stream. The kernel
- * then drops the output that it would otherwise go on retransmitting. */
+/* Sets SO_LINGER to 0. When the socket is closed or the process dies, the kernel then resets the
+ * connection and discards unacknowledged output instead of retransmitting it. */
 void conn_reset_on_close(struct conn *conn);
 
 /* Drains all connections (on_shutdown); calls done on core 0 when all are closed or timeout_ms has

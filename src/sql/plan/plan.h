@@ -70,8 +70,7 @@ struct plan_request {
     enum plan_meaning meaning;
 };
 
-/* A column of a topic. A *constant* is equated with a parameter, or another value without columns.
- */
+/* A column of a topic. A *constant* is equated with a parameter or a value without columns. */
 struct plan_constant {
     struct plan_constant *next;
     struct slice topic, column;
@@ -95,10 +94,10 @@ struct plan {
     const char *warning;       /* about a form that PostgreSQL reads differently, or NULL */
     enum plan_meaning meaning; /* as in the request */
     bool has_groups;           /* it calls the functions of group.c */
-    bool has_key_list; /* an IN compares one with _key, and may convert its left side in place */
-    bool has_random_column; /* in a subquery, which SQLite would evaluate at each use */
-    bool is_deterministic;  /* it calls nothing like now() or random() */
-    bool is_parsed;         /* also set after an error, unless the parser reported it */
+    bool has_key_list;         /* an IN compares a field with _key, and may convert its left side */
+    bool has_random_column;    /* in a subquery, which SQLite would evaluate at each use */
+    bool is_deterministic;     /* it calls nothing like now() or random() */
+    bool is_parsed;            /* also set after an error, unless the parser reported it */
 };
 
 static inline bool plan_has(const struct plan *plan, enum plan_correction correction)

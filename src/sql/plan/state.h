@@ -225,9 +225,9 @@ void plan_arithmetic_decimal(struct binder *binder, struct syntax_expr *expr, ch
  * Returns false for an INTEGER and for any other expression. */
 bool plan_arithmetic_fold(struct binder *binder, struct syntax_expr *expr);
 void plan_call_bind(struct binder *binder, struct syntax_expr *call);
-/* The operand is bound. */
 /* Returns the column that gives a bound value its affinity, through subqueries, or NULL. */
 const struct syntax_result *plan_expr_column_behind(const struct syntax_expr *value);
+/* The operand is bound. */
 void plan_expr_bind_cast(struct binder *binder, struct syntax_expr *cast);
 
 /* --- function.c --- */

@@ -12,7 +12,8 @@ NODISCARD enum err query_column_names_apply(struct query_fields *fields, char *s
 /* A field that is compared with _key has numeric affinity, although it may hold strings. That is
  * unsafe if the statement stores a subquery: SQLite 3.40 then converts the strings that spell
  * numbers, and later versions miss them in an automatic index. It is also unsafe in most forms of
- * IN, and if the field has not got the affinity. Errors: ERR_NO_MEMORY, and those of the meter. */
+ * IN. The result is also true if the binder has found a comparison for which the field lacks the
+ * affinity. Errors: ERR_NO_MEMORY, and any error that the meter reports. */
 NODISCARD enum err query_column_names_check_affinity(struct query_engine *engine,
                                                      sqlite3_stmt *statement, bool *out_is_unsafe);
 /* Leaves the conversion of those fields to the binder, and marks their topics as changed. */

@@ -95,8 +95,9 @@ bool query_fields_may_be_iso(const struct query_field *field);
  * ERR_NO_MEMORY. */
 NODISCARD enum err query_fields_make_time(const struct query_fields *fields,
                                           struct query_field *field);
-/* Returns true for a stored field of the type JSON. As a plain SQL value, its scalar is ambiguous:
- * true is 1, and a string may spell an object. The dialect postgres therefore sets is_encoded. */
+/* Returns true for a field of the type JSON, and for a computed column that returns one. As a plain
+ * SQL value, its scalar is ambiguous: true is 1, and a string may spell an object. The dialect
+ * postgres therefore sets is_encoded. */
 bool query_fields_may_encode(const struct query_field *field);
 /* Adds the fields of another list that the first one lacks, and takes over the inferred types of
  * all. Errors: ERR_NO_MEMORY. */

@@ -45,7 +45,7 @@ struct query_pushdown_topic {
     int keys[QUERY_PUSHDOWN_KEYS_MAX]; /* the columns that identify a row of LATEST, besides _key */
     size_t key_count;
     uint64_t key_probes; /* bit n: the probe n is _key as a number, which its index also serves */
-    uint32_t serial;     /* tells this plan from the topic's others */
+    uint32_t serial;     /* identifies this plan among the topic's plans */
     /* Returns true if the query compares the column with a parameter or a similar value. */
     bool (*is_constant)(const void *arg, int column);
     /* Estimates the records that have one value of the column, or returns 0 for very few. */

@@ -401,7 +401,6 @@ static void no_space_spares_control_entries(void **state)
 }
 
 /* A group that found no space is written again in the reserve: what is left of it is no damage. */
-/* The disk is full after that many bytes of a group with 18,000. */
 static void group_give_up(size_t written_size)
 {
     struct fixture *f = opened(16);
@@ -441,7 +440,7 @@ static void group_give_up(size_t written_size)
 
 static void given_up_group_is_no_damage(void **state)
 {
-    group_give_up(4096);
+    group_give_up(4096);  /* the disk takes only the first block of the group */
     group_give_up(20000); /* only its padding is missing */
 }
 
