@@ -12,6 +12,11 @@
 
 #define GAP_COUNT 32
 
+struct row_argument {
+    int column;
+    bool takes_encoded;
+};
+
 struct query_row_slot {
     bool is_wanted;
     bool is_read; /* by the query, directly or through a computed field */
@@ -23,7 +28,7 @@ struct query_row_slot {
     struct text bytes;
     struct query_envelope_type types[2]; /* according to row->heads */
     struct text number;                  /* the digits of a binary decimal, or a converted array */
-    int *arguments;                      /* of a computed field: the columns that it uses */
+    struct row_argument *arguments;      /* of a computed field: the columns that it uses */
     size_t argument_count;
 };
 
@@ -83,7 +88,8 @@ static bool arguments_find(struct query_row_slot *slot, const char *sql, size_t 
     for (struct slice rest = slice_text(sql);
          slot->arguments && query_computed_next(&rest, &column);)
         if ((size_t)column < QUERY_COLUMN_FIELDS + field)
-            slot->arguments[slot->argument_count++] = column;
+            slot->arguments[slot->argument_count++] =
+                (struct row_argument){column, query_computed_takes_encoded(sql, column)};
     return slot->arguments != NULL;
 }
 
@@ -158,8 +164,8 @@ static void make_ready(struct query_row *row)
     const struct query_fields *fields = row->context->fields;
     for (size_t i = fields->count; i-- > 0;)
         for (size_t j = 0; row->slots[i].is_wanted && j < row->slots[i].argument_count; j++)
-            if (row->slots[i].arguments[j] >= QUERY_COLUMN_FIELDS) {
-                size_t argument = (size_t)row->slots[i].arguments[j] - QUERY_COLUMN_FIELDS;
+            if (row->slots[i].arguments[j].column >= QUERY_COLUMN_FIELDS) {
+                size_t argument = (size_t)row->slots[i].arguments[j].column - QUERY_COLUMN_FIELDS;
                 row->slots[argument].is_wanted = true;
                 row->slots[argument].is_read |= row->slots[i].is_read;
             }
@@ -527,15 +533,16 @@ static struct query_value known_field(struct query_row *row, size_t index)
 }
 
 /* The expression of a source does not depend on the dialect of its reader. */
-static struct query_value argument_of(struct query_row *row, size_t computed, int column)
+static struct query_value argument_of(struct query_row *row, size_t computed,
+                                      const struct row_argument *argument)
 {
     const struct query_field *list = row->context->fields->list;
-    const size_t index = (size_t)column - QUERY_COLUMN_FIELDS;
+    const size_t index = (size_t)argument->column - QUERY_COLUMN_FIELDS;
     struct text *scratch = &row->slots[computed].bytes;
     if (list[index].type.kind != SYNTAX_JSON)
         return known_field(row, index);
     struct query_value value;
-    if (query_computed_takes_encoded(list[computed].computed, column))
+    if (argument->takes_encoded)
         value = list[index].computed
                     ? row->slots[index].value
                     : encoded_of(row, &list[index], query_row_json(row, index), scratch);
@@ -557,11 +564,11 @@ static void compute(struct query_row *row, size_t index)
     *value = QUERY_VALUE_NULL;
     int result = prepare(row->context, index, &statement);
     for (size_t i = 0; i < slot->argument_count && !result; i++) {
-        int column = slot->arguments[i];
+        int column = slot->arguments[i].column;
         size_t field = (size_t)column - QUERY_COLUMN_FIELDS;
         struct query_value argument = column < QUERY_COLUMN_FIELDS
                                           ? row->column(row->arg, column)
-                                          : argument_of(row, index, column);
+                                          : argument_of(row, index, &slot->arguments[i]);
         slot->is_unchanged |= column >= QUERY_COLUMN_FIELDS && query_row_is_unchanged(row, field);
         result = query_row_bind(statement, column + 1, &argument);
     }
