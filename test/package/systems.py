@@ -1,5 +1,6 @@
 """The README's commands and the archive work on clean systems of Debian 12 and 13."""
 # SPDX-License-Identifier: Apache-2.0
+import re
 import unittest
 
 import roots
@@ -100,7 +101,9 @@ class SourceTest(unittest.TestCase):
         system.run("PATH=$HOME/leat/build/release:$PATH" + FILL + RETRACT + "start leat/dev run" +
                    HAS_CONSOLE, "user", has_network=False)
         system.run("leat/dev test", "user")
-        system.run("/home/user/leat/dev run --version; /home/user/leat/dev test")
+        said = system.run("/home/user/leat/dev run --version; /home/user/leat/dev test")
+        # The time depends on the machine and its load, so it is reported and not asserted.
+        print(*re.findall(r"\d+% tests passed.*|Total Test time.*", said), sep="\n")
         return system
 
     def test_debian_12(self):
