@@ -356,6 +356,10 @@ static enum err group_write(struct catalogue_commit *commit, struct os *os,
     }
     journal_writer_pad(writer, sizeof(group_head) + commit->body_size);
     enum err err = journal_writer_flush(writer);
+    /* The next group gets the same sequence number, and may begin another file. */
+    if (err != ERR_OK && err != ERR_OFFLINE && role == CATALOGUE_ORIGINAL &&
+        !journal_group_withdraw(os, fd, MAX(file->used, JOURNAL_GROUP_BLOCK), &commit->head))
+        return ERR_OFFLINE;
     if (err == ERR_OK && os->ops->fdatasync(os, fd) < 0) {
         err = ERR_OFFLINE;
         (void)os->ops->truncate(os, fd, file->used);
@@ -371,7 +375,8 @@ static enum err new_file_write(struct catalogue_commit *commit, struct os *os)
     if (!path)
         return ERR_NO_MEMORY;
     struct catalogue_file old = commit->file;
-    int fd = os->ops->open(os, path, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_EXCLUSIVE);
+    int fd =
+        os->ops->open(os, path, OS_OPEN_READ | OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_EXCLUSIVE);
     enum err err = fd < 0 ? err_from_errno(-fd) : ERR_OK;
     if (err == ERR_OK) {
         commit->file = (struct catalogue_file){.fds = {fd, -1}, .number = commit->number_new};

@@ -192,30 +192,6 @@ static void group_void(const struct journal_commit *commit, struct os *os)
     (void)os->ops->pwritev(os, piece->file.fd, &heads, 1, piece->used);
 }
 
-/* A write that fails only in the padding leaves a valid group. The logs use its LSNs again, so
- * replay would take its entries in place of acknowledged ones. Returns false unless it is durably
- * invalid. */
-static bool group_withdraw(const struct journal_commit *commit, struct os *os)
-{
-    const int fd = commit->piece->file.fd;
-    const uint64_t start = group_start(commit);
-    uint8_t own[JOURNAL_HEAD_SIZE], found[JOURNAL_HEAD_SIZE];
-    struct os_stat stat;
-    if (os->ops->fstat(os, fd, &stat) < 0)
-        return false;
-    if (stat.size_bytes < start + JOURNAL_HEAD_SIZE + commit->body_size)
-        return true;
-    if (os->ops->pread(os, fd, found, sizeof(found), start) != (ssize_t)sizeof(found))
-        return false;
-    journal_head_put(own, &commit->head);
-    if (memcmp(own, found, sizeof(own)) != 0)
-        return true;
-    memset(found, 0, sizeof(found));
-    const struct iovec zeros = {found, sizeof(found)};
-    return os->ops->pwritev(os, fd, &zeros, 1, start) == (ssize_t)sizeof(found) &&
-           os->ops->fdatasync(os, fd) >= 0;
-}
-
 static enum err group_sync(const struct journal_commit *commit, struct os *os, bool is_new)
 {
     const struct journal_piece *piece = commit->piece;
@@ -242,7 +218,9 @@ void journal_commit_run(struct core_work *work)
         err = piece_open(commit, os);
     if (err == ERR_OK) {
         err = group_write(commit, os);
-        if (err != ERR_OK && err != ERR_OFFLINE && !group_withdraw(commit, os))
+        /* The logs use the LSNs of a failed group again. */
+        if (err != ERR_OK && err != ERR_OFFLINE &&
+            !journal_group_withdraw(os, commit->piece->file.fd, group_start(commit), &commit->head))
             err = ERR_OFFLINE;
     }
     if (err == ERR_OK)

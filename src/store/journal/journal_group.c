@@ -131,6 +131,25 @@ enum err journal_writer_flush(struct journal_writer *writer)
     return writer->err;
 }
 
+bool journal_group_withdraw(struct os *os, int fd, uint64_t start, const struct journal_head *head)
+{
+    uint8_t own[JOURNAL_HEAD_SIZE], found[JOURNAL_HEAD_SIZE];
+    struct os_stat stat;
+    if (os->ops->fstat(os, fd, &stat) < 0)
+        return false;
+    if (stat.size_bytes < start + JOURNAL_HEAD_SIZE + head->body_size)
+        return true;
+    if (os->ops->pread(os, fd, found, sizeof(found), start) != (ssize_t)sizeof(found))
+        return false;
+    journal_head_put(own, head);
+    if (memcmp(own, found, sizeof(own)) != 0)
+        return true;
+    memset(found, 0, sizeof(found));
+    const struct iovec no_head = {found, sizeof(found)};
+    return os->ops->pwritev(os, fd, &no_head, 1, start) == (ssize_t)sizeof(found) &&
+           os->ops->fdatasync(os, fd) >= 0;
+}
+
 void journal_writer_add(struct journal_writer *writer, struct slice bytes)
 {
     if (bytes.size == 0)

@@ -76,6 +76,11 @@ void journal_writer_add(struct journal_writer *writer, struct slice bytes);
 /* Zeros up to the next block; size: bytes since the last one. */
 void journal_writer_pad(struct journal_writer *writer, uint64_t size);
 NODISCARD enum err journal_writer_flush(struct journal_writer *writer);
+/* Call after the write of the group at start has failed. A write that fails only in the padding
+ * leaves a valid group, which a scan would take in place of a later, acknowledged one. Returns
+ * false unless the group is now durably invalid. fd must be open for reading too. */
+NODISCARD bool journal_group_withdraw(struct os *os, int fd, uint64_t start,
+                                      const struct journal_head *head);
 
 /* What a step of a scan found. */
 enum journal_scan_kind {
