@@ -94,6 +94,18 @@ class InputTest(ChangingCase):
         self.put("alike", 1, (3, "1", 1))
         self.becomes("SELECT _key, v FROM twins", [('["1"]', 9)])
 
+    def test_debezium_sends_a_json_scalar_as_a_string(self):
+        self.make_topic(1, name="spelt")
+        self.rows("CREATE SOURCE spelt (id INT PRIMARY KEY, j JSON) WITH (envelope = 'debezium')")
+        sent = {"true": "boolean", "7": "number", '"7"': "string", "[7]": "array", "x": "string"}
+        self.append("spelt", 0, [(str(i), event("c", id=i, j=j)) for i, j in enumerate(sent)])
+        select = "SELECT id, jsonb_typeof(j) AS kind FROM spelt"
+        self.assertIsNone(
+            self.sql(f"CREATE MATERIALIZED VIEW kinds AS {select}", dialect="postgres").error)
+        self.becomes("SELECT id, kind FROM kinds", list(enumerate(sent.values())))
+        self.assertCountEqual([tuple(row.values()) for row in
+                               self.sql(select, dialect="postgres").rows], enumerate(sent.values()))
+
     def test_debezium(self):
         self.debezium("events")
         self.view("notes", "SELECT note, sum(total) AS total FROM events GROUP BY note")
@@ -375,6 +387,25 @@ class RightsTest(ChangingCase):
         self.leat("acl", "allow", "ana", "read", "--prefix", "cards")
         self.write("cards", [{"id": 2, "card": "4222"}], lambda row: str(row["id"]))
         self.assertIn("mask", self.until("seen", state="paused")["reason"])
+
+    @continuous.needs_leat
+    def test_a_json_column_is_read_through_the_mask(self):
+        self.leat("topic", "create", "pins")
+        create = "CREATE SOURCE pins (pin JSON, doc JSON, copy AS pin, part AS doc -> 'pin')"
+        self.assertIsNone(self.sql(create, dialect="postgres").error)
+        self.write("pins", [{"pin": "4111", "doc": {"pin": "4111"}}], lambda row: "key")
+        self.leat("mask", "create", "pins", "pins", "pin=const:x", "doc.pin=const:x")
+        self.leat("mask", "allow", "pins", "ana")
+
+        def check(shown, count):
+            select = "SELECT pin::text AS a, copy::text AS b, part::text AS c FROM pins"
+            self.assertEqual(self.sql(select, dialect="postgres").rows,
+                             [dict.fromkeys("abc", shown)])
+            guess = select + """ WHERE pin = '"4111"' OR part = '"4111"'"""
+            self.assertEqual(len(self.sql(guess, dialect="postgres").rows), count)
+
+        check('"4111"', 1)
+        self.as_ana(check, '"x"', 0)
 
 
 if __name__ == "__main__":
