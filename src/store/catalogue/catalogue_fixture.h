@@ -46,7 +46,7 @@ struct fixture {
     struct put *puts[CHANGES_MAX];
     uint64_t put_count;
     uint64_t done_count;
-    uint64_t settled; /* puts below have been judged after a crash */
+    uint64_t settled; /* the outcome of the puts below is known after a crash */
 };
 
 static inline void core_reopen(struct fixture *f)

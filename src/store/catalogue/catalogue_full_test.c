@@ -34,7 +34,7 @@ static void full_disk(void **state)
     fixture_free(f);
 }
 
-/* No snapshot for lack of space: it is made later. */
+/* A snapshot that finds no space is written later. */
 static void snapshot_waits_for_space(void **state)
 {
     (void)state;
