@@ -36,6 +36,7 @@ poweroff -f
 JOB = """
 /busybox/busybox --install -s /busybox
 export PATH=/opt/bin:/busybox
+ln -s /busybox/busybox /bin/sh  # Some tests call system().
 cd /root
 grep -m 1 KernelPageSize /proc/self/smaps
 """ + systems.RETRACT + r"""
@@ -52,7 +53,8 @@ start leatd
 [ "$(leat consume load --exit --quiet | wc -l)" = 100001 ]
 becomes 'SELECT v FROM sums' 5000050001
 stop
-ls /tests/* | xargs -P 2 -n 1 sh -c '$0 >$0.log 2>&1 && echo "passed: $0" || tail -n 30 $0.log'
+ls /tests/* | xargs -P 2 -n 1 sh -c '
+    $0 >$0.log 2>&1 && echo "passed: $0" || grep -v " RUN  \|  OK " $0.log | tail -n 30'
 """
 
 

@@ -60,7 +60,9 @@ static void test_capacity_and_alignment(void **state)
         assert_int_equal((uintptr_t)bufs[i]->data % 4096, 0);
         memset(bufs[i]->data, (int)i, bufs[i]->capacity);
         charged += cases[i].capacity;
-        assert_int_equal(budget_used(&fixture->budget), charged);
+        /* The pool is charged for whole pages, which may be larger than 4 KiB. */
+        size_t rounding_max = (i + 1) * ((size_t)getpagesize() - 4 * KIB);
+        assert_in_range(budget_used(&fixture->budget), charged, charged + rounding_max);
     }
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         for (size_t at = 0; at < bufs[i]->capacity; at += 509)
