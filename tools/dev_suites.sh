@@ -181,6 +181,7 @@ run_soak() {
     esac
     [ "${2:-}" = kafka ] || have go || die "soak needs go 1.26 (https://go.dev/dl)"
     provide_cluster soak
+    draw_seed
     [ "${2:-}" = streams ] || "$python" "$root/test/compat/soak.py" "${1:-24}"
     [ "${2:-}" != kafka ] || return 0
     export LEAT_STREAMS_CLIENT="$root/build/compat/streams"
