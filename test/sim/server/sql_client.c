@@ -38,9 +38,11 @@ static struct conn_taken take(struct peer *peer, struct slice input)
             text_add(&client->body, part);
         if (next != HTTP_RESPONSE_ENDS)
             continue;
-        finish(client, client->response.status == 200, client->body.size ? client->body.data : "");
-        /* A node that is cut off fails for good, or has only old rows. */
-        if (sim_dice(peer->sim, 4) == 0)
+        bool is_ok = client->response.status == 200;
+        finish(client, is_ok, client->body.size ? client->body.data : "");
+        /* A node that is cut off fails for good, or has only old rows. Each failure takes up to 10
+         * seconds, so the time that the history allows has room for only a few. */
+        if (sim_dice(peer->sim, 4) == 0 || (!is_ok && peer->member->is_retired))
             peer_leave(peer, true);
         return (struct conn_taken){input.size - rest.size, 0};
     }
