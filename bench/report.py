@@ -53,7 +53,7 @@ OPTIONAL = (
     ("replicated-loads", "kv put, 16 clients through a follower"),
     ("replicated-loads", "kv get, 16 clients through a follower"),
     ("gateway-core", ""), ("gateway-mirror", ""), ("gateway-subscriptions", "the other region"),
-    ("gateway-subscriptions", "the subscribers' region"))
+    ("gateway-subscriptions", "the subscribers' region"), ("streaming-queries", "pattern"))
 PUBLISHED = (*REQUIRED, *OPTIONAL)
 # The loads that the project's README repeats.
 FRONT = (("flood-franz", "1 KB, 4 producers"), ("flood-franz", "1 KB, a backlog just written"),
