@@ -37,7 +37,7 @@ REQUIRED = (
     ("replicated-loads", "js pub async"), ("replicated-loads", "js pub sync, 32 clients"),
     ("replicated-loads", "kv put, 16 clients"),
     ("streaming-queries", "filter"), ("streaming-queries", "sum"), ("streaming-queries", "join"),
-    ("streaming-queries", "tables"))
+    ("streaming-queries", "tables"), ("streaming-queries", "pattern"))
 # These loads are published in the same way, but results.json need not have them.
 OPTIONAL = (
     ("flood-franz", "1 KB, 4 producers"), ("flood-franz", "100 B, 4 producers"),
@@ -53,7 +53,7 @@ OPTIONAL = (
     ("replicated-loads", "kv put, 16 clients through a follower"),
     ("replicated-loads", "kv get, 16 clients through a follower"),
     ("gateway-core", ""), ("gateway-mirror", ""), ("gateway-subscriptions", "the other region"),
-    ("gateway-subscriptions", "the subscribers' region"), ("streaming-queries", "pattern"))
+    ("gateway-subscriptions", "the subscribers' region"))
 PUBLISHED = (*REQUIRED, *OPTIONAL)
 # The loads that the project's README repeats.
 FRONT = (("flood-franz", "1 KB, 4 producers"), ("flood-franz", "1 KB, a backlog just written"),
