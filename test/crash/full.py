@@ -57,9 +57,12 @@ class FullTest(unittest.TestCase):
         return made
 
     def health(self):
+        return self.get("/healthz")
+
+    def get(self, path):
         page = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=DEADLINE_S)
         try:
-            page.request("GET", "/healthz")
+            page.request("GET", path)
             answer = page.getresponse()
             return answer.status, answer.read().decode()
         finally:
@@ -86,13 +89,6 @@ class FullTest(unittest.TestCase):
                 return code, count
             self.assertEqual(offset, count)
         self.fail("more was accepted than there is space")
-
-    def fill_for_good(self, client, topic, size):
-        """Until nothing is accepted for a while: the journal may still give space back."""
-        data, refused_at = self.one(size), time.monotonic()
-        while time.monotonic() < refused_at + 1:
-            if self.produce(client, topic, data)[0] == 0:
-                refused_at = time.monotonic()
 
     def assert_readable(self, client, topic, first, count):
         offset = first
@@ -253,24 +249,31 @@ class FullTest(unittest.TestCase):
             consumer.close()
 
     def test_a_producer_waits_until_there_is_space(self):
+        """Ballast fills the disk, because after records the journal may release space any time."""
+        def refusals():
+            series = 'leat_kafka_errors_total{api="Produce",error="KAFKA_STORAGE_ERROR"} '
+            lines = self.get("/metrics")[1].splitlines()
+            return sum(int(line.removeprefix(series)) for line in lines if line.startswith(series))
+
         client = self.client()
-        topic, next_topic = self.make(client, "t"), self.make(client, "next")
-        self.fill(client, topic)
-        self.fill_for_good(client, next_topic, 400000)
-        case.eventually(lambda: "the disk is full" in self.health()[1], DEADLINE_S,
-                        what="the disk is full, and the server says that it is well")
+        topic = self.make(client, "t")
+        disk.fill(self.folder)
+        case.eventually(lambda: self.produce(client, topic, self.one(100))[0], DEADLINE_S)
+        before, end = refusals(), client.list_offset(topic, 0, raw.LATEST)[2]
         outcomes = []
         producer = confluent_kafka.Producer({
             **case.connect(self.server.address), "enable.idempotence": True,
             "retry.backoff.ms": 50, "message.timeout.ms": DEADLINE_S * 1000})
         for _ in range(3):
-            producer.produce(next_topic, os.urandom(400000),
+            producer.produce(topic, os.urandom(400000),
                              on_delivery=lambda error, _: outcomes.append(error))
-        producer.flush(1.5)
+        case.eventually(lambda: refusals() > before + 5, DEADLINE_S)
+        producer.poll(0)
         self.assertEqual(outcomes, [])
-        self.assertEqual(client.delete_topic(topic), 0)
+        disk.free(self.folder)
         self.assertEqual(producer.flush(DEADLINE_S), 0)
         self.assertEqual(outcomes, [None] * 3)
+        self.assertEqual(client.list_offset(topic, 0, raw.LATEST)[2], end + 3)
 
     def test_a_stream_forgets_what_could_not_be_written(self):
         """The disk fills faster than the server looks: a message fails behind its sequence."""
