@@ -24,6 +24,8 @@ SIZE_MIB = int(os.environ.get("LEAT_FULL_MIB", "256"))
 DEADLINE_S = 60 * case.SLOWER
 # KAFKA_STORAGE_ERROR, NOT_ENOUGH_REPLICAS, REQUEST_TIMED_OUT, THROTTLING_QUOTA_EXCEEDED: retriable.
 RETRIABLE = {56, 19, 7, 89}
+# A smaller message may fit into a file of the journal, whose 8 MiB are allocated in advance.
+UNWRITABLE_BYTES = 9 << 20
 
 
 def has_message(client, subject):
@@ -40,7 +42,7 @@ class FullTest(unittest.TestCase):
         self.addCleanup(disk.unmount, self.folder)
         self.http_port = leatd.free_port()
         self.server = leatd.Server(folder=self.folder, nats=True,
-                                   config=f"http: 127.0.0.1:{self.http_port}\n")
+                                   config=f"http: 127.0.0.1:{self.http_port}\nmax_payload: 10MB\n")
         elsewhere = self.enterContext(tempfile.TemporaryDirectory(prefix="leat-full-log-"))
         self.server.log = pathlib.Path(elsewhere) / "leatd.log"  # the disk has no byte for it
         self.addCleanup(self.server.close)
@@ -435,12 +437,8 @@ class FullTest(unittest.TestCase):
             client.must("STREAM.PURGE.S", {"keep": 3})
             (first, second), _ = client.pull("S", "C", 2, DEADLINE_S)
             client.request(second.reply, "+ACK")
-            size = SIZE_MIB << 20
-            case.eventually(lambda: disk.resize(self.folder, size - disk.free_bytes(self.folder)),
-                            DEADLINE_S)
-            client.request("S", bytes(1000000), headers)
-            self.assertTrue(disk.resize(self.folder, size))
-            return any("log is read again" in line for line in self.server.lines) and first
+            self.publish_without_space(client, headers)
+            return self.has_reloaded() and first
 
         client = jetstream.Client(self.server.nats_port)
         self.addCleanup(client.close)
@@ -453,16 +451,23 @@ class FullTest(unittest.TestCase):
         self.assertEqual([int(one.reply.split(".")[-4]) for one in client.pull("S", "C", 3)[0]],
                          [seq, seq + 2])
 
-    def fail_a_write(self, client):
-        """Returns whether S was reloaded, which needs a server that has not seen the full disk."""
+    def publish_without_space(self, client, headers=()):
+        """The write fails, unless the server has just measured the space and refuses it before."""
         # On a busy machine, filling the disk takes longer than the server needs to notice it.
         size = SIZE_MIB << 20
         case.eventually(lambda: disk.resize(self.folder, size - disk.free_bytes(self.folder)),
                         DEADLINE_S)
-        client.burst([("S", bytes(1000000), [])] * 24)
+        client.request("S", bytes(UNWRITABLE_BYTES), headers)
         self.assertTrue(disk.resize(self.folder, size))
-        case.eventually(lambda: "error" not in client.request("S").json(), DEADLINE_S)
+
+    def has_reloaded(self):
         return any("log is read again" in line for line in self.server.lines)
+
+    def fail_a_write(self, client):
+        """Returns whether S was reloaded."""
+        self.publish_without_space(client)
+        case.eventually(lambda: "error" not in client.request("S").json(), DEADLINE_S)
+        return self.has_reloaded()
 
     def check_a_failed_write(self, mode):
         def is_reloaded():
