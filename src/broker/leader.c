@@ -7,6 +7,7 @@
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
 #include "cluster/replication/offer.h"
+#include "cluster/replication/repairs.h"
 #include "cluster/replication/reserve.h"
 #include "store/log/store_remote.h"
 
@@ -284,7 +285,7 @@ static enum err replication_damaged(struct broker_replication *replication,
     struct broker_leader *leader = leader_of(replication);
     struct cluster_span damage = {read->offset, read->store.offset_next};
     bool is_replica = read->replica && read->replica != &broker_cluster_self;
-    if (!cluster_leaders_may_skip(leader->replica, damage, is_replica))
+    if (!cluster_repairs_may_skip(leader->replica, damage, is_replica))
         return is_replica ? ERR_IO : ERR_MOVED;
     if (damage.next > leader->partition->high_watermark) {
         if (is_replica && !cluster_marks_damage_keep(leader->replica, damage))

@@ -6,81 +6,12 @@
 // in some a disk returns to an earlier state. The controller takes snapshots and changes
 // cluster-wide defaults. LEAT_SEED=<n> runs only that seed, LEAT_SEEDS=<n> runs n seeds starting
 // from it; LEAT_TEST_LOG=1 shows the nodes' logs.
-#include "sim/cluster_model_faults.h"
+#include "sim/cluster_model_trial.h"
 
 #define SEED_COUNT  12
 #define BACK_MS     15000 /* includes the expiry of the old session */
 #define FOLLOWED_MS 2000
 #define RETURN_MS   4000 /* within this time the nodes start again, which is soon enough */
-#define NEVER       UINT64_MAX
-
-/* --- invariants ------------------------------------------------------------------------------- */
-
-static bool is_written(const struct trial *t)
-{
-    return clients_are_done(&t->clients);
-}
-
-static int64_t start_of(void *arg, int32_t partition)
-{
-    const struct trial *t = arg;
-    int64_t start = 0;
-    for (int32_t id = 1; id <= BROKERS; id++) {
-        const struct store_log *log = log_of(&t->nodes[id], partition);
-        start = MAX(start, log ? store_log_start(log) : 0);
-    }
-    return start;
-}
-
-static bool is_whole(const struct trial *t)
-{
-    for (int32_t i = 0; i < PARTITIONS; i++)
-        for (int32_t id = 1; id <= BROKERS; id++) {
-            const struct store_log *log = log_of(&t->nodes[id], i);
-            if (!log || store_log_durable(log) != store_log_end(log_of(&t->nodes[1], i)) ||
-                !list_empty(&replica_of(&t->nodes[id], i)->mark.damaged_node))
-                return false;
-        }
-    return is_healed(t);
-}
-
-static void run_until(struct trial *t, bool (*is_so)(const struct trial *t), uint64_t until_ns)
-{
-    while (!is_so(t)) {
-        if (t->world.now_ns >= until_ns)
-            state_print(t);
-        ENSURE(&t->world, t->world.now_ns < until_ns);
-        run(t, t->world.now_ns + 100 * MS);
-    }
-}
-
-static void run_for(struct trial *t, uint64_t ms)
-{
-    run(t, t->world.now_ns + ms * MS);
-}
-
-/* The node stays down until node_allow() or faults_end(). */
-static void node_hold(struct trial *t, int32_t id)
-{
-    if (is_up(&t->nodes[id]))
-        node_kill(t, &t->nodes[id], dice(&t->world, 2));
-    t->until_ns[id][FAULT_POWER] = NEVER;
-}
-
-static void node_allow(struct trial *t, int32_t id)
-{
-    t->until_ns[id][FAULT_POWER] = 0;
-}
-
-/* Ends all faults, and waits until all replicas are in sync. */
-static void replicas_heal(struct trial *t, uint64_t until_ns)
-{
-    offline_restart(t);
-    faults_end(t, true);
-    for (int32_t i = 0; i < PARTITIONS; i++)
-        reassign(&t->controller, i, (1u << (BROKERS + 1)) - 2);
-    run_until(t, is_healed, until_ns);
-}
 
 /* The nodes crash at once or one after the other, and one returns with its earlier disk. */
 static void rewind_after_crashes(struct trial *t)
@@ -100,154 +31,6 @@ static void rewind_after_crashes(struct trial *t)
     run_for(t, RETURN_MS);
 }
 
-/* Waits until all replicas are in sync, all pending batches are written, and all replicas have
- * them. Returns the time taken. */
-static uint64_t heal(struct trial *t)
-{
-    uint64_t begun_ns = t->world.now_ns, until_ns = begun_ns + HEAL_MS * MS;
-    replicas_heal(t, until_ns);
-    t->clients.is_over = true;
-    run_until(t, is_written, until_ns);
-    run_until(t, is_whole, until_ns);
-    return t->world.now_ns - begun_ns;
-}
-
-static void read_done(struct store_read *read)
-{
-}
-
-struct span {
-    int64_t from;
-    int64_t to;
-};
-
-/* Reads the span from this node's replica. Returns false if part of it has been deleted or is being
- * repaired. */
-static bool log_read(struct trial *t, const struct node *node, int32_t partition, struct span span,
-                     struct codec_output *out)
-{
-    struct store_log *log = (struct store_log *)(uintptr_t)log_of(node, partition);
-    int64_t offset = span.from, end = span.to;
-    while (offset < end) {
-        struct store_read read = {.offset = offset,
-                                  .offset_limit = end,
-                                  .size_max = 1 << 20,
-                                  .want_one = true,
-                                  .want_memory = true,
-                                  .result = ERR_AGAIN,
-                                  .done = read_done};
-        enum err err = store_log_read(log, &read);
-        while (err == ERR_AGAIN) {
-            run(t, t->world.now_ns + MS);
-            err = read.result;
-        }
-        if (err == ERR_CORRUPT) /* the report reaches the replica through core 0 */
-            run(t, t->world.now_ns + 100 * MS);
-        if ((err == ERR_OUT_OF_RANGE && offset < store_log_start(log)) || !is_whole(t)) {
-            store_read_release(&read);
-            return false;
-        }
-        if (err)
-            printf("%s reads %d:%lld of %lld to %lld: %s\n", node->host.name, partition,
-                   (long long)offset, (long long)store_log_start(log),
-                   (long long)store_log_end(log), err_name(err));
-        ENSURE(&t->world, err == ERR_OK && read.offset_next > offset);
-        for (unsigned i = 0; i < read.chunk_count; i++)
-            ENSURE(&t->world,
-                   codec_output_add(out, buf_range_slice(read.chunks[i].bytes)) == ERR_OK);
-        offset = read.offset_next;
-        store_read_release(&read);
-    }
-    return true;
-}
-
-/* Checks that each producer's records appear once and in order, including all acknowledged
- * records. */
-struct counts {
-    struct trial *t;
-    int32_t partition;
-    uint32_t seen[WRITERS + LEADER_ACK_WRITERS];
-};
-
-static void record_count(void *arg, int64_t offset, uint64_t record)
-{
-    struct counts *counts = arg;
-    uint32_t *seen = &counts->seen[(record >> 32) - 1];
-    record_known(&counts->t->clients, counts->partition, offset, record);
-    ENSURE(&counts->t->world,
-           (record >> 32) - 1 >= WRITERS || *seen == 0 || (uint32_t)record == *seen + 1);
-    *seen = (uint32_t)record;
-}
-
-/* Prints the first batches in which two logs differ. */
-static void difference_print(struct slice one, struct slice other)
-{
-    struct batch_header a = {0}, b = {0};
-    while (batch_header_read(one, &a) == ERR_OK && batch_header_read(other, &b) == ERR_OK &&
-           a.size == b.size && memcmp(one.data, other.data, a.size) == 0) {
-        one = slice_make(one.data + a.size, one.size - a.size);
-        other = slice_make(other.data + b.size, other.size - b.size);
-    }
-    printf("offset %lld epoch %d size %u producer %lld, and %lld epoch %d size %u producer %lld\n",
-           (long long)a.base_offset, a.leader_epoch, a.size, (long long)a.producer_id,
-           (long long)b.base_offset, b.leader_epoch, b.size, (long long)b.producer_id);
-}
-
-/* Reads the logs of all replicas, indexed by id, and returns the offset range that was read. */
-static struct span logs_read(struct trial *t, int32_t partition, struct codec_output *logs)
-{
-    for (;;) {
-        run_until(t, is_whole, t->world.now_ns + HEAL_MS * MS);
-        /* late records may follow */
-        struct span span = {start_of(t, partition), store_log_end(log_of(&t->nodes[1], partition))};
-        bool is_there = true;
-        for (int32_t id = 1; id <= BROKERS && is_there; id++) {
-            logs[id].size = 0;
-            is_there = log_read(t, &t->nodes[id], partition, span, &logs[id]);
-        }
-        if (is_there)
-            return span;
-    }
-}
-
-static void log_check_all(struct trial *t, int32_t partition, struct codec_output *logs)
-{
-    struct counts counts = {.t = t, .partition = partition};
-    struct span span = logs_read(t, partition, logs);
-    ENSURE(&t->world, !t->keeps_all || span.from == 0);
-    for (int32_t id = 1; id <= BROKERS && t->clients.is_compacted; id++)
-        t->compacted +=
-            (uint64_t)span.to -
-            survivors_check(&t->clients, partition, slice_make(logs[id].data, logs[id].size));
-    if (t->clients.is_compacted)
-        return;
-    struct slice first = slice_make(logs[1].data, logs[1].size);
-    for (int32_t id = 2; id <= BROKERS; id++) {
-        struct slice other = slice_make(logs[id].data, logs[id].size);
-        if (!slice_equal(first, other)) {
-            state_print(t);
-            difference_print(first, other);
-        }
-        ENSURE(&t->world, slice_equal(first, other));
-    }
-    (void)records_walk(&t->world, first, 0, record_count, &counts);
-    for (unsigned i = 0; i < WRITERS; i++)
-        if (t->clients.writers[i].partition == partition)
-            ENSURE(&t->world, counts.seen[i] == t->clients.writers[i].made ||
-                                  (counts.seen[i] == 0 && span.from > 0));
-}
-
-static void logs_check(struct trial *t)
-{
-    struct codec_output logs[BROKERS + 1];
-    for (int32_t id = 1; id <= BROKERS; id++)
-        codec_output_init(&logs[id], (size_t)64 << 20);
-    for (int32_t i = 0; i < PARTITIONS; i++)
-        log_check_all(t, i, logs);
-    for (int32_t id = 1; id <= BROKERS; id++)
-        codec_output_deinit(&logs[id]);
-}
-
 struct totals {
     uint64_t acked; /* records */
     uint64_t read;
@@ -259,42 +42,6 @@ struct totals {
     uint64_t traps;
     uint64_t heal_ns_max;
 };
-
-static struct trial *trial_new(uint64_t seed)
-{
-    struct trial *t = calloc(1, sizeof(*t));
-    world_init(&t->world, seed);
-    controller_open(&t->controller, &t->world);
-    t->keeps_all = dice(&t->world, 2);
-    if (t->keeps_all)
-        default_add(&t->controller, "log.retention.bytes", "-1");
-    t->clients.is_compacted = t->keeps_all && dice(&t->world, 2);
-    if (t->clients.is_compacted) {
-        default_add(&t->controller, "log.cleanup.policy", "compact");
-        default_add(&t->controller, "log.cleaner.min.cleanable.ratio", "0.01");
-    }
-    records_write(&t->controller);
-    for (int32_t id = 1; id <= BROKERS; id++) {
-        node_init(&t->nodes[id], &t->world, id, &t->controller.host);
-        t->nodes[id].settings.log_retention_bytes = 4 * SEGMENT_BYTES;
-        t->clients.nodes[id] = &t->nodes[id].host;
-        ENSURE(&t->world, node_start(&t->nodes[id]));
-    }
-    t->clients.start_of = start_of;
-    t->clients.arg = t;
-    clients_open(&t->clients, &t->world, &t->controller);
-    return t;
-}
-
-static void trial_free(struct trial *t)
-{
-    clients_close(&t->clients);
-    for (int32_t id = 1; id <= BROKERS; id++)
-        node_close(&t->nodes[id]);
-    controller_close(&t->controller);
-    world_deinit(&t->world);
-    free(t);
-}
 
 static void run_seed(uint64_t seed, struct totals *totals)
 {
@@ -495,6 +242,54 @@ static struct trial *trial_with_uncommitted_damage(void)
 static void uncommitted_damage_is_not_skipped_after_a_handover(void **state)
 {
     struct trial *t = trial_with_uncommitted_damage();
+    (void)heal(t);
+    logs_check(t);
+    trial_free(t);
+}
+
+/* Node 2 may have the damaged records, but node 3 shows that they are uncommitted. */
+static void uncommitted_damage_does_not_wait_for_an_absent_replica(void **state)
+{
+    struct trial *t = trial_with_uncommitted_damage();
+    node_hold(t, 2);
+    node_allow(t, 1);
+    while (t->controller.partitions[0].leader != 1)
+        run_for(t, 1);
+    int64_t acked = t->clients.logs[0].acked;
+    for (int i = 0; i < HEAL_MS / 100 && t->clients.logs[0].acked == acked; i++)
+        run_for(t, 100);
+    assert_true(t->clients.logs[0].acked > acked);
+    (void)heal(t);
+    logs_check(t);
+    trial_free(t);
+}
+
+/* Node 1 returns with an outdated high watermark. Node 3, which has the damaged records, is
+ * eligible and absent, so its position is unknown. Node 2 lacks them and must not take over. */
+static void committed_damage_waits_for_an_absent_replica(void **state)
+{
+    struct trial *t = trial_new(2);
+    assert_false(t->clients.is_compacted); /* the check needs every record */
+    run(t, BEGIN_MS * MS);
+    assert_true(leader_set(&t->controller, 0, 1));
+    int64_t end = store_log_end(log_of(&t->nodes[2], 0));
+    node_hold(t, 2);
+    run_for(t, SESSION_MS + 2000);
+    node_hold(t, 3);
+    run_for(t, SESSION_MS + 1000);
+    node_leave(&t->nodes[1]);
+    while (is_up(&t->nodes[1]))
+        run_for(t, 1);
+    node_hold(t, 1);
+    assert_true(t->clients.logs[0].acked > end && batch_flip(&t->nodes[1], 0, end));
+    node_allow(t, 1);
+    while (!replica_of(&t->nodes[1], 0))
+        run_for(t, 1);
+    const struct cluster_replica *replica = replica_of(&t->nodes[1], 0);
+    cluster_replicas_find(replica->set, &replica->key)->mark.high_watermark = end;
+    node_allow(t, 2);
+    run_for(t, HEAL_MS / 2);
+    assert_int_equal(t->controller.partitions[0].in_sync, 1 << 1);
     (void)heal(t);
     logs_check(t);
     trial_free(t);
@@ -707,6 +502,8 @@ int main(void)
         cmocka_unit_test(the_only_intact_replica_is_awaited),
         cmocka_unit_test(an_intact_replica_that_returns_too_late_keeps_its_records),
         cmocka_unit_test(uncommitted_damage_is_not_skipped_after_a_handover),
+        cmocka_unit_test(uncommitted_damage_does_not_wait_for_an_absent_replica),
+        cmocka_unit_test(committed_damage_waits_for_an_absent_replica),
         cmocka_unit_test(a_skipped_batch_is_not_acknowledged),
         cmocka_unit_test(an_empty_follower_forgets_an_epoch_that_its_leader_lacks),
         cmocka_unit_test(a_leader_that_its_followers_cannot_reach_hands_over),

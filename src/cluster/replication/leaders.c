@@ -354,18 +354,6 @@ int64_t cluster_leaders_low_watermark(const struct cluster_replica *replica)
     return low;
 }
 
-bool cluster_leaders_may_skip(struct cluster_replica *replica, struct cluster_span damage,
-                              bool is_replica)
-{
-    if (cluster_isr_is_elsewhere(replica->isr, damage.first, damage.next)
-            ? !is_replica && cluster_repairs_are_hopeless(replica)
-            : !cluster_repairs_discard(replica, damage.first) &&
-                  !cluster_log_dirs_awaits(replica->leaders->options.home, replica, damage.first))
-        return true;
-    replica->repair.is_needed = true;
-    return false;
-}
-
 bool cluster_leaders_has_lease(const struct cluster_replica *replica)
 {
     const struct cluster_home *home = replica->leaders->options.home;

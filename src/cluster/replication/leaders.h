@@ -57,11 +57,6 @@ NODISCARD enum err cluster_leaders_fetched(struct cluster_replica *replica, int3
                                            bool is_disk_full);
 /* Returns the low watermark: the lowest log start offset on live brokers, or -1 if unknown. */
 int64_t cluster_leaders_low_watermark(const struct cluster_replica *replica);
-/* Whether a consumer or a follower may skip damaged records. Skipping is not allowed while another
- * replica may have the records, or if they are known to be uncommitted; this node then gives up
- * the partition's leadership as soon as it can. */
-bool cluster_leaders_may_skip(struct cluster_replica *replica, struct cluster_span damage,
-                              bool is_replica);
 /* Whether this node is certainly still the leader. If another node leads, records written here
  * without acks=all are lost. */
 bool cluster_leaders_has_lease(const struct cluster_replica *replica);

@@ -127,8 +127,11 @@ static bool has_committed(const struct cluster_image *image,
            follower->broker_epoch <= broker.broker_epoch;
 }
 
-/* The high watermark alone proves nothing, because that of a new leader may be outdated. */
-bool cluster_repairs_discard(struct cluster_replica *replica, int64_t offset)
+/* Returns true if the damaged records at this offset are known to be uncommitted. The log then ends
+ * there for the followers, and is truncated when one of them has taken over. The high watermark
+ * alone proves nothing, because that of a new leader may be outdated. Neither does a follower that
+ * has not fetched in this epoch. */
+static bool discard_if_uncommitted(struct cluster_replica *replica, int64_t offset)
 {
     const struct cluster_image *image = cluster_replicas_marks(replica->set)->home->image;
     struct cluster_isr *isr = replica->isr;
@@ -145,11 +148,27 @@ bool cluster_repairs_discard(struct cluster_replica *replica, int64_t offset)
                                 &partition) &&
         partition.directories_count > 0;
     for (size_t i = 0; can_hand_over && i < isr->follower_count; i++)
-        if (isr->followers[i].end <= offset &&
+        if (isr->followers[i].end >= 0 && isr->followers[i].end <= offset &&
             has_committed(image, &partition, &isr->followers[i], &arena))
             isr->damage_offset = offset;
     arena_deinit(&arena);
     return isr->damage_offset == offset;
+}
+
+bool cluster_repairs_may_skip(struct cluster_replica *replica, struct cluster_span damage,
+                              bool is_replica)
+{
+    const struct cluster_home *home = cluster_replicas_marks(replica->set)->home;
+    bool is_elsewhere = cluster_isr_is_elsewhere(replica->isr, damage.first, damage.next);
+    /* A replica that has the records may never become the successor that a small ISR lacks: it can
+     * be down, or stopped by damage in a stream's other log. */
+    bool may_discard = !is_elsewhere || cluster_isr_lacks_replicas(replica->isr);
+    bool is_discarded = may_discard && discard_if_uncommitted(replica, damage.first);
+    bool is_given_up = is_elsewhere ? !is_replica && cluster_repairs_are_hopeless(replica)
+                                    : !cluster_log_dirs_awaits(home, replica, damage.first);
+    bool may_skip = is_given_up && !is_discarded;
+    replica->repair.is_needed |= !may_skip;
+    return may_skip;
 }
 
 /* --- the probe -------------------------------------------------------------------------------- */

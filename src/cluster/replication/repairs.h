@@ -8,6 +8,7 @@ struct cluster_repairs; /* one for each core */
 struct cluster_fetcher;
 struct cluster_home;
 struct cluster_replica;
+struct cluster_span;
 
 enum cluster_repair_step {
     CLUSTER_REPAIR_NONE,
@@ -62,7 +63,8 @@ bool cluster_repairs_probed(struct cluster_replica *replica, struct slice record
 void cluster_repairs_give_up(struct cluster_replica *replica, bool is_damaged);
 /* Whether repairs have failed so often that no replica is expected to have the records. */
 bool cluster_repairs_are_hopeless(const struct cluster_replica *replica);
-/* On a leader whose records at this offset are damaged, and on no other replica. Returns true if
- * they are known to be uncommitted. Its log then ends at that offset for its followers, and is
- * truncated there when a follower has taken over. */
-bool cluster_repairs_discard(struct cluster_replica *replica, int64_t offset);
+/* On a leader: whether a consumer or a follower may skip damaged records. Skipping is not allowed
+ * while another replica may have the records, or if they are known to be uncommitted; this node
+ * then gives up the partition's leadership as soon as it can. */
+bool cluster_repairs_may_skip(struct cluster_replica *replica, struct cluster_span damage,
+                              bool is_replica);
