@@ -64,11 +64,13 @@ static void begin(struct admin *admin, struct call call)
     sim_wake_in(admin->caller.sim, &admin->caller.timer, 0);
 }
 
-/* A repetition gets code_again if an earlier attempt has taken effect. */
+/* A repetition gets code_again if an earlier attempt has taken effect. A node also repeats a
+ * request whose response the controller has lost. */
 static int16_t result_take(struct caller *caller, int16_t code, int16_t code_again)
 {
     struct admin *admin = CONTAINER_OF(caller, struct admin, caller);
-    if (code && !(caller->has_failed && code == code_again))
+    bool may_be_repeated = caller->has_failed || caller->sim->hub_count > 1;
+    if (code && !(may_be_repeated && code == code_again))
         return code;
     TRACE(&caller->sim->clients, "%s succeeds with %s", caller->name, caller->codec.name);
     admin->is_busy = false;
@@ -137,8 +139,6 @@ static int16_t grown(struct caller *caller, const void *message)
     int16_t code = ((const struct kafka_create_partitions_response *)message)->results->error_code;
     if (code == KAFKA_INVALID_REPLICATION_FACTOR && caller->sim->hub_count > 1)
         return KAFKA_LEADER_NOT_AVAILABLE;
-    /* A node also repeats a request whose response the controller has lost. */
-    caller->has_failed |= caller->sim->hub_count > 1;
     return result_take(caller, code, KAFKA_INVALID_PARTITIONS);
 }
 
