@@ -51,11 +51,11 @@ static void flush_apply(struct jetstream_flush *flush, enum err err)
     jetstream_flush_trim(flush, err);
     if (flush->count > 0 && !err && !jetstream_checkpoint_finish_discard(flush->stream))
         err = ERR_IO; /* the old checkpoint would bring the messages back */
-    if (flush->count > 0 && err)
-        jetstream_flush_punch(flush, err);
-    else if (flush->count > 0)
+    if (flush->count > 0 && !err)
         jetstream_removals_record(flush->stream, flush->offsets, flush->count, holes_are_recorded,
                                   flush);
+    else if (flush->has_work)
+        jetstream_flush_punch(flush, err);
     jetstream_flush_release(flush);
 }
 

@@ -7,6 +7,7 @@
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/delivery/dispatcher_record.h"
 #include "jetstream/publish/state.h"
+#include "jetstream/retention/flush.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/retention/retention_scan.h"
 #include "jetstream/source/source.h"
@@ -38,12 +39,6 @@ static void add_config(const struct jetstream_stream *stream, struct text *out)
     text_deinit(&json);
 }
 
-static int compare_offsets(const void *a, const void *b)
-{
-    int64_t left = *(const int64_t *)a, right = *(const int64_t *)b;
-    return left < right ? -1 : left > right;
-}
-
 static void add_new_holes(struct jetstream_stream *stream, uint64_t first_seq,
                           struct jetstream_cut_list *list)
 {
@@ -51,8 +46,7 @@ static void add_new_holes(struct jetstream_stream *stream, uint64_t first_seq,
     size_t captured = stream->replica->holes_captured;
     struct jetstream_cut_range range = {first_seq, first_seq};
     if (deletes->count > captured)
-        qsort(deletes->holes + captured, deletes->count - captured, sizeof(*deletes->holes),
-              compare_offsets);
+        jetstream_flush_sort(deletes->holes + captured, deletes->count - captured);
     for (size_t i = captured; i < deletes->count; i++) {
         uint64_t seq = (uint64_t)deletes->holes[i] + 1;
         if (seq > range.next && range.next > range.first)

@@ -56,7 +56,7 @@ static void flush_start(struct jetstream_stream *stream, jetstream_state_done_fn
     replica->holes_committed -= count - stream->limits->deletes.count;
     replica->holes_captured -= count - stream->limits->deletes.count;
     jetstream_flush_trim(flush, ERR_OK);
-    if (flush->count > 0)
+    if (flush->has_work)
         jetstream_flush_punch(flush, ERR_OK);
     jetstream_flush_release(flush);
 }

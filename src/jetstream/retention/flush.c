@@ -51,12 +51,38 @@ static void flush_end(struct jetstream_flush *flush, enum err err)
     }
 }
 
+static void requeue(struct jetstream_flush *flush, size_t start, enum err err)
+{
+    struct jetstream_stream *stream = flush->stream;
+    for (size_t i = start; i < flush->count && stream->stage != JETSTREAM_STAGE_CLOSED; i++) {
+        jetstream_limits_queue_delete(stream, (uint64_t)flush->offsets[i] + 1);
+        stream->limits->deletes.is_unordered = true;
+    }
+    flush->count = MIN(flush->count, start);
+    flush->err = flush->err ? flush->err : err;
+}
+
+/* The later flushes return their holes at once, so that every new flush has all of them. */
+void jetstream_flush_postpone(struct jetstream_flush *flush, size_t start, enum err err)
+{
+    CHECK(err);
+    bool is_later = list_empty(&flush->node);
+    requeue(flush, start, err);
+    list_for_each (node, &flush->stream->limits->deletes.unsent) {
+        if (is_later)
+            requeue(LIST_ENTRY(node, struct jetstream_flush, node), 0, err);
+        is_later |= node == &flush->node;
+    }
+}
+
 static void trim_end(struct jetstream_flush *flush, enum err err)
 {
     if (err && flush->stream->stage != JETSTREAM_STAGE_CLOSED) {
         flush->stream->limits->deletes.trimmed_seq = 0; /* the next flush retries */
         jetstream_flush_schedule(flush->stream);
     }
+    if (err) /* holes that have been sent get a result of their own */
+        jetstream_flush_postpone(flush, list_empty(&flush->node) ? flush->count : 0, err);
     flush_end(flush, err);
 }
 
@@ -65,26 +91,44 @@ static void trim_done(struct broker_call *call)
     trim_end(CONTAINER_OF(call, struct jetstream_flush, trim.call), call->err);
 }
 
-void jetstream_flush_postpone(struct jetstream_flush *flush, size_t start, enum err err)
-{
-    struct jetstream_stream *stream = flush->stream;
-    CHECK(err && start <= flush->count);
-    for (size_t i = start; i < flush->count && stream->stage != JETSTREAM_STAGE_CLOSED; i++)
-        jetstream_limits_queue_delete(stream, (uint64_t)flush->offsets[i] + 1);
-    flush->count = flush->punch.count = start;
-    flush->err = flush->err ? flush->err : err;
-}
-
-static void holes_end(struct jetstream_flush *flush, enum err err)
-{
-    if (err)
-        jetstream_flush_postpone(flush, 0, err);
-    flush_end(flush, err);
-}
-
 static void punch_done(struct broker_call *call)
 {
-    holes_end(CONTAINER_OF(call, struct jetstream_flush, punch.call), call->err);
+    struct jetstream_flush *flush = CONTAINER_OF(call, struct jetstream_flush, punch.call);
+    if (call->err)
+        jetstream_flush_postpone(flush, 0, call->err);
+    flush_end(flush, call->err);
+}
+
+/* Invariant 22. The log keeps the order of its entries, so a flush need not wait for the results of
+ * the earlier ones. */
+static void send_ready(struct jetstream_stream *stream)
+{
+    struct list *node;
+    jetstream_stream_ref(stream);
+    while ((node = list_first(&stream->limits->deletes.unsent))) {
+        struct jetstream_flush *flush = LIST_ENTRY(node, struct jetstream_flush, node);
+        if (!flush->is_ready)
+            break;
+        list_remove(node);
+        flush->punch = (struct broker_punch){
+            .call.done = punch_done, .offsets = flush->offsets, .count = flush->count};
+        if (flush->count > 0)
+            broker_punch(stream->js->core, jetstream_stream_partition(stream), &flush->punch);
+        else
+            flush_end(flush, ERR_OK);
+    }
+    jetstream_stream_unref(stream);
+}
+
+static int compare_offsets(const void *a, const void *b)
+{
+    int64_t left = *(const int64_t *)a, right = *(const int64_t *)b;
+    return left < right ? -1 : left > right;
+}
+
+void jetstream_flush_sort(int64_t *holes, size_t count)
+{
+    qsort(holes, count, sizeof(*holes), compare_offsets);
 }
 
 /* Moves the holes of durable messages among the first `end` to out. Holes of messages that are not
@@ -100,6 +144,10 @@ static size_t take_holes(struct jetstream_stream *stream, size_t end, int64_t fi
         else if (deletes->holes[i] >= first)
             out[taken++] = deletes->holes[i];
     }
+    /* A crash may leave only the first holes, so a message must precede its replacement. */
+    if (deletes->is_unordered)
+        jetstream_flush_sort(out, taken);
+    deletes->is_unordered &= kept > 0;
     deletes->count = kept;
     if (kept == 0 && deletes->capacity > HOLES_KEPT) {
         free(deletes->holes);
@@ -134,20 +182,19 @@ struct jetstream_flush *jetstream_flush_new(struct jetstream_stream *stream, siz
                                       .left = 1};
     jetstream_drain_hold(stream->js);
     deletes->flushes++;
-    size_t count = take_holes(stream, hole_count, (int64_t)first_seq - 1, offsets);
+    list_init(&flush->node);
+    flush->count = take_holes(stream, hole_count, (int64_t)first_seq - 1, offsets);
     if (first_seq > deletes->trimmed_seq) {
         deletes->trimmed_seq = first_seq;
         flush->left++;
         flush->trim = (struct broker_trim){
             .call.done = trim_done, .offset = (int64_t)first_seq - 1, .is_from_hook = true};
     }
-    if (count > 0) {
+    flush->has_work = flush->trim.call.done || flush->count > 0;
+    if (flush->has_work) {
         flush->left++;
-        flush->count = count;
-        flush->punch =
-            (struct broker_punch){.call.done = punch_done, .offsets = offsets, .count = count};
+        list_push_back(&deletes->unsent, &flush->node);
     }
-    flush->has_work = flush->left > 1;
     if (deletes->newest) { /* an earlier flush may carry the removals that the caller waits for */
         deletes->newest->next = flush;
         flush->left++;
@@ -169,11 +216,11 @@ void jetstream_flush_trim(struct jetstream_flush *flush, enum err err)
 
 void jetstream_flush_punch(struct jetstream_flush *flush, enum err err)
 {
-    struct jetstream_stream *stream = flush->stream;
+    CHECK(flush->has_work && !flush->is_ready);
     if (err)
-        holes_end(flush, err);
-    else
-        broker_punch(stream->js->core, jetstream_stream_partition(stream), &flush->punch);
+        jetstream_flush_postpone(flush, 0, err);
+    flush->is_ready = true;
+    send_ready(flush->stream);
 }
 
 void jetstream_flush_release(struct jetstream_flush *flush)
@@ -194,6 +241,7 @@ static void deletes_run(struct core *core, struct core_timer *timer)
 void jetstream_flush_init(struct jetstream_stream *stream)
 {
     core_timer_init(&stream->limits->deletes.timer, deletes_run);
+    list_init(&stream->limits->deletes.unsent);
     stream->limits->overhead.budget = stream->js->budget;
 }
 
@@ -204,5 +252,6 @@ void jetstream_flush_deinit(struct jetstream_stream *stream)
     free(deletes->holes);
     budget_overhead_set(&stream->limits->overhead, 0);
     /* Flushes may still be in flight, and a replica's next stream waits for them. */
-    *deletes = (struct jetstream_pending_deletes){.flushes = deletes->flushes};
+    *deletes =
+        (struct jetstream_pending_deletes){.flushes = deletes->flushes, .unsent = deletes->unsent};
 }

@@ -16,7 +16,9 @@ struct jetstream_flush {
     uint64_t last_seq; /* of the stream, when the removals were taken */
     uint64_t request;  /* it completes the deletions and purges up to this one: undo.h */
     bool has_work;     /* there are holes, or a new log start */
+    bool is_ready;     /* its holes wait only for earlier flushes */
     unsigned left;     /* parts that have not ended */
+    struct list node;  /* in the unsent flushes */
     enum err err;
     jetstream_state_done_fn done;
     void *arg;
@@ -31,12 +33,15 @@ struct jetstream_flush *jetstream_flush_new(struct jetstream_stream *stream, siz
                                             void *arg);
 /* Moves the log's start, if it has to move. With an error, the next flush moves it instead. */
 void jetstream_flush_trim(struct jetstream_flush *flush, enum err err);
-/* Call once if the flush has holes. With an error, they are queued for the next flush instead. */
+/* Call once if the flush has work, after jetstream_flush_trim(). The holes go to the log after the
+ * deletions of all earlier flushes. With an error, they are queued for the next flush instead. */
 void jetstream_flush_punch(struct jetstream_flush *flush, enum err err);
-/* Queues the holes from index `start` on for the next flush. This flush will end with err. */
+/* Queues the holes from index `start` on for the next flush, with those of later flushes that have
+ * not been sent. All these flushes will end with err. */
 void jetstream_flush_postpone(struct jetstream_flush *flush, size_t start, enum err err);
 /* Call once, after any jetstream_flush_trim(). The flush is freed when its work has ended. */
 void jetstream_flush_release(struct jetstream_flush *flush);
+void jetstream_flush_sort(int64_t *holes, size_t count);
 /* Asks the store for a flush after a short delay, so that removals are deleted together. */
 void jetstream_flush_schedule(struct jetstream_stream *stream);
 void jetstream_flush_init(struct jetstream_stream *stream);

@@ -15,6 +15,8 @@ struct jetstream_pending_deletes {
     size_t flushes;                 /* flushes in flight */
     struct jetstream_flush *newest; /* a new flush completes after this one; may be NULL */
     uint64_t trimmed_seq;           /* a trim below this sequence was sent to the log */
+    struct list unsent;             /* of jetstream_flush.node, oldest first: invariant 22 */
+    bool is_unordered;              /* holes have been queued again, behind later ones */
 };
 
 /* The scan for messages that are no longer needed (retention_scan.h). */
