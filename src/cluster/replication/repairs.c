@@ -128,7 +128,7 @@ static bool has_committed(const struct cluster_image *image,
 }
 
 /* Returns true if the damaged records at this offset are known to be uncommitted. The log then ends
- * there for the followers, and is truncated when one of them has taken over. The high watermark
+ * there for the followers, and is truncated when a follower has taken over. The high watermark
  * alone proves nothing, because that of a new leader may be outdated. Neither does a follower that
  * has not fetched in this epoch. */
 static bool discard_if_uncommitted(struct cluster_replica *replica, int64_t offset)

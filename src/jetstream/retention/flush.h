@@ -36,8 +36,8 @@ void jetstream_flush_trim(struct jetstream_flush *flush, enum err err);
 /* Call once if the flush has work, after jetstream_flush_trim(). The holes go to the log after the
  * deletions of all earlier flushes. With an error, they are queued for the next flush instead. */
 void jetstream_flush_punch(struct jetstream_flush *flush, enum err err);
-/* Queues the holes from index `start` on for the next flush, with those of later flushes that have
- * not been sent. All these flushes will end with err. */
+/* Queues the holes from index `start` on for the next flush, with the unsent holes of later
+ * flushes. All these flushes will end with err. */
 void jetstream_flush_postpone(struct jetstream_flush *flush, size_t start, enum err err);
 /* Call once, after any jetstream_flush_trim(). The flush is freed when its work has ended. */
 void jetstream_flush_release(struct jetstream_flush *flush);
