@@ -15,8 +15,7 @@ run_iceberg_test() {
     if [ "${1:-}" = sample ]; then
         set -- -k each_type -k are_added -k promotes -k Manual
     else
-        { have javac && have mvn; } ||
-            die "iceberg-test needs javac and mvn (default-jdk-headless, maven)"
+        require javac mvn
         ICEBERG_JARS=$("$root/tools/iceberg_jars" "$root/build/compat")
         export ICEBERG_JARS
     fi
@@ -24,10 +23,9 @@ run_iceberg_test() {
     provide build talk
     build dev leatd leat
     tools="$root/build/iceberg"
-    [ -x "$tools/bin/python" ] || "$python" -m venv --system-site-packages "$tools"
-    "$tools/bin/pip" install --quiet --disable-pip-version-check pyiceberg==0.12.0 pyarrow==27.0.0 \
-        duckdb==1.5.5 duckdb-extension-iceberg==1.5.5 duckdb-extension-avro==1.5.5 \
-        duckdb-extension-httpfs==1.5.5
+    # The extensions must have DuckDB's version, and 2.0.0 is their latest.
+    pip_install "$tools" pyiceberg==0.12.0 pyarrow==27.0.0 confluent-kafka==2.16.2 duckdb==2.0.0 \
+        duckdb-extension-iceberg==2.0.0 duckdb-extension-avro==2.0.0 duckdb-extension-httpfs==2.0.0
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     export AWS_EC2_METADATA_DISABLED=true LEAT_STORES="$stores"
     export LEAT_TABLE_KILLS="${LEAT_TABLE_KILLS:-100}"
@@ -45,7 +43,7 @@ run_bucket_test() {
 }
 
 run_restore_test() {
-    have javac || die "restore-test needs javac (default-jdk-headless)"
+    require javac
     install_stores
     provide build talk
     build dev leatd leat

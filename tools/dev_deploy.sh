@@ -21,11 +21,7 @@ install_deploy_tools() {
         micromamba create --quiet --yes --prefix "$tools/conda" --override-channels \
             --channel conda-forge kubernetes-helm=4.2.0 docker-compose=5.5.1
     fi
-    if ! have kubernetes-validate; then
-        "$python" -m venv "$tools/python"
-        "$tools/python/bin/pip" install --quiet --disable-pip-version-check \
-            kubernetes-validate==1.37.0
-    fi
+    have kubernetes-validate || pip_install "$tools/python" kubernetes-validate==1.37.0
     have dockerfile-utils || npm install --prefix "$tools" --no-audit --no-fund --ignore-scripts \
         dockerfile-utils@0.16.3
 }
@@ -46,7 +42,7 @@ run_deploy_test() {
             - "$python" "$root/test/deploy/dockerfile.py" -v "$@"
         ;;
     *)
-        have java || die "deploy-test needs java (default-jre-headless)"
+        require java
         install_deploy_tools
         LEAT_KAFKA_JARS=$(controller_jars)
         export LEAT_KAFKA_JARS

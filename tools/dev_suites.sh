@@ -99,8 +99,7 @@ run_on_systems() {
 }
 
 run_compat() {
-    { have java && have mvn; } ||
-        die "compat needs java and mvn (default-jre-headless, maven)"
+    require java mvn
     provide build
     build release leatd
     "$root/tools/compat" "$root/build/release/leatd" "$root/build/compat" "$@"
@@ -111,10 +110,10 @@ run_compat() {
     fi
 }
 
-# provide_cluster COMMAND [PRESET]: what tests with a real Kafka cluster need.
+# provide_cluster [PRESET]: what tests with a real Kafka cluster need.
 provide_cluster() {
-    preset=${2:-release}
-    { have java && have mvn; } || die "$1 needs java and mvn (default-jre-headless, maven)"
+    preset=${1:-release}
+    require java mvn
     provide build talk
     build "$preset" leatd leat
     KAFKA_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.3.0)
@@ -125,13 +124,13 @@ provide_cluster() {
 }
 
 provide_nats_tool() {
-    have go || die "the manual's procedures need go 1.26 (https://go.dev/dl) for the nats tool"
+    require go
     install_nats_tools
     export LEAT_NATS_TOOL="$root/build/nats-server-2.15/nats"
 }
 
 run_cluster_test() {
-    provide_cluster cluster-test
+    provide_cluster
     [ $# -gt 0 ] || set -- cluster replicas rolling shares subjects joined moves continuous \
         repaired founded configured agreed upgraded finalized procedures recovery credentials \
         near versions
@@ -157,11 +156,11 @@ run_cluster_test() {
 
 # The sample needs no client that is written in C, no browser and no program of Go.
 run_both_modes() {
-    have javac || die "both-modes needs javac (default-jdk-headless)"
-    provide_cluster both-modes dev
+    require javac
+    provide_cluster dev
     install_test_clients
     if [ "$*" != sample ]; then
-        have go || die "both-modes needs go 1.26 (https://go.dev/dl)"
+        require go
         provide unit_tests postgres browser
         unpack_other_programs
         install_nats_tools
@@ -179,8 +178,8 @@ run_soak() {
     kafka | streams) ;;
     *) die "soak: '$2' is neither kafka nor streams" ;;
     esac
-    [ "${2:-}" = kafka ] || have go || die "soak needs go 1.26 (https://go.dev/dl)"
-    provide_cluster soak
+    [ "${2:-}" = kafka ] || require go
+    provide_cluster
     draw_seed
     [ "${2:-}" = streams ] || "$python" "$root/test/compat/soak.py" "${1:-24}"
     [ "${2:-}" != kafka ] || return 0
@@ -190,7 +189,7 @@ run_soak() {
 }
 
 run_churn() {
-    provide_cluster churn
+    provide_cluster
     "$python" "$root/test/compat/churn.py" "${1:-60}"
 }
 
@@ -225,7 +224,7 @@ run_planted() {
 }
 
 run_leaf_soak() {
-    have go || die "leaf-soak needs go 1.26 (https://go.dev/dl)"
+    require go
     provide talk
     build dev leatd
     install_nats_tools
@@ -245,7 +244,7 @@ run_query_soak() {
 }
 
 run_cluster_idle() {
-    provide_cluster cluster-idle
+    provide_cluster
     "$python" "$root/test/compat/idle.py" "$@"
 }
 
@@ -256,7 +255,7 @@ run_cluster_sample() {
         echo "dev: not tried, for want of java and mvn: leatd in a real Kafka cluster"
         return 0
     fi
-    provide_cluster cluster-sample dev
+    provide_cluster dev
     LEAT_SEED="${LEAT_SEED:-1610008447}" "$python" "$root/test/compat/soak.py" 20
     "$python" -m unittest -v cluster.CoordinatorTest founded.SampleTest
     if ! have go; then
@@ -268,7 +267,7 @@ run_cluster_sample() {
 }
 
 run_controller_record() {
-    have java || die "controller-record needs java (default-jre-headless)"
+    require java
     jars=$(controller_jars)
     build dev sim_controller_test
     PYTHONPATH="$root/test" PYTHONDONTWRITEBYTECODE=1 "$python" \
@@ -277,8 +276,7 @@ run_controller_record() {
 }
 
 run_flink_test() {
-    { have javac && have mvn; } ||
-        die "flink-test needs javac and mvn (default-jdk-headless, maven)"
+    require javac mvn
     provide talk
     build dev leatd
     jars=$("$root/tools/flink_jars" "$root/build/compat")
@@ -291,9 +289,7 @@ run_schemas_test() {
     provide talk # the preset dev has the tests' clients
     build dev leatd leat
     tools="$root/build/schemas"
-    [ -x "$tools/bin/python" ] || "$python" -m venv "$tools"
-    "$tools/bin/pip" install --quiet --disable-pip-version-check \
-        'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2'
+    pip_install "$tools" 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2'
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     export PYTHONDONTWRITEBYTECODE=1
     "$tools/bin/python" -W ignore::ResourceWarning "$root/test/compat/schemas.py" -v "$@"
@@ -302,24 +298,21 @@ run_schemas_test() {
 }
 
 run_sql_test() {
-    { have java && have mvn && have go; } || die "sql-test needs java, mvn and go"
+    require java mvn go
     provide talk lint postgres
     build dev leatd leat
     tools="$root/build/sql"
-    [ -x "$tools/bin/python" ] || "$python" -m venv --system-site-packages "$tools"
-    "$tools/bin/pip" install --quiet --disable-pip-version-check duckdb==2.0.1 pytz==2026.6 \
+    pip_install "$tools" duckdb==2.0.1 pytz==2026.6 \
         'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' asyncpg==0.32.0 \
-        psycopg==3.3.11 psycopg2-binary==2.9.13 SQLAlchemy==2.1.10 greenlet==3.5.6 pandas==3.1.2 \
+        psycopg==3.3.11 psycopg2-binary==2.9.13 SQLAlchemy==2.1.11 greenlet==3.5.6 pandas==3.1.2 \
         adbc-driver-postgresql==1.13.0 connectorx==0.4.6 pyarrow==27.0.0
     # dbt has an environment of its own, because it pins libraries that the clients above use.
-    [ -x "$root/build/dbt/bin/python" ] || "$python" -m venv "$root/build/dbt"
-    "$root/build/dbt/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: \
-        dbt-core==1.11.17 dbt-postgres==1.11.0
+    pip_install "$root/build/dbt" --only-binary :all: dbt-core==1.12.8 dbt-postgres==1.11.0
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     for script in "$root/test/compat/sql_${1:-}"*.py; do
         "$tools/bin/python" -B -W ignore::ResourceWarning "$script" -v
         case $script in */sql_drivers.py | */sql_dbt.py)
-            provide_cluster sql-test dev
+            provide_cluster dev
             export PYTHONPATH="$root/test"
             rm -rf "$tools/templates" && mkdir "$tools/templates"
             LEAT_TEST_CLUSTER=founded LEAT_TEMPLATES="$tools/templates" \
@@ -367,8 +360,7 @@ run_downgrade_test() {
 }
 
 run_docs_test() {
-    { have go && have javac && have mvn; } ||
-        die "docs-test needs go 1.26, javac and mvn (default-jdk-headless, maven)"
+    require go javac mvn
     provide lint
     install_nats_tools; install_stores
     KAFKA_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.3.0)
@@ -389,7 +381,7 @@ compare_tool() {
 # Without a number of rounds they are the same each time, as CI asks whether a change is to blame,
 # and take two minutes at most; with a number they are new ones.
 run_compare() {
-    have go || die "compare needs go 1.26 (https://go.dev/dl)"
+    require go
     provide talk
     build dev leatd
     compare_tool "$root/build/dev/leatd"

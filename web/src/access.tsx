@@ -1,7 +1,7 @@
 // Dialogs that create and delete users and ACLs.
 // SPDX-License-Identifier: Apache-2.0
-import { pbkdf2Async } from '@noble/hashes/pbkdf2'
-import { sha256, sha512 } from '@noble/hashes/sha2'
+import { pbkdf2Async } from '@noble/hashes/pbkdf2.js'
+import { sha256, sha512 } from '@noble/hashes/sha2.js'
 import { useState } from 'preact/hooks'
 import { Fault } from './api'
 import { Choice, Form, Text } from './confirm'

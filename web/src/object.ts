@@ -1,6 +1,6 @@
 // The NATS object store format: files stored as consecutive chunks, plus a metadata message.
 // SPDX-License-Identifier: Apache-2.0
-import { sha256 } from '@noble/hashes/sha2'
+import { sha256 } from '@noble/hashes/sha2.js'
 import { change, Fault, query, quoted, type Row, rows } from './api'
 import { jsonOf } from './json'
 import { bytesOf } from './words'

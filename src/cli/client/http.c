@@ -101,7 +101,7 @@ enum cli_exit cli_http_init_registry(struct cli *cli, struct cli_http *out)
 
 /* --- request ---------------------------------------------------------------------------------- */
 
-static enum cli_exit unreachable(const struct cli_http *http, const char *why)
+static enum cli_exit fail_unreachable(const struct cli_http *http, const char *why)
 {
     return cli_fail(http->cli, CLI_UNREACHABLE,
                     "leatd's http setting opens this port; specify another address with --http "
@@ -112,9 +112,9 @@ static enum cli_exit unreachable(const struct cli_http *http, const char *why)
 
 static enum cli_exit fail_io(const struct cli_http *http, enum err err)
 {
-    return unreachable(http, err == ERR_TIMEOUT  ? "no response"
-                             : err == ERR_CLOSED ? "the connection was closed"
-                                                 : err_text(err));
+    return fail_unreachable(http, err == ERR_TIMEOUT  ? "no response"
+                                  : err == ERR_CLOSED ? "the connection was closed"
+                                                      : err_text(err));
 }
 
 /* Nothing has been sent when a connection fails, so any request may go to the next address. */
@@ -126,7 +126,7 @@ static enum cli_exit connect_any(struct cli_http *http)
         if (!cli_conn_connect(&address, http->cli->timeout_ms, &http->conn, &diag))
             return CLI_OK;
         enum cli_exit result =
-            http->others.size > 0 ? take_address(http) : unreachable(http, diag.text);
+            http->others.size > 0 ? take_address(http) : fail_unreachable(http, diag.text);
         if (result)
             return result;
     }
@@ -221,7 +221,7 @@ static enum cli_exit read_head(struct cli_http *http)
         http->on_progress(http, NULL);
     if (err)
         return fail_io(http, err);
-    return http->status < 100 ? unreachable(http, "the response is not HTTP") : CLI_OK;
+    return http->status < 100 ? fail_unreachable(http, "the response is not HTTP") : CLI_OK;
 }
 
 static enum cli_exit start(struct cli_http *http, const char *request, struct slice body,
@@ -289,7 +289,7 @@ enum cli_exit cli_http_read(struct cli_http *http, struct text *out, bool *out_i
         uint64_t size = http->left;
         *out_is_eof = size == 0;
         http->left = 0;
-        return size > CHUNK_SIZE_MAX ? unreachable(http, "the response is too long")
+        return size > CHUNK_SIZE_MAX ? fail_unreachable(http, "the response is too long")
                                      : read_bytes(http, size, out);
     }
     enum err err = cli_conn_read_line(&http->conn, http->deadline_ms, line, sizeof(line));
@@ -297,7 +297,7 @@ enum cli_exit cli_http_read(struct cli_http *http, struct text *out, bool *out_i
         return fail_io(http, err);
     uint64_t size = strtoull(line, &end, 16);
     if (end == line || size > CHUNK_SIZE_MAX)
-        return unreachable(http, "the response is not HTTP");
+        return fail_unreachable(http, "the response is not HTTP");
     *out_is_eof = size == 0;
     if (size == 0)
         return read_trailer(http);
@@ -314,7 +314,7 @@ enum cli_exit cli_http_call(struct cli_http *http, const char *request, struct s
     bool is_eof = false;
     enum cli_exit result = start(http, request, body, true);
     while (!result && !is_eof)
-        result = text.size > CHUNK_SIZE_MAX ? unreachable(http, "the response is too long")
+        result = text.size > CHUNK_SIZE_MAX ? fail_unreachable(http, "the response is too long")
                                             : cli_http_read(http, &text, &is_eof);
     cli_http_close(http);
     *out = slice_text(cli_string(http->cli, text_slice(&text)));

@@ -83,7 +83,7 @@ struct cli_nats {
     struct text out; /* not sent yet */
 };
 
-static enum cli_exit unreachable(const struct cli_nats *session, const char *why)
+static enum cli_exit fail_unreachable(const struct cli_nats *session, const char *why)
 {
     const char *fix =
         session->target.given ? NULL : "specify another address with --nats HOST:PORT or NATS_URL";
@@ -105,14 +105,14 @@ static enum cli_exit open_connection(struct cli_nats *session)
     struct diag diag = {""};
     struct cli_tls *tls = NULL;
     if (cli_nats_connect(cli, &session->target, &session->conn, &diag))
-        return unreachable(session, diag.text);
+        return fail_unreachable(session, diag.text);
     struct cli_ask_address address = {.host = session->target.host, .port = session->target.port};
     session->deadline_ms = cli_conn_now_ms() + cli->timeout_ms;
     enum err err =
         cli_conn_read_line(&session->conn, session->deadline_ms, session->line, LINE_SIZE_MAX);
     if (err || strncmp(session->line, "INFO ", 5) != 0)
-        return unreachable(session, err == ERR_TIMEOUT ? "no response"
-                                                       : "the response is not from a NATS server");
+        return fail_unreachable(
+            session, err == ERR_TIMEOUT ? "no response" : "the response is not from a NATS server");
     if (!info_has_flag(slice_text(session->line + 5), "tls_required"))
         return CLI_OK;
     cli_profiles_guard(cli, CLI_FLAG_NATS, session->target.given);
@@ -122,7 +122,7 @@ static enum cli_exit open_connection(struct cli_nats *session)
                           "the NATS server requires TLS");
     address.tls = tls;
     if (!result && cli_conn_start_tls(&session->conn, &address, cli->timeout_ms, &diag))
-        result = unreachable(session, diag.text);
+        result = fail_unreachable(session, diag.text);
     cli_tls_close(tls);
     return result;
 }
@@ -133,7 +133,7 @@ static enum cli_exit flush(struct cli_nats *session)
                                        : cli_conn_send(&session->conn, text_slice(&session->out),
                                                        session->deadline_ms);
     text_clear(&session->out);
-    return err ? unreachable(session, err_text(err)) : CLI_OK;
+    return err ? fail_unreachable(session, err_text(err)) : CLI_OK;
 }
 
 /* CONNECT is sent with the first operation, because a second write could fail before the server's
@@ -168,14 +168,14 @@ static enum cli_exit read_reply(struct cli_nats *session, struct slice *out)
     struct slice size_text = slice_text(strrchr(session->line, ' ') + 1);
     uint64_t size;
     if (!text_parse_u64(size_text, &size) || size > REPLY_SIZE_MAX)
-        return unreachable(session, "the response is not from a NATS server");
+        return fail_unreachable(session, "the response is not from a NATS server");
     uint8_t *data = cli_alloc(session->cli, size + 2, 1);
     enum err err = cli_conn_receive(&session->conn, data, size + 2, session->deadline_ms);
     if (err)
-        return unreachable(session, err_text(err));
+        return fail_unreachable(session, err_text(err));
     if (has_header) /* a status reply (no responders), without a payload */
-        return unreachable(session,
-                           "JetStream is not enabled on the server, or not for this account");
+        return fail_unreachable(session,
+                                "JetStream is not enabled on the server, or not for this account");
     *out = slice_make(data, size);
     return CLI_OK;
 }
@@ -187,7 +187,7 @@ static enum cli_exit await_reply(struct cli_nats *session, struct slice *out)
         enum err err =
             cli_conn_read_line(&session->conn, session->deadline_ms, session->line, LINE_SIZE_MAX);
         if (err)
-            return unreachable(session, err == ERR_TIMEOUT ? "no response" : err_text(err));
+            return fail_unreachable(session, err == ERR_TIMEOUT ? "no response" : err_text(err));
         if (!out && strcmp(session->line, "PONG") == 0)
             return CLI_OK;
         if (out &&
@@ -202,7 +202,7 @@ static enum cli_exit await_reply(struct cli_nats *session, struct slice *out)
                 "the NATS server reported an error: %s", session->line + 5);
         if (strcmp(session->line, "PING") == 0 &&
             cli_conn_send(&session->conn, SLICE_LITERAL("PONG\r\n"), session->deadline_ms))
-            return unreachable(session, "the connection was lost");
+            return fail_unreachable(session, "the connection was lost");
     }
 }
 
