@@ -360,6 +360,11 @@ void pipeline_step(struct pipeline *pipeline)
 static int64_t goal_compute(struct pipeline *pipeline)
 {
     const struct ledger *ledger = &sim_of(pipeline)->ledger;
+    int64_t end = pipeline->inputs[0]->end;
+    uint32_t last = end > 0 ? pipeline->inputs[0]->ids[end - 1] : 0;
+    if (pipeline->compute && !ledger->is_settled && last &&
+        ledger_may_be_lost(&ledger->entries[last]))
+        return NO_OFFSET; /* any sum may include a lost record */
     expected_compute(pipeline);
     while (!pipeline->compute && !ledger->is_settled && expected.count > 0 &&
            ledger_may_be_lost(&ledger->entries[expected.list[expected.count - 1].x]))
