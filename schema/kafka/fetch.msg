@@ -35,6 +35,8 @@ request
   rack_id                   string  11+
   # Leat's own, for a follower: see cluster/replication/reserve.c.
   is_disk_full              bool  12+  tag=10000
+  # Leat's own, for a node that reads for a query.
+  wants_compacted_end       bool  12+  tag=10001
 
 response
   throttle_time_ms            int32
@@ -63,6 +65,8 @@ response
       # Leat's own, for a follower below that end: see cluster/replication/purges.h.
       purged_end              int64  12+  tag=10001
       purged_version          int64  12+  tag=10002
+      # Leat's own, on request: see store_log_compacted_end().
+      compacted_end           int64  12+  tag=10003
       aborted_transactions    []aborted_transaction  null
         producer_id           int64
         first_offset          int64

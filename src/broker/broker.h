@@ -395,6 +395,7 @@ struct broker_read {
     int64_t round;      /* the read round that the replica is to confirm; 0: none */
     int64_t purged_end; /* for a replica: the fields of struct cluster_purged */
     int64_t purged_version;
+    int64_t compacted_end;   /* of the log after the read; 0 if the leader does not report it */
     struct store_read store; /* release chunks with broker_read_release */
 };
 void broker_read(struct core *core, struct broker_partition *partition, struct broker_read *read);

@@ -62,8 +62,10 @@ static void read_finish(struct core *core, struct broker_read *read, enum err er
         err = ERR_MOVED;
     else if (err == ERR_CORRUPT)
         err = damage_judge(read);
-    if (!err)
+    if (!err) {
         purges_report(read);
+        read->compacted_end = store_log_compacted_end(read->call.partition->log);
+    }
     usage->reads++;
     usage->reads_failed += err != ERR_OK && err != ERR_LOADING;
     if (!err && read->store.size > 0) {
@@ -191,6 +193,7 @@ static void read_reset(struct broker_read *read)
     read->is_idle = false;
     read->round = 0;
     read->purged_end = 0;
+    read->compacted_end = 0;
 }
 
 void broker_read(struct core *core, struct broker_partition *partition, struct broker_read *read)

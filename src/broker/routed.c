@@ -158,6 +158,7 @@ static enum err records_take(struct broker_routed_call *routed, struct cluster_r
     read->log_start = result->log_start;
     read->high_watermark = result->high_watermark;
     read->last_stable = read->limit = result->last_stable;
+    read->compacted_end = result->compacted_end;
     if (result->err == ERR_OUT_OF_RANGE && result->log_start <= read->offset)
         return ERR_MOVED; /* the leader lacks the records but may get them soon */
     if (result->err)

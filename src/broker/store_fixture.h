@@ -408,6 +408,11 @@ int64_t store_log_durable(const struct store_log *log)
     return log->durable;
 }
 
+int64_t store_log_compacted_end(const struct store_log *log)
+{
+    return 0;
+}
+
 int64_t store_log_stable(const struct store_log *log)
 {
     return MAX(log->start, transactions_stable(log->transactions, log->durable));

@@ -118,6 +118,7 @@ static enum err partition_take(struct cluster_read *read,
     read->high_watermark = partition->high_watermark;
     read->last_stable = partition->last_stable_offset;
     read->log_start = partition->log_start_offset;
+    read->compacted_end = partition->compacted_end;
     enum err err = cluster_rpc_err(errors, partition->error_code);
     if (!err && partition->records.bytes.size > 0)
         err = batches_take(read, partition->records.bytes);
@@ -208,6 +209,7 @@ static void prompt_fill(void *message, struct arena *arena, struct list *waiting
 {
     struct kafka_fetch_request *request = message;
     fetch_begin(request, arena, 1);
+    request->wants_compacted_end = true;
     struct kafka_fetch_request_partition *partition =
         arena_alloc_array(arena, 1, sizeof(*partition));
     if (!request->topics || !partition)

@@ -80,6 +80,8 @@ static void part_answer(const struct fetch *fetch, struct fetch_part *part,
         out->purged_end = part->read.purged_end;
         out->purged_version = part->read.purged_version;
     }
+    if (fetch->asked.wants_compacted_end)
+        out->compacted_end = part->read.compacted_end;
     out->high_watermark = part->read.high_watermark;
     out->last_stable_offset = part->read.last_stable;
     out->log_start_offset = part->read.log_start;

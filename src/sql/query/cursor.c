@@ -10,6 +10,7 @@
 #include "sql/query/key_lookup.h"
 #include "sql/query/lookup.h"
 #include "sql/query/recent.h"
+#include "sql/query/stream_rows.h"
 
 /* After each so many records, a scan tries to use other cores. */
 #define AHEAD_RECORDS SHRINKABLE("query: records before parsers", (uint64_t)16384, 1)
@@ -38,6 +39,8 @@ static void parts_close(struct query_cursor *cursor)
     cursor->at = NULL;
     query_key_lookup_free(cursor->by_key);
     cursor->by_key = NULL;
+    query_stream_rows_free(cursor->stream_rows);
+    cursor->stream_rows = NULL;
 }
 
 void query_cursor_deinit(struct query_cursor *cursor)
@@ -83,17 +86,22 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
     const struct query_engine *engine = cursor->topic->engine;
     const struct query_span *span = &cursor->topic->source.spans[partition];
     const uint64_t known = 1u << QUERY_COLUMN_TOPIC | 1u << QUERY_COLUMN_PARTITION;
+    const bool ignores_end = cursor->ignores_end || cursor->stream_rows;
     struct query_reader_options options = {
         .source = &cursor->topic->source,
         .meter = engine->meter,
         .partition = (int32_t)partition,
         .range = {MAX(span->low, plan->offsets.low),
-                  cursor->ignores_end ? plan->offsets.high : MIN(span->high, plan->offsets.high),
+                  ignores_end ? plan->offsets.high : MIN(span->high, plan->offsets.high),
                   plan->offsets.time_min_ms},
         .is_backward = plan->order & QUERY_PUSHDOWN_BACKWARD,
         .cache = query_topic_cache(cursor->topic, partition),
         .is_counting = (engine->is_counting || !(plan->columns & ~known)) && !cursor->has_key,
         .counts_times = engine->is_counting && engine->counts_times,
+        /* A subscription gets a missing key with its next changes. */
+        .needs_all_keys =
+            cursor->topic->history.use == QUERY_HISTORY_TABLE && !engine->is_tail && !ignores_end,
+        .catches_up = cursor->stream_rows != NULL,
     };
     enum err err = ERR_OK;
     if (cursor->is_newest)
@@ -101,7 +109,7 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
             MAX(options.range.low, query_newest_first(&cursor->topic->newest, partition));
     if (options.range.time_min_ms > 0 && options.range.low < options.range.high)
         err = find_time(cursor, options.partition, &options.range);
-    options.is_backward |= cursor->topic->is_recent && !cursor->is_plain &&
+    options.is_backward |= cursor->topic->is_recent && !cursor->is_plain && !ignores_end &&
                            options.range.high - options.range.low <= QUERY_RECENT_BACKWARD_MAX;
     if (!err)
         err = query_reader_open(&part->reader, &options);
@@ -404,6 +412,19 @@ static enum err lookup_start(struct query_cursor *cursor)
     return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 
+static bool selects_stream_rows(const struct query_cursor *cursor)
+{
+    return cursor->plan.is_latest && !cursor->by_key && !cursor->topic->sorts_keys &&
+           query_topic_replaces_at_once(cursor->topic);
+}
+
+/* The rows of a hash table come from a scan with the same plan. */
+bool query_cursor_has_only_newest(const struct query_cursor *cursor)
+{
+    return cursor->by_key || cursor->is_newest || cursor->stream_rows ||
+           (cursor->is_found && selects_stream_rows(cursor));
+}
+
 enum err query_cursor_start(struct query_cursor *cursor, const struct query_pushdown *plan)
 {
     parts_close(cursor);
@@ -428,7 +449,10 @@ enum err query_cursor_start(struct query_cursor *cursor, const struct query_push
         err = lookup_start(cursor);
     if (err || cursor->is_found)
         return err ? err : found_next(cursor);
-    err = row_open(cursor);
+    if (selects_stream_rows(cursor))
+        err = query_stream_rows_new(cursor->topic, &cursor->plan, &cursor->stream_rows);
+    if (!err)
+        err = row_open(cursor);
     if (!err)
         err = equal_fill(cursor);
     if (err)
@@ -466,6 +490,7 @@ enum err query_cursor_next(struct query_cursor *cursor)
         cursor->is_end = err != ERR_OK;
         return err;
     }
+    bool is_skipped;
     do {
         err = cursor->by_key                               ? next_by_key(cursor)
               : cursor->plan.order & QUERY_PUSHDOWN_MERGED ? next_merged(cursor)
@@ -473,7 +498,12 @@ enum err query_cursor_next(struct query_cursor *cursor)
         cursor->is_extracted = false;
         cursor->is_misfit = false;
         cursor->is_decoded = false;
-    } while (!err && cursor->has_equal && !field_matches(cursor));
+        is_skipped = false;
+        if (!err && cursor->stream_rows) {
+            err = query_stream_rows_take(cursor->stream_rows, cursor);
+            is_skipped = err == ERR_AGAIN;
+        }
+    } while (is_skipped || (!err && cursor->has_equal && !field_matches(cursor)));
     cursor->is_end = err != ERR_OK;
     return err;
 }

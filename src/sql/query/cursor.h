@@ -24,7 +24,7 @@ struct query_cursor {
     bool is_end;
     bool is_newest;   /* it returns only the records in the topic's newest */
     bool is_plain;    /* it reads all records in order and as stored, whatever the query needs */
-    bool ignores_end; /* it may read stable records that are newer than the query */
+    bool ignores_end; /* its caller takes records that are newer than the query, if need be */
     int64_t time_ms;  /* timestamp of the current row when it represents many records */
     /* newest timestamp of a counted partition, for a second row; INT64_MIN if none is due */
     int64_t newest_ms;
@@ -43,10 +43,11 @@ struct query_cursor {
     struct slice value; /* if is_decoded: the record's value, or its JSON in decoded */
     struct text decoded;
     struct text marks;
-    struct query_lookup *lookup;     /* of a plan with equalities, or NULL */
-    bool is_found;                   /* the rows come from lookup instead of the log */
-    struct query_recent *recent;     /* source of the rows for a newest-first plan, or NULL */
-    struct query_key_lookup *by_key; /* source of the rows for a lookup in LATEST, or NULL */
+    struct query_lookup *lookup;           /* of a plan with equalities, or NULL */
+    bool is_found;                         /* the rows come from lookup instead of the log */
+    struct query_recent *recent;           /* source of the rows for a newest-first plan, or NULL */
+    struct query_key_lookup *by_key;       /* source of the rows for a lookup in LATEST, or NULL */
+    struct query_stream_rows *stream_rows; /* selects the rows of LATEST in a stream, or NULL */
     struct text scratch;
 };
 
@@ -55,6 +56,8 @@ void query_cursor_deinit(struct query_cursor *cursor);
 /* Moves to the first record. Returns ERR_NOT_FOUND and sets is_end if there are no records. */
 NODISCARD enum err query_cursor_start(struct query_cursor *cursor,
                                       const struct query_pushdown *plan);
+/* Whether LATEST needs no further test of the rows. */
+bool query_cursor_has_only_newest(const struct query_cursor *cursor);
 /* Like query_cursor_start(), for a plan from query_recent_choose(). */
 NODISCARD enum err query_cursor_start_recent(struct query_cursor *cursor, const char *text,
                                              int count, sqlite3_value **values);

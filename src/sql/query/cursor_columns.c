@@ -235,7 +235,7 @@ struct query_value query_cursor_value(struct query_cursor *cursor, int column)
 void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, int column)
 {
     if ((size_t)column == query_topic_column_count(cursor->topic)) {
-        sqlite3_result_int(context, cursor->by_key || cursor->is_newest); /* SYNTAX_LOOKED_UP */
+        sqlite3_result_int(context, query_cursor_has_only_newest(cursor)); /* SYNTAX_LOOKED_UP */
         return;
     }
     if (cursor->recent) {

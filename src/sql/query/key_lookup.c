@@ -28,6 +28,7 @@ struct hit {
 
 struct query_key_lookup {
     struct query_topic *topic;
+    const uint64_t *seed; /* two words */
     int columns[QUERY_PUSHDOWN_KEYS_MAX];
     size_t column_count;
     struct text description; /* of everything that the hashes depend on, apart from schemas */
@@ -43,7 +44,7 @@ struct query_key_lookup {
 
 static uint64_t hash_of(const struct query_key_lookup *lookup, struct slice bytes)
 {
-    return MAX(hash_siphash(lookup->topic->engine->keys->seed, bytes), (uint64_t)1);
+    return MAX(hash_siphash(lookup->seed, bytes), (uint64_t)1);
 }
 
 /* --- values ----------------------------------------------------------------------------------- */
@@ -88,31 +89,33 @@ static void value_add(struct query_key_lookup *lookup, struct query_value value,
 }
 
 /* Returns the bytes that identify the row of the cursor's record, or null. */
-static struct slice row_bytes(struct query_key_lookup *lookup)
+static struct slice row_bytes(struct query_key_lookup *lookup, struct query_cursor *cursor)
 {
     const struct query_fields *fields = &lookup->topic->fields;
-    struct slice key = lookup->cursor.at->reader.record.key;
+    struct slice key = cursor->at->reader.record.key;
     if (!key.data || fields->key_count == 0)
         return key;
     text_clear(&lookup->bytes);
     for (size_t i = 0, index = 0; i < fields->count; i++)
         if (fields->list[i].key_place)
-            value_add(lookup, query_cursor_value(&lookup->cursor, (int)(QUERY_COLUMN_FIELDS + i)),
-                      index++, fields->key_count);
+            value_add(lookup, query_cursor_value(cursor, (int)(QUERY_COLUMN_FIELDS + i)), index++,
+                      fields->key_count);
     return slice_or_empty(text_slice(&lookup->bytes));
 }
 
 /* These return the hashes of the cursor's record, or 0 if it has none. */
 static uint64_t row_hash(struct query_key_lookup *lookup)
 {
-    struct slice bytes = row_bytes(lookup);
+    struct slice bytes = row_bytes(lookup, &lookup->cursor);
     return bytes.data ? hash_of(lookup, bytes) : 0;
 }
 
-static struct query_key_entry row_entry(struct query_key_lookup *lookup, int64_t offset)
+static struct query_key_entry row_entry(struct query_key_lookup *lookup,
+                                        struct query_cursor *cursor)
 {
-    const uint64_t *seed = lookup->topic->engine->keys->seed;
-    struct slice bytes = row_bytes(lookup);
+    const int64_t offset = cursor->at->reader.offset;
+    const uint64_t *seed = lookup->seed;
+    struct slice bytes = row_bytes(lookup, cursor);
     if (!bytes.data)
         return (struct query_key_entry){0};
     uint64_t check = hash_siphash((const uint64_t[]){~seed[0], seed[1]}, bytes);
@@ -226,7 +229,7 @@ static enum err partition_update(struct query_key_lookup *lookup, struct query_k
     enum err err = cursor_start(lookup, number, range, QUERY_PUSHDOWN_ANY);
     for (; !err; err = query_cursor_next(&lookup->cursor)) {
         const struct query_reader *reader = &lookup->cursor.at->reader;
-        const struct query_key_entry row = row_entry(lookup, reader->offset);
+        const struct query_key_entry row = row_entry(lookup, &lookup->cursor);
         uint64_t columns = row.hash ? columns_hash(lookup) : 0;
         /* A replica may supply damaged records later. */
         if (has_failed(lookup) || reader->mask != index->mask || reader->has_damage ||
@@ -376,15 +379,24 @@ static enum err hits_find(struct query_key_lookup *lookup, const struct hit *sta
     return engine->meter->err ? engine->meter->err : err;
 }
 
-static struct query_key_lookup *lookup_new(struct query_topic *topic)
+struct query_key_lookup *query_key_lookup_new_empty(struct query_topic *topic, const uint64_t *seed)
 {
     struct query_key_lookup *lookup = calloc(1, sizeof(*lookup));
     if (!lookup)
         return NULL;
     lookup->topic = topic;
+    lookup->seed = seed;
     query_cursor_init(&lookup->cursor, topic);
     lookup->cursor.is_plain = true;
     return lookup;
+}
+
+enum err query_key_lookup_row(struct query_key_lookup *lookup, struct query_cursor *cursor,
+                              struct query_key_entry *out)
+{
+    *out = row_entry(lookup, cursor);
+    return has_failed(lookup) || cursor->scratch.failed || cursor->row.result ? ERR_NO_MEMORY
+                                                                              : ERR_OK;
 }
 
 enum err query_key_lookup_all(struct query_topic *topic)
@@ -396,7 +408,7 @@ enum err query_key_lookup_all(struct query_topic *topic)
         topic->source.topic->stream_config || fields->key_count > QUERY_PUSHDOWN_KEYS_MAX)
         return ERR_OK;
     topic->newest.is_decided = true;
-    struct query_key_lookup *lookup = lookup_new(topic);
+    struct query_key_lookup *lookup = query_key_lookup_new_empty(topic, engine->keys->seed);
     if (!lookup)
         return ERR_NO_MEMORY;
     lookup->is_whole = true;
@@ -418,7 +430,7 @@ enum err query_key_lookup_new(struct query_topic *topic, const struct query_push
     const struct query_engine *engine = topic->engine;
     if (!engine->keys || engine->is_tail || engine->is_counting || !may_spend(topic, 0))
         return ERR_OK;
-    struct query_key_lookup *lookup = lookup_new(topic);
+    struct query_key_lookup *lookup = query_key_lookup_new_empty(topic, engine->keys->seed);
     if (!lookup)
         return ERR_NO_MEMORY;
     for (; lookup->column_count < plan->key_count; lookup->column_count++)
@@ -452,10 +464,9 @@ void query_key_lookup_free(struct query_key_lookup *lookup)
 static enum err record_search(struct query_key_lookup *lookup, const struct hit *hit,
                               struct query_range range, int order)
 {
-    struct query_span *span = &lookup->topic->source.spans[hit->partition];
     struct diag *note = &lookup->topic->engine->note;
     const struct diag before = *note;
-    lookup->cursor.ignores_end = range.high > span->high;
+    lookup->cursor.ignores_end = order == QUERY_PUSHDOWN_ANY;
     enum err err = cursor_start(lookup, hit->partition, range, order);
     lookup->cursor.ignores_end = false;
     while (!err && row_hash(lookup) != hit->row && !has_failed(lookup))

@@ -209,7 +209,8 @@ static void take_order(struct chooser *chooser)
             has_partition = true;
             continue;
         }
-        if (term->iColumn != QUERY_COLUMN_OFFSET || (has_partition && term->desc))
+        if (term->iColumn != QUERY_COLUMN_OFFSET || (has_partition && term->desc) ||
+            (term->desc && query_pushdown_is_forward(chooser->topic, info)))
             return;
         if (!is_one && !has_partition) {
             if (!is_last || chooser->topic->partition_count > QUERY_PUSHDOWN_MERGED_MAX)
@@ -271,6 +272,12 @@ static bool is_latest(const struct query_pushdown_topic *topic, const sqlite3_in
     for (int i = 0; i < info->nConstraint; i++)
         is_found |= info->aConstraint[i].iColumn == topic->looked_up_column;
     return is_found;
+}
+
+bool query_pushdown_is_forward(const struct query_pushdown_topic *topic,
+                               const sqlite3_index_info *info)
+{
+    return topic->replaces_at_once && is_latest(topic, info);
 }
 
 bool query_pushdown_has_key(const struct query_pushdown_topic *topic, sqlite3_index_info *info)

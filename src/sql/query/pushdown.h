@@ -41,6 +41,7 @@ enum query_pushdown_limit {
 struct query_pushdown_topic {
     uint32_t partition_count;
     int64_t record_count;              /* estimate over all partitions */
+    bool replaces_at_once;             /* see query_topic_replaces_at_once() */
     int looked_up_column;              /* SYNTAX_LOOKED_UP */
     int keys[QUERY_PUSHDOWN_KEYS_MAX]; /* the columns that identify a row of LATEST, besides _key */
     size_t key_count;
@@ -52,6 +53,9 @@ struct query_pushdown_topic {
     double (*matches_of)(void *arg, int column);
     void *arg;
 };
+/* Returns true if the topic is read as LATEST, and only a forward scan finds all its keys. */
+bool query_pushdown_is_forward(const struct query_pushdown_topic *topic,
+                               const sqlite3_index_info *info);
 /* Returns true if the topic is read as LATEST, with = or IN on all columns of a key. */
 bool query_pushdown_has_key(const struct query_pushdown_topic *topic, sqlite3_index_info *info);
 NODISCARD int query_pushdown_choose(const struct query_pushdown_topic *topic,

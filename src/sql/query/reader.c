@@ -117,13 +117,28 @@ static enum err fail_for_loss(struct query_reader *reader, int64_t offset)
     return meter->err = ERR_OUT_OF_RANGE;
 }
 
-/* A gap that compaction has left may have been a tombstone, once tombstones can have expired. */
+static enum err fail_for_compaction(struct query_reader *reader)
+{
+    const struct query_source *source = reader->options.source;
+    struct query_meter *meter = reader->options.meter;
+    diag_set(&meter->diag,
+             "Compaction has replaced rows of %.*s while the query was reading them. Repeat the "
+             "query, or set the topic's min.compaction.lag.ms above its duration.",
+             (int)source->name_size, (const char *)source->name);
+    return meter->err = ERR_OUT_OF_RANGE;
+}
+
+/* A gap that compaction has left may have been a tombstone, once tombstones can have expired. It
+ * may have been a key's last record in the span, once compaction has passed the span's end. */
 static enum err check_gaps(struct query_reader *reader, const struct broker_read *read)
 {
     const struct query_source *source = reader->options.source;
     struct os *os = reader->options.meter->os;
     int64_t end = read->store.size > 0 ? read->store.offset_next : INT64_MAX;
     bool has_gap = reader->batches.whole_end < MIN(end, reader->options.range.high);
+    if (reader->options.needs_all_keys && has_gap &&
+        read->compacted_end > source->spans[reader->options.partition].high)
+        return fail_for_compaction(reader);
     return source->is_strict && has_gap && os->ops->wall_ms(os) >= source->tombstones_ms
                ? fail_for_loss(reader, reader->batches.whole_end)
                : ERR_OK;
@@ -201,12 +216,19 @@ static enum err skip_old(struct query_reader *reader)
     return ERR_OK;
 }
 
+/* A gap may have had a record whose replacement became stable during the read. */
+static bool has_caught_up(const struct query_reader *reader, const struct broker_read *read)
+{
+    const struct query_span *span = &reader->options.source->spans[reader->options.partition];
+    return reader->batches.whole_end >= MAX(read->last_stable, span->high);
+}
+
 static enum err fetch_forward(struct query_reader *reader)
 {
-    const int64_t high = reader->options.range.high;
+    struct query_range *range = &reader->options.range;
     if (reader->is_prefetching)
         reader->current ^= 1;
-    else if (reader->next < high)
+    else if (reader->next < range->high)
         fetch_send(reader, reader->current, reader->next);
     else
         return ERR_NOT_FOUND;
@@ -214,15 +236,18 @@ static enum err fetch_forward(struct query_reader *reader)
     enum err err = fetch_finish(reader);
     if (err)
         return err;
-    const struct store_read *store = &reader->fetches[reader->current].look.read.store;
+    const struct broker_read *read = &reader->fetches[reader->current].look.read;
+    const struct store_read *store = &read->store;
     if (store->size == 0)
         return ERR_NOT_FOUND;
+    if (reader->options.catches_up && has_caught_up(reader, read))
+        range->high = MIN(range->high, store->offset_next);
     bool is_long = reader->size_max > QUERY_READER_FETCH_MIN;
     reader->next = store->offset_next;
     reader->size_max = MIN(reader->size_max * 4, (size_t)QUERY_READER_FETCH_MAX);
     reader->batch = 0;
     err = skip_old(reader);
-    if (!err && is_long && reader->next < high) {
+    if (!err && is_long && reader->next < range->high) {
         fetch_send(reader, reader->current ^ 1, reader->next);
         reader->is_prefetching = true;
     }

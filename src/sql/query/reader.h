@@ -41,6 +41,8 @@ struct query_reader_options {
     bool is_backward;
     bool is_counting;                 /* only count the records; their contents are not needed */
     bool counts_times;                /* their timestamps are needed too */
+    bool needs_all_keys;              /* fail if compaction may have taken a key from the span */
+    bool catches_up;                  /* forwards: stop once it has all stable records */
     struct query_reader_cache *cache; /* batch cache of this partition, or NULL */
 };
 

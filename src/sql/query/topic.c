@@ -439,6 +439,13 @@ static int table_find_function(sqlite3_vtab *base, int count, const char *name,
     return SQLITE_INDEX_CONSTRAINT_FUNCTION + index;
 }
 
+bool query_topic_replaces_at_once(const struct query_topic *topic)
+{
+    const struct broker_topic *stored = topic->source.topic;
+    return stored->stream_config && stored->partition_count == 1 && topic->engine->keys &&
+           !topic->engine->is_tail && !topic->engine->is_counting;
+}
+
 static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)
 {
     const struct topic_table *table = CONTAINER_OF(base, struct topic_table, base);
@@ -447,6 +454,7 @@ static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)
     struct query_pushdown_topic topic = {
         .partition_count = table->topic->source.topic->partition_count,
         .record_count = table->topic->record_count,
+        .replaces_at_once = query_topic_replaces_at_once(table->topic),
         .serial = table->topic->plan_count++,
         .is_constant = is_constant,
         .matches_of = matches_of,
@@ -463,8 +471,9 @@ static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)
     for (int i = 0; i < info->nConstraint && !table->topic->engine->is_tail; i++)
         if (info->aConstraint[i].iColumn == topic.looked_up_column)
             table->topic->history.use = QUERY_HISTORY_TABLE;
-    int result = query_pushdown_has_key(&topic, info) ? SQLITE_DONE
-                                                      : query_recent_choose(table->topic, info);
+    bool may_be_recent =
+        !query_pushdown_has_key(&topic, info) && !query_pushdown_is_forward(&topic, info);
+    int result = may_be_recent ? query_recent_choose(table->topic, info) : SQLITE_DONE;
     return result == SQLITE_DONE ? query_pushdown_choose(&topic, info) : result;
 }
 

@@ -37,6 +37,7 @@ struct query_topic {
     void *admits_arg;
     struct query_history history;
     struct query_newest newest;
+    bool sorts_keys; /* a scan has had no memory for its query_stream_rows */
     struct query_reader_cache cache[QUERY_TOPIC_CACHE];
 };
 
@@ -60,5 +61,7 @@ void query_topic_add_columns(const struct query_fields *fields, struct text *sql
 size_t query_topic_column_count(const struct query_topic *topic);
 const char *query_topic_name_of(const struct query_topic *topic, size_t column);
 const char *query_topic_type_of(const struct query_topic *topic, size_t column);
+/* Whether a scan of LATEST must expect that a write removes the key's record (stream_rows.h). */
+bool query_topic_replaces_at_once(const struct query_topic *topic);
 
 extern const sqlite3_module query_topic_module;

@@ -450,6 +450,8 @@ static void swap_install(struct compact_run *run)
     segment_file_replace(log, segment, run->output.file);
     run->output.file = NULL;
     log->compaction.layout++;
+    if (run->judge.is_compact)
+        log->compaction.swapped_end = MAX(log->compaction.swapped_end, run->end);
     purges_note(run);
     tail_forget(log, run->output.offset_end); /* it has the batches as they were before */
     log->segments.sealed_bytes += segment->size;

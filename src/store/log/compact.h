@@ -15,6 +15,7 @@ struct log_compaction {
     bool is_lean;        /* it had no waste to remove, and has deleted nothing since */
     uint32_t layout;     /* grows when segments take each other's place */
     int64_t clean_end;   /* all below has been compacted once */
+    int64_t swapped_end; /* of the last run that has swapped in a segment, even if it failed */
     uint64_t clean_bytes; /* in segments wholly below it */
     int64_t horizon_ms;   /* when a tombstone below it may go at the earliest; -1: none */
     int64_t dirty_ms;     /* timestamp of the first segment behind it; -1: not known */

@@ -355,6 +355,11 @@ int64_t store_log_durable(const struct store_log *log)
     return log_durable(log);
 }
 
+int64_t store_log_compacted_end(const struct store_log *log)
+{
+    return MAX(log->compaction.clean_end, log->compaction.swapped_end);
+}
+
 int64_t store_log_stable(const struct store_log *log)
 {
     log_decode((struct store_log *)log);

@@ -84,6 +84,8 @@ void store_log_attach(struct store_log *log, struct core *core);
 int64_t store_log_start(const struct store_log *log);
 int64_t store_log_end(const struct store_log *log);
 int64_t store_log_durable(const struct store_log *log);
+/* Compaction has removed records only for newer ones below this offset. */
+int64_t store_log_compacted_end(const struct store_log *log);
 /* The last stable offset (KIP-98): below it all transactions have ended, durably. */
 int64_t store_log_stable(const struct store_log *log);
 /* Bytes in segments, for DescribeLogDirs and retention. */
