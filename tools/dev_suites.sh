@@ -307,7 +307,10 @@ run_sql_test() {
         psycopg==3.3.11 psycopg2-binary==2.9.13 SQLAlchemy==2.1.11 greenlet==3.5.6 pandas==3.1.2 \
         adbc-driver-postgresql==1.13.0 connectorx==0.4.6 pyarrow==27.0.0
     # dbt has an environment of its own, because it pins libraries that the clients above use.
-    pip_install "$root/build/dbt" --only-binary :all: dbt-core==1.12.8 dbt-postgres==1.11.0
+    # Version 1.11 does not start on Python 3.14, and the parser of 1.12 has no wheel on PyPI.
+    [ -x "$root/build/dbt/bin/python" ] || "$python" -m venv "$root/build/dbt"
+    "$root/build/dbt/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: \
+        dbt-core==1.11.17 dbt-postgres==1.11.0
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     for script in "$root/test/compat/sql_${1:-}"*.py; do
         "$tools/bin/python" -B -W ignore::ResourceWarning "$script" -v
