@@ -242,6 +242,12 @@ static void run_log(const struct compact_run *run)
             (unsigned long long)((core_now_ns(run->home->core) - run->started_ns) / NS_PER_MS));
 }
 
+static void swapped_end_set(struct store_log *log, int64_t end)
+{
+    int64_t lead = MAX(end - log->compaction.clean_end, (int64_t)0);
+    log->compaction.swapped_lead = (uint32_t)MIN(lead, (int64_t)UINT32_MAX);
+}
+
 static void run_end(struct compact_run *run)
 {
     struct store_log *log = run->log;
@@ -256,7 +262,9 @@ static void run_end(struct compact_run *run)
     if (is_done && run->is_judged && run->judge.is_compact) {
         is_changed = is_changed || log->compaction.clean_end < run->end ||
                      log->compaction.horizon_ms != run->judge.horizon_min_ms;
+        int64_t swapped_end = store_log_compacted_end(log);
         log->compaction.clean_end = MAX(log->compaction.clean_end, run->end);
+        swapped_end_set(log, swapped_end);
         log->compaction.horizon_ms = run->judge.horizon_min_ms;
     }
     bool has_advanced = is_changed || (is_done && !run->judge.is_compact);
@@ -451,7 +459,7 @@ static void swap_install(struct compact_run *run)
     run->output.file = NULL;
     log->compaction.layout++;
     if (run->judge.is_compact)
-        log->compaction.swapped_end = MAX(log->compaction.swapped_end, run->end);
+        swapped_end_set(log, MAX(store_log_compacted_end(log), run->end));
     purges_note(run);
     tail_forget(log, run->output.offset_end); /* it has the batches as they were before */
     log->segments.sealed_bytes += segment->size;

@@ -15,7 +15,6 @@ struct log_compaction {
     bool is_lean;        /* it had no waste to remove, and has deleted nothing since */
     uint32_t layout;     /* grows when segments take each other's place */
     int64_t clean_end;   /* all below has been compacted once */
-    int64_t swapped_end; /* of the last run that has swapped in a segment, even if it failed */
     uint64_t clean_bytes; /* in segments wholly below it */
     int64_t horizon_ms;   /* when a tombstone below it may go at the earliest; -1: none */
     int64_t dirty_ms;     /* timestamp of the first segment behind it; -1: not known */
@@ -23,6 +22,8 @@ struct log_compaction {
     int64_t purged_end;
     uint64_t purges_from_ns; /* no run that begins earlier purges anything */
     uint32_t purge_count;
+    uint32_t
+        swapped_lead; /* offsets by which an unfinished run has passed clean_end in its swaps */
 };
 
 /* --- compact.c --- */

@@ -357,7 +357,7 @@ int64_t store_log_durable(const struct store_log *log)
 
 int64_t store_log_compacted_end(const struct store_log *log)
 {
-    return MAX(log->compaction.clean_end, log->compaction.swapped_end);
+    return log->compaction.clean_end + log->compaction.swapped_lead;
 }
 
 int64_t store_log_stable(const struct store_log *log)

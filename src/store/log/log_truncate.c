@@ -163,7 +163,7 @@ static void clear(struct store_log *log, int64_t offset, bool keeps_remote)
     holes_deinit(&log->holes);
     log->start = log->committed = offset;
     log->place = (struct log_place){.segment_base = -1};
-    log->compaction.clean_end = log->compaction.swapped_end = log->compaction.purged_end = 0;
+    log->compaction.clean_end = log->compaction.purged_end = log->compaction.swapped_lead = 0;
     log->compaction.clean_bytes = 0;
     log->compaction.horizon_ms = log->compaction.dirty_ms = -1;
 }
@@ -188,12 +188,13 @@ static enum err shorten(struct store_log *log, const struct rewind *rewind)
     log->place = is_empty ? (struct log_place){.segment_base = -1} : rewind->place;
     epochs_truncate_end(&log->epochs, rewind->end);
     holes_truncate_end(&log->holes, rewind->end);
+    if (store_log_compacted_end(log) > rewind->end)
+        log->compaction.swapped_lead = 0;
     if (log->compaction.clean_end > rewind->end) {
         log->compaction.clean_end = rewind->end; /* it still bounds the purges (invariant 22) */
         log->compaction.clean_bytes = 0;
     }
     log->compaction.purged_end = MIN(log->compaction.purged_end, rewind->end);
-    log->compaction.swapped_end = MIN(log->compaction.swapped_end, rewind->end);
     log->compaction.dirty_ms = -1;
     return producers_rewind(log, rewind);
 }
