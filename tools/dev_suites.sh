@@ -305,7 +305,7 @@ run_sql_test() {
     pip_install "$tools" duckdb==2.0.1 pytz==2026.6 \
         'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' asyncpg==0.32.0 \
         psycopg==3.3.11 psycopg2-binary==2.9.13 SQLAlchemy==2.1.11 greenlet==3.5.6 pandas==3.1.2 \
-        adbc-driver-postgresql==1.13.0 connectorx==0.4.6 pyarrow==27.0.0
+        adbc-driver-postgresql==1.13.0 connectorx==0.4.6 pyarrow==27.0.0 kafka-python==3.0.13
     # dbt has an environment of its own, because it pins libraries that the clients above use.
     # Version 1.11 does not start on Python 3.14, and the parser of 1.12 has no wheel on PyPI.
     [ -x "$root/build/dbt/bin/python" ] || "$python" -m venv "$root/build/dbt"
