@@ -137,7 +137,7 @@ need_for_check() {
     need_for_unit_tests
     need_for_layout
     need_command clang-format-14 clang-format-14
-    need_command clang-tidy-22 clang-tidy-22
+    need_command clang-tidy-14 clang-tidy-14
 }
 
 need_for_lint() {

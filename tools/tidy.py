@@ -14,7 +14,7 @@ import sys
 
 import ci
 
-PROGRAM = "clang-tidy-22"
+PROGRAM = "clang-tidy-14"
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 # With its own limit of 225,000 states for a function, the analyzer takes five times as long.
 FOR_SOURCES = [f"--extra-arg={word}"
@@ -30,10 +30,13 @@ def digest(path: pathlib.Path) -> str:
 
 class Checker:
     def __init__(self, build: pathlib.Path) -> None:
-        self.build = build
+        # Clang 14 knows C23 only by the name of its draft.
+        commands = ci.read(build / "compile_commands.json").replace("-std=gnu23", "-std=gnu2x")
+        self.database = build / "tidy"
+        self.database.mkdir(exist_ok=True)
+        (self.database / "compile_commands.json").write_text(commands)
         self.version = ci.output_of(PROGRAM, "--version")
-        self.commands = {entry["file"]: entry["command"]
-                         for entry in json.loads(ci.read(build / "compile_commands.json"))}
+        self.commands = {entry["file"]: entry["command"] for entry in json.loads(commands)}
         self.inputs = ci.inputs_of(ci.output_of("ninja", "-C", str(build), "-t", "deps"), build)
         home = os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache"
         self.passed = pathlib.Path(home, "leat", "tidy")
@@ -52,7 +55,7 @@ class Checker:
         marker = self.marker(source, options)
         if marker and marker.exists():
             return True
-        done = subprocess.run([PROGRAM, "-p", str(self.build), "--quiet", *options, source],
+        done = subprocess.run([PROGRAM, "-p", str(self.database), "--quiet", *options, source],
                               capture_output=True, text=True, check=False)
         if done.returncode != 0:
             print(done.stdout or done.stderr, end="", flush=True)
