@@ -313,7 +313,11 @@ run_sql_test() {
         dbt-core==1.11.17 dbt-postgres==1.11.0
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     for script in "$root/test/compat/sql_${1:-}"*.py; do
-        "$tools/bin/python" -B -W ignore::ResourceWarning "$script" -v
+        case $script in
+        */sql_expressions.py) runner=$python ;; # Its oracle must be the SQLite that leatd uses.
+        *) runner=$tools/bin/python ;;
+        esac
+        "$runner" -B -W ignore::ResourceWarning "$script" -v
         case $script in */sql_drivers.py | */sql_dbt.py)
             provide_cluster dev
             export PYTHONPATH="$root/test"
