@@ -21,7 +21,7 @@ struct query_stream_rows {
     size_t count;
 };
 
-/* Returns the slot that has the row, or the free one that it would take. */
+/* Returns the row's slot, or a free slot for it. */
 static struct query_key_entry *slot_find(const struct query_stream_rows *rows,
                                          struct query_key_entry row)
 {

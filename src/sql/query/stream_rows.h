@@ -16,6 +16,6 @@ struct query_stream_rows;
 NODISCARD enum err query_stream_rows_new(struct query_topic *topic, struct query_pushdown *plan,
                                          struct query_stream_rows **out);
 void query_stream_rows_free(struct query_stream_rows *rows); /* NULL is allowed */
-/* Call it for each record, in the order of offsets. Returns ERR_AGAIN if the record is no row. */
+/* Call it for each record, in the order of offsets. Returns ERR_AGAIN for a record to skip. */
 NODISCARD enum err query_stream_rows_take(struct query_stream_rows *rows,
                                           struct query_cursor *cursor);
