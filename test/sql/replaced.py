@@ -106,6 +106,13 @@ class ReplacedTest(BucketCase):
                 is_over.set()
             writer.result()
 
+    def test_a_join_on_offsets_reads_the_keys_once(self):
+        self.put(self.make_bucket("probed"), "probed", range(2000))
+        answer = self.sql(f"SELECT count(*) AS n FROM json_each('{[*range(100)]}') a "
+                          "CROSS JOIN LATEST(KV_probed) b ON b._offset = a.value", stats=True)
+        self.assertEqual(answer.rows, [{"n": 100}])
+        self.assertLess(answer.end["records"], 2 * 2000)
+
 
 class FullTest(BucketCase):
     memory = "32mib"

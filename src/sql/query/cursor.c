@@ -412,13 +412,15 @@ static enum err lookup_start(struct query_cursor *cursor)
     return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 
+/* A scan that ends within the span cannot read on, and may be one of many probes of a join. */
 static bool selects_stream_rows(const struct query_cursor *cursor)
 {
     return cursor->plan.is_latest && !cursor->by_key && !cursor->topic->sorts_keys &&
-           query_topic_replaces_at_once(cursor->topic);
+           query_topic_replaces_at_once(cursor->topic) &&
+           cursor->plan.offsets.high > cursor->topic->source.spans[0].high;
 }
 
-/* The rows of a hash table come from a scan with the same plan. */
+/* The rows of a hash table come from a scan with the same bounds, or with none. */
 bool query_cursor_has_only_newest(const struct query_cursor *cursor)
 {
     return cursor->by_key || cursor->is_newest || cursor->stream_rows ||
