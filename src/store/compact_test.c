@@ -399,6 +399,30 @@ static void a_failure_leaves_what_was_there(void **state)
     }
 }
 
+/* A query relies on the reported end as soon as a record is gone. */
+static void an_unfinished_run_reports_its_swaps(void **state)
+{
+    struct log_fixture *f = compact_fixture();
+    struct store_log *log = f->logs[0];
+    for (int i = 0; i < 60; i++)
+        put(f, (unsigned)i % 30, i);
+    checkpoint(f);
+    os_fake_fault_add(
+        f->fake, &(struct os_fake_fault){
+                     .kind = OS_FAKE_OPEN, .path_part = "0.cleaned", .error = EMFILE, .skip = 1});
+    assert_int_equal(store_log_compacted_end(log), 0);
+    clean(f);
+    struct found found[60];
+    assert_true(read_all(f, 0, found, COUNT_OF(found)) < 60 && log->compaction.clean_end == 0);
+    int64_t end = store_log_compacted_end(log);
+    assert_true(end > 30); /* the record that has replaced the first one */
+    os_fake_fault_clear(f->fake);
+    clean(f);
+    assert_true(log->compaction.clean_end >= end);
+    assert_int_equal(store_log_compacted_end(log), log->compaction.clean_end);
+    log_fixture_free(f);
+}
+
 /* Behind it the log is offline, and the next start ends what was begun. */
 static void a_swap_that_fails_is_ended_by_the_next_start(void **state)
 {
@@ -491,6 +515,7 @@ int main(void)
         cmocka_unit_test(a_batch_may_have_more_keys_than_the_table),
         cmocka_unit_test(times_are_found_among_what_stays),
         cmocka_unit_test(a_failure_leaves_what_was_there),
+        cmocka_unit_test(an_unfinished_run_reports_its_swaps),
         cmocka_unit_test(a_swap_that_fails_is_ended_by_the_next_start),
         cmocka_unit_test(a_log_that_cannot_be_opened_skips_no_record),
         cmocka_unit_test(a_move_or_a_drain_ends_it),
