@@ -92,6 +92,15 @@ def key_gets(rig: Rig, size: int) -> None:
                           for key in rig.draws(size, 10_000)])
 
 
+def scanned_keys(rig: Rig, size: int) -> None:
+    """Primary keys of a stream, which one query reads as a table."""
+    create(rig)
+    request_all(rig, [("s.a", b'{"k":%d}' % key, ()) for key in rig.shuffled(size)])
+    rig.sql("CREATE SOURCE s (k INTEGER PRIMARY KEY)")
+    with rig.measure(size):
+        assert rig.sql("SELECT sum(k) AS total FROM s") == [{"total": sum(range(size))}]
+
+
 def interior_deletes(rig: Rig, size: int) -> None:
     """Messages, of which half are deleted singly."""
     create(rig)
@@ -206,6 +215,7 @@ ROWS = (
     Row(message_ids, 50_000),
     Row(schedules, 10_000),
     Row(key_gets, 30_000),
+    Row(scanned_keys, 190_000),
     Row(interior_deletes, 20_000),
     Row(large_replaced_values, 80),
     Row(lagging_consumers, 100),

@@ -348,7 +348,7 @@ class OutputTest(ChangingCase):
         self.becomes("SELECT n FROM paired", [(1,), (7,)])
 
 
-class RightsTest(ChangingCase):
+class RightsCase(ChangingCase):
     user = "admin"
     kafka = ChangingCase.kafka + """, super.users: "User:admin"
         authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
@@ -371,6 +371,8 @@ class RightsTest(ChangingCase):
         finally:
             del self.user
 
+
+class RightsTest(RightsCase):
     @continuous.needs_leat
     def test_a_table_is_read_through_the_mask_of_the_creator(self):
         self.leat("topic", "create", "cards", "-c", "cleanup.policy=compact")

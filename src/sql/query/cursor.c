@@ -39,6 +39,10 @@ static void parts_close(struct query_cursor *cursor)
     cursor->at = NULL;
     query_key_lookup_free(cursor->by_key);
     cursor->by_key = NULL;
+    if (cursor->stream_rows) { /* it has set these for one scan */
+        cursor->catches_up = false;
+        cursor->known_end = 0;
+    }
     query_stream_rows_free(cursor->stream_rows);
     cursor->stream_rows = NULL;
 }
@@ -86,13 +90,14 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
     const struct query_engine *engine = cursor->topic->engine;
     const struct query_span *span = &cursor->topic->source.spans[partition];
     const uint64_t known = 1u << QUERY_COLUMN_TOPIC | 1u << QUERY_COLUMN_PARTITION;
-    const bool ignores_end = cursor->ignores_end || cursor->stream_rows;
+    const bool ignores_end = cursor->ignores_end || cursor->catches_up;
+    const int64_t end = MAX(span->high, cursor->known_end);
     struct query_reader_options options = {
         .source = &cursor->topic->source,
         .meter = engine->meter,
         .partition = (int32_t)partition,
         .range = {MAX(span->low, plan->offsets.low),
-                  ignores_end ? plan->offsets.high : MIN(span->high, plan->offsets.high),
+                  ignores_end ? plan->offsets.high : MIN(end, plan->offsets.high),
                   plan->offsets.time_min_ms},
         .is_backward = plan->order & QUERY_PUSHDOWN_BACKWARD,
         .cache = query_topic_cache(cursor->topic, partition),
@@ -101,7 +106,8 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
         /* A subscription gets a missing key with its next changes. */
         .needs_all_keys =
             cursor->topic->history.use == QUERY_HISTORY_TABLE && !engine->is_tail && !ignores_end,
-        .catches_up = cursor->stream_rows != NULL,
+        .catches_up = cursor->catches_up,
+        .known_end = end,
     };
     enum err err = ERR_OK;
     if (cursor->is_newest)
@@ -110,6 +116,7 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
     if (options.range.time_min_ms > 0 && options.range.low < options.range.high)
         err = find_time(cursor, options.partition, &options.range);
     options.is_backward |= cursor->topic->is_recent && !cursor->is_plain && !ignores_end &&
+                           !cursor->stream_rows &&
                            options.range.high - options.range.low <= QUERY_RECENT_BACKWARD_MAX;
     if (!err)
         err = query_reader_open(&part->reader, &options);
@@ -412,12 +419,9 @@ static enum err lookup_start(struct query_cursor *cursor)
     return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 
-/* A scan that ends within the span cannot read on, and may be one of many probes of a join. */
 static bool selects_stream_rows(const struct query_cursor *cursor)
 {
-    return cursor->plan.is_latest && !cursor->by_key && !cursor->topic->sorts_keys &&
-           query_topic_replaces_at_once(cursor->topic) &&
-           cursor->plan.offsets.high > cursor->topic->source.spans[0].high;
+    return cursor->plan.is_latest && !cursor->by_key && query_topic_replaces_at_once(cursor->topic);
 }
 
 /* The rows of a hash table come from a scan with the same bounds, or with none. */
@@ -452,7 +456,7 @@ enum err query_cursor_start(struct query_cursor *cursor, const struct query_push
     if (err || cursor->is_found)
         return err ? err : found_next(cursor);
     if (selects_stream_rows(cursor))
-        err = query_stream_rows_new(cursor->topic, &cursor->plan, &cursor->stream_rows);
+        err = query_stream_rows_start(cursor);
     if (!err)
         err = row_open(cursor);
     if (!err)

@@ -22,10 +22,12 @@ struct query_cursor {
     size_t equal_field;
     bool has_equal;
     bool is_end;
-    bool is_newest;   /* it returns only the records in the topic's newest */
-    bool is_plain;    /* it reads all records in order and as stored, whatever the query needs */
-    bool ignores_end; /* its caller takes records that are newer than the query, if need be */
-    int64_t time_ms;  /* timestamp of the current row when it represents many records */
+    bool is_newest;    /* it returns only the records in the topic's newest */
+    bool is_plain;     /* it reads all records in order and as stored, whatever the query needs */
+    bool ignores_end;  /* its caller takes records that are newer than the query, if need be */
+    bool catches_up;   /* it reads on after the span, until it has all stable records */
+    int64_t known_end; /* if it is beyond the span: it takes the place of the span's end */
+    int64_t time_ms;   /* timestamp of the current row when it represents many records */
     /* newest timestamp of a counted partition, for a second row; INT64_MIN if none is due */
     int64_t newest_ms;
     struct query_cursor_part *parts; /* one per partition when merging, otherwise one */

@@ -59,9 +59,7 @@ static int scan(struct query_topic *topic, uint64_t columns,
                                   .partitions = {0, INT64_MAX, INT64_MIN}};
     struct query_cursor cursor;
     int result = SQLITE_OK;
-    for (size_t i = 0; i < topic->fields.count; i++)
-        if (topic->fields.list[i].key_place)
-            plan.columns |= UINT64_C(1) << MIN(QUERY_COLUMN_FIELDS + i, (size_t)63);
+    plan.columns |= query_topic_key_columns(topic);
     query_cursor_init(&cursor, topic);
     cursor.is_plain = true;
     enum err err = query_cursor_start(&cursor, &plan);

@@ -45,7 +45,7 @@ static void fetch_run(struct core *core, struct query_core_call *core_call)
     fetch->look.read.want_one = true;
     fetch->look.read.mask =
         broker_mask_find(core, fetch->source->caller, fetch->source->topic->name);
-    broker_routed_read(core, &fetch->look, fetch->source->spans[fetch->partition].high);
+    broker_routed_read(core, &fetch->look, fetch->known_end);
 }
 
 /* Frees the fetches on core 0. No reply is needed, because this message arrives there before the
@@ -61,12 +61,19 @@ static void fetches_free(struct core *core, struct core_message *message)
     free(fetches);
 }
 
+static int64_t known_end_of(const struct query_reader *reader)
+{
+    const struct query_reader_options *options = &reader->options;
+    return MAX(options->known_end, options->source->spans[options->partition].high);
+}
+
 static void fetch_send(struct query_reader *reader, unsigned number, int64_t offset)
 {
     struct query_reader_fetch *fetch = &reader->fetches[number];
     fetch->source = reader->options.source;
     fetch->partition = reader->options.partition;
     fetch->offset = offset;
+    fetch->known_end = known_end_of(reader);
     fetch->size_max = reader->size_max;
     fetch->core_call.run = fetch_run;
     query_core_call_send(reader->options.source->replies, &fetch->core_call);
@@ -219,8 +226,7 @@ static enum err skip_old(struct query_reader *reader)
 /* A gap may have had a record whose replacement became stable during the read. */
 static bool has_caught_up(const struct query_reader *reader, const struct broker_read *read)
 {
-    const struct query_span *span = &reader->options.source->spans[reader->options.partition];
-    return reader->batches.whole_end >= MAX(read->last_stable, span->high);
+    return reader->batches.whole_end >= MAX(read->last_stable, known_end_of(reader));
 }
 
 static enum err fetch_forward(struct query_reader *reader)

@@ -18,6 +18,7 @@ struct query_reader_fetch {
     const struct query_source *source;
     int32_t partition;
     int64_t offset;
+    int64_t known_end;
     size_t size_max;
     bool is_held; /* the read's chunks must be released */
 };
@@ -39,10 +40,11 @@ struct query_reader_options {
     int32_t partition;
     struct query_range range;
     bool is_backward;
-    bool is_counting;                 /* only count the records; their contents are not needed */
-    bool counts_times;                /* their timestamps are needed too */
-    bool needs_all_keys;              /* fail if compaction may have taken a key from the span */
-    bool catches_up;                  /* forwards: stop once it has all stable records */
+    bool is_counting;    /* only count the records; their contents are not needed */
+    bool counts_times;   /* their timestamps are needed too */
+    bool needs_all_keys; /* fail if compaction may have taken a key from the span */
+    bool catches_up;     /* forwards: stop once it has all stable records */
+    int64_t known_end;   /* the records below it are stable; 0 stands for the span's end */
     struct query_reader_cache *cache; /* batch cache of this partition, or NULL */
 };
 

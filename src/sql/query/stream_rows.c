@@ -1,127 +1,120 @@
-// Keeps the newest offset of each key of a stream in a hash table, until a scan has passed it.
+// Finds the newest offset of each key once for a query, and marks the keys that a scan has passed.
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/query/stream_rows.h"
 
+#include <limits.h>
 #include <stdlib.h>
 
 #include "sql/query/cursor.h"
-#include "sql/query/key_index.h"
 #include "sql/query/key_lookup.h"
+#include "sql/query/stream_keys.h"
 
-#define CAPACITY_MIN 64
-/* in place of the offset of a key that has got its row */
-#define TAKEN ((INT64_C(1) << QUERY_KEY_INDEX_OFFSET_BITS) - 1)
+/* It does not change once it is filled, so all scans of the query share it. */
+struct query_stream_newest {
+    uint64_t seed[2];
+    struct query_key_lookup *lookup; /* computes the hashes */
+    struct query_stream_keys keys;   /* the newest record of each below end */
+    int64_t end;                     /* that of the span, or a later offset */
+};
 
 struct query_stream_rows {
     struct query_topic *topic;
-    uint64_t seed[2];
-    struct query_key_lookup *lookup; /* computes the hashes */
-    struct query_block slots;        /* struct query_key_entry, with linear probing */
-    size_t capacity;                 /* a power of two */
-    size_t count;
+    /* Bit n: the key with that number has got its row. It is NULL if the scan does not cross the
+     * end, because such a scan may be one of many probes of a join. */
+    uint8_t *taken;
 };
 
-/* Returns the row's slot, or a free slot for it. */
-static struct query_key_entry *slot_find(const struct query_stream_rows *rows,
-                                         struct query_key_entry row)
+static enum err fail(struct query_topic *topic, int result)
 {
-    struct query_key_entry *slots = rows->slots.data;
-    size_t at = row.hash & (rows->capacity - 1);
-    while (slots[at].hash &&
-           (slots[at].hash != row.hash || (slots[at].value ^ row.value) > (uint64_t)TAKEN))
-        at = (at + 1) & (rows->capacity - 1);
-    return &slots[at];
+    return query_engine_fail(topic->engine, result);
 }
 
-static bool grow(struct query_stream_rows *rows)
-{
-    struct query_memory *memory = rows->topic->engine->meter->memory;
-    struct query_stream_rows old = *rows;
-    struct query_block slots = {0};
-    size_t capacity = MAX(2 * old.capacity, (size_t)CAPACITY_MIN);
-    if (!query_meter_reserve(memory, &slots, capacity * sizeof(struct query_key_entry)))
-        return false;
-    memset(slots.data, 0, slots.size);
-    rows->slots = slots;
-    rows->capacity = capacity;
-    const struct query_key_entry *entries = old.slots.data;
-    for (size_t i = 0; i < old.capacity; i++)
-        if (entries[i].hash)
-            *slot_find(rows, entries[i]) = entries[i];
-    query_meter_release(memory, &old.slots);
-    return true;
-}
+/* --- the keys of the query -------------------------------------------------------------------- */
 
-/* Returns false if there is no room. */
-static bool put(struct query_stream_rows *rows, struct query_key_entry row)
+/* A gap may have had a key's newest record, so the records after the span then count too. */
+static enum err keys_read(struct query_topic *topic, struct query_stream_newest *newest)
 {
-    if (rows->count >= rows->capacity / 4 * 3 && !grow(rows))
-        return false;
-    struct query_key_entry *slot = slot_find(rows, row);
-    rows->count += !slot->hash;
-    *slot = row;
-    return true;
-}
-
-/* Returns ERR_LIMIT without an error in the meter if there is no room. */
-static enum err keys_read(struct query_stream_rows *rows, uint64_t columns)
-{
-    const struct query_pushdown plan = {.columns = columns,
+    const struct query_pushdown plan = {.columns = query_topic_key_columns(topic),
                                         .offsets = {0, INT64_MAX, INT64_MIN},
                                         .partitions = {0, INT64_MAX, INT64_MIN}};
     struct query_cursor cursor;
     struct query_key_entry row;
-    query_cursor_init(&cursor, rows->topic);
+    int64_t next = topic->source.spans[0].low;
+    bool has_gap = false;
+    query_cursor_init(&cursor, topic);
     cursor.is_plain = true;
-    enum err err = grow(rows) ? query_cursor_start(&cursor, &plan) : ERR_LIMIT;
-    while (!err && !(err = query_key_lookup_row(rows->lookup, &cursor, &row)))
-        err = row.hash && !put(rows, row) ? ERR_LIMIT : query_cursor_next(&cursor);
+    cursor.catches_up = true;
+    newest->end = topic->source.spans[0].high;
+    enum err err = query_cursor_start(&cursor, &plan);
+    while (!err && !(err = query_key_lookup_row(newest->lookup, &cursor, &row))) {
+        const int64_t offset = cursor.at->reader.offset;
+        has_gap |= offset > next;
+        if (offset >= newest->end && !has_gap)
+            break;
+        next = offset + 1;
+        newest->end = MAX(newest->end, next);
+        int result = row.hash ? query_stream_keys_put(&newest->keys, row) : SQLITE_OK;
+        err = result ? fail(topic, result) : query_cursor_next(&cursor);
+    }
     query_cursor_deinit(&cursor);
-    return err == ERR_NOT_FOUND ? ERR_OK : err;
+    if (err && err != ERR_NOT_FOUND)
+        return err;
+    int result = query_stream_keys_seal(&newest->keys);
+    return result ? fail(topic, result) : ERR_OK;
 }
 
-static uint64_t key_columns(const struct query_fields *fields)
+static enum err newest_fill(struct query_topic *topic)
 {
-    uint64_t columns = 1u << QUERY_COLUMN_RAW_KEY;
-    for (size_t i = 0; i < fields->count; i++)
-        if (fields->list[i].key_place)
-            columns |= UINT64_C(1) << MIN(QUERY_COLUMN_FIELDS + i, (size_t)63);
-    return columns;
+    struct query_meter *meter = topic->engine->meter;
+    struct query_stream_newest *newest = topic->stream_newest = calloc(1, sizeof(*newest));
+    if (!newest)
+        return ERR_NO_MEMORY;
+    meter->os->ops->random(meter->os, newest->seed, sizeof(newest->seed));
+    newest->keys.memory = meter->memory;
+    newest->lookup = query_key_lookup_new_empty(topic, newest->seed);
+    enum err err = newest->lookup ? keys_read(topic, newest) : ERR_NO_MEMORY;
+    if (err)
+        query_stream_rows_drop(topic);
+    return err;
 }
 
-static void note_omission(struct query_topic *topic)
+void query_stream_rows_drop(struct query_topic *topic)
 {
-    struct slice name = query_source_name(&topic->source);
-    if (!topic->engine->note.text[0])
-        diag_set(&topic->engine->note,
-                 "The keys of %.*s do not fit in memory, so a key that is written during the query "
-                 "may be missing.",
-                 (int)name.size, (const char *)name.data);
+    struct query_stream_newest *newest = topic->stream_newest;
+    if (!newest)
+        return;
+    query_stream_keys_deinit(&newest->keys);
+    query_key_lookup_free(newest->lookup);
+    free(newest);
+    topic->stream_newest = NULL;
 }
 
-enum err query_stream_rows_new(struct query_topic *topic, struct query_pushdown *plan,
-                               struct query_stream_rows **out)
+/* --- a scan ----------------------------------------------------------------------------------- */
+
+enum err query_stream_rows_start(struct query_cursor *cursor)
 {
+    struct query_topic *topic = cursor->topic;
+    struct query_pushdown *plan = &cursor->plan;
     CHECK(topic->source.topic->partition_count == 1 && !(plan->order & QUERY_PUSHDOWN_BACKWARD));
-    struct query_stream_rows *rows = calloc(1, sizeof(*rows));
+    enum err err = topic->stream_newest ? ERR_OK : newest_fill(topic);
+    if (err)
+        return err;
+    struct query_stream_rows *rows = cursor->stream_rows = calloc(1, sizeof(*rows));
     if (!rows)
         return ERR_NO_MEMORY;
-    struct os *os = topic->engine->meter->os;
-    os->ops->random(os, rows->seed, sizeof(rows->seed));
+    const struct query_stream_newest *newest = topic->stream_newest;
     rows->topic = topic;
-    rows->lookup = query_key_lookup_new_empty(topic, rows->seed);
-    uint64_t columns = key_columns(&topic->fields);
-    enum err err = rows->lookup ? keys_read(rows, columns) : ERR_NO_MEMORY;
-    if (!err) {
-        plan->columns |= columns;
-        *out = rows;
+    plan->columns |= query_topic_key_columns(topic);
+    cursor->known_end = newest->end;
+    /* A scan that begins at the end has no key to miss, and its first offset may not exist. */
+    cursor->catches_up = plan->offsets.low < newest->end && plan->offsets.high > newest->end;
+    if (!cursor->catches_up)
         return ERR_OK;
-    }
-    query_stream_rows_free(rows);
-    if (err != ERR_LIMIT || topic->engine->meter->err)
-        return err;
-    topic->sorts_keys = true;
-    note_omission(topic);
+    size_t size = query_stream_keys_number_end(&newest->keys) / CHAR_BIT + 1;
+    rows->taken = sqlite3_malloc64(size); /* the hash tables may have no memory left */
+    if (!rows->taken)
+        return fail(topic, SQLITE_NOMEM);
+    memset(rows->taken, 0, size);
     return ERR_OK;
 }
 
@@ -129,27 +122,34 @@ void query_stream_rows_free(struct query_stream_rows *rows)
 {
     if (!rows)
         return;
-    query_meter_release(rows->topic->engine->meter->memory, &rows->slots);
-    query_key_lookup_free(rows->lookup);
+    sqlite3_free(rows->taken);
     free(rows);
 }
 
 enum err query_stream_rows_take(struct query_stream_rows *rows, struct query_cursor *cursor)
 {
+    struct query_stream_newest *newest = rows->topic->stream_newest;
     struct query_key_entry row;
-    enum err err = query_key_lookup_row(rows->lookup, cursor, &row);
+    enum err err = query_key_lookup_row(newest->lookup, cursor, &row);
     if (err)
         return err;
     if (!row.hash) {
         (void)query_cursor_value(cursor, QUERY_COLUMN_RAW_KEY); /* it notes the lack of a key */
         return ERR_AGAIN;
     }
-    const struct query_key_entry *slot = slot_find(rows, row);
-    int64_t newest = slot->hash ? query_key_index_offset(slot) : -1;
-    int64_t offset = cursor->at->reader.offset;
-    bool is_in_span = offset < rows->topic->source.spans[0].high;
-    if (is_in_span ? newest != offset : newest == TAKEN)
+    const bool is_late = cursor->at->reader.offset >= newest->end;
+    CHECK(!is_late || rows->taken);
+    size_t number;
+    int result = is_late ? query_stream_keys_find_key(&newest->keys, row, &number)
+                         : query_stream_keys_find_record(&newest->keys, row, &number);
+    if (result != SQLITE_ROW)
+        return result == SQLITE_DONE ? ERR_AGAIN : fail(rows->topic, result);
+    if (!rows->taken)
+        return ERR_OK;
+    uint8_t *byte = &rows->taken[number / CHAR_BIT];
+    const uint8_t bit = (uint8_t)(1u << number % CHAR_BIT);
+    if (*byte & bit)
         return ERR_AGAIN;
-    row.value |= (uint64_t)TAKEN;
-    return put(rows, row) ? ERR_OK : ERR_NO_MEMORY;
+    *byte |= bit;
+    return ERR_OK;
 }

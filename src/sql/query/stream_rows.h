@@ -1,21 +1,21 @@
-// Selects one record for each key of a stream, for one scan of it as LATEST.
+// Selects one record for each key of a stream, for the scans of it as LATEST.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A bucket removes a key's record as soon as it is replaced, also during a query. The scan
+// A bucket removes a key's record as soon as it is replaced, also during a query. A scan
 // therefore continues after the query's span, and takes the keys that it has missed from there.
 #pragma once
 
-#include "sql/query/pushdown.h"
 #include "sql/query/topic.h"
 
 struct query_cursor;
 struct query_stream_rows;
 
-/* Reads the keys of the stream, and adds the columns of a key to the plan. If they do not fit in
- * memory, it sets sorts_keys instead of *out, and gives the query a note. */
-NODISCARD enum err query_stream_rows_new(struct query_topic *topic, struct query_pushdown *plan,
-                                         struct query_stream_rows **out);
+/* Sets the cursor's stream_rows, known_end and catches_up, and adds the columns of a key to its
+ * plan. The first scan of a query reads the keys of the stream into topic->stream_newest. */
+NODISCARD enum err query_stream_rows_start(struct query_cursor *cursor);
 void query_stream_rows_free(struct query_stream_rows *rows); /* NULL is allowed */
 /* Call it for each record, in the order of offsets. Returns ERR_AGAIN for a record to skip. */
 NODISCARD enum err query_stream_rows_take(struct query_stream_rows *rows,
                                           struct query_cursor *cursor);
+/* Frees topic->stream_newest, after all scans have ended. */
+void query_stream_rows_drop(struct query_topic *topic);

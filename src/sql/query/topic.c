@@ -11,6 +11,7 @@
 #include "sql/query/lookup.h"
 #include "sql/query/probes.h"
 #include "sql/query/recent.h"
+#include "sql/query/stream_rows.h"
 
 #define SAMPLE_RECORDS     100 /* per partition */
 #define SAMPLE_PARTITIONS  8
@@ -270,6 +271,7 @@ enum query_source_status query_topic_open(struct query_engine *engine, struct sl
 void query_topic_close(struct query_topic *topic)
 {
     query_lookup_drop(topic);
+    query_stream_rows_drop(topic);
     query_history_deinit(&topic->history);
     query_newest_deinit(&topic->newest, topic->engine->meter->memory);
     query_row_context_deinit(&topic->context);
@@ -437,6 +439,15 @@ static int table_find_function(sqlite3_vtab *base, int count, const char *name,
         return 0;
     *out_call = query_probes_call;
     return SQLITE_INDEX_CONSTRAINT_FUNCTION + index;
+}
+
+uint64_t query_topic_key_columns(const struct query_topic *topic)
+{
+    uint64_t mask = 1u << QUERY_COLUMN_RAW_KEY;
+    for (size_t i = 0; i < topic->fields.count; i++)
+        if (topic->fields.list[i].key_place)
+            mask |= UINT64_C(1) << MIN(QUERY_COLUMN_FIELDS + i, (size_t)63);
+    return mask;
 }
 
 bool query_topic_replaces_at_once(const struct query_topic *topic)

@@ -37,7 +37,7 @@ struct query_topic {
     void *admits_arg;
     struct query_history history;
     struct query_newest newest;
-    bool sorts_keys; /* a scan has had no memory for its query_stream_rows */
+    struct query_stream_newest *stream_newest; /* see sql/query/stream_rows.h; may be NULL */
     struct query_reader_cache cache[QUERY_TOPIC_CACHE];
 };
 
@@ -61,6 +61,8 @@ void query_topic_add_columns(const struct query_fields *fields, struct text *sql
 size_t query_topic_column_count(const struct query_topic *topic);
 const char *query_topic_name_of(const struct query_topic *topic, size_t column);
 const char *query_topic_type_of(const struct query_topic *topic, size_t column);
+/* Returns the columns that identify a row of LATEST, as in struct query_pushdown. */
+uint64_t query_topic_key_columns(const struct query_topic *topic);
 /* Whether a scan of LATEST must expect that a write removes the key's record (stream_rows.h). */
 bool query_topic_replaces_at_once(const struct query_topic *topic);
 
