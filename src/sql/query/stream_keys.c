@@ -79,7 +79,9 @@ static int step(sqlite3_stmt *statement, struct query_key_entry row)
 {
     const int64_t values[] = {(int64_t)row.hash, (int64_t)rest_of(row),
                               query_key_index_offset(&row)};
-    for (int i = 0; i < sqlite3_bind_parameter_count(statement); i++)
+    const int count = sqlite3_bind_parameter_count(statement);
+    CHECK(count <= (int)COUNT_OF(values));
+    for (int i = 0; i < count; i++)
         (void)sqlite3_bind_int64(statement, i + 1, values[i]);
     return sqlite3_step(statement);
 }
