@@ -100,7 +100,7 @@ run_on_systems() {
 
 run_compat() {
     require java mvn
-    provide build
+    provide build talk
     build release leatd
     "$root/tools/compat" "$root/build/release/leatd" "$root/build/compat" "$@"
     if have go; then
