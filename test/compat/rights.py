@@ -99,6 +99,8 @@ class Nsc(unittest.TestCase):
         self.addCleanup(shutil.rmtree, self.folder)
 
     def nsc(self, *arguments):
+        if arguments[0] == "add":  # The default is ML-DSA, which nats-server 2.15 lacks too.
+            arguments += "--alg", "ed25519"
         done = subprocess.run(
             [NSC, *arguments, "--config-dir", "config", "--data-dir", "data", "--keystore-dir",
              "keys"], cwd=self.folder, capture_output=True, text=True, timeout=TOOL_S, check=False,
