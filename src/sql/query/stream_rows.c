@@ -19,8 +19,8 @@ struct query_stream_newest {
 
 struct query_stream_rows {
     struct query_topic *topic;
-    /* Bit n: the key with that number has got its row. It is NULL if the scan does not cross the
-     * end, because such a scan may be one of many probes of a join. */
+    /* Bit n is set once the scan has returned the key with number n. Only a scan that reads past
+     * the end has this bitmap, so that the probes of a join need not clear one. */
     uint8_t *taken;
 };
 
