@@ -1,6 +1,6 @@
 # Builds leatd and its tests from the rooms that src/ROOMS lists.
 cmake_minimum_required(VERSION 3.25...4.4)
-project(leat VERSION 0.6.0 LANGUAGES C)
+project(leat VERSION 0.7.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_EXTENSIONS ON)
