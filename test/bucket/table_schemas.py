@@ -450,7 +450,7 @@ class ChangingRowsTest(tables.TableCase):
     def test_the_advice_of_the_refusal_works(self):
         counts = "SELECT n, count(*) AS c FROM orders GROUP BY n"
         self.make_topic()
-        self.make_topic("keyed")
+        self.leat("topic", "create", "keyed", "-c", "cleanup.policy=compact")
         self.rows("CREATE SOURCE keyed (n INTEGER, PRIMARY KEY (n))")
         self.send([{"n": 1}])
         self.rows(f"CREATE MATERIALIZED VIEW v AS {counts}")

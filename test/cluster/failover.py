@@ -375,7 +375,10 @@ class FailoverTest(QueryCase):
         for number in 1, 2:
             producer.produce("orders", order(number), "same")
         self.assertEqual(producer.flush(WAIT_S), 0)
-        self.rows(first, "CREATE SOURCE orders (id INT) WITH (envelope = 'upsert')")
+        create = "CREATE SOURCE orders (id INT) WITH (envelope = 'upsert')"
+        self.assertIn("orders retention.ms=-1", self.ask(first, create).text)
+        self.controller.set("retention.ms", -1, topic="orders")
+        self.until(lambda: self.ask(first, create).status, lambda status: status == 200)
         select = "SELECT id FROM orders"
         self.controller.elect(8)
         self.until(lambda: self.ask(second, select).rows, lambda rows: rows == [{"id": 2}])

@@ -115,7 +115,7 @@ class Case(procedures.ProcedureCase):
 
     def create_view(self):
         self.node, self.sales = self.nodes[0], 0
-        self.node.run("leat topic create sales keyed --partitions 1")
+        self.node.run("leat topic create sales keyed --partitions 1 -c retention.ms=-1")
         self.until(lambda: self.node.attempt("leat sql 'SELECT 1 FROM sales, keyed'").code == 0,
                    "the node does not learn of the topics")
         self.define(f"CREATE MATERIALIZED VIEW first AS {COUNT}")

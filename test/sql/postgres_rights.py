@@ -171,7 +171,7 @@ class RightsTest(Case):
 
     def test_the_catalog_has_only_what_the_user_may_describe(self):
         admin = self.connect("admin")
-        self.leat("topic", "create", "hidden")
+        self.leat("topic", "create", "hidden", "-c", "retention.ms=-1")
         admin.execute("CREATE SOURCE hidden (hidden_id TEXT PRIMARY KEY)")
         admin.execute("CREATE MATERIALIZED VIEW hidden_count AS SELECT count(*) AS n FROM hidden")
         self.addCleanup(admin.execute, "DROP MATERIALIZED VIEW hidden_count")
@@ -220,7 +220,7 @@ class RightsTest(Case):
                          reason="ana may not read the topic cards.")
 
     def test_a_lookup_applies_rights_and_masks(self):
-        self.leat("topic", "create", "keyed")
+        self.leat("topic", "create", "keyed", "-c", "retention.ms=-1")
         self.leat("produce", "keyed", "--key", "a", '{"id": "a", "card": "4111"}')
         self.connect("admin").execute("CREATE SOURCE keyed (id TEXT, card TEXT, PRIMARY KEY (id))")
         by_key, by_id = (f"SELECT card FROM keyed WHERE {name} = 'a'" for name in ("_key", "id"))

@@ -12,6 +12,7 @@
 #include "lib/database/database.h"
 #include "lib/s3/s3.h"
 #include "sql/continuous/follow.h"
+#include "sql/continuous/retention.h"
 #include "sql/continuous/rights.h"
 #include "sql/continuous/shared.h"
 #include "sql/continuous/task.h"
@@ -347,9 +348,13 @@ static enum err widen_times(struct continuous_change *change)
 static enum err prepare_source(struct continuous_change *change,
                                const struct continuous_topic *topic)
 {
-    if (broker_topic_find(change->continuous->core, BROKER_SCOPE_BOTH, topic->stored))
-        return continuous_change_check_shared(change, topic) ? change->result.err
-                                                             : widen_times(change);
+    const struct broker_topic *found =
+        broker_topic_find(change->continuous->core, BROKER_SCOPE_BOTH, topic->stored);
+    if (found)
+        return continuous_change_check_shared(change, topic) ||
+                       continuous_retention_check_source(change, found, topic->name)
+                   ? change->result.err
+                   : widen_times(change);
     change->result.offset = change->statement.name_offset;
     change->result.fault = SYNTAX_FAULT_NO_TABLE;
     return continuous_change_fail(

@@ -31,6 +31,8 @@ struct continuous_change {
     bool is_legacy;            /* a node of the cluster runs a release that lacks the newer forms */
     enum plan_meaning meaning; /* the newest that all nodes know */
     bool has_0_4;              /* a node runs version 0.4, or an earlier one */
+    bool needs_trial;          /* the records of the sink's target expire; see trial.h */
+    int64_t trial_age_ms;      /* of the oldest row that the trial has found */
     bool is_stopping;          /* waits for the query's tasks to stop */
     bool is_removing;          /* writes a tombstone instead of the draft */
     /* RENAME and CASCADE change several definitions, each in a *part* of the statement. */

@@ -7,8 +7,10 @@
 #include "sql/continuous/change.h"
 #include "sql/continuous/follow.h"
 #include "sql/continuous/port.h"
+#include "sql/continuous/retention.h"
 #include "sql/continuous/rights.h"
 #include "sql/continuous/task.h"
+#include "sql/continuous/trial.h"
 #include "sql/frozen/frozen.h"
 #include "sql/query/topic.h"
 
@@ -183,10 +185,11 @@ static enum err inputs_fill(const struct planning *planning)
     draft->input_count = summary->input_count;
     draft->inputs = arena_alloc_array(&change->arena, draft->input_count, sizeof(*draft->inputs));
     draft->partition_count = 1;
+    struct query_topic *topics[OPERATOR_INPUTS_MAX];
     enum err err = draft->inputs ? ERR_OK : ERR_NO_MEMORY;
     for (size_t i = 0; i < draft->input_count && !err; i++) {
         const struct operator_input *input = &summary->inputs[i];
-        const struct query_topic *topic = topic_find(planning, input->name);
+        const struct query_topic *topic = topics[i] = topic_find(planning, input->name);
         CHECK(topic);
         if (!summary->is_ordered &&
             (!input->is_table || (input->is_stored && summary->is_changing)))
@@ -196,6 +199,8 @@ static enum err inputs_fill(const struct planning *planning)
         if (!err && change->query)
             err = continuous_replace_input(change, &topic->source, i);
     }
+    if (!err && change->needs_trial)
+        change->trial_age_ms = continuous_trial_age_ms(change, topics);
     return err;
 }
 
@@ -492,6 +497,8 @@ static void plan_done(struct continuous_job *job, enum err err)
 
 void continuous_create_begin(struct continuous_change *change)
 {
+    change->needs_trial = continuous_retention_needs_trial(change);
+    change->trial_age_ms = 0;
     change->job.run = plan_run;
     change->job.done = plan_done;
     continuous_change_submit(change);

@@ -4,8 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/subject.h"
-#include "sql/continuous/task.h"
-#include "sql/query/cursor.h"
+#include "sql/continuous/decode.h"
 #include "sql/query/skim.h"
 
 #define STALE_END_RETRIES 8 /* they take about 20 seconds */
@@ -119,58 +118,18 @@ void *continuous_input_reserve(struct continuous_task *task, struct continuous_r
     return arena_alloc(&reads->arena, size);
 }
 
-/* Copies bytes that are not part of the record, and so are in a scratch buffer. */
-static bool keep(struct continuous_reads *reads, const struct record *record, struct slice *bytes)
-{
-    uintptr_t at = (uintptr_t)bytes->data - (uintptr_t)record->whole.data;
-    if (!bytes->data || at <= record->whole.size)
-        return true;
-    reads->decoded_size += bytes->size;
-    *bytes = arena_copy(&reads->arena, *bytes);
-    return bytes->data != NULL;
-}
-
 static enum err record_decode(const struct continuous_partition *partition,
                               struct continuous_reads *reads, const struct batch_header *header,
                               const struct record *record, struct operator_record *out)
 {
     struct continuous_input *input = partition->input;
-    const struct operator_input *planned = input->planned;
-    struct query_decode *decode = &input->decode;
-    bool is_kept = true;
-    if (planned->uses_key) {
-        out->key = query_decode_key(decode, record, &reads->scratch);
-        is_kept &= keep(reads, record, &out->key);
-    }
-    if (planned->uses_value) {
-        decode->has_unknown_schema = false;
-        out->value = query_decode_marked(decode, record, &reads->scratch,
-                                         planned->uses_marks ? &reads->marks : NULL);
-        out->marks =
-            planned->uses_marks && reads->marks.size > 0 ? text_slice(&reads->marks) : SLICE_NULL;
-        is_kept &= keep(reads, record, &out->marks);
-        out->has_unknown_schema = decode->has_unknown_schema;
-        is_kept &= keep(reads, record, &out->value);
-    }
-    if (planned->uses_time_types) {
-        out->time_types = query_decode_time_types(decode, record, &reads->scratch);
-        is_kept &= keep(reads, record, &out->time_types);
-    }
-    if (planned->uses_subject) {
-        const struct query_cursor_origin origin = {.source = &input->source,
-                                                   .view_prefix = decode->options->view_prefix,
-                                                   .partition = (int32_t)partition->index,
-                                                   .is_delivered =
-                                                       header->attributes & BATCH_DELIVERED};
-        out->subject = query_cursor_subject(&origin, record->whole, &reads->scratch);
-        is_kept &= keep(reads, record, &out->subject);
-    }
-    if (decode->is_registry_unavailable)
+    const struct continuous_decode_origin origin = {input->planned, &input->decode,
+                                                    partition->index, header};
+    enum err err = continuous_decode_record(&origin, reads, record, out);
+    if (err == ERR_AGAIN)
         return continuous_task_fail(input->task, CONTINUOUS_HALT_RETRY,
                                     "The schema registry is not available.");
-    if (!is_kept || reads->scratch.failed)
-        return ERR_NO_MEMORY;
-    return input->stored->is_followed ? continuous_follow_check(partition, out) : ERR_OK;
+    return !err && input->stored->is_followed ? continuous_follow_check(partition, out) : err;
 }
 
 /* The records of one partition while they are collected. */
@@ -206,10 +165,7 @@ static enum err batch_take(const struct collection *collection, struct continuou
                                             header->attributes & BATCH_LOG_APPEND_TIME
                                                 ? header->max_timestamp_ms
                                                 : (int64_t)((uint64_t)header->base_timestamp_ms +
-                                                            (uint64_t)record.timestamp_delta_ms),
-                                        .whole = record.whole,
-                                        .raw_key = record.key,
-                                        .raw_value = record.value};
+                                                            (uint64_t)record.timestamp_delta_ms)};
         err = record_decode(partition, reads, header, &record, out);
     }
     return err;

@@ -9,6 +9,7 @@
 #include "jetstream/stream/record.h"
 #include "lib/base/hash.h"
 #include "lib/base/subject.h"
+#include "sql/continuous/retention.h"
 
 struct building {
     struct continuous_task *task;
@@ -160,6 +161,20 @@ static enum err value_encode(struct building *building, struct slice *value, str
     return err == ERR_NO_MEMORY || building->encoded.failed ? ERR_NO_MEMORY : ERR_INVALID;
 }
 
+/* A view's topic has a retention only if a user has chosen one for these rows. A change of the
+ * target's settings restarts the task. */
+static enum err retention_check(const struct building *building, const struct build_record *record)
+{
+    struct continuous_task *task = building->task;
+    const struct continuous_definition *definition = task->query->definition;
+    struct diag reason;
+    if (definition->statement.object == SYNTAX_SINK &&
+        continuous_retention_expires(task->target.topic, definition->target.name,
+                                     building->wall_ms - record->timestamp_ms, &reason))
+        return continuous_task_fail(task, CONTINUOUS_HALT_ERROR, "%s", reason.text);
+    return ERR_OK;
+}
+
 static enum err output_add(struct building *building, const struct operator_output *output)
 {
     struct continuous_task *task = building->task;
@@ -171,7 +186,9 @@ static enum err output_add(struct building *building, const struct operator_outp
     if (problem)
         return output_reject(building, output->record, problem);
     struct diag mismatch;
-    enum err err = value_encode(building, &record.value, &mismatch);
+    enum err err = retention_check(building, &record);
+    if (!err)
+        err = value_encode(building, &record.value, &mismatch);
     if (err)
         return err == ERR_INVALID ? output_reject(building, output->record, mismatch.text) : err;
     if (subject.value.data) {

@@ -10,6 +10,7 @@
 #include "sql/continuous/format.h"
 #include "sql/continuous/lake.h"
 #include "sql/continuous/mqtt.h"
+#include "sql/continuous/retention.h"
 #include "sql/continuous/rows.h"
 #include "sql/continuous/webhook.h"
 
@@ -81,6 +82,10 @@ static enum err topic_check(struct continuous_change *change)
             topic ? "The topic %s belongs to a view, and only that writes it."
                   : "There is no topic, stream or bucket %s.",
             target->name);
+    }
+    if (continuous_retention_expires(topic, target->name, change->trial_age_ms, &change->diag)) {
+        change->result.offset = change->statement.target_offset;
+        return continuous_change_fail(change, ERR_INVALID, "%s", change->diag.text);
     }
     enum err err = changes_check(change, topic);
     return err ? err : continuous_change_check_shared(change, target);

@@ -1,0 +1,17 @@
+// Keeps the retention of a topic from deleting rows that a statement needs or has just written.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "sql/continuous/change.h"
+
+/* Returns true if the topic's retention may at once delete a new row whose timestamp has this age,
+ * and then describes the remedies in diag, unless that is NULL. name is the topic's name within its
+ * account. Any thread. */
+bool continuous_retention_expires(const struct broker_topic *topic, const char *name,
+                                  int64_t age_ms, struct diag *diag);
+/* Fails CREATE SOURCE if it declares a table whose unchanged rows the topic would delete. */
+NODISCARD enum err continuous_retention_check_source(struct continuous_change *change,
+                                                     const struct broker_topic *topic,
+                                                     const char *name);
+/* On core 0: returns true if the statement creates a sink into a topic whose records expire. */
+bool continuous_retention_needs_trial(struct continuous_change *change);

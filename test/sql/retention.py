@@ -1,0 +1,107 @@
+"""The retention of a topic deletes no row that a sink has just written, and no row of a table."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import os
+import re
+import subprocess
+import time
+import unittest
+
+import continuous
+import pipelines
+
+from lib import case
+
+DAY_MS = 86400000
+REMEDY = "leat topic config {} retention.ms=-1"
+
+
+def ago(days):
+    return int(time.time() * 1000) - days * DAY_MS
+
+
+@continuous.needs_leat
+class RetentionTest(pipelines.PipelineCase):
+    kafka = "transaction.state.log.num.partitions: 1"  # topics keep their records for seven days
+
+    def run_command(self, message):
+        """Runs the command that the message names."""
+        words = re.search(r"leat (topic config \S+( [\w.]+=[-\w]+)+)", message)[1].split()
+        subprocess.run([os.environ["LEAT"], *words], check=True, capture_output=True,
+                       env={"LEAT_BOOTSTRAP": self.server.address})
+
+    def accepted_after_its_remedy(self, statement, remedy):
+        answer = self.sql(statement)
+        self.assertEqual(answer.status, 400, answer.text)
+        self.assertIn(remedy, answer.error["message"])
+        self.run_command(answer.error["message"])
+        case.eventually(lambda: self.sql(statement).status == 200, continuous.TIMEOUT_S)
+
+    def test_a_sink_with_old_windows_is_refused(self):
+        self.make_topic(2, name="orders")
+        self.make_topic(name="report")
+        self.append("orders", 0, [{"ts": ago(n)} for n in range(60, 30, -1)], ago(0))
+        self.accepted_after_its_remedy(
+            "CREATE SINK daily INTO report WITH (idle = '100ms') AS SELECT count(*) AS n "
+            "FROM TUMBLE(orders, ts, INTERVAL '1' DAY) GROUP BY window_start",
+            REMEDY.format("report"))
+        self.becomes("SELECT count(*) FROM report", [(29,)])
+
+    def test_only_the_times_of_the_rows_count(self):
+        self.make_topic(settings={"retention.ms": "-1"}, name="history")
+        self.append("history", 0, [{"n": 1}], ago(30))
+        self.append("history", 0, [{"n": 2}], ago(0))
+        self.make_topic(name="plain")
+        self.make_topic(settings={"message.timestamp.type": "LogAppendTime"}, name="stamped")
+        self.make_topic(settings={"cleanup.policy": "compact"}, name="compacted")
+        create = "CREATE SINK {} INTO {} {} AS SELECT 'k' AS _key, n FROM history {}"
+        self.refused(create.format("s0", "plain", "", ""), 400, REMEDY.format("plain"))
+        self.rows(create.format("s1", "plain", "", "WHERE n > 1"))
+        self.rows(create.format("s2", "plain", f"WITH (start = {ago(1)})", ""))
+        self.rows(create.format("s3", "stamped", "", ""))
+        self.rows(create.format("s4", "compacted", "", ""))
+        for name, count in ("s1", 1), ("s2", 1), ("s3", 2), ("s4", 2):
+            self.until(name, state="running", records_out=count)
+
+    def test_a_running_sink_pauses_and_loses_nothing(self):
+        self.make_topic(settings={"retention.ms": "-1"}, name="events")
+        self.make_topic(name="copies")
+        self.rows("CREATE SINK copying INTO copies WITH (on_error = 'skip') AS "
+                  "SELECT n FROM events")
+        for number, days in enumerate((0, 8, 0)):
+            self.append("events", 0, [{"n": number}], ago(days))
+        reason = self.until("copying", state="paused")["reason"]
+        self.assertIn(REMEDY.format("copies"), reason)
+        self.run_command(reason)
+        self.until("copying", state="running", records_out=3)
+        self.becomes("SELECT n FROM copies", [(0,), (1,), (2,)])
+
+    def test_a_table_needs_a_topic_that_keeps_its_rows(self):
+        for name, definition, settings, remedy in (
+                ("keyed", "(k TEXT PRIMARY KEY)", {}, "retention.ms=-1,"),
+                ("captured", "WITH (envelope = 'debezium')", {"retention.bytes": "9999999"},
+                 "retention.ms=-1 retention.bytes=-1,"),
+                ("both", "(k TEXT PRIMARY KEY)", {"cleanup.policy": "compact,delete"}, "")):
+            self.make_topic(settings=settings, name=name)
+            self.rows(f"CREATE SOURCE {name} (k TEXT)")
+            self.accepted_after_its_remedy(f"CREATE OR REPLACE SOURCE {name} {definition}",
+                                           f"leat topic config {name} {remedy}")
+
+    def test_the_max_age_of_a_stream_counts_from_the_write(self):
+        client = self.nats_client()
+        for name in "AGED", "KV_aged":
+            subject = "$KV.aged.>" if name == "KV_aged" else "aged"
+            self.assertNotIn(b'"error"', client.request(f"$JS.API.STREAM.CREATE.{name}", json.dumps(
+                {"name": name, "subjects": [subject], "max_age": DAY_MS * 10**6})).data)
+        self.make_topic(settings={"retention.ms": "-1"}, name="past")
+        self.append("past", 0, [{"n": 1}], ago(30))
+        start = ago(0)
+        self.rows('CREATE SINK aging INTO "AGED" AS SELECT n FROM past')
+        self.until("aging", records_out=1)
+        self.becomes(f'SELECT n FROM "AGED" WHERE _timestamp >= {start}', [(1,)])
+        self.refused('CREATE SOURCE "AGED" (n INT PRIMARY KEY)', 400, "edit AGED --max-age 0")
+        self.rows('CREATE SOURCE "KV_aged" (n INT PRIMARY KEY)')
+
+
+if __name__ == "__main__":
+    unittest.main()
