@@ -35,6 +35,11 @@ BLOCKS = {
     'leafnodes { remotes: [{ url: "nats://127.0.0.1:7422", %s }] }':
         ("settings_nats_leaf_remote.c", "settings_nats_leaf.c"),
     f"bucket {{ {json.dumps(BUCKET)[1:-1]}, %s }}": ("settings_bucket.c",),
+    "gateway { name: g, port: 7222, %s }": ("settings_nats_gateway.c",),
+    'gateway { name: g, port: 7222, gateways: [{ name: h, url: "nats://127.0.0.1:7223", %s }] }':
+        ("settings_nats_gateway.c",),
+    'endpoints { e { url: "postgresql://u@127.0.0.1/d", users: u, %s } }':
+        ("settings_endpoints.c",),
 }
 MEMBER = ("process.roles=broker\nnode.id=1\nleat.cluster.member=broker\n"
           "controller.quorum.bootstrap.servers=127.0.0.1:4000\n"
@@ -44,7 +49,11 @@ LINES = {
     "conf": [
         "memory: 64mib", "kafka { anonymous: true, nats_users: true }",
         "authorization { token: t }, kafka { anonymous: true }",
-        "sql_dialect: postgres", "sql_dialect: sqlite",
+        "sql_dialect: postgres", "sql_dialect: sqlite", 'earlier_sqlite: "3.40.1"',
+        'proxy_protocol: true, leat_balancers: ["127.0.0.1"]',
+        "leafnodes { port: 7422, compression: s2_auto }",
+        "gateway { name: g, port: 7222, reject_unknown_cluster: true }",
+        "gateway { name: g, port: 7222, reject_unknown: true }",
         "jetstream { key: k, prev_key: p, cipher: aes }",
         "authorization { users: [{ user: u, password: p }] }, kafka { anonymous: true }, "
         "no_auth_user: u, mqtt { port: 1883, no_auth_user: u }",
@@ -54,6 +63,7 @@ LINES = {
     "properties": [
         "\n".join(f"leat.bucket.{key.replace('_', '.')}={text}" for key, text in BUCKET.items()),
         "leat.nats.replies=shared", "leat.nats.replies=private",
+        "leat.nats.bindings=own", "leat.nats.bindings=subscribable",
         "leat.schemas.acls=subjects", "leat.schemas.acls=topic",
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]}
 IGNORED = "# unknown, ignored"  # an unknown property is not an error

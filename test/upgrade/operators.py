@@ -107,6 +107,19 @@ def successive(orders):
             for pair in zip(ids[::2], ids[1::2], strict=False)]
 
 
+def runs(orders):
+    """Returns the orders of a shop below 30 as their count and sum, with the next order."""
+    return [(shop, len(low), sum(low), ids[len(low)]) for shop, ids in groups(closed(orders))
+            if 0 < len(low := [each for each in ids if each < 30]) < len(ids)]
+
+
+def ninths(orders):
+    """An even order is followed by the ninth after it, and the attempts of the others time out."""
+    ids = {o.id for o in orders}
+    return [(o.shop, o.id, o.id + 9 if o.id % 2 == 0 and o.id + 9 in ids else None)
+            for o in closed(orders)]
+
+
 def best_of_windows(orders):
     totals = sorted((start, sum(ids), shop) for (shop, start), ids in windows(orders))
     return [max(rows)[:2] for _, rows in itertools.groupby(totals, lambda row: row[0])]
@@ -214,6 +227,13 @@ QUERIES_0_6 = {
                    lambda orders: latest(orders).items()),
     "match_open": (PATTERN % "", successive),
     "match_within": (PATTERN % "WITHIN INTERVAL '1' MINUTE", successive),
+    "match_run": ("SELECT * FROM orders MATCH_RECOGNIZE (PARTITION BY shop ORDER BY ts MEASURES "
+                  "count(A.*) AS n, sum(A.id) AS total, B.id AS later AFTER MATCH SKIP PAST LAST "
+                  "ROW PATTERN (A+ B) DEFINE A AS A.id < 30, B AS B.id >= 30)", runs),
+    "match_timeout": ("SELECT * FROM orders MATCH_RECOGNIZE (PARTITION BY shop ORDER BY ts "
+                      "MEASURES A.id AS earlier, B.id AS later ONE ROW PER MATCH SHOW TIMEOUT "
+                      "MATCHES AFTER MATCH SKIP TO NEXT ROW PATTERN (A OTHER*? B) WITHIN INTERVAL "
+                      "'14' SECOND DEFINE B AS A.id % 2 = 0 AND B.id = A.id + 9)", ninths),
 }
 
 

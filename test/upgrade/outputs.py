@@ -19,6 +19,7 @@ from lib import leatd
 from lib import transactional
 from mqtt import device
 from upgrade import interface
+from upgrade import regions
 from upgrade import secured
 from upgrade import streams
 from upgrade import views
@@ -43,6 +44,9 @@ query describe counted
 query why counted
 query pause counted
 query resume counted
+dashboard import copied dashboard.json
+dashboard list
+dashboard delete copied --yes
 schema create shop-value schema.avsc
 schema list
 schema versions shop-value
@@ -63,6 +67,8 @@ consumer why jobs half
 txn list
 txn describe open
 txn producers events
+txn hanging
+txn resolve
 config set topic shop segment.bytes=2000000
 config show topic shop
 config show broker --all
@@ -101,8 +107,10 @@ cluster info
 cluster status
 cluster apis
 doctor
+upgrade check
 backup copy --data data
 bucket check
+bucket trash
 bucket release --dry-run
 topic trim shop --before 1 --yes
 topic delete extra --yes
@@ -124,9 +132,11 @@ cluster leave 2 --dry-run
 cluster join later --dry-run
 cluster join later --yes
 """.strip().splitlines()
+REGIONS = ["gateway list", "gateway conflicts"]
 # These print records, a file for another program, or only a confirmation.
 WITHOUT_CSV = {"consume", "topic consume", "generate dashboard", "generate alerts", "completion",
-               "cluster unregister", "cluster upgrade"}
+               "cluster unregister", "cluster upgrade", "dashboard export", "txn abort",
+               "txn commit", "gateway excuse", "gateway forget"}
 
 
 class Site(contextlib.ExitStack):
@@ -191,6 +201,7 @@ class Standalone(Site):
         server.config += f'\nmqtt {{ listen: "127.0.0.1:{mqtt_port}" }}\n{store.config(trash=None)}'
         server.start().leat("topic", "create", "events", "--partitions", "1")
         (server.folder / "schema.avsc").write_text('"string"', encoding="ascii")
+        (server.folder / "dashboard.json").write_text('{"title": "T", "panels": []}', "ascii")
         server.leat("produce", "events", "one")
         server.leat("topic", "create", "cold", "-p", "1", "-c", "remote.storage.enable=true",
                     "-c", "local.retention.ms=1")
@@ -246,4 +257,19 @@ class Cluster(Site):
         return super().run(step)
 
 
-SITES = {"standalone": Standalone, "cluster": Cluster}
+class Regions(Site):
+    """Both regions have created the same stream before they were joined."""
+
+    def start(self):
+        self.server, other = regions.pair(self.enter_context)
+        for each in self.server, other:
+            joined, each.config = each.config, "jetstream: enabled"
+            with each.start().nats() as client:
+                client.must("STREAM.CREATE.S", {"name": "S"})
+            each.config = joined
+            each.restart()
+        self.server.wait_other(state="member", streams=1)
+        return self
+
+
+SITES = {"standalone": Standalone, "cluster": Cluster, "regions": Regions}

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Run it in a tree with the sources of that commit, from which the interface is read. The founded
-# cluster needs Java, and the controller's jars in LEAT_KAFKA_JARS.
+# cluster needs Java, and the controller's jars in LEAT_KAFKA_JARS. The outboxes need PostgreSQL.
 import contextlib
 import json
 import sys
@@ -11,6 +11,7 @@ import types
 from docs import openapi
 from upgrade import clustered
 from upgrade import discarded
+from upgrade import events
 from upgrade import interface
 from upgrade import make
 from upgrade import outputs
@@ -46,8 +47,9 @@ def examples(in_cluster):
 def outputs_of_steps():
     steps = {"standalone": [*examples(False), *CATALOGUE, *outputs.STANDALONE],
              "cluster": [["GET", "/api/v1/cluster/leaves?node=2"], ["GET", "/clusterz?topics=1"],
-                         *outputs.CLUSTER, *examples(True)]}
-    lines = [f"{line} " for line in outputs.STANDALONE + outputs.CLUSTER]
+                         *outputs.CLUSTER, *examples(True)],
+             "regions": outputs.REGIONS}
+    lines = [f"{line} " for line in outputs.STANDALONE + outputs.CLUSTER + outputs.REGIONS]
     missing = [name for name in interface.command_names() if name not in outputs.WITHOUT_CSV
                and not any(line.startswith(f"{name} ") for line in lines)]
     assert not missing, f"outputs.py needs a line for {missing}"
@@ -79,7 +81,7 @@ WRITERS = {
     "staged": lambda commit: views.write(f"{commit}-staged", views.StagedServer),
     "registry": registry.write,
     "clustered": clustered.write,
-    **{each.kind: each().write_samples for each in resumed.KINDS + discarded.KINDS},
+    **{each.kind: each().write_samples for each in resumed.KINDS + discarded.KINDS + events.KINDS},
     "plans": resumed.PlansTest().write_samples,
     "founded": lambda commit: three_nodes.write(f"{commit}-founded"),
     "interface": write_interface,

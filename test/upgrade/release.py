@@ -129,7 +129,7 @@ class OutputsTest(unittest.TestCase):
 
     def replay(self, kind):
         scripts = [each["outputs"][kind] for each in InterfaceTest.released.values()
-                   if "outputs" in each]
+                   if kind in each.get("outputs", ())]
         self.assertTrue(scripts)
         for script in scripts:
             with outputs.SITES[kind]() as site:
@@ -151,6 +151,9 @@ class OutputsTest(unittest.TestCase):
 
     def test_a_cluster(self):
         self.replay("cluster")
+
+    def test_regions(self):
+        self.replay("regions")
 
 
 if __name__ == "__main__":
