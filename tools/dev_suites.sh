@@ -66,7 +66,7 @@ build_release() {
     [ -f "$old/CMakeLists.txt" ] ||
         { mkdir -p "$old" && git -C "$root" archive "$1" | tar -x -C "$old"; }
     # The downgrade to 0.5 and leat upgrade check use the release's console.
-    case $1 in 1ba827e1 | 6c12011a) console=ON ;; *) console=OFF ;; esac
+    case $1 in 1ba827e1 | 6c12011a | 6fe51a9c) console=ON ;; *) console=OFF ;; esac
     cmake -S "$old" -B "$old/build" -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS=-w \
         -DWITH_CONSOLE="$console" >/dev/null
     ninja -C "$old/build" leatd
@@ -135,18 +135,16 @@ run_cluster_test() {
         repaired founded configured agreed upgraded finalized procedures recovery credentials \
         near versions
     # upgraded.SamplesTest needs no release.
-    case " $* " in *" upgraded "* | *" upgraded."[!S]* | *" finalized"* | *" versions"*)
-        previous=${LEAT_PREVIOUS_COMMIT:-1ba827e1}
-        [ -n "${LEAT_PREVIOUS:-}" ] || build_release "$previous"
-        export LEAT_PREVIOUS="${LEAT_PREVIOUS:-$root/build/$previous/build/leatd}"
+    case " $* " in *" upgraded "* | *" upgraded."[!S]* | *" versions"*)
+        [ -n "${LEAT_PREVIOUS:-}" ] || build_release 6fe51a9c
+        export LEAT_PREVIOUS="${LEAT_PREVIOUS:-$root/build/6fe51a9c/build/leatd}"
         ;;
     esac
-    case " $* " in *" finalized"* | *" versions"*)
-        mkdir -p "$root/build/1ba827e1"
-        git -C "$root" archive 1ba827e1 tools/controller_jars etc | tar -x -C "$root/build/1ba827e1"
-        LEAT_PREVIOUS_JARS=$("$root/build/1ba827e1/tools/controller_jars" "$root/build/1ba827e1")
+    case " $* " in *" finalized"*)
+        build_release 1ba827e1
+        LEAT_04_JARS=$("$root/build/1ba827e1/tools/controller_jars" "$root/build/1ba827e1")
         KAFKA_NEXT_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.4.0)
-        export LEAT_PREVIOUS_JARS KAFKA_NEXT_JARS
+        export LEAT_04="$root/build/1ba827e1/build/leatd" LEAT_04_JARS KAFKA_NEXT_JARS
         ;;
     esac
     case " $* " in *" procedures"*) provide_nats_tool ;; esac
@@ -364,6 +362,7 @@ run_downgrade_test() {
     downgrade_to 6c12011a upgrade/downgrade.py SameFormatTest LargeConsumerTest ConnectorsTest
     downgrade_to 1ba827e1 upgrade/check.py
     downgrade_to 6c12011a upgrade/check.py
+    downgrade_to 6fe51a9c upgrade/check.py
 }
 
 run_docs_test() {

@@ -12,7 +12,7 @@
 #define JSZ            "GET /jsz?accounts=1&streams=1&consumers=1&config=1&limit=2000000000"
 
 static const struct {
-    enum { PAGES, ACCOUNT, SERVER } source;
+    enum { PAGES, ACCOUNT, SERVER, PARTIAL } source;
     const char *sql;
 } features[] = {
 #define CLI_FEATURE(name, words, source, sql) {source, sql},
@@ -138,7 +138,7 @@ static void read_tables(struct visit *visit)
         bool is_whole = false;
         for (const struct json_node *row; (row = next_row(visit, &lines, &is_whole));)
             note(visit, each, json_get_string(row, "name"));
-        if (!is_whole ||
+        if (!is_whole || features[each].source == PARTIAL ||
             !(features[each].source == SERVER ? visit->sees_server : visit->sees_account))
             note_unknown(visit, each);
     }

@@ -1,8 +1,8 @@
 """Under load, clusters of Kafka 4.3 and of release 0.4 are upgraded, and get the levels of 4.4."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# KAFKA_JARS has Kafka 4.3, and KAFKA_NEXT_JARS has 4.4. LEAT_PREVIOUS is the leatd of release 0.4,
-# and LEAT_PREVIOUS_JARS has the jars of its controller.
+# KAFKA_JARS has Kafka 4.3, and KAFKA_NEXT_JARS has 4.4. LEAT_04 is the leatd of release 0.4,
+# and LEAT_04_JARS has the jars of its controller.
 import contextlib
 import os
 import pathlib
@@ -122,9 +122,9 @@ class FoundedCase(founded.FoundedCase):
         with contextlib.ExitStack() as stack:
             if is_previous:
                 stack.enter_context(mock.patch.object(
-                    leatd, "BINARY", os.path.abspath(os.environ["LEAT_PREVIOUS"])))
+                    leatd, "BINARY", os.path.abspath(os.environ["LEAT_04"])))
                 stack.enter_context(mock.patch.dict(
-                    os.environ, LEAT_KAFKA_JARS=os.environ["LEAT_PREVIOUS_JARS"]))
+                    os.environ, LEAT_KAFKA_JARS=os.environ["LEAT_04_JARS"]))
             yield
 
     def setUp(self):

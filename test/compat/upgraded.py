@@ -1,7 +1,7 @@
-"""Founded clusters of the releases: their samples, and a rolling upgrade and downgrade."""
+"""Founded clusters of the releases: their samples, and the rolling upgrade."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# LEAT_PREVIOUS names the leatd of release 0.3 or of a later one; the samples do not need it.
+# LEAT_PREVIOUS names the leatd of the previous release; the samples do not need it.
 import base64
 import contextlib
 import http.client
@@ -29,25 +29,12 @@ from lib import tiered
 from nats import replies
 from upgrade import interface
 from upgrade import make
-from upgrade import masks
-from upgrade import secured
 from upgrade import streams
 from upgrade import three_nodes
 
 
 def previous_program():
     return mock.patch.object(leatd, "BINARY", os.path.abspath(os.environ["LEAT_PREVIOUS"]))
-
-
-def is_before_04():
-    """The earlier releases all print the version 0.1.0."""
-    with previous_program():
-        return leatd.run(["--version"]) == (0, "leatd 0.1.0\n")
-
-
-def is_before_05():
-    with previous_program():
-        return is_before_04() or leatd.run(["--version"]) == (0, "leatd 0.4.0\n")
 
 
 class SamplesTest(unittest.TestCase):
@@ -85,7 +72,7 @@ class SamplesTest(unittest.TestCase):
 class MixedTest(placed.Case):
     """Runs under the mock controller."""
 
-    def test_newer_settings_wait_for_the_last_node(self):
+    def test_the_settings_of_the_release_do_not_wait_for_its_nodes(self):
         def errors():
             origin = {"name": "S", "consumer": {"name": "c", "deliver_subject": "in"}}
             (topic,) = placed.kafka(self.cluster[1], "CreateTopics", validate_only=True, topics=[{
@@ -93,16 +80,12 @@ class MixedTest(placed.Case):
                 "configs": [{"name": "nats.subjects", "value": "t.>"}]}])["topics"]
             stream = self.client(1).create("M", mirror=origin)
             return [topic["error_message"] or "", stream.get("error", {}).get("description", "")]
-        self.start()
-        self.cluster.lead(1, placed.REGISTRY)
         with previous_program():
-            self.cluster.restart(3)
-        if is_before_04():
-            trio.until(lambda: all("node 3 runs an earlier release" in each for each in errors()),
-                       errors)
-            self.cluster.restart(3)
-        else:  # the release has these settings, so they must not wait for its node
-            self.cluster.barrier()
+            self.start()
+        self.cluster.restart(1)
+        self.cluster.wait_in_sync()
+        self.cluster.lead(1, placed.REGISTRY)
+        self.cluster.barrier()
         trio.until(lambda: errors() == ["", ""], errors)
 
 
@@ -119,9 +102,8 @@ class MixedRepliesTest(placed.Case):
 super.users=User:ANONYMOUS;User:boss"""
 
     def setUp(self):
-        if is_before_04():
-            self.skipTest("the test is about the upgrade from 0.4")
-        self.start(config=self.CONFIG, settings=self.SETTINGS)
+        with previous_program():
+            self.start(config=self.CONFIG, settings=self.SETTINGS)
         acl = {"resource_type": 2, "resource_name": "*", "resource_pattern_type": 3, "host": "*",
                "operation": 2, "permission_type": 3}
         self.cluster.ask("CreateAcls", creations=[acl | {"principal": "User:app"}])
@@ -134,9 +116,9 @@ super.users=User:ANONYMOUS;User:boss"""
             client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"], "num_replicas": 3})
             client.must("CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {
                 "durable_name": "C", "ack_policy": "explicit"}})
-        with previous_program():
-            self.cluster.restart(3)
-        self.cluster.wait_in_sync()
+        for node in 1, 2:
+            self.cluster.restart(node)
+            self.cluster.wait_in_sync()
 
     def use_stream(self, client, secret):
         """Gets a PubAck, responses of the stream's leader and the meta leader, and a delivery."""
@@ -148,14 +130,14 @@ super.users=User:ANONYMOUS;User:boss"""
         self.assertEqual(delivery.data, secret)
         self.assertEqual(client.request(delivery.reply, "+ACK")[3:], (b"", b""))
 
-    def test_every_node_answers_and_the_new_nodes_keep_their_replies_private(self):
+    def test_every_node_answers_and_keeps_its_replies_private(self):
         for leader, (user, stranger, topic) in itertools.product((3, 1), self.ACCOUNTS):
             for each in placed.REGISTRY, topic:
                 self.cluster.lead(leader, each)
             for node in self.cluster.nodes:
                 client, speaker = self.client(node, user), self.client(leader, user)
                 listeners = [replies.listen(self.client(each, stranger), "_INBOX.>")
-                             for each in (1, 2) if 3 not in (leader, node)]
+                             for each in self.cluster.nodes]
                 for listener in listeners:
                     replies.heard(listener, speaker)
                 self.use_stream(client, f"{leader} through {node}".encode())
@@ -166,11 +148,16 @@ super.users=User:ANONYMOUS;User:boss"""
 class MixedMasksTest(mask_races.ClusterTest):
     """A released node leads the registry. The changes go through the two other nodes."""
 
+    @classmethod
+    def setUpClass(cls):
+        with previous_program():
+            super().setUpClass()
+        for node in 1, 2:
+            cls.cluster.restart(node)
+
     def race(self, admin):
         registry_node = self.cluster[3]
         self.post(self.nodes[0], admin, "masks/delete", name="none")  # creates the registry
-        with previous_program():
-            self.cluster.restart(registry_node)
         self.cluster.wait_in_sync()
         self.cluster.lead(registry_node, placed.REGISTRY)
         self.nodes = self.cluster.others(registry_node)
@@ -185,18 +172,6 @@ class MixedMasksTest(mask_races.ClusterTest):
         super().assert_mask(admin, rules, users)
         case.eventually_equal(lambda: self.post(self.cluster[3], admin, "masks"),
                               self.post(self.nodes[0], admin, "masks"), trio.WAIT_S)
-
-    def test_the_release_keeps_the_local_entries(self):
-        for name in make.samples("registry"):
-            server = secured.Server()
-            self.addCleanup(server.close)
-            make.unpack(server, name)
-            seen = json.loads((make.HERE / f"{name}.json").read_text(encoding="utf-8"))
-            with previous_program():
-                self.assertEqual(masks.see(server.start()), seen)
-                masks.create(server, "ann", "released", "id=null")
-            masks.create(server.restart(), "ann", "again", "id=null")
-            self.assertCountEqual(masks.rules(server, "ann"), ["orders", "released", "again"])
 
 
 class RollingTest(founded.FoundedCase):
@@ -215,16 +190,15 @@ class RollingTest(founded.FoundedCase):
     def fields(self):
         return interface.fields_of(self.nodes[0].report("?topics=1"))
 
-    def replace(self, node, program, kill):
+    def replace(self, node, kill):
         self.until(lambda: node.report()["stop"]["safe"], node.report)
-        with mock.patch.object(leatd, "BINARY", program):
-            node.restart(kill=kill)
+        node.restart(kill=kill)
         self.wait_whole()
         self.load_goes_on()
         self.consume()
 
     def explain_chain(self, **options):
-        """Returns the plan or the refusal of a query that release 0.3 cannot run."""
+        """Returns the plan of a query that needs a chain, or its refusal."""
         request = {"sql": "EXPLAIN CREATE MATERIALIZED VIEW keys AS SELECT _key AS k "
                           f"FROM LATEST({founded.TOPIC})", **options}
         connection = http.client.HTTPConnection("127.0.0.1", self.nodes[0].http_port, timeout=60)
@@ -233,35 +207,10 @@ class RollingTest(founded.FoundedCase):
                                {"Content-Type": "application/json"})
             return connection.getresponse().read().decode()
 
-    def test_a_chain_waits_for_the_last_node(self):
-        with previous_program():
-            self.found()
-        self.nodes[0].restart()
-        if is_before_04():
-            self.until(lambda: "Upgrade all nodes" in self.explain_chain(), self.explain_chain)
-            for node in self.nodes[1:]:
-                node.restart()
-        else:  # the release has chains, so they must not wait for its nodes
-            self.wait_whole()
-        self.until(lambda: "operator: chain" in self.explain_chain(), self.explain_chain)
-
-    def test_a_dialect_waits_for_the_last_node(self):
+    def test_to_this_version_under_load(self):
         def explain():
             return self.explain_chain(dialect="postgres")
         with previous_program():
-            self.found()
-        self.nodes[0].restart()
-        if is_before_05():
-            self.until(lambda: "uses a newer option" in explain(), explain)
-            for node in self.nodes[1:]:
-                node.restart()
-        else:  # the release has dialects, so they must not wait for its nodes
-            self.wait_whole()
-        self.until(lambda: "operator: chain" in explain(), explain)
-
-    def test_to_this_version_and_back_under_load(self):
-        previous = os.path.abspath(os.environ["LEAT_PREVIOUS"])
-        with mock.patch.object(leatd, "BINARY", previous):
             self.found()
         self.consumed = []
         self.until(lambda: founded.attempt(self.nodes[0], lambda client: streams.consume(
@@ -271,10 +220,11 @@ class RollingTest(founded.FoundedCase):
         self.wait_whole()
         self.until(lambda: self.nodes[0].report()["stop"]["safe"], self.nodes[0].report)
         fields = self.fields()
-        for program in (leatd.BINARY, previous):
-            for node in self.nodes:
-                self.replace(node, program, kill=node is self.nodes[1])
-            self.until(lambda: fields <= self.fields(), lambda: fields - self.fields())
+        for node in self.nodes:
+            self.replace(node, kill=node is self.nodes[1])
+            # The release has chains and dialects, so they must not wait for its nodes.
+            self.until(lambda: "operator: chain" in explain(), explain)
+        self.until(lambda: fields <= self.fields(), lambda: fields - self.fields())
         self.load_stop()
         self.judge()
 
@@ -282,8 +232,6 @@ class RollingTest(founded.FoundedCase):
 class TieredTest(founded.FoundedCase):
 
     def setUp(self):
-        if is_before_04():
-            self.skipTest("the release has no tiered topics")
         self.bucket = self.enterContext(bucket.Bucket())
         self.nodes = [self.node(name) for name in ("n1", "n2", "n3")]
         for node in self.nodes:
@@ -301,10 +249,6 @@ class TieredTest(founded.FoundedCase):
         node.restart()
         self.wait_whole()
 
-    def objects(self, suffix):
-        with self.bucket.lock:
-            return {key: data for key, data in self.bucket.objects.items() if key.endswith(suffix)}
-
     def formats(self):
         return {(node.data / "format").read_text().strip() for node in self.nodes}
 
@@ -315,39 +259,9 @@ class TieredTest(founded.FoundedCase):
         self.log.check_everywhere()
 
     def test_both_versions_continue_one_ledger(self):
-        if is_before_05():
-            self.skipTest("the release has no ledger")
         self.log.tier()
-        for program in contextlib.nullcontext, previous_program:
-            for node in self.nodes:
-                with program():
-                    self.replace(node)
-                self.tier_on_each_node()
-        self.assertEqual(self.formats(), {"7"})
-        self.until(lambda: not any(tiered.warning(node.http_port) for node in self.nodes))
-
-    def test_the_ledger_begins_after_the_last_upgrade(self):
-        if not is_before_05():
-            self.skipTest("the release has a ledger")
-        first, second, last = self.nodes
-        self.log.tier()
-        for node in first, second:
+        for node in self.nodes:
             self.replace(node)
-        self.tier_on_each_node()
-        with previous_program():
-            self.replace(first)
-        self.tier_on_each_node()
-        self.replace(first)
-        earlier, count = self.objects(".v1"), len(self.bucket.requests)
-        self.assertEqual((self.objects((".v2", "/owner")), self.formats()), ({}, {"5"}))
-
-        self.replace(last)
-        self.tier_on_each_node()
+            self.tier_on_each_node()
         self.assertEqual(self.formats(), {"7"})
-        self.assertTrue(earlier and self.objects(".v2"))
-        self.assertEqual(self.objects(".v1").keys(), earlier.keys())
-        self.assertEqual([(method, key) for method, key in self.bucket.requests[count:]
-                          if method in ("PUT", "DELETE") and key in earlier], [])
         self.until(lambda: not any(tiered.warning(node.http_port) for node in self.nodes))
-        with previous_program(), self.assertRaisesRegex(leatd.ServerError, "has data format 7"):
-            last.restart()

@@ -65,7 +65,6 @@ class Relay(http.server.BaseHTTPRequestHandler):
 class Case(unittest.TestCase):
     def setUp(self):
         self.version = version_of(RELEASED) if RELEASED else "0.4.0"
-        self.is_04 = self.version.startswith("0.4.")
         if RELEASED:
             self.enterContext(mock.patch.object(leatd, "BINARY", os.path.abspath(RELEASED)))
 
@@ -100,26 +99,40 @@ class Case(unittest.TestCase):
         self.assertEqual(done.code, code, done)
         return json.loads(done.out) if form == "json" and not code else done.out + done.err
 
-    def expect(self, steps, wanted, of_04=None):
-        """wanted maps a condition's beginning to None, a result, or a result and its evidence."""
-        for beginning, result in (wanted | (of_04 or {} if self.is_04 else {})).items():
-            has_evidence = isinstance(result, tuple)
-            found = [(step["result"], step["found"]) if has_evidence else step["result"]
-                     for step in steps if step["condition"].startswith(beginning)]
-            self.assertEqual(found, [result] if result else [], beginning)
+    def expect(self, steps, wanted, **of_releases):
+        """wanted maps a condition's beginning to None, a result, or a result and its evidence.
+        of_05 and the like have the same for the steps from that release."""
+        for key, rows in {"": wanted, **of_releases}.items():
+            release = f"0.{key[-1]}" if key else None
+            for beginning, result in rows.items():
+                has_evidence = isinstance(result, tuple)
+                found = [(step["result"], step["found"]) if has_evidence else step["result"]
+                         for step in steps
+                         if step["condition"].startswith(beginning) and step["from"] == release]
+                is_printed = result and (not release or self.version[:3] <= release)
+                self.assertEqual(found, [result] if is_printed else [], beginning)
 
 
 class ServerTest(Case):
     def test_an_empty_server_has_only_steps_that_cannot_be_checked(self):
         steps = self.check(self.older(self.start().http_port))
         self.assertEqual({(step["result"], step["found"]) for step in steps}, {("unchecked", None)})
-        self.assertEqual({step["from"] for step in steps}, {"0.5", self.version[:3]})
-        self.expect(steps, {"tools that keep Kafka's producer ids": "unchecked", "masks": None,
-                            "ACLs": None, "stored users": None, "PostgreSQL clients": None,
-                            "`subject_delete_marker_ttl`": None, "a cluster": None, "topics": None,
-                            "a tiered topic": None, "readers of a share": None, OTHER_NODES: None},
-                    {"MQTT": None, "push consumers": None, "views": None, "`bucket": None,
-                     "queries over": None, "liveness probes": "unchecked"})
+        self.assertEqual({step["from"] for step in steps},
+                         {each for each in ("0.4", "0.5", "0.6") if each >= self.version[:3]})
+        self.expect(steps, {OTHER_NODES: None, HIDDEN: None}, of_05={
+            "tools that keep Kafka's producer ids": "unchecked", "masks": None, "ACLs": None,
+            "stored users": None, "PostgreSQL clients": None, "`subject_delete_marker_ttl`": None,
+            "a cluster": None, "a tiered topic": None,
+        }, of_04={"MQTT": None, "push consumers": None, "views": None, "`bucket": None,
+                  "queries over": None, "liveness probes": "unchecked"},
+            of_06={"a plan to return": "unchecked"})
+
+    def test_a_share_group_without_a_member_hides_no_step(self):
+        server = self.start()
+        self.leat(server, "config", "set", "group", "later", "share.auto.offset.reset=latest")
+        self.expect(self.check(self.older(server.http_port)), {},
+                    of_05={"readers of a share": "unchecked"},
+                    of_04={"share groups with": "unchecked"})
 
     def test_the_features_in_use_select_their_steps_and_nothing_changes(self):
         store = self.enterContext(bucket.Bucket())
@@ -136,14 +149,15 @@ class ServerTest(Case):
         topics = command.run(server.address, "topic", "list", "--format", "csv")
         steps = self.check(self.older(server.http_port))
         self.assertEqual(command.run(server.address, "topic", "list", "--format", "csv"), topics)
-        self.expect(steps, {
+        self.expect(steps, {}, of_05={
             "stored users": ("applies", "users with both mechanisms (a, b, c, ...)"),
             "PostgreSQL clients": ("applies", "a port for PostgreSQL clients; memory (122 MiB)"),
             "a tiered topic": ("unchecked", "tiered topics (old)"),
             "many scheduled": ("unchecked", "streams with schedules (S)"),
             "`subject_delete_marker_ttl` with": ("unchecked", "streams with delete markers (S)"),
             "masks": None, "compacted topics": None,
-        }, {"tiered topics or": "applies", "`bucket.key_file`": ("unchecked", "a bucket"),
+        }, of_04={
+            "tiered topics or": "applies", "`bucket.key_file`": ("unchecked", "a bucket"),
             "push consumers that": ("unchecked", "push consumers (push)"),
             "views over": ("unchecked", "views (n)"), "MQTT 3.1.1": ("unchecked", "MQTT"),
             "ACLs, and push": None})
@@ -166,7 +180,10 @@ class ServerTest(Case):
 
     def test_the_version_selects_the_sections(self):
         port = self.start().http_port
-        self.assertEqual({step["from"] for step in self.check(self.proxy(port, "0.5.12"))}, {"0.5"})
+        for version, releases in ("0.5.12", {"0.5", "0.6"}), ("0.6.0", {"0.6"}):
+            self.assertEqual({step["from"] for step in self.check(self.proxy(port, version))},
+                             releases)
+        self.assertEqual(self.check(self.proxy(port, "0.7.0")), [])
         self.assertEqual(self.check(self.proxy(port, "0.10.0")), [])
         self.assertIn("needs a server of 0.4 or later",
                       self.check(self.proxy(port, "0.1.0"), code=command.FAILED))
@@ -175,8 +192,8 @@ class ServerTest(Case):
 
     def test_a_missing_page_hides_no_step(self):
         port = self.proxy(self.start().http_port, self.version, ("/api/v1/console",))
-        self.expect(self.check(port), dict.fromkeys(
-            ("ACLs, and users", "a cluster whose", HIDDEN), "unchecked"))
+        self.expect(self.check(port), {HIDDEN: "unchecked"},
+                    of_05=dict.fromkeys(("ACLs, and users", "a cluster whose"), "unchecked"))
 
 
 class LoginTest(Case):
@@ -189,18 +206,18 @@ class LoginTest(Case):
         server.must("POST", "/api/v1/sql",
                     {"sql": "CREATE MATERIALIZED VIEW n AS SELECT count(*) AS n FROM orders"})
         port = self.older(server.http_port)
-        self.expect(self.check(port, login="kate:k@"), {"masks": None})
+        self.expect(self.check(port, login="kate:k@"), {}, of_05={"masks": None})
         server.leat("mask", "create", "cards", "orders", "card=null", "--http",
                     f"127.0.0.1:{server.http_port}")
         self.expect(self.check(port, login="kate:k@"), {
-            "masks, and users": ("unchecked", "masks (cards); queries (n)"), HIDDEN: None,
-            "stored users": "applies", "ACLs, and users": ("unchecked", "ACLs"),
-            "a tiered topic": None, OTHER_ACCOUNTS: "unchecked"})
-        self.expect(self.check(port, login="mia:m@"), dict.fromkeys(
-            ("masks, and users", "stored users", "a tiered topic", "PostgreSQL", HIDDEN),
-            "unchecked"))
-        self.expect(self.check(port, login="ann:n@"),
-                    {"masks": None, "stored users": None, "PostgreSQL": "unchecked"})
+            HIDDEN: None, OTHER_ACCOUNTS: "unchecked",
+        }, of_05={"masks, and users": ("unchecked", "masks (cards); queries (n)"),
+                  "stored users": "applies", "ACLs, and users": ("unchecked", "ACLs"),
+                  "a tiered topic": None})
+        self.expect(self.check(port, login="mia:m@"), {HIDDEN: "unchecked"}, of_05=dict.fromkeys(
+            ("masks, and users", "stored users", "a tiered topic", "PostgreSQL"), "unchecked"))
+        self.expect(self.check(port, login="ann:n@"), {},
+                    of_05={"masks": None, "stored users": None, "PostgreSQL": "unchecked"})
         self.assertIn("requires a login", self.check(port, code=command.DENIED))
         self.assertIn("rejected", self.check(port, login="kate:x@", code=command.DENIED))
 
@@ -209,8 +226,8 @@ class LoginTest(Case):
                             'publish: "a.>", subscribe: "a.>" } }] }\nkafka { anonymous: true }')
         self.leat(server, "user", "create", "alice")
         self.leat(server, "topic", "create", "orders")
-        self.expect(self.check(self.older(server.http_port), login="a:a@"),
-                    dict.fromkeys(("stored users", "a tiered topic", HIDDEN), "unchecked"))
+        self.expect(self.check(self.older(server.http_port), login="a:a@"), {HIDDEN: "unchecked"},
+                    of_05=dict.fromkeys(("stored users", "a tiered topic"), "unchecked"))
 
 
 class ClusterTest(Case):
@@ -221,13 +238,13 @@ class ClusterTest(Case):
             case.eventually(lambda: "error" not in client.api("STREAM.CREATE.S", STREAM), 60)
         cluster.barrier()
         ports = [self.older(node.http_port) for node in cluster]
-        self.expect(self.check(*ports), {
-            "a cluster whose": "applies", OTHER_NODES: None, "many scheduled": "unchecked",
+        self.expect(self.check(*ports), {OTHER_NODES: None}, of_05={
+            "a cluster whose": "applies", "many scheduled": "unchecked",
             "compacted topics": ("applies", "a cluster; compacted topics (state)"),
-            "a tiered topic": None, "readers of a share": None})
+            "a tiered topic": None})
         self.expect(self.check(ports[0], ports[1], ports[0]),
                     {OTHER_NODES: ("unchecked", "3 nodes, of which this check has asked 2")})
-        newer = self.proxy(cluster[1].http_port, "0.6.0")
+        newer = self.proxy(cluster[1].http_port, "0.7.0")
         self.assertIn(f"The oldest node runs Leat {self.version}",
                       self.check(newer, ports[1], form="text"))
         self.check(ports[0], leatd.free_port(), ports[2], code=command.UNREACHABLE)

@@ -11,8 +11,6 @@
 #define NATS_PEERS_GROUP_PREFIX BUS_JETSTREAM_GROUP
 /* The queue group in which a node announces the subjects that are bound to its topics. */
 #define NATS_PEERS_BOUND_GROUP NATS_PEERS_GROUP_PREFIX "bound"
-/* Begins the names of nats_account_interest_group(). */
-#define NATS_PEERS_IMPORT_GROUP NATS_PEERS_GROUP_PREFIX "import_"
 
 static inline bool nats_peers_is_own_group(struct slice name)
 {
@@ -32,7 +30,7 @@ enum nats_audience {
     NATS_AUDIENCE_LEAT = 1,
     NATS_AUDIENCE_FOREIGN = 2, /* nats-servers */
     NATS_AUDIENCE_ALL = 3,
-    NATS_AUDIENCE_IMPORTED = 4, /* also in the accounts from which its own imports a stream */
+    NATS_AUDIENCE_CLIENT = 4, /* a client's subscription, which imported streams reach as well */
 };
 
 /* A change in this node's subscriptions. */

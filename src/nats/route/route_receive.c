@@ -152,7 +152,7 @@ static uint8_t read_groups(struct slice groups)
     struct slice name;
     uint8_t via = 0;
     while (wire_nats_route_next_word(&groups, &name))
-        if (nats_peers_is_own_group(name) && !slice_has_prefix_text(name, NATS_PEERS_IMPORT_GROUP))
+        if (nats_peers_is_own_group(name))
             via |= slice_equal_text(name, NATS_PEERS_BOUND_GROUP) ? NATS_VIA_BOUND_GROUP
                                                                   : NATS_VIA_SERVICE_GROUP;
     return via;
