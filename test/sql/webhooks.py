@@ -66,7 +66,12 @@ class Receiver(http.server.ThreadingHTTPServer):
         return list(found.values())
 
     def numbers(self):
-        return [json.loads(body)["n"] for body in self.bodies()]
+        return [n for body in self.bodies() for n in numbers_of(body)]
+
+
+def numbers_of(body):
+    rows = json.loads(body)
+    return [row["n"] for row in (rows if isinstance(rows, list) else [rows])]
 
 
 def endpoint_files(folder):
@@ -121,13 +126,13 @@ class DeliveryTest(WebhookCase):
 
     def test_an_outage_is_lag_and_repeats_only_its_request(self):
         self.receiver.fields = {"Location": "/elsewhere"}
-        for status in 503, 404, 307:
+        for status, remedy in (503, ""), (404, " Check its url."), (307, " Check its url."):
             self.receiver.decide = lambda body, status=status: 200 if body < b'{"n":3' else status
             if status == 503:
                 self.put(range(5))
                 self.create()
-            self.await_status(state="retrying",
-                              reason=f"The endpoint hook has responded with status {status}.")
+            self.await_status(state="retrying", reason=(
+                f"The endpoint hook has responded with status {status}.{remedy}"))
         self.put(range(5, 9))
         case.eventually(lambda: (self.status()["lag"] or 0) >= 6, WAIT_S, what=self.status)
         self.assertIn("has responded with status 307", self.why())
@@ -169,13 +174,68 @@ class DeliveryTest(WebhookCase):
                               [{"n": n, "why": "refused"} for n in range(3, 50, 10)], WAIT_S)
         self.await_status(state="running", dead_letters=5, lag=0)
 
+    def test_a_refused_batch_is_split_and_its_parts_keep_their_ids(self):
+        def decide(body):
+            numbers = numbers_of(body)
+            return (413 if len(numbers) > 5 else 400 if 7 in numbers else
+                    503 if 12 in numbers else 200)
+
+        self.receiver.decide = decide
+        self.put(range(700))
+        self.create(", batch = 20")
+        self.await_reason("retrying", "status 503")
+        self.server.kill()
+        self.receiver.decide = lambda _: 200  # a whole batch would now repeat the accepted parts
+        self.server.start()
+        self.await_numbers(n for n in range(700) if n != 7)
+        self.await_letters("n", [(7,)])
+        self.assertEqual(len({headers["webhook-id"] for headers, body, *_ in self.receiver.requests
+                              if numbers_of(body) == [10, 11, 12, 13, 14]}), 1)
+
+    def test_a_conflict_confirms_only_a_repeated_request(self):
+        answers = {1: [500, 409], 2: [409, 200], 3: [409] * 4, 4: [HANG, 409]}
+        self.receiver.decide = lambda body: answers.get(numbers_of(body)[0], [200]).pop(0)
+        self.put(range(4))
+        self.create()
+        self.await_letters("n", [(3,)])
+        self.await_status(state="running", lag=0)
+        self.put([4, 5])
+        case.eventually(lambda: answers[4] == [409], WAIT_S)
+        self.server.restart()
+        self.await_numbers([0, 2, 5])
+        self.await_status(state="running", lag=0)
+        self.await_letters("n", [(3,)])
+        self.assertFalse(any(answers.values()), answers)
+
+    def test_a_receiver_that_is_gone_or_refuses_everything_pauses_the_sink(self):
+        self.receiver.decide = lambda _: 410
+        self.put(range(30))
+        self.create(", batch = 8")
+        self.await_reason("paused", "status 410. It wants no further requests.")
+        self.assertEqual(len(self.receiver.requests), 1)
+        self.receiver.decide = lambda _: 400
+        self.rows(f"ALTER SINK {self.name} RESUME")
+        self.await_reason("paused", "has refused 20 consecutive rows")
+        self.await_letters("n", [])
+        self.receiver.decide = lambda body: 400 if 3 <= max(numbers_of(body)) < 28 else 200
+        self.rows(f"ALTER SINK {self.name} RESUME")
+        self.await_numbers([0, 1, 2, 28, 29])
+        self.await_letters("n", [(n,) for n in range(3, 28)])
+
+    def test_retry_after_may_have_a_fraction(self):
+        times = []
+        self.receiver.fields = {"Retry-After": "1.5"}
+        self.receiver.decide = lambda _: times.append(time.monotonic()) or (429, 200)[len(times) > 1]
+        self.put([1])
+        self.create()
+        self.await_numbers([1])
+        self.assertGreater(times[1] - times[0], 1.4)
+
     def test_batches_and_raw_values(self):
         self.put(range(25))
         self.create(", batch = 10",
                     "CASE n WHEN 7 THEN 'x' WHEN 8 THEN NULL ELSE _value END AS _value")
-        case.eventually_equal(
-            lambda: [row["n"] for body in self.receiver.bodies() for row in json.loads(body)],
-            [n for n in range(25) if n not in (7, 8)], WAIT_S)
+        self.await_numbers(n for n in range(25) if n not in (7, 8))
         self.assertEqual([len(json.loads(body)) for body in self.receiver.bodies()], [10, 10, 3])
         self.await_status(dead_letters=2)
 

@@ -46,30 +46,51 @@ static enum err body_read(void *arg, uint64_t offset, void *data, size_t size)
     return ERR_OK;
 }
 
-/* Other client errors, such as 401 and 404, are faults of the setup and not of the row. */
-static bool is_refusal(int status)
+static enum endpoint_webhook_verdict verdict_of(int status)
 {
-    return status == 400 || status == 413 || status == 422;
+    switch (status) {
+    case 400:
+    case 413:
+    case 422:
+        return ENDPOINT_WEBHOOK_REFUSED;
+    case 409:
+        return ENDPOINT_WEBHOOK_CONFLICT;
+    case 410:
+        return ENDPOINT_WEBHOOK_GONE;
+    default:
+        return status >= 200 && status < 300   ? ENDPOINT_WEBHOOK_ACCEPTED
+               : status >= 300 && status < 500 ? ENDPOINT_WEBHOOK_DECLINED
+                                               : ENDPOINT_WEBHOOK_UNKNOWN;
+    }
+}
+
+/* These are faults of the setup and not of the row. The receiver's owner may correct them too. */
+static const char *remedy_of(int status)
+{
+    if (status == 401 || status == 403)
+        return " Check its secret_file and authorization_file.";
+    if (status == 410)
+        return " It wants no further requests. RESUME sends the waiting rows again.";
+    bool is_elsewhere = (status >= 300 && status < 400) || status == 404 || status == 405;
+    return is_elsewhere ? " Check its url." : "";
 }
 
 static void judge(const struct transport_exchange *exchange, struct slice name,
                   struct endpoint_webhook_outcome *out)
 {
     struct text *response = exchange->response;
-    bool quotes = is_refusal(exchange->status) && response->size > 0;
-    if (exchange->status >= 200 && exchange->status < 300) {
-        out->verdict = ENDPOINT_WEBHOOK_ACCEPTED;
+    out->verdict = verdict_of(exchange->status);
+    if (out->verdict == ENDPOINT_WEBHOOK_ACCEPTED)
         return;
-    }
+    bool quotes = response->size > 0 && (out->verdict == ENDPOINT_WEBHOOK_REFUSED ||
+                                         out->verdict == ENDPOINT_WEBHOOK_CONFLICT);
     for (size_t i = 0; i < response->size; i++)
         if ((uint8_t)response->data[i] < ' ' || (uint8_t)response->data[i] > '~')
             response->data[i] = ' ';
-    out->verdict =
-        is_refusal(exchange->status) ? ENDPOINT_WEBHOOK_REFUSED : ENDPOINT_WEBHOOK_FAILED;
     out->retry_after_ms = exchange->retry_after_ms;
     diag_set(&out->reason, "The endpoint %.*s has responded with status %d%s%s", (int)name.size,
              (const char *)name.data, exchange->status, quotes ? ": " : ".",
-             quotes ? response->data : "");
+             quotes ? response->data : remedy_of(exchange->status));
 }
 
 void endpoint_webhook_send(struct transport_session *session,
@@ -95,7 +116,7 @@ void endpoint_webhook_send(struct transport_session *session,
                                           .response = &response};
     enum err err =
         headers.failed ? ERR_NO_MEMORY : session->ops->perform(session, &exchange, &diag);
-    *out = (struct endpoint_webhook_outcome){.verdict = ENDPOINT_WEBHOOK_FAILED};
+    *out = (struct endpoint_webhook_outcome){.verdict = ENDPOINT_WEBHOOK_UNKNOWN};
     /* The details of libcurl vary with each attempt, and the log has a line for each new reason. */
     if (err == ERR_TIMEOUT || err == ERR_OFFLINE)
         diag_set(&out->reason, "The endpoint %.*s %s.", (int)endpoint->name.size,

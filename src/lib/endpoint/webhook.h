@@ -14,9 +14,12 @@ struct endpoint_webhook_request {
 };
 
 enum endpoint_webhook_verdict {
-    ENDPOINT_WEBHOOK_FAILED, /* the request should be repeated; it may have taken effect */
+    ENDPOINT_WEBHOOK_UNKNOWN, /* the request should be repeated; it may have taken effect */
     ENDPOINT_WEBHOOK_ACCEPTED,
-    ENDPOINT_WEBHOOK_REFUSED, /* the receiver will never accept this body */
+    ENDPOINT_WEBHOOK_DECLINED, /* it should be repeated, and has had no effect */
+    ENDPOINT_WEBHOOK_REFUSED,  /* the receiver does not accept this body */
+    ENDPOINT_WEBHOOK_CONFLICT, /* it knows the id, or the body conflicts with its state */
+    ENDPOINT_WEBHOOK_GONE,     /* it wants no further requests */
 };
 
 struct endpoint_webhook_outcome {

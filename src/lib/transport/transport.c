@@ -96,13 +96,13 @@ static size_t on_write(const char *data, size_t one, size_t size, void *arg)
     return session->err ? 0 : size;
 }
 
-/* The header has a number of seconds or a date. */
+/* The header has a number of seconds or a date. Some servers add a fraction. */
 static int64_t retry_after_ms(const struct session *session, const char *text)
 {
     struct os *os = session->lib->os;
-    uint64_t seconds;
-    if (text_parse_u64(slice_text(text), &seconds))
-        return (int64_t)MIN(seconds, (uint64_t)INT32_MAX) * 1000;
+    double seconds;
+    if (text_parse_double(slice_text(text), &seconds))
+        return (int64_t)(MIN(MAX(seconds, 0.0), (double)INT32_MAX) * 1000);
     int64_t at_s = MIN((int64_t)session->lib->curl_getdate(text, NULL), INT64_MAX / 1000);
     return MAX(at_s * 1000 - os->ops->wall_ms(os), (int64_t)0);
 }

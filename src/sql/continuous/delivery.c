@@ -89,6 +89,17 @@ void continuous_delivery_answered(struct continuous_delivery *delivery, size_t s
     continuous_task_done(delivery->task, err);
 }
 
+void continuous_delivery_save(struct continuous_delivery *delivery)
+{
+    struct continuous_task *task = delivery->task;
+    enum err err = continuous_output_requeue(task, delivery->done_size);
+    delivery->done_size = delivery->failure_count = 0;
+    if (err)
+        continuous_task_done(task, err);
+    else
+        continuous_port_commit(task);
+}
+
 void continuous_delivery_failed(struct continuous_delivery *delivery, const struct diag *reason,
                                 uint64_t pause_ns)
 {

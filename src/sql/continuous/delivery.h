@@ -53,6 +53,9 @@ NODISCARD enum err continuous_delivery_reject(struct continuous_delivery *delive
                                               struct record row, const char *reason);
 /* Ends an attempt after which this many further bytes of the records have their answer. */
 void continuous_delivery_answered(struct continuous_delivery *delivery, size_t size, enum err err);
+/* Ends an attempt that has changed the records without an answer. It commits them in place of their
+ * batch, together with the dead letters of the others. */
+void continuous_delivery_save(struct continuous_delivery *delivery);
 /* Ends an attempt that is repeated after a pause, which lasts at least pause_ns. */
 void continuous_delivery_failed(struct continuous_delivery *delivery, const struct diag *reason,
                                 uint64_t pause_ns);

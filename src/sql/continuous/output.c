@@ -170,24 +170,28 @@ static struct slice outbox_key(uint32_t number, uint8_t memory[OUTBOX_KEY_SIZE])
     return slice_make(memory, OUTBOX_KEY_SIZE);
 }
 
-enum err continuous_output_save(struct continuous_task *task, int64_t wall_ms)
+static enum err outbox_store(struct continuous_batch *batch, int64_t wall_ms)
 {
     uint8_t key[OUTBOX_KEY_SIZE];
     struct codec_output bytes;
+    codec_output_init(&bytes, INT32_MAX);
+    enum err err = build_finish(&batch->build, &bytes);
+    if (!err)
+        err = continuous_output_state(batch->task, wall_ms, outbox_key(batch->number, key),
+                                      slice_make(bytes.data, bytes.size));
+    codec_output_deinit(&bytes);
+    return err;
+}
+
+enum err continuous_output_save(struct continuous_task *task, int64_t wall_ms)
+{
     uint32_t number = 0;
     enum err err = ERR_OK;
-    codec_output_init(&bytes, INT32_MAX);
     list_for_each (node, &task->outbox) {
         struct continuous_batch *batch = LIST_ENTRY(node, struct continuous_batch, node);
         batch->number = number++;
-        bytes.size = 0;
-        if (!err)
-            err = build_finish(&batch->build, &bytes);
-        if (!err)
-            err = continuous_output_state(task, wall_ms, outbox_key(batch->number, key),
-                                          slice_make(bytes.data, bytes.size));
+        err = err ? err : outbox_store(batch, wall_ms);
     }
-    codec_output_deinit(&bytes);
     return err;
 }
 
@@ -210,14 +214,17 @@ enum err continuous_output_restore(struct continuous_task *task, struct slice ke
     if (key.size != OUTBOX_KEY_SIZE || (value.data && batch_check(value, &header)))
         return ERR_CORRUPT;
     uint32_t number = be32_get(key.data + 1);
+    struct list *later = &task->outbox; /* a batch that was stored again keeps its place */
     list_for_each_safe (node, following, &task->outbox) {
         struct continuous_batch *batch = LIST_ENTRY(node, struct continuous_batch, node);
         if (batch->number == number)
             continuous_output_free(batch);
+        else if (batch->number > number && later == &task->outbox)
+            later = node;
     }
     if (!value.data)
         return ERR_OK;
-    struct continuous_batch *batch = batch_new(task, NULL, &task->outbox);
+    struct continuous_batch *batch = batch_new(task, NULL, later);
     if (!batch)
         return ERR_NO_MEMORY;
     batch->number = number;
@@ -255,6 +262,25 @@ enum err continuous_output_dequeue(struct continuous_task *task)
     struct continuous_batch *batch = LIST_ENTRY(task->outbox.next, struct continuous_batch, node);
     enum err err = outbox_delete(task, batch->number);
     continuous_output_free(batch);
+    return err;
+}
+
+enum err continuous_output_requeue(struct continuous_task *task, size_t size)
+{
+    struct continuous_batch *batch = LIST_ENTRY(task->outbox.next, struct continuous_batch, node);
+    struct codec_output *records = &batch->build.records;
+    struct record record;
+    CHECK(size < records->size);
+    for (struct slice rest = slice_make(records->data, size); rest.size > 0;) {
+        if (record_next(&rest, &record))
+            return ERR_CORRUPT;
+        batch->build.header.record_count--;
+    }
+    records->size -= size;
+    memmove(records->data, records->data + size, records->size);
+    enum err err = outbox_store(batch, core_wall_ms(task->core));
+    destination_end(&task->dead);
+    destination_end(&task->state);
     return err;
 }
 

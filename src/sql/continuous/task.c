@@ -656,6 +656,7 @@ enum err continuous_task_start_all(struct continuous_query *query)
         task->status.reason.text[0] = 0;
         task->failure_count = 0;
         task->attempt.err = ERR_OK;
+        task->doubt = task->doubt ? CONTINUOUS_DOUBT_DISMISSED : CONTINUOUS_DOUBT_NONE;
         start(task);
         advance(task);
     }

@@ -33,6 +33,13 @@ enum continuous_halt {
     CONTINUOUS_HALT_LOSS,   /* input is lost: RESUME, which skips it */
 };
 
+/* Whether a receiver that refuses all rows is itself at fault. A step ends the doubt. */
+enum continuous_doubt {
+    CONTINUOUS_DOUBT_NONE,
+    CONTINUOUS_DOUBT_REPORTED,  /* the task has paused for that reason */
+    CONTINUOUS_DOUBT_DISMISSED, /* a statement has then started it again */
+};
+
 enum continuous_state {
     CONTINUOUS_STATE_RUNNING, /* a query has the greatest state of its tasks */
     CONTINUOUS_STATE_STARTING,
@@ -201,6 +208,7 @@ struct continuous_task {
     struct continuous_destination by_key;
     struct continuous_lake *lake;                /* private to lake.c, which has no target topic */
     struct continuous_delivery *delivery;        /* of a sink with is_external */
+    enum continuous_doubt doubt;                 /* about its outbox; a failure keeps it */
     struct continuous_follow_addition *addition; /* of a failed step, or NULL */
     size_t cache_size;
     size_t step_size;
@@ -398,6 +406,9 @@ NODISCARD enum err continuous_output_enqueue(struct continuous_task *task,
                                              const struct build_record *record, bool begins_batch);
 /* On core 0: frees the first batch of the outbox, and completes task.batches with its deletion. */
 NODISCARD enum err continuous_output_dequeue(struct continuous_task *task);
+/* On core 0: removes the records in the first size bytes of that batch, which must leave some, and
+ * completes task.batches with the rest. */
+NODISCARD enum err continuous_output_requeue(struct continuous_task *task, size_t size);
 /* On core 0: completes task.batches with a record that changes nothing, for a commit that only
  * proves that the task has no successor. */
 NODISCARD enum err continuous_output_touch(struct continuous_task *task);

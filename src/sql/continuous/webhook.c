@@ -24,23 +24,33 @@ static const char *webhook_kind(const struct continuous_topic *target)
 struct packing {
     struct continuous_task *task;
     struct arena arena; /* for the headers of one record */
-    char id[sizeof(ID_PREFIX) + (size_t)2 * ID_RANDOM_SIZE];
+    char id[CONTINUOUS_WEBHOOK_ID_SIZE];
     size_t row_count;     /* of the open request; 0 if there is none */
     size_t request_size;  /* of its rows */
     size_t request_count; /* of the open batch; 0 if there is none */
     size_t batch_size;
 };
 
+void continuous_webhook_id(struct os *os, bool is_array, char out[CONTINUOUS_WEBHOOK_ID_SIZE])
+{
+    uint8_t random[ID_RANDOM_SIZE];
+    char id[CONTINUOUS_WEBHOOK_ID_SIZE + 1] = ID_PREFIX;
+    _Static_assert(sizeof(ID_PREFIX) == sizeof(CONTINUOUS_WEBHOOK_BATCH_PREFIX) &&
+                       sizeof(id) == sizeof(ID_PREFIX) + 2 * sizeof(random),
+                   "all ids have one size");
+    os->ops->random(os, random, sizeof(random));
+    if (is_array)
+        memcpy(id, CONTINUOUS_WEBHOOK_BATCH_PREFIX, strlen(ID_PREFIX));
+    (void)hex_write(slice_make(random, sizeof(random)), HEX_LOWER, id + strlen(ID_PREFIX));
+    memcpy(out, id, CONTINUOUS_WEBHOOK_ID_SIZE);
+}
+
 /* Returns true if the request begins a new batch of the outbox. */
 static bool request_begin(struct packing *packing)
 {
-    struct os *os = packing->task->job.meter.os;
-    uint8_t random[ID_RANDOM_SIZE];
-    os->ops->random(os, random, sizeof(random));
-    _Static_assert(sizeof(ID_PREFIX) == sizeof(CONTINUOUS_WEBHOOK_BATCH_PREFIX), "one size");
-    if (packing->task->query->definition->statement.options.batch_count > 0)
-        memcpy(packing->id, CONTINUOUS_WEBHOOK_BATCH_PREFIX, strlen(ID_PREFIX));
-    (void)hex_write(slice_make(random, sizeof(random)), HEX_LOWER, packing->id + strlen(ID_PREFIX));
+    const struct continuous_task *task = packing->task;
+    continuous_webhook_id(task->job.meter.os,
+                          task->query->definition->statement.options.batch_count > 0, packing->id);
     packing->row_count = packing->request_size = 0;
     if (packing->request_count == BATCH_REQUESTS_MAX || packing->batch_size >= FULL_SIZE)
         packing->request_count = packing->batch_size = 0;
@@ -59,7 +69,7 @@ static enum err row_pack(struct packing *packing, struct build_record record)
     packing->request_size += record.value.size;
     packing->batch_size += record.key.size + record.value.size;
     const struct record_header id = {SLICE_LITERAL(CONTINUOUS_WEBHOOK_HEADER_ID),
-                                     slice_text(packing->id)};
+                                     slice_make(packing->id, sizeof(packing->id))};
     arena_reset(&packing->arena);
     if (!continuous_output_prepend(&record, &id, 1, &packing->arena))
         return ERR_NO_MEMORY;
@@ -81,7 +91,8 @@ static enum err row_add(struct packing *packing, const struct build_record *reco
 static enum err webhook_write(struct continuous_task *task, enum err err,
                               const struct continuous_reads *reads)
 {
-    struct packing packing = {.task = task, .id = ID_PREFIX};
+    struct packing packing = {.task = task};
+    task->doubt = CONTINUOUS_DOUBT_NONE;
     CHECK(list_empty(&task->outbox)); /* the numbers of its batches begin again with each step */
     for (size_t i = 0; i < task->result.output_count && !err; i++)
         err = row_add(&packing, &task->result.outputs[i].record);

@@ -13,5 +13,9 @@
 
 extern const struct continuous_sink_ops continuous_webhook_ops;
 
+#define CONTINUOUS_WEBHOOK_ID_SIZE 36
+/* Writes a new id, without a NUL. */
+void continuous_webhook_id(struct os *os, bool is_array, char out[CONTINUOUS_WEBHOOK_ID_SIZE]);
+
 /* --- webhook_deliver.c --- */
 NODISCARD enum err continuous_webhook_open(struct continuous_task *task);
