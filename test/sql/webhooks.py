@@ -216,16 +216,16 @@ class DeliveryTest(WebhookCase):
         self.receiver.decide = lambda _: 400
         self.rows(f"ALTER SINK {self.name} RESUME")
         self.await_reason("paused", "has refused 20 consecutive rows")
-        self.await_letters("n", [])
-        self.receiver.decide = lambda body: 400 if 3 <= max(numbers_of(body)) < 28 else 200
+        self.await_letters("_offset", [])
+        self.receiver.decide = lambda body: 200 if {0, 1, 2, 28, 29} >= {*numbers_of(body)} else 400
         self.rows(f"ALTER SINK {self.name} RESUME")
         self.await_numbers([0, 1, 2, 28, 29])
         self.await_letters("n", [(n,) for n in range(3, 28)])
 
     def test_retry_after_may_have_a_fraction(self):
-        times = []
+        times, statuses = [], [429, 200]
         self.receiver.fields = {"Retry-After": "1.5"}
-        self.receiver.decide = lambda _: times.append(time.monotonic()) or (429, 200)[len(times) > 1]
+        self.receiver.decide = lambda _: times.append(time.monotonic()) or statuses.pop(0)
         self.put([1])
         self.create()
         self.await_numbers([1])
@@ -284,6 +284,51 @@ class DeliveryTest(WebhookCase):
         answer = self.rows("CREATE OR REPLACE " + text.format(", on_idle = 'advance', idle = '1s'"))
         self.assertNotIn("on_idle", answer[0]["message"])
         self.await_numbers([2, 9])
+
+
+class NeighbourTest(WebhookCase):
+    """Each of the four endpoints has 16 threads."""
+    more = "memory: 64MiB"
+
+    def crowd(self, count, select):
+        names = [f"{self.name}_{i}" for i in range(count)]
+        for name in names:
+            self.rows(f"CREATE SINK {name} INTO hook WITH ({OPTIONS}) AS "
+                      f"SELECT {select} FROM {self.topic}")
+            self.addCleanup(self.sql, f"DROP SINK {name}")
+        return names
+
+    def statuses(self, names):
+        return [each for each in self.rows("SELECT name, state, reason FROM sys.queries")
+                if each["name"] in names]
+
+    def test_failing_receivers_hold_up_no_other_query(self):
+        self.receiver.decide = lambda body: 503 if b"pad" in body else 200
+        self.put(range(2000))
+        names = self.crowd(12, "n, hex(zeroblob(500)) AS pad")
+        case.eventually_equal(lambda: ["503" in (each["reason"] or "")
+                                       for each in self.statuses(names)], [True] * 12, WAIT_S, 0.1)
+        self.rows(f"CREATE MATERIALIZED VIEW {self.name}_view AS SELECT n FROM {self.topic}")
+        self.addCleanup(self.sql, f"DROP MATERIALIZED VIEW {self.name}_view")
+        self.create(", batch = 500")
+        self.await_numbers(range(2000))
+        case.eventually_equal(lambda: self.rows(f"SELECT count(*) AS c FROM {self.name}_view"),
+                              [{"c": 2000}], WAIT_S)
+
+    def test_a_hanging_receiver_delays_no_other_endpoint(self):
+        self.receiver.decide = lambda body: HANG if b"pad" in body else 200
+        self.put([1])
+        names = self.crowd(65, "n, 1 AS pad")
+
+        def waiting():
+            return [each for each in self.statuses(names) if "its endpoint's share of the requests "
+                    f"in flight. These queries use it: {self.name}_" in (each["reason"] or "")]
+
+        self.create(endpoint="hasty")
+        self.await_numbers([1])
+        self.name, own = case.eventually(waiting, WAIT_S, 0.1)[0]["name"], self.name
+        self.assertRegex(self.why(), rf"These queries use it: {own}_\d+, .* and 13 more")
+        self.rows(f"ALTER SINK {self.name} PAUSE")
 
 
 class RightsTest(WebhookCase):

@@ -344,7 +344,7 @@ enum err continuous_open(const struct continuous_options *options, struct contin
         continuous->options.view_prefix = SLICE_LITERAL("kafka");
     continuous->core = core;
     continuous_threads_init(&continuous->threads, core);
-    continuous_courier_init(&continuous->courier, core);
+    continuous_courier_init(&continuous->courier, core, options->endpoints.count);
     statelog_init(&continuous->log, &log_ops, core, 1);
     map_init(&continuous->by_key, core_random(core));
     list_init(&continuous->queries);

@@ -163,7 +163,7 @@ static enum err writer_send(struct continuous_delivery *delivery)
     if (!continuous_database_name(query->continuous, query->definition, &writer->arena,
                                   &writer->batch.target))
         return ERR_NO_MEMORY;
-    return continuous_courier_send(&query->continuous->courier, &writer->call);
+    return continuous_delivery_send(delivery, &writer->call);
 }
 
 static bool writer_cancel(struct continuous_delivery *delivery)

@@ -125,6 +125,20 @@ bool continuous_delivery_is_due(const struct continuous_task *task)
     return !list_empty(&task->outbox);
 }
 
+enum err continuous_delivery_send(struct continuous_delivery *delivery,
+                                  struct continuous_courier_call *call)
+{
+    struct continuous_query *query = delivery->task->query;
+    delivery->call = call;
+    call->endpoint = continuous_external_endpoint(query->continuous, query->definition);
+    return continuous_courier_send(&query->continuous->courier, call);
+}
+
+const struct continuous_courier_call *continuous_delivery_call(const struct continuous_task *task)
+{
+    return task->delivery ? task->delivery->call : NULL;
+}
+
 static enum err batch_end(struct continuous_task *task)
 {
     enum err err = continuous_output_dequeue(task);
@@ -184,7 +198,10 @@ void *continuous_delivery_open(struct continuous_task *task, size_t size,
 void continuous_delivery_cancel(struct continuous_task *task)
 {
     struct continuous_delivery *delivery = task->delivery;
-    if (delivery && (delivery->ops->cancel(delivery) || core_timer_is_set(&delivery->timer)))
+    if (!delivery)
+        return;
+    bool is_withdrawn = delivery->call && continuous_courier_withdraw(delivery->call);
+    if (delivery->ops->cancel(delivery) || is_withdrawn || core_timer_is_set(&delivery->timer))
         core_timer_set(task->core, &delivery->timer, 0);
 }
 

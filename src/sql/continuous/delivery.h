@@ -40,7 +40,8 @@ struct continuous_delivery {
     struct core_timer timer; /* set while the task waits to repeat an attempt */
     size_t done_size;        /* of the records of the first batch that have their answer */
     unsigned failure_count;
-    uint64_t retry_ns; /* no attempt begins before */
+    uint64_t retry_ns;                    /* no attempt begins before */
+    struct continuous_courier_call *call; /* of the last attempt, or NULL */
 };
 
 /* Sets task.delivery to zeroed memory of this size. Returns it, or NULL if out of memory. */
@@ -48,6 +49,13 @@ void *continuous_delivery_open(struct continuous_task *task, size_t size,
                                const struct continuous_delivery_ops *ops);
 /* Returns the records of the outbox's first batch that have no answer yet. */
 struct slice continuous_delivery_rest(const struct continuous_delivery *delivery);
+/* Begins an attempt on a thread of the sink's endpoint. The call must last as long as the delivery.
+ * If the task stops while the call waits for a thread, its done is not called. Errors: those of
+ * continuous_courier_send(). */
+NODISCARD enum err continuous_delivery_send(struct continuous_delivery *delivery,
+                                            struct continuous_courier_call *call);
+/* Returns the call of the task's last attempt, or NULL. */
+const struct continuous_courier_call *continuous_delivery_call(const struct continuous_task *task);
 /* Applies on_error to a row that the receiver has refused. */
 NODISCARD enum err continuous_delivery_reject(struct continuous_delivery *delivery,
                                               struct record row, const char *reason);

@@ -69,6 +69,7 @@ struct continuous {
     size_t task_count;        /* of all queries */
     size_t active_count;      /* tasks that have not stopped */
     size_t reserved_size;     /* of SQLite's memory, for the tasks that have not stopped */
+    size_t outbox_size;       /* of all tasks, with the steps that may add to it */
     bool is_lent;             /* a task has the memory for a larger step */
     _Atomic size_t lake_size; /* of the steps that all tasks hold; see lake.c */
     _Atomic bool is_tidying;  /* a task tidies its table; see lake.c */

@@ -5,12 +5,6 @@
 #include "lib/base/units.h"
 #include "sql/continuous/task.h"
 
-/* The code of the server and of its libraries, and its stacks, which no budget counts. */
-#define PROGRAM_SIZE ((size_t)13 << 20)
-/* A step needs n times its size: for its input, the cache, the values for a rollback, its batches
- * and the broker's buffers. */
-#define STEP_COPIES 6
-
 enum err continuous_step_fail(struct continuous_task *task, enum err err)
 {
     if (!err)
@@ -26,32 +20,6 @@ enum err continuous_step_fail(struct continuous_task *task, enum err err)
     if (err == ERR_CORRUPT)
         (void)!operator_reset(task->evaluator);
     return result;
-}
-
-/* A small step spends most of its time on its transaction, and on reading a batch that it takes
- * only in part. A larger one is optional, so it takes only what leaves the whole process within the
- * budget. */
-void continuous_step_borrow(struct continuous_task *task)
-{
-    struct continuous *continuous = task->query->continuous;
-    struct budget *budget = continuous->threads.host.memory->budget;
-    size_t taken_size = MIN(budget_total(budget) + PROGRAM_SIZE, budget->size_max);
-    size_t size = MIN(task->loan_size_max, (budget->size_max - taken_size) / STEP_COPIES);
-    if (continuous->is_lent || size <= task->step_size || budget_is_full(budget) ||
-        !budget_try(budget, size, BUDGET_PASSES))
-        return;
-    continuous->is_lent = true;
-    task->loan_size = size;
-}
-
-void continuous_step_repay(struct continuous_task *task)
-{
-    struct continuous *continuous = task->query->continuous;
-    if (task->loan_size == 0)
-        return;
-    budget_release(continuous->threads.host.memory->budget, task->loan_size);
-    continuous->is_lent = false;
-    task->loan_size = 0;
 }
 
 void continuous_step_note(struct continuous_task *task)

@@ -37,26 +37,17 @@
 #include "broker/mask.h"
 #include "lib/base/backoff.h"
 #include "lib/base/point.h"
-#include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "sql/continuous/letters.h"
 #include "sql/continuous/rights.h"
+#include "sql/continuous/share.h"
 #include "sql/continuous/shared.h"
 
-#define BACKOFF_NS        (100 * NS_PER_MS) /* doubles with each failure */
-#define BACKOFF_NS_MAX    (64 * BACKOFF_NS)
-#define STEP_HALVINGS_MAX 6
-#define POLL_NS_MIN       (10 * NS_PER_MS)
-#define POLL_SHARE        4 /* the interval is 1/n of the time since the last step */
-#define CACHE_SHARE       4 /* the caches of all tasks take about 1/n of the share of SQL */
-#define CACHE_SIZE_MIN    ((size_t)64 << 10)
-#define CONNECTION_SIZE   ((size_t)256 << 10) /* of an open state file, without its cache */
-#define FILES_SHARE       2  /* open state files may take 1/n of the memory budget */
-#define STEP_SHARE        64 /* the steps on all threads read 1/n of the memory budget */
-#define STEP_SIZE_MIN     ((size_t)64 << 10)
-#define STEP_SIZE_MAX     ((size_t)8 << 20)
-#define LOAN_SHARE        16 /* a step with the loan produces 1/n of the budget, and reads half */
-#define DELAY_NS_MAX      (2 * NS_PER_S) /* a look that is later or slower suggests a frozen node */
+#define BACKOFF_NS     (100 * NS_PER_MS) /* doubles with each failure */
+#define BACKOFF_NS_MAX (64 * BACKOFF_NS)
+#define POLL_NS_MIN    (10 * NS_PER_MS)
+#define POLL_SHARE     4              /* the interval is 1/n of the time since the last step */
+#define DELAY_NS_MAX   (2 * NS_PER_S) /* a look that is later or slower suggests a frozen node */
 #define DISTURBED_IDLES                                                                            \
     3 /* after that, no partition is idle for this many times the option idle                      \
        */
@@ -106,15 +97,6 @@ static void halt(struct continuous_task *task, enum err err)
 
 /* --- jobs ------------------------------------------------------------------------------------- */
 
-/* Tells the threads how much output the task holds. */
-static void held_update(struct continuous_task *task)
-{
-    size_t before = task->held_size;
-    task->held_size = task->output_size;
-    continuous_threads_hold(threads_of(task), task->held_size);
-    continuous_threads_release(threads_of(task), before);
-}
-
 static enum err job_run(struct continuous_job *job)
 {
     struct continuous_task *task = CONTAINER_OF(job, struct continuous_task, job);
@@ -127,7 +109,7 @@ static void job_done(struct continuous_job *job, enum err err)
 {
     struct continuous_task *task = CONTAINER_OF(job, struct continuous_task, job);
     continuous_port_release(task);
-    held_update(task);
+    continuous_share_update(task);
     continuous_task_done(task, err);
 }
 
@@ -156,37 +138,6 @@ static enum err evaluator_close(struct continuous_task *task)
 
 /* --- starting and stopping -------------------------------------------------------------------- */
 
-/* Steps shrink after failures, in case memory is short. */
-static void sizes_choose(struct continuous_task *task)
-{
-    const struct continuous_threads *threads = threads_of(task);
-    size_t memory_size = threads->host.memory->budget->size_max;
-    size_t step_size = MIN(memory_size / STEP_SHARE / threads->count_max, STEP_SIZE_MAX);
-    task->step_size = MAX(step_size >> MIN(task->failure_count, STEP_HALVINGS_MAX), STEP_SIZE_MIN);
-    /* A task that ran ahead of the others of its query would only make their state grow. */
-    bool may_borrow = task->failure_count == 0 && task->query->task_count == 1;
-    task->loan_size_max = may_borrow ? MIN(memory_size / LOAN_SHARE, STEP_SIZE_MAX) : 0;
-    if (FAULT_POINT("continuous: steps are as small as after many failures")) {
-        task->step_size = STEP_SIZE_MIN;
-        task->loan_size_max = 0;
-    }
-    task->cache_size =
-        MAX(memory_size / QUERY_MEMORY_SHARE / CACHE_SHARE / task->query->continuous->task_count,
-            CACHE_SIZE_MIN);
-    task->cache_size = SHRINKABLE("continuous: cache of the state", task->cache_size, 1024);
-    task->step_size = SHRINKABLE("continuous: step", task->step_size, 4096);
-    task->loan_size_max = SHRINKABLE("continuous: loan", task->loan_size_max, 0);
-}
-
-/* Open state files must not take the memory that steps and ad-hoc queries need. */
-static void reservation_change(const struct continuous_task *task, bool is_open)
-{
-    size_t *reserved_size = &task->query->continuous->reserved_size;
-    size_t size = CONNECTION_SIZE + task->cache_size;
-    *reserved_size = is_open ? *reserved_size + size : *reserved_size - size;
-    query_host_reserve(threads_of(task)->host.memory, *reserved_size);
-}
-
 /* Returns the task's partition of the state topic if this node leads it, or else NULL. */
 static const struct broker_partition *led_partition(const struct continuous_task *task)
 {
@@ -213,8 +164,7 @@ static void start(struct continuous_task *task)
     atomic_store(&task->job.meter.is_cancelled, false);
     if (task->status.state != CONTINUOUS_STATE_RETRYING)
         task->status.state = CONTINUOUS_STATE_STARTING;
-    sizes_choose(task);
-    reservation_change(task, true);
+    continuous_share_open(task);
     enum err err = continuous_topics_open(task);
     if (!err && !task->state.topic)
         err = continuous_topics_check(task);
@@ -243,8 +193,7 @@ static bool close_next(struct continuous_task *task)
     if (task->sink->discard)
         task->sink->discard(task);
     continuous_output_clear(task);
-    held_update(task);
-    continuous_step_repay(task);
+    continuous_share_end_step(task);
     if (task->port.is_in_transaction)
         call(task, continuous_port_claim);
     else if (task->evaluator)
@@ -275,7 +224,7 @@ static bool wind_down(struct continuous_task *task)
         return false;
     }
     continuous_topics_close(task);
-    reservation_change(task, false);
+    continuous_share_close(task);
     bool restarts = task->must_restart && belongs_here(task);
     if (restarts && continuous_shared_is_synced(task->query->continuous->shared)) {
         start(task);
@@ -315,11 +264,8 @@ static enum err admit(struct continuous_task *task)
     if (task->query->definition->is_paused && list_empty(&task->outbox))
         return continuous_task_fail(task, CONTINUOUS_HALT_ERROR, CONTINUOUS_TASK_PAUSED);
     /* The halt closes the task's file, which leaves memory for clients and for other tasks. */
-    const struct query_memory *memory = threads_of(task)->host.memory;
-    if (atomic_load(&memory->sqlite) > memory->budget->size_max / FILES_SHARE)
-        return continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
-                                    "The running queries use half of the server's memory. Raise "
-                                    "the setting memory, or drop some queries.");
+    if (continuous_share_has_too_many_files(task))
+        return continuous_wait_fail_files(task);
     if (continuous_letters_must_wait(task->query))
         return continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
                                     "The query waits a few seconds, until all nodes protect the "
@@ -395,8 +341,7 @@ static enum continuous_stage wait_for_step(struct continuous_task *task)
     return CONTINUOUS_STAGE_WAIT;
 }
 
-/* While memory is full a commit waits, and the steps of other tasks wait for its output to be
- * released. The timer makes the status say so, until a step has ended. */
+/* The timer keeps the status current during a stage that may have to wait. */
 static void stall_watch(struct continuous_task *task)
 {
     core_timer_set(task->core, &task->timer, core_now_ns(task->core) + NS_PER_S);
@@ -405,15 +350,11 @@ static void stall_watch(struct continuous_task *task)
 static void stall_report(struct continuous_task *task)
 {
     stall_watch(task);
+    continuous_wait_report(task);
     if (task->stage == CONTINUOUS_STAGE_STEP && task->is_busy && !task->is_measuring) {
         task->is_measuring = true;
         continuous_port_measure(task);
     }
-    if (!budget_is_full(threads_of(task)->host.memory->budget))
-        return;
-    task->status.state = CONTINUOUS_STATE_RETRYING;
-    diag_set(&task->status.reason, "The server is low on memory.");
-    continuous_status_publish(task->query->continuous->shared);
 }
 
 /* Begins the work of the current stage. Returns true if another stage has been entered instead. */
@@ -432,9 +373,11 @@ static bool stage_begin(struct continuous_task *task)
         call(task, continuous_port_claim);
         return false;
     case CONTINUOUS_STAGE_RESTORE:
+        stall_watch(task);
         continuous_task_submit(task, continuous_restore_run);
         return false;
     case CONTINUOUS_STAGE_DELIVER:
+        stall_watch(task);
         call(task, task->sink->deliver);
         return false;
     case CONTINUOUS_STAGE_LOOK:
@@ -442,7 +385,7 @@ static bool stage_begin(struct continuous_task *task)
         return false;
     case CONTINUOUS_STAGE_STEP:
         stall_watch(task);
-        continuous_step_borrow(task);
+        continuous_share_begin_step(task);
         continuous_task_submit(task, continuous_step_run);
         return false;
     case CONTINUOUS_STAGE_COMMIT:
@@ -487,15 +430,15 @@ void continuous_task_measured(struct continuous_task *task, int64_t growth)
 /* A step counts when its output has reached the target. */
 static enum continuous_stage step_end(struct continuous_task *task)
 {
-    if (list_empty(&task->outbox)) { /* otherwise the memory is still in use */
+    if (list_empty(&task->outbox)) /* otherwise the memory is still in use */
         continuous_output_clear(task);
-        held_update(task);
-        continuous_step_repay(task);
-    }
+    continuous_share_end_step(task);
     if (task->sink->must_deliver(task))
         return CONTINUOUS_STAGE_DELIVER;
-    if (task->is_stepping)
+    if (task->is_stepping) {
         continuous_task_note_step(task);
+        continuous_share_note_delivery(task);
+    }
     task->is_stepping = false;
     return CONTINUOUS_STAGE_WAIT;
 }
@@ -587,7 +530,8 @@ static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct continuous_task *task = CONTAINER_OF(timer, struct continuous_task, timer);
     if (!task->must_stop &&
-        (task->stage == CONTINUOUS_STAGE_STEP || task->stage == CONTINUOUS_STAGE_COMMIT))
+        (task->stage == CONTINUOUS_STAGE_STEP || task->stage == CONTINUOUS_STAGE_COMMIT ||
+         task->stage == CONTINUOUS_STAGE_RESTORE || task->stage == CONTINUOUS_STAGE_DELIVER))
         stall_report(task);
     else if (task->stage != CONTINUOUS_STAGE_HALTED || task->must_stop)
         advance(task);

@@ -188,7 +188,12 @@ struct continuous_task {
     uint64_t due_ns;         /* when the waiting task should look again; 0 if it need not */
     bool is_measuring;       /* a look for the lag is pending beside a long step */
     int64_t step_lag;        /* when the step began */
-    size_t held_size;        /* the size reported to continuous_threads_hold() */
+    /* share.c */
+    size_t held_size;   /* the size reported to continuous_threads_hold() */
+    size_t outbox_size; /* its part of continuous.outbox_size */
+    size_t window_size; /* limits the steps of a sink with an outbox */
+    uint64_t outbox_ns; /* when the outbox of this step was committed, or 0 */
+    size_t step_size_max;
     struct continuous_follow_attempt attempt;
     struct core_timer timer;
     /* The rest belongs to the thread while a job runs. Every failure discards it. */
@@ -340,9 +345,6 @@ NODISCARD enum err continuous_step_end(struct continuous_task *task);
 NODISCARD enum err continuous_step_finish(struct continuous_task *task);
 /* Reports an error of the operator as the task's failure. */
 enum err continuous_step_fail(struct continuous_task *task, enum err err);
-/* On core 0: lets the next steps be larger if no other task has the loan, and ends that. */
-void continuous_step_borrow(struct continuous_task *task);
-void continuous_step_repay(struct continuous_task *task);
 /* Copies the positions and the size of the state from the operator, after its commit. */
 void continuous_step_note(struct continuous_task *task);
 

@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "lib/base/shrinkable.h"
+
 #define THREADS_MIN  2   /* so that one slow step does not stop all queries */
 #define SLOW_MAX     256 /* further slow jobs count like others */
 #define URGENT_EXTRA 1   /* threads that only urgent jobs can use */
@@ -84,7 +86,10 @@ void continuous_threads_deinit(struct continuous_threads *threads)
 /* Gives jobs to the threads that are free. */
 static void dispatch(struct continuous_threads *threads)
 {
-    bool has_room = threads->held_size < threads->host.memory->budget->size_max / HELD_SHARE;
+    size_t held_size_max = threads->host.memory->budget->size_max / HELD_SHARE;
+    bool has_room = threads->held_size < SHRINKABLE("continuous: held output", held_size_max, 1);
+    if (has_room || threads->full_ns == 0)
+        threads->full_ns = has_room ? 0 : core_now_ns(threads->core);
     for (;;) {
         struct list *jobs =
             list_empty(&threads->urgent) && has_room ? &threads->waiting : &threads->urgent;
@@ -100,7 +105,8 @@ static void dispatch(struct continuous_threads *threads)
             return;
         }
         struct continuous_job *job = LIST_ENTRY(list_pop_front(jobs), struct continuous_job, node);
-        job->begun_ns = core_now_ns(threads->core);
+        job->state = CONTINUOUS_JOB_RUNNING;
+        job->since_ns = core_now_ns(threads->core);
         job->is_slow = false;
         list_push_back(&threads->running, &job->node);
         threads->running_count++;
@@ -114,7 +120,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     struct continuous_threads *threads = CONTAINER_OF(timer, struct continuous_threads, timer);
     list_for_each_safe (node, following, &threads->running) {
         struct continuous_job *job = LIST_ENTRY(node, struct continuous_job, node);
-        if (threads->slow_count == SLOW_MAX || core_now_ns(core) < job->begun_ns + SLOW_NS)
+        if (threads->slow_count == SLOW_MAX || core_now_ns(core) < job->since_ns + SLOW_NS)
             break;
         list_remove(node);
         job->is_slow = true;
@@ -127,6 +133,7 @@ static void job_returns(struct core *core, struct core_message *message)
 {
     struct continuous_job *job = CONTAINER_OF(message, struct continuous_job, message);
     struct continuous_threads *threads = job->threads;
+    job->state = CONTINUOUS_JOB_NONE;
     threads->running_count--;
     if (job->is_slow)
         threads->slow_count--;
@@ -140,6 +147,8 @@ void continuous_threads_submit(struct continuous_threads *threads, struct contin
                                bool is_urgent)
 {
     job->threads = threads;
+    job->state = CONTINUOUS_JOB_WAITING;
+    job->since_ns = core_now_ns(threads->core);
     job->meter.os = core_os(threads->core);
     job->meter.memory = threads->host.memory;
     job->message = (struct core_message){.run = job_returns};

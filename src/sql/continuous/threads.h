@@ -6,18 +6,21 @@
 #include "sql/query/core_call.h"
 #include "sql/query/host.h"
 
+enum continuous_job_state { CONTINUOUS_JOB_NONE, CONTINUOUS_JOB_WAITING, CONTINUOUS_JOB_RUNNING };
+
 /* Core 0 hands a job, and whatever it refers to, to a thread and gets it back with done. */
 struct continuous_job {
     enum err (*run)(struct continuous_job *job);            /* on a thread; may block */
     void (*done)(struct continuous_job *job, enum err err); /* on core 0 */
     struct query_reply_queue *replies;                      /* for core calls during run */
     struct query_meter meter; /* ends a job that is cancelled or exceeds QUERY_WORK_SECONDS_MAX */
+    enum continuous_job_state state; /* out, on core 0 */
+    uint64_t since_ns;               /* out: when it got that state */
     /* private */
     struct continuous_threads *threads;
     struct os_work work;
     struct core_message message;
     struct list node;
-    uint64_t begun_ns;
     bool is_slow;
     enum err err;
 };
@@ -36,7 +39,8 @@ struct continuous_threads {
     struct core_timer timer;
     struct list urgent;
     struct list waiting;
-    size_t held_size; /* output that has been computed and not yet written */
+    size_t held_size; /* output that has been computed and not yet committed */
+    uint64_t full_ns; /* since when that has been too much, or 0 */
 };
 
 void continuous_threads_init(struct continuous_threads *threads, struct core *core);

@@ -179,7 +179,7 @@ static enum err request_build(struct webhook *webhook)
     struct endpoint_webhook_request *request = &webhook->request;
     struct slice all = continuous_delivery_rest(&webhook->delivery);
     all = slice_make(all.data + webhook->doubted_size, all.size - webhook->doubted_size);
-    struct slice rest = all, after = all;
+    struct slice rest, after = all;
     struct record row;
     request->id = row_next(&after, &row);
     if (!request->id.data)
@@ -207,7 +207,7 @@ static enum err webhook_send(struct continuous_delivery *delivery)
     webhook->request.endpoint = continuous_external_endpoint(query->continuous, query->definition);
     CHECK(webhook->request.endpoint); /* the task has just checked the rights */
     enum err err = request_build(webhook);
-    return err ? err : continuous_courier_send(&query->continuous->courier, &webhook->call);
+    return err ? err : continuous_delivery_send(delivery, &webhook->call);
 }
 
 static bool webhook_cancel(struct continuous_delivery *delivery)
