@@ -2,11 +2,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Every committed row must arrive, no other may, and all requests with a row have one id and body.
+// Other sinks send to a second receiver that never recovers, which must not hold up any query.
 #include "lib/base/slice_prefix.h"
 #include "lib/json/json.h"
 #include "lib/transport/transport.h"
 #include "sim/server/pipeline.h"
 #include "sim/server/threads.h"
+
+#define STALLED_URL       "http://stalled/"
+#define STALLED_COUNT_MAX 4
+#define SLOW_MS           5000
 
 enum trouble {
     TROUBLE_DOWN,
@@ -29,6 +34,15 @@ static uint64_t until_ns[TROUBLE_COUNT];
 static struct map bodies;   /* by id */
 static struct text late_id; /* of a request that takes effect after the next one */
 static struct text late_body;
+static size_t rows_max;    /* a request with more is too large; 0: none is */
+static bool has_conflicts; /* a known id gets status 409 */
+
+static struct {
+    enum { STALL_HANGS, STALL_FAILS, STALL_CRAWLS, STALL_COUNT } kind;
+    struct sql_client client;
+    unsigned count; /* of its sinks */
+    unsigned created_count;
+} stalled;
 
 static bool strikes(enum trouble fault)
 {
@@ -67,6 +81,14 @@ static void receive(struct slice id, struct slice body)
     pipeline_verify(&sink);
 }
 
+static bool is_too_large(struct slice body)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < body.size; i++)
+        count += body.data[i] == '{';
+    return rows_max > 0 && count > rows_max;
+}
+
 static enum err serve(struct transport_exchange *exchange)
 {
     const char *start = strstr(exchange->headers, "webhook-id: ") + strlen("webhook-id: ");
@@ -74,6 +96,12 @@ static enum err serve(struct transport_exchange *exchange)
     uint8_t *bytes = malloc(exchange->body_size);
     CHECK(bytes && exchange->read(exchange->read_arg, 0, bytes, exchange->body_size) == ERR_OK);
     struct slice body = slice_make(bytes, exchange->body_size);
+    exchange->status = is_too_large(body) ? 413 : has_conflicts && map_get(&bodies, id) ? 409 : 204;
+    SOMETIMES("webhook: a request is too large", exchange->status == 413);
+    if (exchange->status == 413) {
+        free(bytes);
+        return ERR_OK;
+    }
     bool is_late = late_id.size == 0 && strikes(TROUBLE_LATE);
     if (is_late) {
         text_add(&late_id, id);
@@ -87,7 +115,6 @@ static enum err serve(struct transport_exchange *exchange)
         text_clear(&late_body);
     }
     free(bytes);
-    exchange->status = 204;
     return is_late ? ERR_TIMEOUT : strikes(TROUBLE_LOST) ? ERR_OFFLINE : ERR_OK;
 }
 
@@ -104,10 +131,23 @@ static bool session_pause(struct transport_session *base, uint32_t duration_ms)
     return !session->is_cancelled;
 }
 
+static enum err stalled_serve(struct transport_session *base, struct transport_exchange *exchange)
+{
+    SOMETIMES("webhook: a stalled receiver gets a request", true);
+    exchange->status = stalled.kind == STALL_FAILS ? 503 : 204;
+    if (!session_pause(base, stalled.kind == STALL_HANGS    ? exchange->duration_ms_max
+                             : stalled.kind == STALL_CRAWLS ? SLOW_MS
+                                                            : 0))
+        return ERR_CANCELLED;
+    return stalled.kind == STALL_HANGS ? ERR_TIMEOUT : ERR_OK;
+}
+
 static enum err session_perform(struct transport_session *base, struct transport_exchange *exchange,
                                 struct diag *diag)
 {
     enum err err = ERR_OK;
+    if (strcmp(exchange->url, STALLED_URL) == 0)
+        return stalled_serve(base, exchange);
     if (!session_pause(base, (uint32_t)sim_dice(sim, 3)))
         return ERR_CANCELLED;
     if (strikes(TROUBLE_BUSY)) {
@@ -148,6 +188,20 @@ static struct transport_session *session_open(struct transport *unused)
 
 /* --- the workload ----------------------------------------------------------------------------- */
 
+static void stalled_act(struct sql_client *client)
+{
+    if (sink.is_created && stalled.created_count < stalled.count)
+        sql_client_send(client, FORMAT("CREATE SINK IF NOT EXISTS stalled_%u INTO stalled WITH ("
+                                       "connector = 'http', start = 'earliest') AS "
+                                       "SELECT _offset AS o FROM %s",
+                                       stalled.created_count, sink.inputs[0]->name));
+}
+
+static void stalled_done(struct sql_client *client, bool is_ok, const char *text)
+{
+    stalled.created_count += is_ok;
+}
+
 static void configure(struct sim *configured)
 {
     static struct transport transport = {session_open};
@@ -156,6 +210,9 @@ static void configure(struct sim *configured)
     map_init(&bodies, 1);
     pipelines_add_endpoint(sim, "hook { url: \"http://receiver/\", secret_file: hook.secret,"
                                 " users: \"*\", timeout: \"2s\" }");
+    /* Its timeout exceeds the time for which a history waits for a query. */
+    pipelines_add_endpoint(sim, "stalled { url: \"" STALLED_URL "\", secret_file: hook.secret,"
+                                " users: \"*\", timeout: \"200s\" }");
     for (int32_t id = 1; id <= sim->hub_count; id++)
         sim->site.members[id].endpoint_transport = &transport;
 }
@@ -168,7 +225,14 @@ static void start(struct sim *unused)
     text_add_text(&sink.options, ", connector = 'http', start = 'earliest'");
     if (sim_dice(sim, 2))
         text_add_format(&sink.options, ", batch = %d", 1 + (int)sim_dice(sim, 9));
+    rows_max = sim_dice(sim, 3);
+    has_conflicts = sim_dice(sim, 2);
     pipeline_start(&sink, sim);
+    stalled.kind = sim_dice(sim, STALL_COUNT);
+    stalled.count = sim_dice(sim, 3) ? 1 + (unsigned)sim_dice(sim, STALLED_COUNT_MAX) : 0;
+    stalled.client = (struct sql_client){.act = stalled_act, .done = stalled_done};
+    if (stalled.count > 0)
+        sql_client_start(&stalled.client, sim, "stalled");
 }
 
 static void step(struct sim *unused)
