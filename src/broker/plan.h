@@ -52,6 +52,7 @@ struct broker_plan_apply {
     struct broker_plan_fault fault;
     size_t created_count; /* out */
     size_t changed_count; /* out: successful calls that changed topics */
+    bool is_partial;      /* out: the caller must still apply the plan to the cluster's topics */
     /* private to the broker */
     struct core *core;
     size_t next;
@@ -70,7 +71,10 @@ struct broker_plan_apply {
 /* Core 0. Checks the whole plan against the existing topics first, then creates, grows and alters
  * each topic that differs; creates up to BROKER_PLAN_MAKING_MAX topics at a time, whose facts share
  * commits. Changes made before an error stay. Concurrent changes by clients may make a call fail,
- * or may remain. */
+ * or may remain. In a cluster it only changes the local topics that exist, and creates none. */
 void broker_plan_apply(struct core *core, struct broker_plan_apply *apply);
+/* Sets out to the subjects of `now` that `planned` lacks, with commas. Either may be NULL. */
+NODISCARD enum err broker_plan_surplus(const struct broker_binding *now,
+                                       const struct broker_binding *planned, struct text *out);
 /* Frees the memory of an apply that will not finish; no effect on one that is zeroed or done. */
 void broker_plan_forget(struct broker_plan_apply *apply);

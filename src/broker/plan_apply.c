@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
+#include "broker/cluster.h"
 #include "broker/ignored_config.h"
 #include "broker/plan_state.h"
 #include "lib/base/shrinkable.h"
@@ -162,21 +163,26 @@ static bool has_filter(const struct broker_binding *binding, struct slice filter
     return false;
 }
 
+enum err broker_plan_surplus(const struct broker_binding *now, const struct broker_binding *planned,
+                             struct text *out)
+{
+    text_clear(out);
+    for (size_t i = 0; now && i < now->count; i++) {
+        if (has_filter(planned, now->filters[i]))
+            continue;
+        text_add_text(out, out->size > 0 ? "," : "");
+        text_add(out, now->filters[i]);
+    }
+    return out->failed ? ERR_NO_MEMORY : ERR_OK;
+}
+
 /* Gives subjects back that the topic has and is not to have, so that another can get them. */
 static enum err plan_release(struct broker_plan_apply *apply, const struct broker_topic *now,
                              const struct topic_settings *planned)
 {
-    text_clear(&apply->surplus);
-    for (size_t i = 0; now->binding && i < now->binding->count; i++) {
-        if (has_filter(planned->binding, now->binding->filters[i]))
-            continue;
-        text_add_text(&apply->surplus, apply->surplus.size > 0 ? "," : "");
-        text_add(&apply->surplus, now->binding->filters[i]);
-    }
-    if (apply->surplus.failed)
-        return ERR_NO_MEMORY;
-    if (apply->surplus.size == 0)
-        return ERR_OK;
+    enum err err = broker_plan_surplus(now->binding, planned->binding, &apply->surplus);
+    if (err || apply->surplus.size == 0)
+        return err;
     apply->changes = calloc(1, sizeof(*apply->changes));
     if (!apply->changes)
         return ERR_NO_MEMORY;
@@ -212,7 +218,7 @@ static void plan_topic(struct broker_plan_apply *apply)
     const struct broker_plan_topic *topic = &apply->plan->topics[apply->next];
     const struct broker_topic *now =
         broker_topic_find(apply->core, BROKER_SCOPE_LOCAL, topic->name);
-    if (!now && apply->is_making) {
+    if (!now && apply->is_making && !apply->is_partial) {
         plan_create(apply, topic);
         return;
     }
@@ -275,6 +281,7 @@ void broker_plan_apply(struct core *core, struct broker_plan_apply *apply)
 {
     *apply = (struct broker_plan_apply){
         .plan = apply->plan, .done = apply->done, .arg = apply->arg, .core = core};
+    apply->is_partial = broker_cluster_is_on(core);
     text_init(&apply->surplus);
     apply->err = plan_begin(apply);
     plan_rest(apply);

@@ -8,6 +8,7 @@
 #include "cluster/state.h"
 #include "cluster/voters.h"
 #include "lib/wire/kafka_alter_partition_reassignments.h"
+#include "lib/wire/kafka_create_partitions.h"
 #include "lib/wire/kafka_create_topics.h"
 #include "lib/wire/kafka_elect_leaders.h"
 #include "lib/wire/kafka_incremental_alter_configs.h"
@@ -91,6 +92,14 @@ static void *configure_build(struct cluster_rpc *rpc, struct cluster_admin *admi
                            .resources_count = 1);
 }
 
+static void *grow_build(struct cluster_rpc *rpc, struct cluster_admin *admin)
+{
+    void *topic = CLUSTER_RPC_NEW(rpc, kafka_create_partitions_request_topic, .name = admin->topic,
+                                  .count = admin->partition);
+    return CLUSTER_RPC_NEW(rpc, kafka_create_partitions_request, .topics = topic, .topics_count = 1,
+                           .timeout_ms = TIMEOUT_MS);
+}
+
 static void *unregister_build(struct cluster_rpc *rpc, struct cluster_admin *admin)
 {
     return CLUSTER_RPC_NEW(rpc, kafka_unregister_broker_request, .broker_id = admin->broker);
@@ -137,6 +146,14 @@ static struct outcome configure_outcome(const void *message)
     return (struct outcome){r->responses->error_code, r->responses->error_message};
 }
 
+static struct outcome grow_outcome(const void *message)
+{
+    const struct kafka_create_partitions_response *r = message;
+    if (r->results_count != 1)
+        return (struct outcome){.code = KAFKA_UNKNOWN_SERVER_ERROR};
+    return (struct outcome){r->results->error_code, r->results->error_message};
+}
+
 static struct outcome unregister_outcome(const void *message)
 {
     const struct kafka_unregister_broker_response *r = message;
@@ -160,6 +177,7 @@ CODE(create)
 CODE(reassign)
 CODE(elect)
 CODE(configure)
+CODE(grow)
 CODE(unregister)
 
 static const struct kind {
@@ -173,6 +191,7 @@ static const struct kind {
     [CLUSTER_ADMIN_CANCEL] = KIND(alter_partition_reassignments, reassign, 0, REASSIGN_TIMEOUT_MS),
     [CLUSTER_ADMIN_ELECT] = KIND(elect_leaders, elect, 0, TIMEOUT_MS),
     [CLUSTER_ADMIN_CONFIGURE] = KIND(incremental_alter_configs, configure, 0, TIMEOUT_MS),
+    [CLUSTER_ADMIN_GROW] = KIND(create_partitions, grow, 0, TIMEOUT_MS),
     [CLUSTER_ADMIN_UNREGISTER] = KIND(unregister_broker, unregister, 0, TIMEOUT_MS),
 };
 

@@ -25,6 +25,8 @@ enum cluster_admin_kind {
     /* Changes `settings` of `topic`. If topic is null, it changes those of `broker`, or the
      * cluster-wide defaults if broker is -1. */
     CLUSTER_ADMIN_CONFIGURE,
+    /* Adds partitions to `topic`, so that it has `partition` of them. */
+    CLUSTER_ADMIN_GROW,
     /* Removes the registration of `broker`. */
     CLUSTER_ADMIN_UNREGISTER,
 };

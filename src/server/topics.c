@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "server/settings/settings_topics.h"
+#include "server/state.h"
 
 static void topics_begin(struct server_topics *topics, struct core *core);
 
@@ -15,38 +16,36 @@ static void settings_free(struct server_settings *settings)
     free(settings);
 }
 
-static void topics_are_over(struct server_topics *topics, const char *words)
+static void topics_are_over(void *arg)
 {
-    struct core *core = topics->apply.core;
+    struct server_topics *topics = arg;
+    server_cluster_topics_free(topics->shared);
+    topics->shared = NULL;
     topics->is_busy = false;
-    if (!topics->again)
-        topics->done(topics->arg, words);
-    else if (words)
-        log_error(core_logger(core), "server", "cannot apply all topics of the configuration: %s",
-                  words);
     settings_free(topics->again);
     topics->again = topics->next;
     topics->next = NULL;
     if (topics->again)
-        topics_begin(topics, core);
+        topics_begin(topics, topics->apply.core);
 }
 
-/* The same file creates ordinary topics on a single server, so the difference is easy to miss. */
-static void local_topics_warn(const struct server_settings *settings, struct logger *logger)
+/* Clients do not wait for this part, because the cluster needs the node's listeners to form. */
+static void shared_begin(struct server_topics *topics)
 {
-    if (!settings->cluster.is_on || !settings->cluster.holds_partitions)
+    struct server *server = CONTAINER_OF(topics, struct server, topics);
+    if (!topics->apply.is_partial || topics->next)
         return;
-    const struct broker_plan_topic *first = NULL;
-    size_t count = 0;
-    for (size_t i = 0; i < settings->plan.count; i++)
-        if (!settings->plan.topics[i].is_initial && count++ == 0)
-            first = &settings->plan.topics[i];
-    if (first)
-        log_warn(logger, "server",
-                 "the topics of the configuration file exist only on this node and are not "
-                 "replicated; create a topic of the cluster with leat topic create "
-                 "count=%zu first=%.*s",
-                 count, (int)first->name.size, (const char *)first->name.data);
+    topics->shared = server_cluster_topics_new(
+        &(struct server_cluster_topics_options){.core = topics->apply.core,
+                                                .cluster = server->cluster,
+                                                .settings = topics->settings,
+                                                .is_stopping = &server->draining,
+                                                .done = topics_are_over,
+                                                .arg = topics});
+    if (!topics->shared)
+        log_error(server->options.logger, "server",
+                  "cannot apply the topics of the configuration to the cluster: %s",
+                  err_text(ERR_NO_MEMORY));
 }
 
 static void topics_applied(struct broker_plan_apply *apply)
@@ -56,13 +55,20 @@ static void topics_applied(struct broker_plan_apply *apply)
     if (apply->created_count + apply->changed_count > 0)
         log_info(logger, "server", "topics of the configuration applied created=%zu changed=%zu",
                  apply->created_count, apply->changed_count);
-    local_topics_warn(topics->settings, logger);
     if (apply->err) {
         if (!apply->diag.text[0])
             diag_set(&apply->diag, "%s", err_text(apply->err));
         server_settings_topics_complain(topics->settings, &apply->fault, &apply->diag);
     }
-    topics_are_over(topics, apply->err ? apply->diag.text : NULL);
+    if (!topics->again)
+        topics->done(topics->arg, apply->err ? apply->diag.text : NULL);
+    else if (apply->err)
+        log_error(logger, "server", "cannot apply all topics of the configuration: %s",
+                  apply->diag.text);
+    if (!apply->err)
+        shared_begin(topics);
+    if (!topics->shared)
+        topics_are_over(topics);
 }
 
 static void topics_run(struct core *core, struct core_task *task)
@@ -94,6 +100,8 @@ void server_topics_reload(struct server_topics *topics, struct core *core,
     if (topics->is_busy) {
         settings_free(topics->next);
         topics->next = take_settings;
+        if (topics->shared)
+            server_cluster_topics_cancel(topics->shared);
         return;
     }
     topics->again = take_settings;
@@ -104,6 +112,7 @@ void server_topics_close(struct server_topics *topics)
 {
     if (topics->is_busy)
         broker_plan_forget(&topics->apply);
+    server_cluster_topics_free(topics->shared);
     settings_free(topics->again);
     settings_free(topics->next);
 }

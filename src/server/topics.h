@@ -3,7 +3,7 @@
 #pragma once
 
 #include "lib/reactor/reactor.h"
-#include "server/settings/settings.h"
+#include "server/cluster_topics.h"
 
 /* Memory of the server's, zeroed. Core 0's. */
 struct server_topics {
@@ -12,9 +12,10 @@ struct server_topics {
     const struct server_settings *settings; /* of the plan that is being put in force */
     struct server_settings *again;          /* the same, of a reload; NULL: it is the start */
     struct server_settings *next;           /* of a later reload, which waits; NULL: none */
+    struct server_cluster_topics *shared;   /* while the plan is applied to the cluster */
     bool is_busy;
-    /* Once, for the start. words: why they cannot be as the file says, with file and line; NULL:
-     * they are. */
+    /* Once, for the start; it does not wait for a cluster. words: why they cannot be as the file
+     * says, with file and line; NULL: they are. */
     void (*done)(void *arg, const char *words);
     void *arg;
 };

@@ -1,6 +1,7 @@
 """Subjects that are bound to the topics of a cluster work through every node."""
 # SPDX-License-Identifier: Apache-2.0
 import concurrent.futures
+import contextlib
 import json
 import re
 import signal
@@ -11,6 +12,8 @@ import placed
 import trio
 
 from lib import batch
+from lib import command
+from lib import jetstream
 
 SETTING = "nats.subjects"
 TOPIC, BROKER = 2, 4
@@ -282,20 +285,6 @@ class BoundTest(placed.Case):
         self.assertEqual([self.described(f"contest{node}") for node in (1, 2, 3)],
                          [None if code else "contested" for code in codes])
 
-    def test_a_topic_hides_the_local_one_of_its_name_whichever_filter_matches_first(self):
-        node = self.cluster[1]
-        with (node.folder / "leat.conf").open("a") as file:
-            file.write('\nkafka { topics { wide { nats.subjects: "wide.a" }\n'
-                       'narrow { nats.subjects: "narrow.>" } } }\n')
-        node.process.send_signal(signal.SIGHUP)
-        trio.until(lambda: "applied created=2" in "".join(node.lines), node.tail)
-        client = self.client(node)
-        for name, subjects in ("wide", "wide.>"), ("narrow", "narrow.a"):
-            self.assertEqual(client.request(f"{name}.a", "local").json()["offset"], 0)
-            self.assertEqual(self.create(new_topic(name, subjects), node=2)[0][0], 0)
-            self.cluster.barrier()
-            self.assertEqual(client.request(f"{name}.a", "shared").json()["offset"], 0, name)
-
     def test_subjects_outlast_a_leader_and_a_restart(self):
         self.bind("lasting", "lasting")
         self.cluster.kill(2)
@@ -303,6 +292,84 @@ class BoundTest(placed.Case):
         self.assertEqual(self.client(1).store("lasting"), 1)
         self.cluster.restart(2)
         self.assertEqual(self.client(2).store("lasting"), 2)
+
+
+class DeclaredTest(placed.Case):
+    """The block kafka { topics } on the nodes of a cluster."""
+
+    def declare(self, topics, *nodes):
+        for node in nodes:
+            self.cluster.configure(node, f"kafka {{ topics {{ {topics} }} }}")
+            (node.folder / "leat.conf").write_text(node.config)
+            count = "".join(node.lines).count("reloaded")
+            node.process.send_signal(signal.SIGHUP)
+            trio.until(lambda node=node, count=count: "".join(node.lines).count("reloaded") > count,
+                       node.tail)
+
+    def await_topic(self, subject, name, *nodes):
+        """A message gets no answer while its subject is moving."""
+        def is_stored(node):
+            with jetstream.Client(node.nats_port, timeout_s=2) as client, \
+                    contextlib.suppress(jetstream.NoAnswer):
+                answer = client.request(subject)
+                return not answer.status and answer.json().get("stream") == name
+            return False
+        for node in nodes or self.cluster:
+            trio.until(lambda node=node: is_stored(node), node.tail)
+
+    def test_they_are_replicated_and_follow_the_file(self):
+        self.start(config='kafka { topics { a { partitions: 1, nats.subjects: "x.>" }\n'
+                          'b { nats.subjects: "y.>", leat.durability: async } } }',
+                   settings="default.replication.factor=3")
+        self.await_topic("x.1", "a")
+        self.await_topic("y.1", "b")
+        self.assertEqual(len(self.cluster.partition("a").replicas), 3)
+        for node in self.cluster:
+            self.assertGreaterEqual(len(command.run(node.address, "consume", "a", "-e", "-f",
+                                                    "%o\\n").out.split()), 3)
+
+        self.cluster.config, node = "", self.cluster[2]
+        self.declare('a { partitions: 2, retention.ms: 1234567, nats.subjects: "y.>" }\n'
+                     'b { nats.subjects: "x.>" }', node)
+        self.await_topic("x.1", "b")
+        self.await_topic("y.1", "a")
+        self.assertIn(("a", 1), self.cluster.partitions())
+        self.assertIn("1234567", command.run(node.address, "topic", "config", "a").out)
+
+        self.assertNotIn("error", self.client().create("S", num_replicas=3))
+        self.cluster.barrier()
+        self.declare("a { partitions: 1 }\nS { retention.ms: 1 }", node)
+        for reason in "'a': the topic has 2 partitions", "'S': it is a JetStream stream":
+            trio.until(lambda reason=reason: reason in "".join(node.lines), node.tail)
+
+    def test_local_topics_stay_in_use_until_the_cluster_has_their_names(self):
+        topics = 'wide { nats.subjects: "wide.a" }\nnarrow { nats.subjects: "narrow.>" }'
+        self.cluster = self.enterContext(contextlib.closing(trio.Trio()))
+        self.cluster.start_with_local_topics(topics)
+        node = self.cluster[1]
+        self.declare(topics, node)
+        trio.until(lambda: "'narrow': node 1 has a local topic" in "".join(node.lines), node.tail)
+        self.assertFalse({"wide", "narrow"} & set(self.cluster.topics()))
+        self.declare('narrow { nats.subjects: "" }\nnext { nats.subjects: "narrow.>" }',
+                     *self.cluster)
+        self.await_topic("narrow.a", "next")
+        other = self.cluster[2]
+        self.declare('wide { nats.subjects: "" }\nnarrow { nats.subjects: "" }', other)
+        trio.until(lambda: "".join(other.lines).count("applied created=0") == 2, other.tail)
+        self.declare('narrow { nats.subjects: "other.>" }', node)
+        client = self.client(node)
+        self.await_topic("other.b", "narrow", node)
+        self.declare("", *self.cluster)
+
+        # A topic of the cluster hides the local one, whichever filter matches first.
+        for name, subject, subjects in (("wide", "wide.a", "wide.>"),
+                                        ("narrow", "other.a", "other.a")):
+            self.assertIn("offset", client.request(subject, "local").json())
+            answer = placed.kafka(self.cluster[2], "CreateTopics",
+                                  topics=[new_topic(name, subjects)])
+            self.assertEqual(answer["topics"][0]["error_code"], 0)
+            self.cluster.barrier()
+            self.assertEqual(client.request(subject, "shared").json()["offset"], 0, name)
 
 
 if __name__ == "__main__":

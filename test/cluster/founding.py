@@ -405,11 +405,6 @@ class SettingsTest(FakeJavaCase):
         self.assertIn("waiting for its cluster", done.stderr)
         self.assertNotIn("login", done.stderr)
 
-    def test_the_topics_of_the_file_are_called_local(self):
-        (node,) = self.nodes(1, kafka="topics { orders {}, visits {} }")
-        self.assertRegex("".join(node.start().lines),
-                         "only on this node and are not replicated.* count=2 first=orders")
-
     def test_open_ports_are_named(self):
         (node,) = self.nodes(1, more="authorization { token: t }")
         node.config = node.config.replace(f"  listen: 127.0.0.1:{node.route_port}",

@@ -63,9 +63,9 @@ class ClusterTest(unittest.TestCase):
 class LocalTopicTest(unittest.TestCase):
     def test_a_message_is_stored_once_if_the_peers_bind_its_subject_too(self):
         ports = {node: leatd.free_port() for node in (1, 2, 3)}
-        cluster = trio.start(self, config=lambda node: (
-            f"mqtt {{ listen: 127.0.0.1:{ports[node]} }}\n"
-            'kafka { topics { t { nats.subjects: ["t.>"] } } }'))
+        cluster = self.enterContext(contextlib.closing(trio.Trio(
+            config=lambda node: f"mqtt {{ listen: 127.0.0.1:{ports[node]} }}")))
+        cluster.start_with_local_topics('t { nats.subjects: ["t.>"] }')
         for words in ("create", "t"), ("config", "t", "nats.subjects=t.>"):
             self.assertEqual(command.run(cluster[1].address, "topic", *words).code, command.OK)
         cluster.barrier()

@@ -237,6 +237,16 @@ class Trio:
         self.wait_live(*down)
         return self
 
+    def start_with_local_topics(self, topics):
+        """Starts the nodes after each has declared these topics as a standalone server."""
+        for node in self:
+            config, settings = node.config, node.settings
+            node.config = f"kafka {{ topics {{ {topics} }} }}"
+            node.settings = f"node.id={node.id}\nlisteners=PLAINTEXT://{node.address}\n"
+            node.start().stop()
+            node.config, node.settings = config, settings + "leat.cluster.member=broker\n"
+        return self.start()
+
     def wait_live(self, *nodes):
         """Waits until the nodes are unfenced, all running nodes know it, and the routes are up."""
         ids = {self[node].id for node in nodes}

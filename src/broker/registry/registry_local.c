@@ -88,8 +88,8 @@ static bool may_have(const struct broker_registry *registry,
     return false;
 }
 
-/* Implements cluster_create_holder_fn. */
-static int32_t holder_find(struct core *core, const struct cluster_image *image, struct slice name)
+int32_t broker_registry_local_holder(struct core *core, const struct cluster_image *image,
+                                     struct slice name)
 {
     const struct broker *broker = broker_of(core);
     const struct broker_topic *local = broker_topic_find(core, BROKER_SCOPE_LOCAL, name);
@@ -122,5 +122,5 @@ void broker_registry_local_guard(struct core *core)
     while (topic && topic->internal)
         topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name);
     broker->registry->had_local_topics = topic != NULL;
-    cluster_create_guard(broker->cluster, holder_find, topic != NULL);
+    cluster_create_guard(broker->cluster, broker_registry_local_holder, topic != NULL);
 }

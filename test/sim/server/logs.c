@@ -93,8 +93,7 @@ static void topic_create(struct sim *sim, const struct log *log)
     host_wake(&c->host);
 }
 
-/* A server creates the topics of its configuration file when it starts. In a cluster they are local
- * topics, which must leave all messages to the cluster's topics with the same subjects. */
+/* A server creates the topics of its configuration file when it starts. */
 static void topics_write(struct sim *sim)
 {
     struct kafka_create_topics_request_config setting;
@@ -106,13 +105,46 @@ static void topics_write(struct sim *sim)
             continue;
         text_add_format(block, "%s { partitions: 1\n", log->name);
         for (struct slice lines = text_slice(&log->extra); setting_next(&lines, &setting);)
-            if (sim->site.cluster_count == 0 || slice_equal_text(setting.name, "nats.subjects"))
-                text_add_format(block, "%.*s: \"%.*s\"\n", (int)setting.name.size,
-                                (const char *)setting.name.data, (int)setting.value.size,
-                                (const char *)setting.value.data);
+            text_add_format(block, "%.*s: \"%.*s\"\n", (int)setting.name.size,
+                            (const char *)setting.name.data, (int)setting.value.size,
+                            (const char *)setting.value.data);
         text_add_text(block, "}\n");
     }
     text_add_text(block, "}\n");
+}
+
+static void local_created(struct broker_call *call)
+{
+    CHECK(call->err == ERR_OK);
+    call->done = NULL;
+}
+
+static const char *local_lack(struct sim *sim, void *arg)
+{
+    return ((struct broker_call *)arg)->done ? "a local topic has not been created" : NULL;
+}
+
+/* Nodes may have local topics from their standalone time, which must leave all messages to the
+ * cluster's topics with the same subjects. */
+static void locals_create(struct sim *sim, const struct log *log)
+{
+    struct kafka_create_topics_request_config setting;
+    struct broker_setting_pair subjects = {0};
+    for (struct slice lines = text_slice(&log->extra); setting_next(&lines, &setting);)
+        if (slice_equal_text(setting.name, "nats.subjects"))
+            subjects = (struct broker_setting_pair){setting.name, setting.value};
+    for (int32_t id = 1; id <= sim->hub_count; id++) {
+        struct host *host = &sim->site.members[id].host;
+        struct broker_topic_create create = {.call.done = local_created,
+                                             .name = slice_text(log->name),
+                                             .partition_count = 1,
+                                             .replication_factor = -1,
+                                             .settings = &subjects,
+                                             .setting_count = subjects.name.size > 0};
+        broker_topic_create(host->core, &create);
+        host_wake(host);
+        sim_await(sim, local_lack, &create.call);
+    }
 }
 
 static const char *registry_lack(struct sim *sim, void *arg)
@@ -137,7 +169,8 @@ static void stream_create(struct sim *sim, const struct log *log)
 
 void logs_create(struct sim *sim)
 {
-    if (sim->site.cluster_count == 0 || sim_dice(sim, 4) == 0)
+    bool has_locals = sim->site.cluster_count > 0 && sim_dice(sim, 4) == 0;
+    if (sim->site.cluster_count == 0)
         topics_write(sim);
     text_add_text(&sim->kafka_block,
                   "transaction.abort.timed.out.transaction.cleanup.interval.ms: 500\n");
@@ -146,6 +179,8 @@ void logs_create(struct sim *sim)
         sim_await(sim, registry_lack, NULL);
     for (unsigned i = 0; log_at(sim, i); i++) {
         const struct log *log = log_at(sim, i);
+        if (has_locals && !log->is_stream)
+            locals_create(sim, log);
         if (log->is_stream)
             stream_create(sim, log);
         else if (sim->site.cluster_count > 0)
