@@ -33,7 +33,7 @@ class MergesTest(tables.TableCase):
         self.create(select.replace(" raw", " more"))
         for i in range(16):
             if i == 8:
-                self.create(select, verb="CREATE OR REPLACE")
+                self.create(select, tables.KEEP, "CREATE OR REPLACE")
             sign = "-" * (i % 2)
             self.commit([{} if i == 3 else {
                 "id": i - 2**63, "score": i / 4, "note": "ü" * i, "paid": i % 3 == 0, "more": [i],
@@ -162,8 +162,8 @@ class PartitionsTest(tables.TableCase):
         self.assertEqual(found, {"leat_hour_2": {None, -1, 0, 474790, 474791, 474792, 474816},
                                  "leat_day_2": days, "leat_month_2": months,
                                  "leat_day_3": days, "leat_month_3": months})
-        self.refused(self.statement("SELECT n, day FROM orders", verb="CREATE OR REPLACE"), 400,
-                     "by which it has been partitioned cannot be dropped")
+        self.refused(self.statement("SELECT n, day FROM orders", tables.KEEP, "CREATE OR REPLACE"),
+                     400, "by which it has been partitioned cannot be dropped")
 
     def test_partitions_are_merged_and_expire(self):
         self.partition_by("day(day)", ", snapshots = 2")

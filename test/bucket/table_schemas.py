@@ -275,7 +275,7 @@ class ChangesTest(SchemaCase):
         self.assertIn(advice, self.status()["reason"])
         self.assert_rows([(1, 1)] * 2)
         self.rows("CREATE SOURCE orders (n INTEGER, x TEXT)")
-        self.create(f"SELECT n, {advice} FROM orders", verb="CREATE OR REPLACE")
+        self.create(f"SELECT n, {advice} FROM orders", tables.KEEP, "CREATE OR REPLACE")
         self.expect((1, 1, None), (1, 1, None), (2, None, "two"))
 
     def test_changes_that_a_column_cannot_follow(self):
@@ -299,7 +299,7 @@ class ChangesTest(SchemaCase):
             self.rows(self.statement(
                 f"SELECT {kept[0] if kept else 'CAST(NULL AS INTEGER) AS x'}, "
                 f"CAST(_value ->> '{[*second][-1]}' AS TEXT) AS x_2 FROM in{i}",
-                verb="CREATE OR REPLACE").replace("INTO t", f"INTO t{i}"))
+                tables.KEEP, "CREATE OR REPLACE").replace("INTO t", f"INTO t{i}"))
             self.until(state="running", records_out=1)
             self.rows("DROP SINK lake")
 

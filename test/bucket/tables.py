@@ -33,6 +33,7 @@ from upgrade import make
 WAIT_S = 60 * case.SLOWER
 KILLS = int(os.environ.get("LEAT_TABLE_KILLS", "0"))  # in each test of kills, at least
 SAMPLE = pathlib.Path(__file__).parents[1] / "upgrade/iceberg-sink-killed.tar.xz"
+KEEP = ", keep_old_rows = true"
 SELECT = "SELECT _partition AS part, _offset, CAST(n AS INTEGER) AS n FROM orders"
 TYPES = ("id INTEGER, score REAL, note TEXT, paid BOOLEAN, more JSON, at TIMESTAMP(6), day DATE, "
          "small DECIMAL(5, 2), middle DECIMAL(18, 0), total DECIMAL(20, 4), huge DECIMAL(38, 10), "
@@ -254,12 +255,12 @@ class RowsTest(TableCase):
         self.make_topic()
         self.rows("CREATE SOURCE orders (a INTEGER, b TEXT, c INTEGER)")
         for i, columns in enumerate(("a, b", "c, a", "a, b, c")):
-            self.create(f"SELECT {columns} FROM orders", verb="CREATE OR REPLACE")
+            self.create(f"SELECT {columns} FROM orders", KEEP, "CREATE OR REPLACE")
             self.send([{"a": i, "b": f"b{i}", "c": -i}])
             self.until(state="running", records_out=i + 1)
         self.assertEqual([field["id"] for field in self.table().fields], [1, 4, 3])
         self.assert_rows([(0, None, None), (1, None, -1), (2, "b2", -2)])
-        self.refused(self.statement("SELECT b AS a FROM orders", verb="CREATE OR REPLACE"), 400,
+        self.refused(self.statement("SELECT b AS a FROM orders", KEEP, "CREATE OR REPLACE"), 400,
                      "column a has the type long, which cannot become string")
 
     def test_old_snapshots_expire_with_their_objects(self):

@@ -56,8 +56,10 @@ class SinkCase(unittest.TestCase):
             return sql.Answer(web.getresponse())
 
     def define(self, more=""):
-        trio.until(lambda: self.sql(CREATE.format(more)).status == 200,
-                   lambda: self.sql(CREATE.format(more)).text)
+        create = CREATE.format(more)
+        if more:
+            create = create.replace("commit", "keep_old_rows = true, commit")
+        trio.until(lambda: self.sql(create).status == 200, lambda: self.sql(create).text)
 
     def status(self):
         return (self.sql("SELECT * FROM sys.queries").rows or [{}])[0]

@@ -10,6 +10,8 @@ WAIT_S = 60 * case.SLOWER
 class SinkCase(streaming.StreamingCase):
     """Each test has an input `topic`, and a `name` for its sink."""
 
+    kafka = "log.retention.ms: -1"
+
     def setUp(self):
         super().setUp()
         self.topic = self.make_topic(1, name=self.topic_name().replace("-", "_"))

@@ -13,6 +13,7 @@ from lib import leatd
 from lib import rights
 from seams import masks
 
+REBUILD = ", rebuild = true, keep_old_rows = true"
 MARKER = masks.MARKER.encode()
 SIZE, TIME = "max.message.bytes", "message.timestamp.after.max.ms"
 SETTINGS = {SIZE: 2**31 - 1, TIME: 2**63 - 1}
@@ -224,7 +225,7 @@ class PathsTest(LettersCase):
         self.topic(other)
         self.mask()
         self.mask(None, "unrelated", topic="unrelated")
-        self.assertEqual(self.define(self.view, other, ", rebuild = true"), 200)
+        self.assertEqual(self.define(self.view, other, REBUILD), 200)
         self.wait_refused("READ on that source")
         self.restart()
         self.assertNotEqual(self.fetched(self.kafka("bob")), masks.REFUSED)
@@ -233,7 +234,7 @@ class PathsTest(LettersCase):
         self.admin.ask("DeleteTopics", topics=[{"name": self.dead}], timeout_ms=30000)
         self.sql(f"ALTER MATERIALIZED VIEW {self.view} RESUME", "admin")
         case.eventually(lambda: self.fetched(self.ana) == b"", masks.TIMEOUT_S)
-        self.assertEqual(self.define(self.view, self.name, ", rebuild = true"), 200)
+        self.assertEqual(self.define(self.view, self.name, REBUILD), 200)
         self.wait_refused("READ on that source")
         self.wait_clear("bob")
 

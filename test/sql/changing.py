@@ -298,7 +298,7 @@ class OutputTest(ChangingCase):
         self.becomes("SELECT _key, _subject, _timestamp, _headers ->> 'h', v FROM LATEST(parts)",
                      [("i2", "parts.b", 7, "b", 7)])
         self.sink("plain", select.replace("sum", "count"), "envelope = 'debezium'",
-                  "rebuild = true")
+                  "rebuild = true", "keep_old_rows = true")
         self.until("plain_sink", records_out=5)
         self.assertEqual(self.history("plain")[4][1]["after"], {"k": "b", "v": 1})
 
@@ -341,8 +341,8 @@ class OutputTest(ChangingCase):
         self.view("paired", select.format("a.id"))
         self.until("paired", records_out=1)
         self.pause("paired")
-        self.rows("CREATE OR REPLACE MATERIALIZED VIEW paired WITH (rebuild = true) AS "
-                  + select.format("a.id + l.v"))
+        self.rows("CREATE OR REPLACE MATERIALIZED VIEW paired "
+                  "WITH (rebuild = true, keep_old_rows = true) AS " + select.format("a.id + l.v"))
         self.append("pairs", 0, [{"id": 2}])
         self.rows("ALTER MATERIALIZED VIEW paired RESUME")
         self.becomes("SELECT n FROM paired", [(1,), (7,)])

@@ -146,8 +146,8 @@ class FormatTest(EncodedCase):
                                  ("name, id", {"name": 2, "id": 1}),
                                  ("ratio, name AS id", {"ratio": 4, "id": 5}),
                                  ("ok, ratio", {"ok": 6, "ratio": 4})):
-            self.rows("CREATE OR REPLACE MATERIALIZED VIEW numbered WITH (format = 'protobuf') AS "
-                      f"SELECT {columns} FROM {topic}")
+            self.rows("CREATE OR REPLACE MATERIALIZED VIEW numbered WITH (format = 'protobuf', "
+                      f"keep_old_rows = true) AS SELECT {columns} FROM {topic}")
             text = self.registry("/subjects/numbered-value/versions/latest")["schema"]
             self.assertEqual({name: int(number)
                               for name, number in re.findall(r"(\w+) = (\d+);", text)}, numbers)
@@ -155,8 +155,9 @@ class FormatTest(EncodedCase):
     def test_an_incompatible_replacement_changes_nothing(self):
         topic = self.source(COLUMNS, ROW)
         self.view("steady", f"SELECT id FROM {topic}", ", format = 'avro'", records_out=1)
-        self.refused("CREATE OR REPLACE MATERIALIZED VIEW steady WITH (format = 'avro') AS "
-                     f"SELECT name AS id FROM {topic}", 400, "subject steady-value")
+        self.refused("CREATE OR REPLACE MATERIALIZED VIEW steady WITH (format = 'avro', "
+                     f"keep_old_rows = true) AS SELECT name AS id FROM {topic}", 400,
+                     "subject steady-value")
         self.put(topic.strip('"'), {"id": 1})
         self.until("steady", records_out=2)
         self.assertEqual(self.table("SELECT id FROM steady"), [[0], [1]])

@@ -12,6 +12,7 @@ from lib import case
 
 ROUNDS = int(os.environ.get("LEAT_REBUILDS", "3"))
 REBUILD = "rebuild = true"
+KEEP = "keep_old_rows = true"
 
 
 class ReplacingCase(pipelines.PipelineCase):
@@ -40,7 +41,7 @@ class KeepTest(ReplacingCase):
         self.refused(self.statement("summed", "SELECT sum(s) * 2 AS t FROM rounded"), 400,
                      "Add the option rebuild")
         self.assertIn("summed reads the column s, which is NULL",
-                      self.define("rounded", select.format(0, "other"))["message"])
+                      self.define("rounded", select.format(0, "other"), KEEP)["message"])
 
     def test_a_fold_keeps_its_state_without_its_input(self):
         self.make_topic(name="sales")
@@ -144,6 +145,71 @@ class KeepTest(ReplacingCase):
         self.assertEqual(self.records("by_key")[2:], [("b", None), ("x", {"c": 1})])
 
 
+class OldRowsTest(ReplacingCase):
+    def refused_for_old_rows(self, alternative, *arguments, **options):
+        self.refused(self.statement(*arguments, **options), 400, f"{KEEP} to keep them, or "
+                     f"{alternative}")
+
+    def test_a_state_that_another_filter_has_computed(self):
+        self.make_topic(name="parcels")
+        self.append("parcels", 0, [{"k": "a", "v": n} for n in range(1, 5)])
+        selects = {
+            "counts": "SELECT k, count(*) AS v FROM parcels {} GROUP BY k",
+            "least": "SELECT v FROM (SELECT v, row_number() OVER (ORDER BY v) AS n "
+                     "FROM parcels {}) WHERE n = 1"}
+        for name, select in selects.items():
+            self.define(name, select.format(""))
+            self.until(name, records_in=4)
+            self.refused_for_old_rows(REBUILD, name, select.format("WHERE v > 2"))
+            self.define(name, select.format("\n/* the same */"), "on_error = 'skip'")
+            self.define(name, select.format("WHERE v > 2"), REBUILD)
+        self.becomes("SELECT counts.v AS c, least.v FROM counts, least", [(2, 3)])
+        self.define("counts", selects["counts"].format("WHERE v > 9"), KEEP)
+        self.append("parcels", 0, [{"k": "a", "v": 9}, {"k": "a", "v": 10}])
+        self.becomes("SELECT v FROM counts", [(3,)])
+
+    def test_windows_that_have_been_written(self):
+        self.timed("prices", 1)
+        self.append("prices", 0, [{"ts": ts, "v": 1} for ts in (0, 1000)])
+        summed = "SELECT sum(v) * {} AS s FROM TUMBLE(prices, ts, 1000) GROUP BY window_start"
+        self.define("gross", summed.format(191))
+        self.until("gross", records_out=1)
+        for options in (), (REBUILD,), (REBUILD, "start = 'earliest'"):
+            self.refused_for_old_rows("drop the view", "gross", summed.format(119), *options)
+        self.assertIn("stay as they are",
+                      self.define("gross", summed.format(191), REBUILD)["message"])
+        self.define("gross", summed.format(119), KEEP)
+        self.append("prices", 0, [{"ts": 2000, "v": 1}])
+        self.becomes("SELECT s FROM gross", [(119,), (191,)])
+
+    def test_keys_that_a_sink_has_written(self):
+        self.make_topic(name="visits")
+        self.make_topic(settings={"cleanup.policy": "compact"}, name="visitors")
+        self.append("visits", 0, [{"k": "a"}])
+        counted = "SELECT k, count(*) {} AS n FROM visits {} GROUP BY k"
+        self.define("counting", counted.format("", ""), into="visitors")
+        self.define("counting", counted.format("+ 1", ""), into="visitors")
+        for options in (), (REBUILD,):
+            self.refused_for_old_rows("drop the sink", "counting",
+                                      counted.format("", "WHERE k > 'a'"), *options,
+                                      into="visitors")
+
+    def test_the_same_text_over_another_source_or_plain_view(self):
+        self.make_topic(name="net")
+        source = "CREATE OR REPLACE SOURCE net (v INT, tax AS v * {}, gross AS v + tax{})"
+        plain = "CREATE OR REPLACE VIEW taxed AS SELECT gross FROM net WHERE v > {}"
+        select = "SELECT gross FROM taxed"
+        self.rows(source.format(1, ""))
+        self.rows(plain.format(0))
+        self.define("billed", select)
+        self.rows(source.format(1, ", unused TEXT"))
+        self.define("billed", select)
+        for change in source.format(2, ""), plain.format(1):
+            self.rows(change)
+            self.refused_for_old_rows("drop the view", "billed", select)
+            self.define("billed", select, KEEP)
+
+
 class RebuildTest(ReplacingCase):
     def disturb(self, name):
         """Kills the server after some steps of the rebuild, or before the first."""
@@ -178,8 +244,8 @@ class RebuildTest(ReplacingCase):
                 self.append("ticks", partition, [{"ts": ts} for ts in range(
                     max(number * 3000 - 500, 0), number * 3000 + 2500)])
             self.until("per_second", backfilling=0, lag=0, records_out=number * 3 + 2)
-            self.define("per_second", counted.format(-1), REBUILD, into="seconds")
-            self.define("per_second", counted.format(number + 1), REBUILD, into="seconds")
+            self.define("per_second", counted.format(-1), REBUILD, KEEP, into="seconds")
+            self.define("per_second", counted.format(number + 1), REBUILD, KEEP, into="seconds")
             self.disturb("per_second")
         self.until("per_second", backfilling=0, dead_letters=0)
         self.assertEqual([json.loads(record.value()) for record in self.consume("seconds")], [
@@ -195,7 +261,7 @@ class RebuildTest(ReplacingCase):
                     "on_error = 'pause'")
         self.until("copied", state="paused", records_out=2)  # in the middle of a batch
         self.define("copied", "SELECT n FROM more UNION ALL SELECT coalesce(n, 3) FROM names",
-                    REBUILD)
+                    REBUILD, KEEP)
         self.becomes("SELECT n FROM copied", [(1,), (2,), (3,), (7,)])
 
 

@@ -11,8 +11,8 @@
 /* The level of the formats of registry entries and side logs that this version reads. Level 2 adds
  * the entries subjects/<id>, and mirrors and sources with a consumer. Level 3 adds Iceberg tables
  * that are merged or partitioned. Level 4 adds the records with the changes of consumers, and
- * the SQL functions of version 0.6. */
-#define BROKER_REGISTRY_NODE_LEVEL    4
+ * the SQL functions of version 0.6. Level 5 adds the SQL options of version 0.7. */
+#define BROKER_REGISTRY_NODE_LEVEL    5
 #define BROKER_REGISTRY_NODE_KEY_SIZE 32
 /* A node with this tag gets no streams, as in nats-server. */
 #define BROKER_REGISTRY_NODE_EXCLUDED "!jetstream"

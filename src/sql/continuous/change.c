@@ -439,6 +439,7 @@ static enum err check_server(struct continuous_change *change)
 
 #define LEVEL_OF_0_5 3
 #define LEVEL_OF_0_6 4
+#define LEVEL_OF_0_7 5
 
 /* A node of an earlier release would ignore a definition that it cannot parse. */
 static enum err check_releases(struct continuous_change *change)
@@ -460,6 +461,8 @@ static enum err check_releases(struct continuous_change *change)
         err = broker_registry_node_check_level(continuous->core, LEVEL_OF_0_6, feature, &why);
     /* The planner itself finds out whether a node of 0.4 can run a plan of 0.5. */
     change->meaning = err ? PLAN_MEANING_0_5 : PLAN_MEANING_NEWEST;
+    if (!err && statement->is_after_0_6)
+        err = broker_registry_node_check_level(continuous->core, LEVEL_OF_0_7, feature, &why);
     if (err == ERR_NO_MEMORY)
         return continuous_change_fail_for_memory(change);
     return (err && needs_0_6) || (change->is_legacy && syntax_is_extended(statement)) ||

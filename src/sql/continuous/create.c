@@ -458,7 +458,9 @@ static enum err check(struct continuous_change *change)
         err = continuous_sink_find(change->continuous->core, &change->draft)->check(change);
     for (size_t i = 0; i < change->draft.input_count && !err; i++)
         err = continuous_change_check_shared(change, &change->draft.inputs[i]);
-    return err ? err : check_cycles(change);
+    if (!err)
+        err = check_cycles(change);
+    return !err && change->query ? continuous_replace_check_rows(change) : err;
 }
 
 static void explain(struct continuous_change *change)

@@ -87,20 +87,74 @@ static enum err rebuild(struct continuous_change *change)
     draft->generations[draft->generation++] = layout;
     draft->partition_count = old->partition_count;
     draft->serial = MAX(core_wall_ms(change->continuous->core), change->continuous->serial + 1);
-    if (before->is_changing && change->statement.object == SYNTAX_SINK)
+    if (!after->is_changing && !change->result.message.text[0])
+        diag_set(&change->result.message, "The rows that it has already written stay as they are.");
+    else if (before->is_changing && change->statement.object == SYNTAX_SINK)
         diag_set(&change->result.message,
                  "Keys that only the previous query has written remain in the target.");
     return ERR_OK;
 }
 
-static bool has_same_rows(const struct syntax_statement *a, const struct syntax_statement *b)
+static bool has_same_options(const struct syntax_options *a, const struct syntax_options *b)
 {
-    return slice_equal(a->select, b->select) &&
-           a->options.typed_output == b->options.typed_output &&
-           a->options.dialect == b->options.dialect &&
-           slice_equal(a->options.time_zone, b->options.time_zone) &&
-           a->options.encoding == b->options.encoding && a->options.version == b->options.version &&
-           slice_equal(a->options.subject, b->options.subject);
+    return a->typed_output == b->typed_output && a->dialect == b->dialect &&
+           slice_equal(a->time_zone, b->time_zone) && a->encoding == b->encoding &&
+           a->version == b->version && slice_equal(a->subject, b->subject);
+}
+
+static bool has_same_rows(const struct operator_plan *plan, const struct operator_plan *earlier)
+{
+    return operator_plan_has_same_select(plan, earlier) &&
+           has_same_options(&operator_plan_summary(plan)->statement->options,
+                            &operator_plan_summary(earlier)->statement->options);
+}
+
+/* Only a view with one task can tell which rows of its target it has written. */
+static bool can_rebuild_all(const struct continuous_change *change)
+{
+    return change->statement.object == SYNTAX_VIEW && change->statement.options.parallelism == 1 &&
+           operator_plan_summary(change->plan)->is_changing;
+}
+
+/* Returns true if neither the target nor the state will differ from those of a new query. */
+static bool corrects_all(const struct continuous_change *change)
+{
+    const struct operator_plan *plan = change->plan, *earlier = change->query->plan;
+    const struct operator_summary *after = operator_plan_summary(plan);
+    const struct syntax_options *options = &change->statement.options;
+    const struct syntax_options *old = &change->query->definition->statement.options;
+    bool has_same_columns = operator_plan_has_same_columns(plan, earlier);
+    if (has_same_columns && has_same_rows(plan, earlier))
+        return true;
+    if (continuous_replace_rebuilds(change))
+        return can_rebuild_all(change);
+    /* Messages that have been sent are not rows of a target. */
+    bool only_sends = !after->is_changing && (options->connector == SYNTAX_CONNECTOR_HTTP ||
+                                              options->connector == SYNTAX_CONNECTOR_MQTT);
+    if (only_sends && strcmp(after->kind, "pass") == 0)
+        return true;
+    if (!has_same_columns || !slice_equal(options->time_zone, old->time_zone) ||
+        !operator_plan_has_same_state(plan, earlier))
+        return false;
+    if (strcmp(after->kind, "chain") == 0) /* it continues only with the same stages */
+        return true;
+    return only_sends || (after->can_restate && options->envelope != SYNTAX_ENVELOPE_DEBEZIUM);
+}
+
+/* A sink that follows a schema replaces itself, to add a column that earlier records lack. */
+enum err continuous_replace_check_rows(struct continuous_change *change)
+{
+    if (change->statement.options.keeps_old_rows || change->request.addition ||
+        corrects_all(change))
+        return ERR_OK;
+    return continuous_change_fail(
+        change, ERR_INVALID,
+        "This replacement would leave rows or state of the previous statement. Add the option "
+        "keep_old_rows = true to keep them, or %s.",
+        can_rebuild_all(change) ? "rebuild = true to compute all rows again"
+        : change->statement.object == SYNTAX_VIEW
+            ? "drop the view and create it again to compute all rows again"
+            : "drop the sink and create it again with an empty target");
 }
 
 /* A reader keeps the types that the columns had when it was created. Earlier releases let a view
@@ -160,7 +214,6 @@ enum err continuous_replace_check(struct continuous_change *change)
             "it again%s.",
             can_rebuild ? ", or add the option rebuild = true" : "");
     change->draft.revision +=
-        after->can_restate &&
-        !has_same_rows(operator_plan_summary(change->query->plan)->statement, after->statement);
+        after->can_restate && !has_same_rows(change->plan, change->query->plan);
     return ERR_OK;
 }

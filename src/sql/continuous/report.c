@@ -150,6 +150,7 @@ static void version_add(struct query_rows *rows, const struct continuous_definit
     bool is_newest =
         definition->statement.is_after_0_5 || operator_plan_is_after_0_5(definition->plan);
     const char *version = continuous_definition_is_legacy(definition) ? "0.3"
+                          : definition->statement.is_after_0_6        ? "0.7"
                           : is_newest                                 ? "0.6"
                           : is_new                                    ? "0.5"
                                                                       : "0.4";

@@ -61,3 +61,6 @@ NODISCARD enum err continuous_replace_input(struct continuous_change *change,
                                             const struct query_source *source, size_t index);
 /* Checks that the draft may replace the query, and notes in it what the tasks must do. */
 NODISCARD enum err continuous_replace_check(struct continuous_change *change);
+/* Fails the change if rows or state of the previous statement would remain without the option
+ * keep_old_rows. */
+NODISCARD enum err continuous_replace_check_rows(struct continuous_change *change);

@@ -84,6 +84,16 @@ const struct query_fields *operator_plan_input_fields(const struct operator_plan
 bool operator_plan_uses_field(const struct operator_plan *plan, size_t input, size_t field);
 /* Returns true if the plan can continue with the positions and the state of the earlier one. */
 bool operator_plan_continues(const struct operator_plan *plan, const struct operator_plan *earlier);
+/* Returns true if both plans have the same SELECT, apart from blanks and comments. */
+bool operator_plan_has_same_select(const struct operator_plan *plan,
+                                   const struct operator_plan *earlier);
+/* Returns false if a source now gives other values to a column that the earlier plan used. */
+bool operator_plan_has_same_columns(const struct operator_plan *plan,
+                                    const struct operator_plan *earlier);
+/* For a plan that continues the earlier one, and has the same columns: returns true if it would
+ * have computed the same state from the records so far. */
+bool operator_plan_has_same_state(const struct operator_plan *plan,
+                                  const struct operator_plan *earlier);
 /* Returns a column that the reader takes from the input, and that the view's new plan lacks or
  * writes in a type that the reader would round. Returns NULL if there is none. */
 const char *operator_plan_lost_column(const struct operator_plan *reader, size_t input,

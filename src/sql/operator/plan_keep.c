@@ -165,6 +165,100 @@ static bool is_same_type(struct syntax_data_type a, struct syntax_data_type b)
     return a.kind == b.kind && a.precision == b.precision && a.scale == b.scale;
 }
 
+bool operator_plan_has_same_select(const struct operator_plan *plan,
+                                   const struct operator_plan *earlier)
+{
+    return is_alike(plan->summary.statement->select, earlier->summary.statement->select);
+}
+
+static bool is_same_text(const char *a, const char *b)
+{
+    return strcmp(a ? a : "", b ? b : "") == 0;
+}
+
+/* A type that comes from a sample may change by itself. */
+static bool is_same_field(const struct query_field *a, const struct query_field *b)
+{
+    bool are_declared = a->type.kind != SYNTAX_ANY && b->type.kind != SYNTAX_ANY &&
+                        !a->is_inferred && !b->is_inferred;
+    return is_same_text(a->computed, b->computed) &&
+           (!are_declared || (is_same_type(a->type, b->type) && a->format == b->format));
+}
+
+/* A computed column may use any earlier one, so all of those count as used. */
+static bool has_same_fields(const struct operator_source *source,
+                            const struct operator_source *earlier)
+{
+    bool is_computed = false, is_same = true;
+    for (size_t i = earlier->fields.count; is_same && i-- > 0;) {
+        const struct query_field *old = &earlier->fields.list[i];
+        const struct query_field *new = query_fields_find(&source->fields, slice_text(old->name));
+        bool is_used = is_computed;
+        for (size_t j = 0; j < earlier->used_count; j++)
+            is_used |= earlier->used[j] == QUERY_COLUMN_FIELDS + (int)i;
+        is_computed |= is_used && old->computed;
+        is_same = !is_used || !new || is_same_field(old, new);
+    }
+    return is_same && is_same_text(source->fields.time_zone, earlier->fields.time_zone);
+}
+
+bool operator_plan_has_same_columns(const struct operator_plan *plan,
+                                    const struct operator_plan *earlier)
+{
+    for (size_t i = 0; i < plan->summary.input_count; i++)
+        for (size_t j = 0; j < earlier->summary.input_count; j++)
+            if (slice_equal(plan->summary.inputs[i].name, earlier->summary.inputs[j].name) &&
+                (plan->summary.input_count != earlier->summary.input_count || i == j) &&
+                !has_same_fields(&plan->sources[i], &earlier->sources[j]))
+                return false;
+    return true;
+}
+
+/* Splits the SQL at the first use of a keyword outside parentheses. Returns the part before it. */
+static struct slice cut_at(struct slice *sql, const char *keyword)
+{
+    const uint8_t *start = sql->data;
+    int depth = 0;
+    for (struct syntax_token token; (token = syntax_token_next(sql)).kind;) {
+        depth += syntax_token_is(&token, "(") - syntax_token_is(&token, ")");
+        if (depth == 0 && syntax_token_is(&token, keyword))
+            break;
+    }
+    return slice_make(start, (size_t)(sql->data - start));
+}
+
+/* Returns true if the SQL has only SELECT and FROM, with one table or subquery at each level. */
+static bool reads_all(struct slice sql)
+{
+    bool is_in_list = false;
+    for (struct syntax_token token; (token = syntax_token_next(&sql)).kind;) {
+        if (syntax_token_is(&token, "SELECT FROM"))
+            is_in_list = syntax_token_is(&token, "SELECT");
+        else if (syntax_token_is(&token, "DISTINCT") ||
+                 (!is_in_list && syntax_token_is(&token, ", JOIN WHERE GROUP HAVING LIMIT UNION "
+                                                         "EXCEPT INTERSECT WITH")))
+            return false;
+    }
+    return true;
+}
+
+/* A pass has no state. The signature has all stages of a chain, and all slots of a fold. */
+bool operator_plan_has_same_state(const struct operator_plan *plan,
+                                  const struct operator_plan *earlier)
+{
+    if (plan->kind == OPERATOR_PASS || plan->kind == OPERATOR_CHAIN)
+        return true;
+    struct slice own = slice_text(plan->scan_sql), other = slice_text(earlier->scan_sql);
+    if (!plan->layout.data || !earlier->layout.data)
+        return is_alike(own, other);
+    if (reads_all(own) && reads_all(other))
+        return true;
+    bool has_same_head = is_alike(cut_at(&own, "SELECT"), cut_at(&other, "SELECT"));
+    (void)cut_at(&own, "FROM");
+    (void)cut_at(&other, "FROM");
+    return has_same_head && is_alike(own, other);
+}
+
 const char *operator_plan_lost_column(const struct operator_plan *reader, size_t input,
                                       const struct operator_plan *plan,
                                       const struct operator_plan *earlier)

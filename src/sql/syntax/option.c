@@ -71,8 +71,8 @@ static const char *option_set(struct syntax_options *options, const struct synta
     if (!syntax_option_is(name, "idle") && !syntax_option_is(name, "ttl"))
         return "The options are start, idle, on_idle, on_error, parallelism, ttl, commit, "
                "typed_output, "
-               "dialect, time_zone, format, subject, version, envelope, rebuild, connector, "
-               "endpoint, batch, snapshots, "
+               "dialect, time_zone, format, subject, version, envelope, rebuild, keep_old_rows, "
+               "connector, endpoint, batch, snapshots, "
                "unencrypted, adopt, partition_by and retention.";
     return read_duration(value,
                          syntax_option_is(name, "ttl") ? &options->ttl_ms : &options->idle_ms) ||
@@ -245,6 +245,10 @@ const char *syntax_option_set(struct syntax_statement *statement, const struct s
         return flag_set(&options->typed_output, value);
     if (syntax_option_is(name, "rebuild"))
         return flag_set(&options->rebuild, value);
+    if (syntax_option_is(name, "keep_old_rows")) {
+        statement->is_after_0_6 = true;
+        return flag_set(&options->keeps_old_rows, value);
+    }
     if (syntax_option_is(name, "subject"))
         return string_set(&options->subject, value, arena);
     if (syntax_option_is(name, "version")) {

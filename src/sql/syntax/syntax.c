@@ -459,6 +459,8 @@ static void take_options(struct parser *parser)
             "The option subject needs format = 'avro' or 'protobuf', and version needs subject.");
     if (options->rebuild && !parser->statement->or_replace)
         refuse(parser, first, "The option rebuild needs CREATE OR REPLACE.");
+    if (options->keeps_old_rows && !parser->statement->or_replace)
+        refuse(parser, first, "The option keep_old_rows needs CREATE OR REPLACE.");
     check_connector(parser, first, commit_at);
 }
 
@@ -622,6 +624,7 @@ enum err syntax_parse(struct arena *arena, struct slice text, struct syntax_stat
          parser.at++)
         if (syntax_token_is_misread(peek(&parser)))
             statement.misread_offset = offset_here(&parser);
+    statement.is_after_0_5 |= statement.is_after_0_6;
     statement.is_after_0_4 |= statement.is_after_0_5;
     statement.is_extended |= statement.is_after_0_5;
     if (!parser.err)

@@ -130,6 +130,7 @@ struct syntax_options {
     int32_t version;               /* of the subject; 0: the latest */
     bool typed_output;             /* also set by an encoding other than JSON, and by a connector */
     bool rebuild;
+    bool keeps_old_rows;
     enum syntax_connector connector;
     struct slice endpoint;   /* of PostgreSQL; followed by a NUL */
     uint32_t batch_count;    /* the option batch: rows in a request; 0 sends each row alone */
@@ -184,6 +185,7 @@ struct syntax_statement {
     bool is_extended;  /* see syntax_is_extended() */
     bool is_after_0_4; /* version 0.4 cannot parse it */
     bool is_after_0_5; /* nor can version 0.5 */
+    bool is_after_0_6; /* nor can version 0.6 */
 };
 
 static inline bool syntax_is_continuous(const struct syntax_statement *statement)

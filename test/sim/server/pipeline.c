@@ -146,10 +146,12 @@ static void definition_send(struct pipeline *pipeline)
                pipeline->version, pipeline->more_columns ? pipeline->more_columns : "",
                pipeline->inputs[0]->name, ID_OF(""));
     struct text statement = {0}; /* it may be too long for FORMAT */
-    text_add_format(&statement, "CREATE OR REPLACE %s %s%s%s WITH (on_error = 'pause'%s%s) AS ",
-                    kind_of(pipeline), pipeline->name, pipeline->sink ? " INTO " : "",
-                    pipeline->sink ? pipeline->sink : "", pipeline->options.data,
-                    rebuilds ? ", rebuild = true" : "");
+    text_add_format(
+        &statement,
+        "CREATE OR REPLACE %s %s%s%s WITH (on_error = 'pause', keep_old_rows = true%s%s) AS ",
+        kind_of(pipeline), pipeline->name, pipeline->sink ? " INTO " : "",
+        pipeline->sink ? pipeline->sink : "", pipeline->options.data,
+        rebuilds ? ", rebuild = true" : "");
     calls_write(pipeline, pipeline->compute ? pipeline->select.data : filter, &statement);
     CHECK(!statement.failed);
     sql_client_send(&pipeline->client, statement.data);
