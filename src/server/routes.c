@@ -73,7 +73,9 @@ static void open_ports_report(const struct server_options *options)
         return;
     if (settings->cluster.is_self_managed)
         diag_set(&others, ", and use the controller's port %u and the replication port %u",
-                 settings->cluster.own.port, settings->cluster.own.port + 1u);
+                 settings->cluster.own.port,
+                 2u * settings->cluster.own.port -
+                     server_address_port(&settings->nats_route.address.socket));
     log_warn(options->logger, "server",
              "clients must log in, but any host may open a route and reach every account%s: set "
              "authorization or tls in the block 'cluster'",

@@ -31,6 +31,7 @@
 #include "server/secure.h"
 #include "server/settings/sasl.h"
 #include "server/settings/settings_jetstream.h"
+#include "server/settings/settings_setup.h"
 #include "server/setup/setup.h"
 #include "server/state.h"
 #include "server/stop.h"
@@ -222,7 +223,8 @@ static enum err open_kafka_listener(struct server *server,
     if (!err)
         err = kafka_listen(server->kafka, &options, out, diag);
     if (err)
-        server_address_complain("Kafka", &address, false, diag);
+        server_address_complain(options.has_both_families ? SERVER_SETTINGS_SETUP_PORT : "Kafka",
+                                &address, false, diag);
     else if (wanted->tls)
         server->secured[server->secure.count - 1] = *out;
     server->listener_count += err == ERR_OK;

@@ -49,6 +49,14 @@ class JetStreamTest(gateways.Case):
                 self.use(client)
                 self.assertEqual(client.must("STREAM.NAMES")["streams"], ["S", "T"])
 
+    def test_a_region_of_one_server_with_a_route_to_itself(self):
+        (node,), _ = self.regions("L", "L", config=lambda node: enabled(node) + (
+            f'cluster {{ name: {node.region}, listen: 127.0.0.1:{node.route_port}, '
+            f'routes: ["nats-route://0.0.0.0:{node.route_port}"] }}'))
+        client = self.user(node)
+        create(client, "S", placement={"cluster": "R1"})
+        self.use(client)
+
     def test_the_accounts_of_an_operator(self):
         nodes = gateways.nodes_of(self.regions("L", "L", config=lambda node: enabled(node) +
                                                pushes.configuration(node.folder / "jwt")))

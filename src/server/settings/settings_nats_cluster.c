@@ -367,11 +367,26 @@ static bool has_tls_files(struct server_settings *settings, const struct conf_so
     return true;
 }
 
+/* nats-server demands a route even for a region of one server, which then lists itself. A node that
+ * has joined a cluster as its seed stays there. */
+static bool is_region_of_one(struct server_settings *settings, const struct conf_source *source)
+{
+    const struct nats_config_cluster *cluster = &settings->nats->cluster;
+    return settings->nats->gateway && cluster->route_count == 1 && !settings->nats_route.is_seed &&
+           server_settings_setup_is_wanted(settings) &&
+           server_settings_setup_is_this_machine(cluster->routes->host) &&
+           cluster->routes->port == server_address_port(&settings->nats_route.address.socket) &&
+           server_settings_setup_stored_id(settings, source) == 0;
+}
+
 const char *server_settings_nats_cluster_objection(struct server_settings *settings,
                                                    const struct conf_source *source)
 {
     const struct server_tls *tls = settings->nats_route.tls;
     const struct nats_config *config = settings->nats;
+    if (config->cluster.is_on && is_region_of_one(settings, source))
+        return "its only route leads to itself, so this server is a region with its own JetStream: "
+               "to found or join a cluster, add the other routes or 'seed: true' to the block";
     if (!config->cluster.is_on || is_asked_for(settings))
         return NULL;
     if (server_settings_setup_is_wanted(settings))
@@ -419,6 +434,7 @@ enum err server_settings_nats_cluster_finish(struct server_settings *settings, s
         server_diagnostics_ignored_once(&settings->report, place->line ? "cluster" : place->file,
                                         why, place);
         settings->nats_route.tls = settings->nats_route.tls_outgoing = NULL;
+        cluster->route_count = 0;
         return ERR_OK;
     }
     if (settings->nats_route.is_port)

@@ -2,11 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // With routes on port p, the controller listens on p + 1 and replication on p + 2. Both use the
-// TLS and the authorization of the routes.
+// TLS and the authorization of the routes. Nodes of one machine often have adjacent route ports,
+// and then use ports that are further away.
 #include "server/settings/settings_setup.h"
 
 #include <netinet/in.h>
 #include <openssl/sha.h>
+#include <stdlib.h>
 
 #include "cluster/voters.h"
 #include "lib/base/base64.h"
@@ -16,14 +18,13 @@
 #include "server/settings/sasl.h"
 #include "server/settings/settings_cluster.h"
 
-#define REPLICATION        "REPLICATION"
-#define CONTROLLER_OFFSET  1
-#define REPLICATION_OFFSET 2
-#define SESSION_MS         2000
-#define HEARTBEAT_MS       250
-#define STALL_MS           500
-#define REPLICAS           3
-#define FRAME_SIZE_MAX     4096 /* of a login */
+#define REPLICATION    "REPLICATION"
+#define PORT_STEP_FAR  10000
+#define SESSION_MS     2000
+#define HEARTBEAT_MS   250
+#define STALL_MS       500
+#define REPLICAS       3
+#define FRAME_SIZE_MAX 4096 /* of a login */
 
 bool server_settings_setup_is_wanted(const struct server_settings *settings)
 {
@@ -47,8 +48,17 @@ void server_settings_setup_begin(struct server_settings *settings)
     };
 }
 
-/* Returns the id in cluster.properties, or 0. The server reports a file that it cannot read. */
-static int64_t stored_id(struct server_settings *settings, const struct conf_source *source)
+bool server_settings_setup_is_this_machine(struct slice host)
+{
+    static const char *const names[] = {"localhost", "127.0.0.1", "0.0.0.0", "::1", "::"};
+    bool is_found = false;
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        is_found |= slice_equal_text(host, names[i]);
+    return is_found;
+}
+
+int64_t server_settings_setup_stored_id(struct server_settings *settings,
+                                        const struct conf_source *source)
 {
     struct conf_properties properties;
     struct conf_text text = {.name = ""};
@@ -77,7 +87,8 @@ static enum err id_choose(struct server_settings *settings, const struct conf_so
     if (!name.data)
         return conf_complain(diag, &settings->cluster.place,
                              "jetstream cluster requires `server_name` to be set");
-    int64_t id = place ? settings->broker.node_id : stored_id(settings, source);
+    int64_t id =
+        place ? settings->broker.node_id : server_settings_setup_stored_id(settings, source);
     if (!place && id == 0)
         id = 1 + hash_murmur2(name) % (CLUSTER_VOTERS_ID_BASE - 1);
     if (id < 1 || id >= CLUSTER_VOTERS_ID_BASE)
@@ -199,33 +210,47 @@ static enum err super_user_add(struct server_settings *settings,
     return ERR_OK;
 }
 
+/* Returns the distance from the route port to the controller's, and from that to replication's. */
+static int port_step(const struct server_settings *settings, int port)
+{
+    const struct nats_config_cluster *cluster = &settings->nats->cluster;
+    for (size_t i = 0; i < cluster->route_count; i++) {
+        const struct nats_config_route *route = &cluster->routes[i];
+        if (route->port != port && abs(route->port - port) <= 2 &&
+            server_settings_setup_is_this_machine(route->host))
+            return port + 2 * PORT_STEP_FAR <= UINT16_MAX ? PORT_STEP_FAR : -PORT_STEP_FAR;
+    }
+    return 1;
+}
+
 /* Sets the addresses of the controller and of the replication listener. */
 static enum err addresses_choose(struct server_settings *settings,
                                  struct server_kafka_listener *listener, struct diag *diag)
 {
     const struct nats_config_cluster *routes = &settings->nats->cluster;
     struct server_settings_cluster *cluster = &settings->cluster;
-    unsigned port = server_address_port(&settings->nats_route.address.socket);
-    unsigned advertised = routes->advertise_port ? routes->advertise_port : port;
-    if (port == 0 || MAX(port, advertised) + REPLICATION_OFFSET > UINT16_MAX)
+    int port = server_address_port(&settings->nats_route.address.socket);
+    int advertised = routes->advertise_port ? routes->advertise_port : port;
+    int step = port_step(settings, port);
+    if (port == 0 || MAX(port, advertised) + 2 * step > UINT16_MAX || advertised + 2 * step <= 0)
         return conf_complain(diag, &cluster->place,
                              "a cluster with JetStream needs a fixed port for its routes, and "
                              "uses the next two ports for the controller and for replication");
     listener->address = settings->nats_route.address;
     /* The port has the same place in an IPv4 and an IPv6 address. */
     ((struct sockaddr_in *)&listener->address.socket)->sin_port =
-        htons((uint16_t)(port + REPLICATION_OFFSET));
+        htons((uint16_t)(port + 2 * step));
     cluster->own.listen_host =
         (const char *)arena_copy(&settings->arena,
                                  slice_text(server_settings_cluster_host(settings, listener)))
             .data;
-    cluster->own.port = (uint16_t)(port + CONTROLLER_OFFSET);
-    cluster->own.advertised_port = (uint16_t)(advertised + CONTROLLER_OFFSET);
+    cluster->own.port = (uint16_t)(port + step);
+    cluster->own.advertised_port = (uint16_t)(advertised + step);
     cluster->own.host = cluster->own.listen_host;
     if (routes->advertise_host.size > 0)
         cluster->own.host = (const char *)arena_copy(&settings->arena, routes->advertise_host).data;
     listener->advertised_host = cluster->own.host;
-    listener->advertised_port = (uint16_t)(advertised + REPLICATION_OFFSET);
+    listener->advertised_port = (uint16_t)(advertised + 2 * step);
     return ERR_OK;
 }
 

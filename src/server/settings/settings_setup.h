@@ -6,6 +6,8 @@
 
 /* The principal of all nodes on the controller and replication ports, and the rule that maps a
  * node's certificate to it. */
+/* The purpose of the replication port, for the message that it is taken. */
+#define SERVER_SETTINGS_SETUP_PORT "replication (move the route ports apart, or list all routes)"
 #define SERVER_SETTINGS_SETUP_USER "__leat_node"
 #define SERVER_SETTINGS_SETUP_RULE "RULE:^.*$/" SERVER_SETTINGS_SETUP_USER "/"
 
@@ -19,3 +21,8 @@ void server_settings_setup_begin(struct server_settings *settings);
 NODISCARD enum err server_settings_setup_finish(struct server_settings *settings,
                                                 const struct conf_source *source,
                                                 struct diag *diag);
+/* Whether the host of a route means the machine that reads it. */
+bool server_settings_setup_is_this_machine(struct slice host);
+/* Returns the id in cluster.properties, or 0. The server reports a file that it cannot read. */
+int64_t server_settings_setup_stored_id(struct server_settings *settings,
+                                        const struct conf_source *source);
