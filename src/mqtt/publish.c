@@ -221,8 +221,10 @@ static void route(struct publishing *publishing, const struct wire_mqtt_publish 
     buf_unref(buf);
     if (is_admitted || !pending)
         return;
-    /* The ACLs of a node that has lost its cluster deny only until it is back. */
-    bool is_passing = buf && client->home->is_guarded && nats_authorizer_is_stale(client);
+    /* The ACLs of a node that lacks its cluster deny only until it has it. */
+    bool is_passing =
+        buf && client->home->is_guarded &&
+        (nats_authorizer_is_stale(client) || nats_authorizer_is_waiting(client, request.subject));
     pending->is_denied = !is_passing;
     mqtt_pending_finish(pending, is_dropped   ? WIRE_MQTT_OK
                                  : is_passing ? WIRE_MQTT_UNSPECIFIED

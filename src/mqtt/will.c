@@ -31,7 +31,8 @@ enum wire_mqtt_reason mqtt_will_prepare(struct mqtt_conn *conn, struct wire_mqtt
     const struct wire_nats_request request = {
         .subject = message.subject, .reply = message.reply, .payload = message.payload};
     bool is_denied = message.subject.size > 0 && !nats_publish_admit(client, &request);
-    if (is_denied && client->home->is_guarded && nats_authorizer_is_stale(client))
+    if (is_denied && client->home->is_guarded &&
+        (nats_authorizer_is_stale(client) || nats_authorizer_is_waiting(client, request.subject)))
         return WIRE_MQTT_UNAVAILABLE;
     if (is_denied && conn->version == WIRE_MQTT_V5)
         return WIRE_MQTT_NOT_AUTHORIZED;

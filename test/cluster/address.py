@@ -280,12 +280,15 @@ class RightsTest(Case):
             began_s = time.monotonic()
             admin, ana = publish_early("admin"), publish_early("ana")
             if stays_alone:
-                self.assertIn(b"Permissions Violation", admin.flush())
+                self.assertEqual(admin.flush(), b"")
+                self.assertIn(b"waiting for its cluster", ana.flush())
+                self.assertIn("503 this node is waiting for its cluster",
+                              self.client(node, "ana").request("s.k").status)
+                ana.send(b"PUB s.k 1\r\nx\r\n")
             for other in 1, 2:
                 self.cluster.thaw(other, wait=False)
-            if admin.flush():  # only an overloaded machine needs that long
-                self.assertGreaterEqual(time.monotonic() - began_s, wait_s)
-            elif not stays_alone:
+            self.assertEqual(admin.flush(), b"")
+            if time.monotonic() - began_s < wait_s:  # only an overloaded machine needs that long
                 trio.until(lambda: self.client(1, "admin").must("STREAM.INFO.S")["state"]["bytes"])
             self.assertIn(b"Permissions Violation", ana.flush())
             node.intruders.start()

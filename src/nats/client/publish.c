@@ -56,6 +56,49 @@ static bool refuse_through_stream(struct nats_conn *conn, const struct wire_nats
     return true;
 }
 
+/* Sends the status 503 with this description. Returns false if the client has no inbox for it. */
+static bool unanswered_send(struct nats_conn *conn, struct slice subject, struct slice reply,
+                            const char *why)
+{
+    const struct interest_match *match;
+    nats_answers_cancel(conn, reply);
+    if (conn->delivery && conn->delivery->unanswered)
+        conn->delivery->unanswered(conn, subject, reply);
+    if (conn->delivery ||
+        interest_match(nats_view_interest(conn->acc, reply), reply, &match) != ERR_OK)
+        return false;
+    const struct nats_sub *sub = NULL;
+    for (uint32_t i = 0; i < match->plain_count && !sub; i++) {
+        const struct nats_sub *other = CONTAINER_OF(match->plain[i], struct nats_sub, interest);
+        sub = other->conn == conn ? other : NULL;
+    }
+    if (!sub)
+        return false;
+    struct text text;
+    size_t size = sizeof("NATS/1.0 503\r\nNats-Subject: \r\n\r\n") - 1 + strlen(why) + subject.size;
+    text_init(&text);
+    text_add_text(&text, "HMSG ");
+    text_add(&text, reply);
+    text_add_text(&text, " ");
+    text_add(&text, nats_conn_sid(sub));
+    text_add_format(&text, " %zu %zu\r\nNATS/1.0 503%s\r\nNats-Subject: ", size, size, why);
+    text_add(&text, subject);
+    text_add_text(&text, "\r\n\r\n\r\n");
+    if (!text.failed)
+        (void)conn_write(conn->conn, text_slice(&text));
+    text_deinit(&text);
+    return true;
+}
+
+/* Only a request can get that status. Clients close their connection for good after any -ERR but a
+ * violation, so a plain publish gets one, with the reason. */
+static bool refuse_as_waiting(struct nats_conn *conn, const struct wire_nats_request *request)
+{
+    return request->reply.data && conn->connect.no_responders && !nats_authorizer_is_stale(conn) &&
+           nats_authorizer_is_waiting(conn, request->subject) &&
+           unanswered_send(conn, request->subject, request->reply, " " NATS_AUTHORIZER_WAITING);
+}
+
 /* buf is NULL for another protocol, which reports a denial itself. */
 static bool may_publish(struct nats_conn *conn, const struct wire_nats_request *request,
                         struct buf *buf)
@@ -63,7 +106,8 @@ static bool may_publish(struct nats_conn *conn, const struct wire_nats_request *
     struct slice reply = request->reply;
     enum nats_publish_right right = nats_publish_right(conn, request->subject);
     if (right != NATS_PUBLISH_ALLOWED) {
-        if (right != NATS_PUBLISH_LACKS_ACL || !buf || !refuse_through_stream(conn, request, buf))
+        if (right != NATS_PUBLISH_LACKS_ACL || !buf ||
+            !(refuse_as_waiting(conn, request) || refuse_through_stream(conn, request, buf)))
             nats_publish_refuse(conn, request->subject, right);
         return false;
     }
@@ -76,33 +120,7 @@ static bool may_publish(struct nats_conn *conn, const struct wire_nats_request *
 
 void nats_publish_unanswered(struct nats_conn *conn, struct slice subject, struct slice reply)
 {
-    const struct interest_match *match;
-    nats_answers_cancel(conn, reply);
-    if (conn->delivery && conn->delivery->unanswered)
-        conn->delivery->unanswered(conn, subject, reply);
-    if (conn->delivery ||
-        interest_match(nats_view_interest(conn->acc, reply), reply, &match) != ERR_OK)
-        return;
-    const struct nats_sub *sub = NULL;
-    for (uint32_t i = 0; i < match->plain_count && !sub; i++) {
-        const struct nats_sub *other = CONTAINER_OF(match->plain[i], struct nats_sub, interest);
-        sub = other->conn == conn ? other : NULL;
-    }
-    if (!sub)
-        return;
-    struct text text;
-    size_t size = sizeof("NATS/1.0 503\r\nNats-Subject: \r\n\r\n") - 1 + subject.size;
-    text_init(&text);
-    text_add_text(&text, "HMSG ");
-    text_add(&text, reply);
-    text_add_text(&text, " ");
-    text_add(&text, nats_conn_sid(sub));
-    text_add_format(&text, " %zu %zu\r\nNATS/1.0 503\r\nNats-Subject: ", size, size);
-    text_add(&text, subject);
-    text_add_text(&text, "\r\n\r\n\r\n");
-    if (!text.failed)
-        (void)conn_write(conn->conn, text_slice(&text));
-    text_deinit(&text);
+    (void)unanswered_send(conn, subject, reply, "");
 }
 
 /* Whether JetStream must know the user: to apply a mask, to name the user to another region, or to

@@ -3,6 +3,7 @@
 #include "nats/delivery/authorizer.h"
 
 #include "broker/account.h"
+#include "broker/asker.h"
 #include "broker/mask.h"
 #include "broker/run_as.h"
 #include "broker/staleness.h"
@@ -56,7 +57,22 @@ static struct slice topic_for(const struct nats_conn *conn, struct slice subject
     uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
     if (!nats_authorizer_applies(conn))
         return SLICE_NULL;
-    return topic_of(conn->home, broker_account_prefix(conn->principal, prefix), subject, memory);
+    const struct core *core = conn->home->core;
+    struct slice topic =
+        topic_of(conn->home, broker_account_prefix(conn->principal, prefix), subject, memory);
+    /* A super user may use the subject, whichever stream turns out to have it. */
+    return nats_streams_is_unknown(topic) && broker_asker_is_super(core, conn->principal->name) &&
+                   !broker_mask_has_user(core, conn->principal)
+               ? SLICE_NULL
+               : topic;
+}
+
+bool nats_authorizer_is_waiting(const struct nats_conn *conn, struct slice subject)
+{
+    uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
+    return conn->home->is_guarded &&
+           security_permissions_publish(conn->principal->permissions, subject) &&
+           nats_streams_is_unknown(topic_for(conn, subject, memory));
 }
 
 bool nats_authorizer_applies(const struct nats_conn *conn)

@@ -72,6 +72,10 @@ bool nats_authorizer_is_acknowledged(struct nats_core *home, uint32_t account,
                                      struct slice subject);
 /* Returns whether the client is denied all that needs an ACL, because the node's are too old. */
 bool nats_authorizer_is_stale(const struct nats_conn *conn);
+#define NATS_AUTHORIZER_WAITING                                                                    \
+    "this node is waiting for its cluster, and cannot apply the ACLs yet"
+/* Returns whether a publish to the subject is denied until the node knows its cluster's streams. */
+bool nats_authorizer_is_waiting(const struct nats_conn *conn, struct slice subject);
 void nats_authorizer_write_run_as(const struct nats_conn *conn, struct text *out);
 /* Returns whether the run-as user (broker/run_as.h) may publish to the subject. */
 bool nats_authorizer_may_publish_as(struct nats_core *home, struct slice account,

@@ -41,9 +41,11 @@ enum nats_publish_right nats_publish_right(struct nats_conn *conn, struct slice 
 void nats_publish_refuse(struct nats_conn *conn, struct slice subject,
                          enum nats_publish_right right)
 {
-    bool is_stale = right == NATS_PUBLISH_LACKS_ACL && nats_authorizer_is_stale(conn);
-    nats_conn_fail_subject(conn, NATS_PUBLISH_VIOLATION, subject, SLICE_NULL,
-                           is_stale ? ": " BROKER_STALENESS_REASON : "");
+    const char *why = right != NATS_PUBLISH_LACKS_ACL             ? ""
+                      : nats_authorizer_is_stale(conn)            ? ": " BROKER_STALENESS_REASON
+                      : nats_authorizer_is_waiting(conn, subject) ? ": " NATS_AUTHORIZER_WAITING
+                                                                  : "";
+    nats_conn_fail_subject(conn, NATS_PUBLISH_VIOLATION, subject, SLICE_NULL, why);
 }
 
 bool nats_publish_is_permitted(struct nats_conn *conn, struct slice subject)
