@@ -28,7 +28,8 @@ class FollowerTest(unittest.TestCase):
     def test_an_operator_can_delete_the_topic_through_the_follower(self):
         cluster = trio.start(self, count=2, routes=False, jetstream=False)
         leader, follower = cluster
-        cluster.create_topic("wide", [[1, 2] for _ in PARTITIONS])
+        cluster.create_topic("wide", [[1, 2] for _ in PARTITIONS],
+                             {"max.message.bytes": str(16 << 20)})
         cluster.stop(follower)
         with api.Client(leader.port, trio.WAIT_S) as client:
             for number in range(PRODUCERS):
@@ -39,6 +40,14 @@ class FollowerTest(unittest.TestCase):
         for _ in "replicated", "loaded from its disk":
             cluster.restart(follower)
             cluster.wait_in_sync("wide")
+        # The batch is larger than the follower's spare memory.
+        with api.Client(leader.port, trio.WAIT_S) as client:
+            records = batch.build([(None, bytes(12 << 20) + b"the end", ())],
+                                  int(time.time() * 1000))
+            client.call(raw.PRODUCE, 7, client.produce_body("wide", range(1), records, 1))
+        (folder,) = follower.data.glob("logs/*-0")
+        trio.until(lambda: any(b"the end" in each.read_bytes() for each in folder.glob("*.log")),
+                   follower.tail)
         with api.Client(follower.port, trio.WAIT_S) as client:
             self.assertEqual(client.delete_topic("wide"), 0)
 

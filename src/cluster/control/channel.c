@@ -38,6 +38,8 @@ struct cluster_channel {
     struct arena versions_arena;
     struct cluster_request outgoing; /* the pending request; done is NULL if idle */
     struct buf *input;               /* has the response that is being handled; no reference */
+    struct buf_range
+        oversize; /* the part of a response that has arrived, if it exceeds the budget */
     int32_t correlation_id;
     int16_t version; /* version of the request in flight */
     bool was_dropped;
@@ -59,6 +61,8 @@ static void disconnect(struct cluster_channel *channel)
     channel->sasl = NULL;
     channel->dial = NULL;
     channel->conn = NULL;
+    buf_unref(channel->oversize.buf);
+    channel->oversize = (struct buf_range){0};
     channel->versions.api_keys = NULL;
     arena_reset(&channel->versions_arena);
 }
@@ -252,12 +256,50 @@ static void response_take(struct cluster_channel *channel, struct slice frame)
     arena_deinit(&arena);
 }
 
+static void frame_take(struct cluster_channel *channel, struct buf *buf, struct slice frame)
+{
+    channel->input = buf;
+    channel->traffic.responses++;
+    channel->traffic.bytes_in += LENGTH_SIZE + frame.size;
+    if (!channel->versions.api_keys)
+        versions_take(channel, frame);
+    else if (channel->sasl)
+        login_take(channel, frame);
+    else
+        response_take(channel, frame);
+}
+
+/* A follower cannot ask for less than one batch. If its memory is full, a batch that exceeds the
+ * spare part would never arrive, so its response gets a buffer outside the budget. */
+static bool is_oversize(const struct cluster_channel *channel, size_t size)
+{
+    const struct budget *budget = reactor_budget(core_reactor(channel->core));
+    return channel->outgoing.request->key == KAFKA_API_FETCH && size > budget->spare_size / 8 &&
+           budget_used(budget) + 2 * size > budget->size_max - budget->spare_size / 2;
+}
+
+static struct conn_taken oversize_add(struct cluster_channel *channel, struct slice input)
+{
+    struct buf *buf = channel->oversize.buf;
+    size_t size = MIN(input.size, (size_t)(buf->capacity - channel->oversize.size));
+    memcpy(buf->data + channel->oversize.size, input.data, size);
+    channel->oversize.size += (uint32_t)size;
+    if (channel->oversize.size == buf->capacity) {
+        channel->oversize = (struct buf_range){0};
+        frame_take(channel, buf, slice_make(buf->data, buf->capacity));
+        buf_unref(buf);
+    }
+    return (struct conn_taken){size, 0};
+}
+
 static struct conn_taken on_input(struct conn *conn, struct buf_range range)
 {
     struct cluster_channel *channel = conn_state(conn);
     struct slice input = buf_range_slice(range);
     if (!channel)
         return (struct conn_taken){range.size, 0};
+    if (channel->oversize.buf)
+        return oversize_add(channel, input);
     if (input.size < LENGTH_SIZE)
         return (struct conn_taken){0, LENGTH_SIZE};
     size_t size = be32_get(input.data);
@@ -265,19 +307,13 @@ static struct conn_taken on_input(struct conn *conn, struct buf_range range)
         fail(channel, "it sent data that is not a Kafka response");
         return (struct conn_taken){range.size, 0};
     }
-    if (input.size < LENGTH_SIZE + size)
-        return (struct conn_taken){0, LENGTH_SIZE + size};
-    struct slice frame = slice_make(input.data + LENGTH_SIZE, size);
-    channel->input = range.buf;
-    channel->traffic.responses++;
-    channel->traffic.bytes_in += LENGTH_SIZE + size;
-    if (!channel->versions.api_keys)
-        versions_take(channel, frame);
-    else if (channel->sasl)
-        login_take(channel, frame);
-    else
-        response_take(channel, frame);
-    return (struct conn_taken){LENGTH_SIZE + size, 0};
+    if (input.size >= LENGTH_SIZE + size) {
+        frame_take(channel, range.buf, slice_make(input.data + LENGTH_SIZE, size));
+        return (struct conn_taken){LENGTH_SIZE + size, 0};
+    }
+    if (is_oversize(channel, size) && (channel->oversize.buf = buf_new(size)))
+        return (struct conn_taken){LENGTH_SIZE, 0};
+    return (struct conn_taken){0, LENGTH_SIZE + size};
 }
 
 static void on_close(struct conn *conn, enum conn_close_reason reason)
