@@ -73,9 +73,22 @@ static void the_least_memory_limit_counts(void **state)
     os_fake_free(fake);
 }
 
+static void version_1_has_a_memory_limit_too(void **state)
+{
+    struct os_fake *fake = os_fake_new(1);
+    struct os *os = os_fake_os(fake);
+    file_put(os, "/proc/self/cgroup", "10:pids:/docker/c\n9:memory:/docker/c\n0::/\n");
+    file_put(os, "/sys/fs/cgroup/memory/docker/memory.limit_in_bytes", "9223372036854771712\n");
+    assert_int_equal(server_cgroup_memory(os), 0);
+    file_put(os, "/sys/fs/cgroup/memory/memory.limit_in_bytes", "536870912\n");
+    assert_int_equal(server_cgroup_memory(os), 512 << 20);
+    os_fake_free(fake);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_least_quota_counts),
-                                       cmocka_unit_test(the_least_memory_limit_counts)};
+                                       cmocka_unit_test(the_least_memory_limit_counts),
+                                       cmocka_unit_test(version_1_has_a_memory_limit_too)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
