@@ -21,10 +21,10 @@ from lib import command
 from lib import controller
 from lib import founders
 from lib import jetstream
-from lib import kraft
 from lib import leatd
 from lib import measure
 from lib import pki
+from lib.voters import Quorum
 
 # It runs in DATA/controller, and records its calls beside the data directory.
 JAVA = """#!/bin/sh
@@ -38,6 +38,7 @@ case "$*" in
 esac
 """
 QUICK = "broker.session.timeout.ms: 200\nbroker.heartbeat.interval.ms: 50\n"
+JARS = pathlib.Path(__file__).resolve().parents[2] / "etc/controller-jars.txt"
 ID_BASE = 1_000_000
 NOT_CONTROLLER = 41
 
@@ -68,7 +69,8 @@ class FakeJavaCase(founders.Case):
         (self.home / "bin").mkdir()
         (self.home / "bin/java").write_text(JAVA)
         (self.home / "bin/java").chmod(0o755)
-        (self.home / "kafka_2.13-4.3.0.jar").touch()
+        for artifact, version in re.findall(r"(?m)^[^#:]+:(\S+):(\S+) ", JARS.read_text()):
+            (self.home / f"{artifact}-{version}.jar").touch()
 
     def nodes(self, count=3, kafka="", more="", **options):
         """Returns nodes that list the first three. Repair is off unless `kafka` configures it."""
@@ -121,6 +123,21 @@ class FoundingTest(FakeJavaCase):
         fourth.start()
         self.until(lambda: f"{cluster}, as a broker only" in fourth.tail())
         self.assertFalse(calls(fourth, "") or fourth.controller.exists())
+
+    def test_adjacent_route_ports(self):
+        def is_usable(port):
+            return all(each in leatd.ports.RANGE and each not in leatd.ports.taken
+                       and leatd.ports.lock(each) and leatd.ports.is_free(each)
+                       for at in (port + 10000, port + 20000) for each in range(at, at + 3))
+        nodes = self.nodes()
+        first = next(filter(is_usable, iter(founders.three_ports, None)))
+        for index, node in enumerate(nodes):
+            node.route_port = first + index
+        for node in nodes:
+            node.configure(nodes, more=f"kafka {{\n{QUICK}}}")
+        self.found(nodes)
+        self.assertCountEqual([each["port"] for each in nodes[0].stored()["voters"]],
+                              [node.route_port + 10000 for node in nodes])
 
     def test_two_nodes_say_that_they_are_too_few(self):
         nodes = self.nodes(2)
@@ -269,6 +286,7 @@ class FoundingTest(FakeJavaCase):
         self.found(nodes)
         self.assertEqual([len(calls(node, "TrimNativeHeap")) for node in nodes], [0, 1, 1])
         self.assertEqual([calls(node, "IgnoreUnrecognized") for node in nodes], [[], [], []])
+        self.assertEqual([len(calls(node, "unsafe-memory-access")) for node in nodes], [0, 0, 1])
 
     def test_secrets_are_private(self):
         authority = pki.Authority(self.home)
@@ -392,6 +410,18 @@ class SettingsTest(FakeJavaCase):
         node.start()
         self.assertFalse((node.data / "cluster.setup").exists())
 
+    def test_wrong_jars(self):
+        (node,) = self.nodes(1)
+        for jar in list(self.home.glob("*.jar")):
+            jar.rename(self.home / "away")
+            self.refused(node, f"jars in .* lack {re.split('-[0-9]', jar.name)[0]}: install")
+            (self.home / "away").rename(jar)
+        (self.home / "kafka-raft-4.1.0.jar").touch()
+        self.refused(node, "has jars of both Kafka")
+        for jar in list(self.home.glob("kafka*.jar")):
+            jar.rename(self.home / re.sub(r"-[0-9.]+jar", "-4.1.0.jar", jar.name))
+        self.refused(node, "are of Kafka 4.1.0, which is too old")
+
     @unittest.skipUnless(os.environ.get("LEAT"), "this build has no leat")
     def test_doctor_names_the_reason_to_wait(self):
         node, *others = self.nodes(kafka='listen: "KAFKA_ADDRESS"')
@@ -445,49 +475,6 @@ class SettingsTest(FakeJavaCase):
             self.assertRegex(output, line)
         path.write_text(re.sub(r"jetstream \{.*", "", node.config.replace(QUICK, "")))
         self.assertNotIn("REPLICATION", leatd.run(["--check", str(path)])[1])
-
-
-class Quorum(kraft.Controller):
-    """A mock controller that reports its voters, and removes them on request."""
-    VERSIONS = {**kraft.Controller.VERSIONS, "DescribeQuorum": (0, 2), "RemoveRaftVoter": (0, 0),
-                "SaslHandshake": (1, 1), "SaslAuthenticate": (0, 2),
-                "ControllerRegistration": (0, 0), "UnregisterController": (0, 0)}
-    voters, behind, reports, has_leader = (), (), 0, True
-
-    def on_saslhandshake(self, _):
-        return {"mechanisms": ["PLAIN"]}
-
-    def on_saslauthenticate(self, _):
-        return {}
-
-    def on_describequorum(self, _):
-        self.reports += 1
-        if not self.has_leader:
-            return {"error_code": 7}
-        return {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{
-            "leader_id": controller.NODE_ID, "current_voters": [
-                {"replica_id": each, "replica_directory_id": each.to_bytes(16),
-                 "last_caught_up_timestamp": 1 if each in self.behind else 10**9}
-                for each in self.voters]}]}],
-            "nodes": [{"node_id": each, "listeners": [
-                {"name": "CONTROLLER", "host": "127.0.0.1", "port": self.port}]}
-                for each in self.voters]}
-
-    def on_removeraftvoter(self, request):
-        assert request["voter_directory_id"] == request["voter_id"].to_bytes(16), request
-        self.voters = kraft.without(self.voters, [request["voter_id"]])
-        return {}
-
-    def on_controllerregistration(self, request):
-        self.append(controller.record(
-            27, "register_controller", 0, controller_id=request["controller_id"],
-            incarnation_id=request["incarnation_id"], end_points=request["listeners"],
-            features=request["features"]))
-        return {}
-
-    def on_unregistercontroller(self, request):
-        self.append(controller.record(29, "unregister_controller", 0, **request))
-        return {}
 
 
 class VotersTest(FakeJavaCase):

@@ -3,13 +3,13 @@
 #include "server/setup/controller.h"
 
 #include <errno.h>
-#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "lib/conf/conf_properties.h"
 #include "lib/os/command.h"
 #include "server/setup/files.h"
+#include "server/setup/jars.h"
 #include "server/setup/secrets.h"
 #include "store/disk/sync_dir.h"
 
@@ -106,17 +106,11 @@ static bool can_trim(struct java_version version)
            (version.feature == 17 && version.update >= 12);
 }
 
-static void jar_found(void *arg, const char *name, bool is_directory)
-{
-    *(bool *)arg |= fnmatch("kafka_*.jar", name, 0) == 0;
-}
-
 enum err server_controller_find(const struct conf_source *source,
                                 struct server_controller_programs *out, struct diag *diag)
 {
     const char *home = variable(source, "JAVA_HOME"), *jars = variable(source, "LEAT_KAFKA_JARS");
     char path[PATH_MAX];
-    bool has_jars = false;
     jars = jars ? jars : PACKAGE_JARS;
     out->has_collector = has_collector(source);
     (void)snprintf(path, sizeof(path), "%s%s", home ? home : "", home ? "/bin/java" : "java");
@@ -124,6 +118,8 @@ enum err server_controller_find(const struct conf_source *source,
     struct java_version version =
         is_found ? version_read(source, out->java) : (struct java_version){0};
     out->can_trim = can_trim(version);
+    /* Later versions may remove the option together with the methods. */
+    out->warns_of_unsafe = version.feature >= 24 && version.feature <= 26;
     if (!is_found)
         diag_set(diag,
                  "a cluster with JetStream runs Apache Kafka's controller, but %.200s was not "
@@ -135,16 +131,8 @@ enum err server_controller_find(const struct conf_source *source,
                  "Apache Kafka's controller needs Java %d or later, but %.200s is older: install "
                  "a newer one, and name it in JAVA_HOME",
                  JAVA_VERSION_MIN, out->java);
-    else if (!realpath(jars, path) ||
-             source->list(source->arg, path, jar_found, &has_jars) != ERR_OK || !has_jars ||
-             snprintf(out->class_path, PATH_MAX, "%s/*", path) >= PATH_MAX)
-        diag_set(diag,
-                 "a cluster with JetStream runs Apache Kafka's controller, but its jars are not in "
-                 "%.200s: install the package leat-controller, or name their directory in "
-                 "LEAT_KAFKA_JARS, such as libs of Kafka 4.3 or 4.4",
-                 jars);
     else
-        return ERR_OK;
+        return server_jars_find(source, jars, out->class_path, diag);
     return ERR_NOT_FOUND;
 }
 
@@ -255,6 +243,25 @@ static int guard_start(const char *dir)
     return os_command_guard(path_of(dir, SERVER_FILES_PROPERTIES, wanted), restart, used);
 }
 
+/* Returns only after a failure. */
+static int java_exec(const struct server_controller_programs *programs)
+{
+    const char *common[] = {JAVA(programs)};
+    const char *arguments[COUNT_OF(common) + 6] = {0};
+    size_t count = COUNT_OF(common);
+    memcpy(arguments, common, sizeof(common));
+    if (programs
+            ->can_trim) { /* only then does Java return the memory that its compiler has freed */
+        arguments[count++] = "-XX:+UnlockExperimentalVMOptions";
+        arguments[count++] = "-XX:TrimNativeHeapInterval=10000";
+    }
+    if (programs->warns_of_unsafe)
+        arguments[count++] = "--sun-misc-unsafe-memory-access=allow";
+    arguments[count++] = "kafka.Kafka";
+    arguments[count] = SERVER_FILES_PROPERTIES;
+    return os_command_exec(arguments);
+}
+
 void server_controller_run(const struct conf_source *source, const char *data_dir,
                            struct diag *diag)
 {
@@ -283,16 +290,8 @@ void server_controller_run(const struct conf_source *source, const char *data_di
     error = error ? error : restart_accept(os, dir);
     if (!error && server_files_relocate(&files, diag) != ERR_OK)
         return;
-    const char *plain[] = {JAVA(&programs), "kafka.Kafka", SERVER_FILES_PROPERTIES, NULL};
-    /* Only with this option does Java return the memory that its compiler has freed. */
-    const char *trimming[] = {JAVA(&programs),
-                              "-XX:+UnlockExperimentalVMOptions",
-                              "-XX:TrimNativeHeapInterval=10000",
-                              "kafka.Kafka",
-                              SERVER_FILES_PROPERTIES,
-                              NULL};
     error = error ? error : founders_remove(os, dir);
     error = error ? error : guard_start(dir);
-    error = error ? error : os_command_exec(programs.can_trim ? trimming : plain);
+    error = error ? error : java_exec(&programs);
     diag_set(diag, "cannot start the controller in %s: %s", dir, err_text(err_from_errno(-error)));
 }

@@ -9,8 +9,9 @@
 struct server_controller_programs {
     char java[PATH_MAX];
     char class_path[PATH_MAX];
-    bool has_collector; /* the environment chooses the garbage collector */
-    bool can_trim;      /* Java can return freed memory to the system */
+    bool has_collector;   /* the environment chooses the garbage collector */
+    bool warns_of_unsafe; /* unless an option allows Kafka to use sun.misc.Unsafe */
+    bool can_trim;        /* Java can return freed memory to the system */
 };
 
 /* Returns true if a service manager runs `leatd controller`, so that the server must not. */
