@@ -15,7 +15,7 @@ MEMORY_BYTES = 64 << 20
 PAD = "x" * 800
 
 
-class LargeTest(continuous.ContinuousCase):
+class LargeCase(continuous.ContinuousCase):
     memory = "64m"
 
     def load(self, topic, records):
@@ -39,6 +39,21 @@ class LargeTest(continuous.ContinuousCase):
             self.assertLess(self.server.rss_peak_bytes(), MEMORY_BYTES)
         return row
 
+
+class ManyTest(LargeCase):
+    def test_views_give_back_the_memory_of_their_steps(self):
+        views, count = 100 if IS_LARGE else 32, 12000
+        self.make_topic(name="tiny")
+        self.rows("CREATE SOURCE tiny (ts INTEGER, WATERMARK FOR ts AS ts - 0)")
+        self.load("tiny", ((0, None, f'{{"ts":{ts}}}') for ts in range(count + 1)))
+        for number in range(views):
+            select = ("ts FROM tiny WHERE ts > 0" if number % 8 else
+                      "window_start, count(*) AS n FROM TUMBLE(tiny, ts, 1) GROUP BY 1")
+            self.rows(f"CREATE MATERIALIZED VIEW v{number} AS SELECT {select}")
+            self.finish(f"v{number}", count)
+
+
+class LargeTest(LargeCase):
     def test_state_larger_than_memory(self):
         count = 150000 if IS_LARGE else 2000
         self.make_topic(name="wide")

@@ -24,6 +24,8 @@
 #define OUTBOX_SHARE      4  /* a step may take 1/n of what remains of that */
 #define WINDOW_SIZE_MIN   ((size_t)256 << 10)
 #define WINDOW_GROWTH     4
+#define LARGE_SIZE        ((size_t)1 << 20) /* a step with this output or this lag is large */
+#define LARGE_LAG         4096
 /* The code of the server and of its libraries, and its stacks, which no budget counts. */
 #define PROGRAM_SIZE ((size_t)13 << 20)
 /* A step needs n times its size: for its input, the cache, the values for a rollback, its batches
@@ -151,6 +153,9 @@ void continuous_share_update(struct continuous_task *task)
     }
     outbox_count(task, has_outbox ? task->output_size : 0);
     task->held_size = task->stage == CONTINUOUS_STAGE_STEP ? task->output_size : 0;
+    if (task->stage == CONTINUOUS_STAGE_STEP &&
+        (task->held_size >= LARGE_SIZE || task->step_lag >= LARGE_LAG))
+        continuous_threads_trim_later(threads);
     continuous_threads_hold(threads, task->held_size);
     continuous_threads_release(threads, held_size);
 }

@@ -4,6 +4,7 @@
 
 #include "lib/base/units.h"
 #include "sql/continuous/task.h"
+#include "sql/operator/memory.h"
 
 enum err continuous_step_fail(struct continuous_task *task, enum err err)
 {
@@ -180,6 +181,7 @@ enum err continuous_step_run(struct continuous_task *task)
                       result->dead_letter_count > 0;
     err = task->sink->write(task, err, &reads);
     continuous_input_release(task, &reads);
+    operator_memory_release(task->evaluator);
     return err;
 }
 

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/continuous/threads.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 
 #include "lib/base/shrinkable.h"
@@ -11,6 +12,7 @@
 #define URGENT_EXTRA 1   /* threads that only urgent jobs can use */
 #define SLOW_NS      UINT64_C(1000000000)
 #define SLICE_NS     (SLOW_NS / 4)
+#define TRIM_NS      (2 * SLOW_NS)
 #define HELD_SHARE   32 /* held output may use 1/n of the memory budget */
 #define JOB_NS       (QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000))
 
@@ -49,6 +51,12 @@ static bool thread_start(struct continuous_threads *threads)
 
 static void timer_run(struct core *core, struct core_timer *timer);
 
+/* free() keeps the memory of a step if a small block that lasts has been allocated above it. */
+static void trim_run(struct core *core, struct core_timer *timer)
+{
+    (void)malloc_trim(0);
+}
+
 void continuous_threads_init(struct continuous_threads *threads, struct core *core)
 {
     *threads = (struct continuous_threads){
@@ -56,6 +64,7 @@ void continuous_threads_init(struct continuous_threads *threads, struct core *co
         .pool = {.os = core_os(core), .run = job_run, .has_low_priority = true},
         .count_max = MAX(reactor_core_count(core_reactor(core)), THREADS_MIN)};
     core_timer_init(&threads->timer, timer_run);
+    core_timer_init(&threads->trim_timer, trim_run);
     list_init(&threads->running);
     list_init(&threads->urgent);
     list_init(&threads->waiting);
@@ -77,6 +86,7 @@ void continuous_threads_deinit(struct continuous_threads *threads)
 {
     size_t count = threads->pool.thread_count;
     core_timer_cancel(threads->core, &threads->timer);
+    core_timer_cancel(threads->core, &threads->trim_timer);
     os_pool_stop(&threads->pool);
     for (size_t i = 0; i < count; i++)
         replies_close(&threads->replies[i]);
@@ -154,6 +164,11 @@ void continuous_threads_submit(struct continuous_threads *threads, struct contin
     job->message = (struct core_message){.run = job_returns};
     list_push_back(is_urgent ? &threads->urgent : &threads->waiting, &job->node);
     dispatch(threads);
+}
+
+void continuous_threads_trim_later(struct continuous_threads *threads)
+{
+    core_timer_set(threads->core, &threads->trim_timer, core_now_ns(threads->core) + TRIM_NS);
 }
 
 void continuous_threads_hold(struct continuous_threads *threads, size_t size)

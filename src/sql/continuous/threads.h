@@ -37,6 +37,7 @@ struct continuous_threads {
     size_t slow_count;                 /* among them */
     struct list running;               /* the others, oldest first */
     struct core_timer timer;
+    struct core_timer trim_timer;
     struct list urgent;
     struct list waiting;
     size_t held_size; /* output that has been computed and not yet committed */
@@ -54,6 +55,9 @@ void continuous_threads_deinit(struct continuous_threads *threads);
  * then runs before the others, which also wait while too much output is held. */
 void continuous_threads_submit(struct continuous_threads *threads, struct continuous_job *job,
                                bool is_urgent);
+/* Call it after a large step. The free memory of the heaps goes back to the system when no such
+ * step has followed for a while. */
+void continuous_threads_trim_later(struct continuous_threads *threads);
 /* Adds to the size of the held output, or subtracts from it. */
 void continuous_threads_hold(struct continuous_threads *threads, size_t size);
 void continuous_threads_release(struct continuous_threads *threads, size_t size);

@@ -58,11 +58,9 @@ void operator_chain_open(struct operator_task *task)
 {
     const struct plan_chain *plan = &task->plan->chain;
     struct operator_chain *chain = task->chain = calloc(1, sizeof(*chain));
-    if (chain) {
+    if (chain)
         chain->nodes = calloc(plan->stage_count + 1, sizeof(*chain->nodes));
-        chain->values = calloc(OPERATOR_COLUMNS_MAX, sizeof(*chain->values));
-    }
-    if (!chain || !chain->nodes || !chain->values) {
+    if (!chain || !chain->nodes) {
         operator_file_fail(task, ERR_NO_MEMORY, NULL);
         return;
     }
@@ -100,7 +98,6 @@ void operator_chain_close(struct operator_task *task)
     text_deinit(&chain->key);
     text_deinit(&chain->value);
     free(chain->nodes);
-    free(chain->values);
     free(chain);
     task->chain = NULL;
 }
@@ -111,14 +108,14 @@ static void take_rows(struct operator_node *node, size_t side)
 {
     struct operator_task *task = node->task;
     const struct text *queue = &task->chain->nodes[node->stage->inputs[side]].queue;
-    struct operator_delta row = {.values = task->chain->values, .side = side};
+    struct operator_delta row = {.values = task->values[OPERATOR_TAKEN], .side = side};
     size_t *taken_size = &node->taken_sizes[side];
     operator_chain_clear_queue(node);
     while (*taken_size < queue->size && !operator_chain_must_yield(node)) {
         size_t size = operator_chain_peek(
             task, slice_make(queue->data + *taken_size, queue->size - *taken_size), &row);
         struct slice bytes = row.bytes;
-        operator_file_take(task, &bytes, task->chain->values, node->input_counts[side]);
+        operator_file_take(task, &bytes, task->values[OPERATOR_TAKEN], node->input_counts[side]);
         if (task->chain->nodes[node->stage->inputs[side]].has_names) {
             row.name = node->name = bytes;
             row.bytes.size -= bytes.size;

@@ -136,7 +136,7 @@ static void store_all(struct operator_node *node)
     if (own->first)
         map_deinit(&own->groups);
     own->first = NULL;
-    arena_reset(&own->arena);
+    arena_deinit(&own->arena);
 }
 
 static bool take(struct operator_node *node, const struct operator_delta *row)

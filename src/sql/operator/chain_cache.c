@@ -393,7 +393,7 @@ void operator_chain_settle(struct operator_task *task, enum operator_outcome out
         else if (outcome == OPERATOR_WRITTEN)
             node_clean(node->cache);
     }
-    arena_reset(&store->earlier);
+    arena_deinit(&store->earlier);
     store->growth += outcome == OPERATOR_UNDONE ? 0 : store->step_growth;
     store->step_growth = 0;
     store->may_defer = false;

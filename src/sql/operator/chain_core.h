@@ -59,7 +59,6 @@ struct operator_chain {
     struct operator_node *running;
     const struct query_value *columns; /* for leat_column() */
     size_t column_count;
-    struct query_value *values; /* of the row that a stage is taking */
     struct text key, value;
 };
 

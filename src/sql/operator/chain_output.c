@@ -197,7 +197,7 @@ static void list_store(struct operator_node *node, size_t index)
     }
     node->task->produced_size = produced_size; /* they were counted when they were listed */
     text_deinit(&output->list);
-    arena_reset(&output->arena);
+    arena_deinit(&output->arena);
     output->reserved_size = 0;
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "sql/operator/chain_core.h"
+#include "sql/operator/memory.h"
 #include "sql/operator/resident.h"
 
 #define STEP_SIZE_MIN 4096 /* so that every step makes progress */
@@ -194,6 +195,8 @@ enum err operator_restore(struct operator_task *task, struct slice key, struct s
             return err;
         task->chain->store.is_used = task->chain->is_loaded = false;
     }
+    if (!operator_memory_acquire(task))
+        return conclude(task);
     begin(task);
     if (kind == 'g' && task->chain) {
         operator_chain_restore(task, key, value);
@@ -226,21 +229,6 @@ enum err operator_reset(struct operator_task *task)
     return conclude(task);
 }
 
-static void allocate_scratch(struct operator_task *task)
-{
-    const struct operator_plan *plan = task->plan;
-    bool has_memory = true;
-    /* The values are not cleared, so that only the pages of the query's columns become resident. */
-    size_t size = (OPERATOR_COLUMNS_MAX + 2) * sizeof(struct query_value);
-    for (size_t i = 0; i < COUNT_OF(task->values); i++)
-        has_memory &= (task->values[i] = malloc(size)) != NULL;
-    if (!has_memory)
-        operator_file_fail(task, ERR_NO_MEMORY, NULL);
-    if (task->options.stage == OPERATOR_KEYED)
-        operator_progress_resize(task, plan->summary.input_count + 1,
-                                 plan->statement.options.parallelism);
-}
-
 enum err operator_open(const struct operator_options *options, struct operator_task **out,
                        struct diag *diag)
 {
@@ -259,7 +247,9 @@ enum err operator_open(const struct operator_options *options, struct operator_t
     arena_init(&task->arena, 0);
     arena_init(&task->group_arena, 0);
     map_init(&task->groups, options->seed);
-    allocate_scratch(task);
+    if (options->stage == OPERATOR_KEYED)
+        operator_progress_resize(task, task->plan->summary.input_count + 1,
+                                 task->plan->statement.options.parallelism);
     if (!task->err)
         operator_file_open(task);
     load(task);
@@ -291,22 +281,17 @@ void operator_close(struct operator_task *task)
         return;
     if (task->chain && task->chain->store.is_ahead)
         catch_up(task);
-    struct text *texts[] = {
-        &task->stored, &task->outputs,           &task->dead_letters, &task->changes, &task->rows,
-        &task->key,    &task->session_key,       &task->value,        &task->loaded,  &task->column,
-        &task->json,   &task->progress.done_key, &task->name};
     operator_file_close(task);
-    for (size_t i = 0; i < COUNT_OF(texts); i++)
-        text_deinit(texts[i]);
-    for (size_t i = 0; i < COUNT_OF(task->values); i++)
-        free(task->values[i]);
+    operator_memory_release(task);
+    operator_memory_charge(task, 0);
+    text_deinit(&task->stored);
+    text_deinit(&task->progress.done_key);
     for (size_t i = 0; i < COUNT_OF(task->partitions); i++)
         free(task->partitions[i].list);
     for (size_t i = 0; i < OPERATOR_INPUTS_MAX; i++)
         text_deinit(&task->pieces[i].rows);
     map_deinit(&task->groups);
     arena_deinit(&task->group_arena);
-    arena_deinit(&task->arena);
     free((void *)task->options.path);
     free(task);
 }
@@ -457,6 +442,8 @@ enum err operator_step(struct operator_task *task, const struct operator_step *s
                        struct operator_result *out)
 {
     struct operator_result result = {.behind_partition = -1};
+    if (!operator_memory_acquire(task))
+        return conclude(task);
     task->step = step;
     task->out = &result;
     task->produced_size = 0;

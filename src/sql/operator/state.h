@@ -260,6 +260,7 @@ struct operator_task {
     struct diag diag;
     struct operator_mark mark;
     uint64_t state_size;
+    size_t charged_size; /* see memory.h */
     struct operator_progress progress;
     struct text stored; /* the record 'p' as the changelog has it */
     /* The inputs, then the by-key topic, then the tasks that write it. */
@@ -309,11 +310,17 @@ struct operator_task {
     int64_t swept_ms; /* sessions: like done_ms and done_id, but from the start after a restore */
     int64_t swept_id;
     struct operator_chain *chain; /* NULL for the other operators */
-    /* Scratch space */
-    struct query_value *values[4]; /* OPERATOR_COLUMNS_MAX each; see enum operator_scratch */
+    /* Scratch space, which lasts only for a step or a restore */
+    struct query_value *values[5]; /* OPERATOR_COLUMNS_MAX each; see enum operator_scratch */
     struct text key, value, loaded, column, json, name;
 };
-enum operator_scratch { OPERATOR_SCANNED, OPERATOR_HELD, OPERATOR_LOADED, OPERATOR_RESULTS };
+enum operator_scratch {
+    OPERATOR_SCANNED,
+    OPERATOR_HELD,
+    OPERATOR_LOADED,
+    OPERATOR_RESULTS,
+    OPERATOR_TAKEN, /* the row that a stage of a chain is taking */
+};
 
 static inline int64_t operator_state_floor(int64_t time_ms, int64_t unit_ms)
 {

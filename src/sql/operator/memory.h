@@ -1,0 +1,15 @@
+// The memory of plans and tasks, apart from their state.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "sql/operator/operator.h"
+
+/* Frees the arrays of the last result and the scratch space, so that only the numbers and the
+ * warning of that result stay valid. The step can still be committed or rolled back. The rest of
+ * the task is charged to the budget until it is closed. */
+void operator_memory_release(struct operator_task *task);
+
+/* --- For this room --- */
+void operator_memory_charge(struct operator_task *task, size_t size); /* replaces the last charge */
+/* Allocates the scratch space. Returns false, and fails the task, if out of memory. */
+NODISCARD bool operator_memory_acquire(struct operator_task *task);
