@@ -175,9 +175,11 @@ class FaultsTest(placed.Case):
             trio.until(lambda value=value: not produce(self.cluster[2], "T", None, value))
         for name, wanted, words in (("wide", {}, "more than one partition"),
                                     ("T", {}, "more replicas than num_replicas"),
-                                    ("T", {"num_replicas": 3, "max_msgs": 1}, "max_msgs")):
+                                    ("T", {"num_replicas": 3}, "leat.adopt")):
             self.assertIn(words, client.create(name, **wanted)["error"]["description"])
-        self.assertEqual(client.create("T", num_replicas=3)["state"]["messages"], 2)
+        self.assertIn("error", client.api("STREAM.DELETE.T"))
+        adopted = client.create("T", num_replicas=3, metadata={"leat.adopt": "true"})
+        self.assertEqual(adopted["state"]["messages"], 2)
         client.settled("T", lambda names: len(names) == 3)
         self.assertEqual(client.store("T"), 3)
         self.assertEqual([self.setting("T", name) for name in

@@ -202,7 +202,8 @@ class Joins(placed.Case):
                     self.assertEqual(producer.produce("T", 0, sequence=0), 0)
                     self.assertEqual(producer.end(commit), 0)
             with contextlib.closing(placed.Client(single.nats_port)) as client:
-                trio.until(lambda: "error" not in client.create("T"))
+                trio.until(lambda: "error" not in client.create(
+                    "T", metadata={"leat.adopt": "true"}))
                 before.extend((records(single.port), streams.see(single)["T"]["messages"]))
         before = []
         self.grow(fill)

@@ -210,6 +210,7 @@ class AccountsTest(case.ServerCase):
         producer.produce("adopted", "by kafka")
         producer.flush(TIMEOUT_S)
         nats.must("STREAM.CREATE.adopted", {"name": "adopted", "subjects": ["adopted"],
+                                            "metadata": {"leat.adopt": "true"},
                                             "num_replicas": leatd.BROKER_COUNT})
         self.assertEqual(nats.must("STREAM.INFO.adopted")["state"]["messages"], 1)
 

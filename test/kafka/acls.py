@@ -269,7 +269,8 @@ class AclTest(case.ServerCase):
         for name in "first", "second":
             self.topic(name)
             self.assertNotIn("error", self.ask("admin", f"STREAM.CREATE.{name}", json.dumps(
-                {"name": name, "subjects": [f"{name}.>"], "num_replicas": leatd.BROKER_COUNT})))
+                {"name": name, "subjects": [f"{name}.>"], "num_replicas": leatd.BROKER_COUNT,
+                 "metadata": {"leat.adopt": "true"}})))
         rules = [acl("alice", READ, "first"), acl("alice", CREATE, "copy"),
                  acl("alice", READ, "copy"), acl("alice", WRITE, "copy"),
                  acl("alice", WRITE, "second")]

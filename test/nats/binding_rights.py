@@ -216,7 +216,8 @@ class OwnTest(Case):
         self.assertEqual(self.create("admin", name, f"rpc.{name}"), 0)
         self.assertFalse(self.may("ana", "CREATE", name, f"rpc.{name}"))
         self.assertFalse(self.may("free", "CREATE", name, f"rpc.{name}", f"more.{name}"))
-        self.assertTrue(self.may("free", "CREATE", name, f"rpc.{name}"))
+        self.assertTrue(self.may("free", "CREATE", name, f"rpc.{name}",
+                                 metadata={"leat.adopt": "true"}))
 
 
 class AnyTest(Case):

@@ -296,7 +296,8 @@ class Shortage(Case):
         make_stream(client, "OTHER")  # opens the files of the catalogue
         self.assertEqual(self.health(connection=connection), 200)
         with self.limited(resource.RLIMIT_NOFILE, 3):
-            answer = client.api("STREAM.CREATE.T", {"name": "T", "subjects": ["t"]})
+            answer = client.api("STREAM.CREATE.T", {"name": "T", "subjects": ["t"],
+                                                    "metadata": {"leat.adopt": "true"}})
             self.assertEqual(answer["error"]["description"], "stream is offline")
             self.assertEqual(client.request("t").json()["error"]["err_code"], 10194)
             messages, status = client.pull("T", "c", 1)

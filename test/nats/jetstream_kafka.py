@@ -136,7 +136,8 @@ class TwoViews(case.ServerCase):
     def test_a_topic_becomes_a_stream(self):
         self.admin.create_topics([admin.NewTopic("logs", 1)])["logs"].result(30)
         self.produce("logs", ("a", "1", None), ("b", "2", None))
-        self.make("logs", ["logs.>"], num_replicas=leatd.BROKER_COUNT)
+        self.make("logs", ["logs.>"], num_replicas=leatd.BROKER_COUNT,
+                  metadata={"leat.adopt": "true"})
         state = self.nats_client.must("STREAM.INFO.logs")["state"]
         self.assertEqual((state["messages"], state["last_seq"]), (2, 2))
         self.assertEqual(self.publish("logs.c", "3"), 3)

@@ -55,15 +55,15 @@ class RightsCase(case.ServerCase):
         self.addCleanup(client.close)
         return client
 
-    def topic(self, keys=(b"a", b"b", b"c"), age_s=0, name=None, user="admin"):
+    def topic(self, keys=(b"a", b"b", b"c"), name=None, user="admin"):
         name, client = name or f"topic-{next(numbers)}", self.kafka(user)
         client.ask("CreateTopics", topics=[
             {"name": name, "num_partitions": 1, "replication_factor": 1}])
-        self.produce(client, name, keys, age_s)
+        self.produce(client, name, keys)
         return name
 
-    def produce(self, client, name, keys, age_s=0):
-        records = batch.build([(key, b"secret") for key in keys], int(time.time() - age_s) * 1000)
+    def produce(self, client, name, keys):
+        records = batch.build([(key, b"secret") for key in keys], int(time.time()) * 1000)
         answer = client.ask("Produce", 12, acks=-1, timeout_ms=60000, topic_data=[
             {"name": name, "partition_data": [{"index": 0, "records": records}]}])
         self.assertEqual(answer["responses"][0]["partition_responses"][0]["error_code"], 0)
@@ -73,6 +73,9 @@ class RightsCase(case.ServerCase):
         return client.api(f"STREAM.CREATE.{name}",
                           {"name": name, "subjects": [f"{name}.>"],
                            "num_replicas": leatd.BROKER_COUNT, **config})
+
+    def adopt(self, client, name, **config):
+        return self.create(client, name, metadata={"leat.adopt": "true"}, **config)
 
     def assert_refused(self, answer, *words):
         for word in words:
@@ -114,47 +117,38 @@ class PermissionsTest(RightsCase):
         name = self.topic()
         for user in ("app", "reader", "limited"):
             with self.subTest(user=user):
-                answer = self.create(self.dial(user), name, metadata={"leat.adopt": "true"})
+                answer = self.adopt(self.dial(user), name)
                 self.assert_refused(answer, name, "may not adopt")
-        self.assertEqual(self.create(self.dial("owner"), name)["state"]["messages"], 3)
+        self.assertEqual(self.adopt(self.dial("owner"), name)["state"]["messages"], 3)
 
-    def test_adoption_removes_no_record_unless_asked_to(self):
-        admin = self.dial()
-        for limit, removes, keeps in (
-                ("max_msgs", 2, 3), ("max_bytes", 100, 1000), ("max_msgs_per_subject", 2, 3),
-                ("max_age", 60 * 10**9, 7200 * 10**9), ("retention", "interest", "workqueue")):
-            with self.subTest(limit=limit):
-                name, other = self.topic(age_s=3600), self.topic(age_s=3600)
-                self.assert_refused(self.create(admin, name, **{limit: removes}),
-                                    name, limit, "leat.adopt")
-                self.assertEqual(self.create(admin, name, **{limit: keeps})["state"]["messages"], 3)
-                self.assertNotIn("error", self.create(
-                    admin, other, metadata={"leat.adopt": "true"}, **{limit: removes}))
+    def test_adoption_must_be_asked_for(self):
+        admin, origin = self.dial(), self.topic()
+        self.assertNotIn("error", self.adopt(admin, origin))
+        for config in ({}, {"retention": "workqueue"}, {"max_age": 7200 * 10**9},
+                       {"storage": "memory"}, {"sources": [{"name": origin}]}):
+            with self.subTest(config=config):
+                name = self.topic()
+                self.assert_refused(self.create(admin, name, **config), name, "leat.adopt")
+                self.assertIn("error", admin.api(f"STREAM.DELETE.{name}"))
+                self.assertEqual(self.adopt(admin, name, max_msgs=2)["state"]["last_seq"], 3)
 
-    def test_adoption_with_memory_storage_must_be_asked_for(self):
-        admin, name = self.dial(), self.topic()
-        self.assert_refused(self.create(admin, name, storage="memory"), "memory", "leat.adopt")
-        self.assertNotIn("error", self.create(admin, name, storage="memory",
-                                              metadata={"leat.adopt": "true"}))
+    def test_an_empty_topic_is_not_taken_either(self):
+        name = f"topic-{next(numbers)}"
+        self.kafka().ask("CreateTopics", topics=[
+            {"name": name, "num_partitions": 1, "replication_factor": 1}])
+        for config in ({}, {"mirror": {"name": "origin"}, "subjects": []}):
+            self.assert_refused(self.create(self.dial(), name, **config), "leat.adopt")
 
     def test_a_topic_with_records_cannot_take_other_sequences(self):
         admin, origin = self.dial(), self.topic()
-        self.create(admin, origin)
+        self.adopt(admin, origin)
         for config in ({"mirror": {"name": origin}, "subjects": []}, {"first_seq": 100}):
-            self.assert_refused(self.create(admin, self.topic(), **config), "offsets of its own")
-
-    def test_adoption_reads_the_whole_topic(self):
-        name, kafka = self.topic(), self.kafka()
-        for _ in range(4):
-            self.produce(kafka, name, [b"k" * 1000] * 700)
-        self.assert_refused(self.create(self.dial(), name, max_msgs=2802), "max_msgs")
-        self.assertEqual(self.create(self.dial(), name, max_msgs=2803)["state"]["messages"], 2803)
+            self.assert_refused(self.adopt(admin, self.topic(), **config), "offsets of its own")
 
     def test_a_bucket_over_a_topic(self):
-        for bucket, keys in (("distinct", (b"a", b"b")), ("repeated", (b"a", b"a"))):
-            answer = self.create(self.dial(), self.topic(keys, name=f"KV_{bucket}"),
-                                 subjects=[f"$KV.{bucket}.>"], max_msgs_per_subject=1)
-            self.assertEqual("error" in answer, bucket == "repeated", answer)
+        name = self.topic(name="KV_taken")
+        self.assert_refused(self.create(self.dial(), name, subjects=["$KV.taken.>"],
+                                        max_msgs_per_subject=1), "leat.adopt")
         self.topic(name="KV_console")
         status, _ = self.http("app", "POST", "/api/v1/buckets/create?bucket=console&holds=keys")
         self.assertNotEqual(status, 200)
@@ -164,7 +158,7 @@ class PermissionsTest(RightsCase):
         name, admin = self.topic(), self.dial()
         self.assertIn("error", admin.api(f"STREAM.RESTORE.{name}", {
             "config": {"name": name, "max_msgs": 1}, "state": {}}))
-        self.assertEqual(self.create(admin, name)["state"]["messages"], 3)
+        self.assertEqual(self.adopt(admin, name)["state"]["messages"], 3)
 
     def test_the_view_applies_the_subjects_of_buckets(self):
         admin, eve = self.dial(), self.dial("eve")
@@ -283,9 +277,9 @@ class AclsTest(AclsCase):
             for lacking in OWNER[1:]:
                 with self.subTest(user=user, lacking=lacking):
                     self.grant(admin, user, **{name: set(OWNER) - {lacking}})
-                    self.assert_refused(self.create(self.dial(user), name), "may not adopt")
+                    self.assert_refused(self.adopt(self.dial(user), name), "may not adopt")
             self.grant(admin, user, **{name: OWNER})
-            self.assertEqual(self.create(self.dial(user), name)["state"]["messages"], 3)
+            self.assertEqual(self.adopt(self.dial(user), name)["state"]["messages"], 3)
 
     def test_snapshots_and_restores(self):
         for admin, user in self.PAIRS:

@@ -51,7 +51,7 @@ class CopiesTest(contexts.ContextCase):
         self.assertEqual(code, 0, printed)
         with server.start().site() as site:
             values = [value for _, value in site.consume("trimmed", 15)]
-            site.add_stream("trimmed")
+            site.add_stream("trimmed", metadata={"leat.adopt": "true"})
             self.assertEqual(site.messages("trimmed"), dict(enumerate(values, 16)))
 
     def test_an_import_of_a_damaged_segment(self):

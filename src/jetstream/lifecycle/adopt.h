@@ -4,7 +4,7 @@
 
 #include "jetstream/stream/state.h"
 
-/* The stream metadata with which a client accepts that the stream's limits remove records. */
+/* The stream metadata with which a client asks for the topic of the stream's name. */
 #define JETSTREAM_ADOPT_METADATA "leat.adopt"
 
 struct jetstream_adopt_options {
@@ -18,6 +18,6 @@ struct jetstream_adopt_options {
 };
 
 /* Checks whether the topic may become a stream. The caller of the request must be allowed to read,
- * alter and delete the topic. Unless the configuration has JETSTREAM_ADOPT_METADATA, the topic is
- * read to prove that no record would be removed. done is called possibly synchronously. */
+ * alter and delete the topic, and the configuration must have JETSTREAM_ADOPT_METADATA. done is
+ * called possibly synchronously. */
 void jetstream_adopt_check(const struct jetstream_adopt_options *options);
