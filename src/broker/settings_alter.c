@@ -7,6 +7,7 @@
 #include "broker/ignored_config.h"
 #include "broker/leader_state.h"
 #include "broker/mask_letters.h"
+#include "broker/owned_settings.h"
 #include "broker/owner.h"
 #include "broker/stream_config.h"
 #include "broker/topic_name.h"
@@ -64,10 +65,8 @@ static enum err check_state_topic(const struct broker_topic *topic,
         return ERR_INVALID;
     if (!broker_topic_name_is_internal(topic->name) || slice_equal_text(topic->name, "__audit_log"))
         return ERR_OK;
-    /* A replacement of all settings resets the limits, which have no effect on compaction. */
-    bool has_limit = (!alter->replace_all || after->retain) &&
-                     (is_new_limit(before->retention_ms, after->retention_ms) ||
-                      is_new_limit(before->retention_bytes, after->retention_bytes));
+    bool has_limit = is_new_limit(before->retention_ms, after->retention_ms) ||
+                     is_new_limit(before->retention_bytes, after->retention_bytes);
     bool is_whole = slice_equal_text(topic->name, "__share_group_state") && !before->compact;
     bool is_same = after->compact == before->compact && after->retain == before->retain;
     if (!has_limit && (is_same || (!is_whole && after->compact && !after->retain)))
@@ -86,8 +85,7 @@ enum err broker_settings_check_state(struct core *core, const struct broker_topi
     const struct settings_version *base = broker_core(core)->settings;
     const struct topic_settings *own = broker_topic_version_of(topic)->settings;
     struct topic_settings *now = broker_topic_config_copy(own, base);
-    struct topic_settings *settings =
-        alter->replace_all ? broker_topic_config_new(base) : broker_topic_config_copy(own, base);
+    struct topic_settings *settings = broker_topic_config_copy(own, base);
     enum err err = now && settings ? ERR_OK : ERR_NO_MEMORY;
     for (size_t i = 0; i < alter->change_count && !err; i++)
         if (broker_topic_config_change(settings, &alter->changes[i], NULL) == ERR_NO_MEMORY)
@@ -107,11 +105,9 @@ static enum err alter_topic_settings(struct core *core, const struct broker_topi
 {
     const struct settings_version *base = broker_core(core)->settings;
     const struct topic_settings *now = broker_topic_version_of(topic)->settings;
-    struct topic_settings *settings =
-        alter->replace_all ? broker_topic_config_new(base) : broker_topic_config_copy(now, base);
+    struct topic_settings *settings = alter->replace_all ? broker_owned_settings_copy(topic, base)
+                                                         : broker_topic_config_copy(now, base);
     enum err err = settings ? ERR_OK : ERR_NO_MEMORY;
-    if (!err && alter->replace_all)
-        settings->stream_config = broker_stream_config_ref(now->stream_config);
     for (size_t i = 0; i < alter->change_count && !err; i++)
         err = !alter->is_from_hook &&
                       slice_equal_text(alter->changes[i].name, BROKER_STREAM_CONFIG_NAME)

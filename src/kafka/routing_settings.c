@@ -5,10 +5,12 @@
 // fails at each election if it cannot parse min.insync.replicas.
 #include "kafka/routing_settings.h"
 
+#include "broker/binding.h"
 #include "broker/cluster_settings.h"
 #include "broker/ignored_config.h"
 #include "broker/mask.h"
 #include "broker/mask_letters.h"
+#include "broker/owned_settings.h"
 #include "broker/tier.h"
 #include "broker/topic_name.h"
 #include "kafka/configs.h"
@@ -163,6 +165,67 @@ static int16_t resource_check(struct kafka_settings_resource *one, struct diag *
     return kafka_error_of_change(err);
 }
 
+/* --- the settings that AlterConfigs keeps ----------------------------------------------------- */
+
+struct keeping {
+    struct kafka_request *request;
+    struct kafka_alter_configs_request_resource *resource;
+    bool is_rejected;
+};
+
+/* The registry has the bound subjects, and the controller does not know them. */
+static void setting_keep(void *arg, const struct config_entry *entry)
+{
+    struct keeping *keeping = arg;
+    struct kafka_alter_configs_request_resource *resource = keeping->resource;
+    size_t count = resource->configs_count;
+    if (keeping->is_rejected || entry->source != CONFIG_SOURCE_TOPIC ||
+        strcmp(entry->name, BROKER_BINDING_NAME) == 0)
+        return;
+    for (size_t i = 0; i < count; i++)
+        if (slice_equal_text(resource->configs[i].name, entry->name))
+            return;
+    struct kafka_alter_configs_request_config *configs =
+        arena_alloc_array(&keeping->request->arena, count + 1, sizeof(*configs));
+    struct slice value = arena_copy(&keeping->request->arena, slice_text(entry->value));
+    keeping->is_rejected = !configs || !value.data;
+    if (keeping->is_rejected) {
+        kafka_request_reject_memory(keeping->request);
+        return;
+    }
+    for (size_t i = 0; i < count; i++)
+        configs[i] = resource->configs[i];
+    configs[count] = (struct kafka_alter_configs_request_config){.name = slice_text(entry->name),
+                                                                 .value = value};
+    resource->configs = configs;
+    resource->configs_count++;
+}
+
+/* Returns the resource's topic if the controller would reset settings that must stay, or NULL. */
+static const struct broker_topic *owned_topic(const struct kafka_settings_resource *one)
+{
+    const struct broker_topic *topic =
+        one->alter.replace_all && one->type == KAFKA_RESOURCE_TOPIC && !one->code
+            ? kafka_topic_find(one->request, one->name)
+            : NULL;
+    return topic && broker_owned_settings_are_all(topic) ? topic : NULL;
+}
+
+/* Repeats the omitted settings in the resources that are not refused. Returns false if the request
+ * was rejected. */
+static bool owned_add(const struct kafka_settings *settings,
+                      struct kafka_alter_configs_request_resource *kept)
+{
+    struct keeping keeping = {.request = settings->request, .resource = kept};
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct broker_topic *topic = owned_topic(&settings->ones[i]);
+        if (topic)
+            broker_topic_config_each(settings->request->core, topic, setting_keep, &keeping);
+        keeping.resource += !settings->ones[i].code;
+    }
+    return !keeping.is_rejected;
+}
+
 /* --- the refused resources -------------------------------------------------------------------- */
 
 /* Returns a copy of the resources without the refused ones, or NULL if the request was rejected. */
@@ -177,8 +240,8 @@ static void *resources_keep(const struct kafka_settings *settings, const void *r
 }
 
 /* The audit log refers to the decoded request, so a copy is changed. */
-static bool refused_omit(const struct kafka_settings *settings, size_t count,
-                         struct cluster_call *call)
+static bool request_rewrite(const struct kafka_settings *settings, size_t count,
+                            struct cluster_call *call)
 {
     void *asked = kafka_request_alloc(settings->request, 1, call->request->size), *kept;
     struct kafka_alter_configs_request *plain = asked;
@@ -189,7 +252,7 @@ static bool refused_omit(const struct kafka_settings *settings, size_t count,
     kept = settings->incremental
                ? resources_keep(settings, change->resources, sizeof(*change->resources))
                : resources_keep(settings, plain->resources, sizeof(*plain->resources));
-    if (!kept)
+    if (!kept || (!settings->incremental && !owned_add(settings, kept)))
         return false;
     if (settings->incremental) {
         change->resources = kept;
@@ -210,6 +273,7 @@ static bool refused_omit(const struct kafka_settings *settings, size_t count,
 bool kafka_routing_settings_check(struct kafka_settings *settings, struct cluster_call *call)
 {
     size_t refused_count = 0;
+    bool has_owned = false;
     for (size_t i = 0; i < settings->count; i++) {
         struct kafka_settings_resource *one = &settings->ones[i];
         struct diag diag = {""};
@@ -217,6 +281,7 @@ bool kafka_routing_settings_check(struct kafka_settings *settings, struct cluste
             one->code = resource_check(one, &diag);
             one->words = kafka_request_words(settings->request, &diag);
         }
+        has_owned |= owned_topic(one) != NULL;
         if (!one->code)
             continue;
         refused_count++;
@@ -226,10 +291,10 @@ bool kafka_routing_settings_check(struct kafka_settings *settings, struct cluste
         if (denied)
             kafka_settings_refuse(one, denied, "Authorization failed.");
     }
-    if (refused_count == 0)
+    if (refused_count == 0 && !has_owned)
         return true;
     if (refused_count < settings->count)
-        return refused_omit(settings, refused_count, call);
+        return request_rewrite(settings, refused_count, call);
     kafka_settings_answer(settings);
     return false;
 }

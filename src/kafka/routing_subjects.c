@@ -144,21 +144,14 @@ static bool outcome_at(int16_t key, void *response, size_t index, struct outcome
 
 /* --- before the controller -------------------------------------------------------------------- */
 
-/* AlterConfigs removes the subjects of a topic unless it repeats them. The controller answers for a
- * client without the right. */
+/* AlterConfigs keeps the subjects that it omits. The controller answers for a client without the
+ * right. */
 static bool is_changed(const struct kafka_request *request, const struct resource *resource)
 {
     int16_t key = request->frame.api->key;
-    if (!resource->topic.data)
+    if (!resource->topic.data || resource->at == *resource->count ||
+        (!resource->change.value.data && resource->change.op != BROKER_SETTING_DELETE))
         return false;
-    if (resource->at == *resource->count) {
-        const struct broker_topic *topic =
-            broker_topic_find(request->core, BROKER_SCOPE_CLUSTER, resource->topic);
-        if (key != KAFKA_API_ALTER_CONFIGS || !topic || !topic->binding)
-            return false;
-    } else if (!resource->change.value.data && resource->change.op != BROKER_SETTING_DELETE) {
-        return false;
-    }
     return key == KAFKA_API_CREATE_TOPICS
                ? kafka_authorizer_may_create(request, resource->topic)
                : !kafka_authorizer_topic(request, SECURITY_ACL_ALTER_CONFIGS, resource->topic);
@@ -190,7 +183,7 @@ static void checked(struct broker_call *head)
     enum err err = asked_copy(call, asked);
     for (size_t i = 0; !err && i < subjects->alter.count; i++) {
         struct resource one = resource_at(call->request->key, asked, subjects->indexes[i]);
-        if (subjects->alter.items[i].err || one.at == *one.count)
+        if (subjects->alter.items[i].err)
             continue;
         uint8_t *place = (uint8_t *)one.configs + one.at * one.size;
         memmove(place, place + one.size, (--*one.count - one.at) * one.size);

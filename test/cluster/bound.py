@@ -7,6 +7,7 @@ import re
 import signal
 import time
 import unittest
+import urllib.request
 
 import placed
 import trio
@@ -242,8 +243,24 @@ class BoundTest(placed.Case):
         self.assertEqual((client.request("c.1").status, client.request("c.4").json()["offset"]),
                          ("503", 0))
         self.assertEqual(self.alter("changed", request="AlterConfigs"), 0)
-        self.assertEqual((self.described("changed"), client.request("c.4").status), (None, "503"))
+        self.assertEqual((self.described("changed"), self.described("changed", "retention.ms")),
+                         ("c.4", "604800000"))
         self.assertEqual(self.change("missing", SET, "c.5"), UNKNOWN_TOPIC)
+
+    def test_alter_configs_keeps_the_settings_of_a_view(self):
+        self.bind("sales", "sales")
+        statement = "CREATE MATERIALIZED VIEW sold AS SELECT _value FROM sales"
+        request = urllib.request.Request(
+            f"http://127.0.0.1:{self.cluster[1].http_port}/api/v1/sql",
+            json.dumps({"sql": statement}).encode(), {"Content-Type": "application/json"})
+        urllib.request.urlopen(request, timeout=trio.WAIT_S).close()
+        self.cluster.barrier()
+        kept = "retention.ms", "message.timestamp.before.max.ms", "unclean.leader.election.enable"
+        before = [self.described("sold", name) for name in kept]
+        self.assertEqual(self.alter("sold", {"name": "max.message.bytes", "value": "2000000"},
+                                    request="AlterConfigs"), 0)
+        self.assertEqual([self.described("sold", name) for name in (*kept, "max.message.bytes")],
+                         ["-1", *before[1:], "2000000"])
 
     def test_a_refused_topic_is_unchanged_and_the_others_are_created(self):
         self.bind("first", "taken.>")
@@ -271,7 +288,8 @@ class BoundTest(placed.Case):
         self.bind("new", "passed")
         client = self.client(3)
         self.assertEqual(client.request("passed").json()["stream"], "new")
-        self.assertNotIn("error", client.create("new", subjects=["passed"], num_replicas=3))
+        self.assertNotIn("error", client.create("new", subjects=["passed"], num_replicas=3,
+                                                metadata={"leat.adopt": "true"}))
         self.cluster.barrier()
         self.assertEqual(client.request("passed").json(), {"stream": "new", "seq": 2})
 

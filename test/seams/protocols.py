@@ -11,7 +11,7 @@ from lib import transactional
 from seams import capabilities
 from seams import contexts
 
-INVALID_CONFIG = 40
+INVALID_CONFIG, POLICY_VIOLATION = 40, 44
 
 
 class ProtocolsTest(contexts.ContextCase):
@@ -57,10 +57,9 @@ class ProtocolsTest(contexts.ContextCase):
         self.transact(topic, b"apple", b"aborted", False)
         producer = self.transact(topic, b"apple", b"open", None)
         config = {"name": topic, "subjects": ["$KV.prices.>"], "allow_direct": True,
-                  "num_replicas": leatd.BROKER_COUNT}
-        for limits in ({}, {"max_msgs_per_subject": 1}):
-            answer = nats.api(f"STREAM.CREATE.{topic}", config | limits)
-            self.assertIn("has an open transaction", answer["error"]["description"])
+                  "num_replicas": leatd.BROKER_COUNT, "metadata": {"leat.adopt": "true"}}
+        answer = nats.api(f"STREAM.CREATE.{topic}", config)
+        self.assertIn("has an open transaction", answer["error"]["description"])
         self.assertEqual(producer.end(False), 0)
         self.wait_for_marker(topic)
         nats.must(f"STREAM.CREATE.{topic}", config | {"max_msgs_per_subject": 1})
@@ -129,6 +128,25 @@ class ProtocolsTest(contexts.ContextCase):
         self.assertIn("reserved", answer["error"]["description"])
         self.site.http("POST", "/subjects/a/versions", {"schema": '"int"'})
 
+    def test_alter_configs_keeps_the_settings_of_streams_views_and_subjects(self):
+        kafka = self.site.kafka
+        self.site.create("sales", **{"nats.subjects": "sales.>", "segment.ms": "60000"})
+        self.site.add_stream("KV_b", subjects=["$KV.b.>"])
+        self.site.sql("CREATE MATERIALIZED VIEW totals AS "
+                      "SELECT _key, count(*) AS n FROM sales GROUP BY _key")
+        self.site.wait_for("totals", True)
+        change = {"max.message.bytes": "2000000"}
+        for topic, reset in ("KV_b", {}), ("totals", {}), ("sales", {"segment.ms": "604800000"}):
+            before = kafka.describe_topic(topic)
+            code = kafka.ask("AlterConfigs", resources=[{
+                "resource_type": 2, "resource_name": topic,
+                "configs": [{"name": name, "value": value} for name, value in change.items()]}]
+            )["responses"][0]["error_code"]
+            if topic == "KV_b" and leatd.IS_FOUNDED:
+                self.assertEqual((code, kafka.describe_topic(topic)), (POLICY_VIOLATION, before))
+            else:
+                self.site.until(lambda t=topic: kafka.describe_topic(t), before | change | reset)
+
     def test_a_huge_retention_becomes_the_longest_age_of_a_stream(self):
         self.site.add_stream("ancient")
         self.assertEqual(self.site.kafka.alter_topic("ancient", "retention.ms", str(10**13))[0], 0)
@@ -163,7 +181,8 @@ class ProtocolsTest(contexts.ContextCase):
             for config in (("cleanup.policy", "delete"), ("cleanup.policy", "compact,delete"),
                            ("retention.ms", "1"), ("retention.bytes", "1")):
                 self.assertEqual(alter("IncrementalAlterConfigs", topic, config), INVALID_CONFIG)
-            self.assertEqual(alter("AlterConfigs", topic), INVALID_CONFIG)
+            self.assertEqual(alter("AlterConfigs", topic), 0)
+            self.assertEqual(self.site.kafka.describe_topic(topic)["cleanup.policy"], "compact")
             self.assertEqual(alter("IncrementalAlterConfigs", topic, ("segment.ms", "60000")), 0)
 
 
@@ -184,7 +203,7 @@ class AuthorizerTest(contexts.ContextCase):
                                   {"name": "secret", "num_replicas": leatd.BROKER_COUNT})
             self.assertIn("may not adopt", answer["error"]["description"])
             ann.add_stream("own")
-            boss.add_stream("secret")
+            boss.add_stream("secret", metadata={"leat.adopt": "true"})
             self.assertEqual(boss.messages("secret"), {1: b"value"})
 
     def test_consume_needs_no_right_on_a_group(self):
