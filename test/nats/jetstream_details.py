@@ -116,6 +116,26 @@ class Details(jetstream.StreamCase):
                                  opt_start_time=start)
             self.assertGreaterEqual(info["num_pending"], 1)
 
+    def test_a_start_just_after_a_message_leaves_it_out(self):
+        self.stream("AFTER", allow_direct=True)
+        self.js.request("AFTER")
+        stored = self.js.must("STREAM.INFO.AFTER")["state"]["last_ts"]
+        seconds, _, fraction = stored.rstrip("Z").partition(".")
+        start = f"{seconds}.{int(fraction.ljust(9, '0')) + 1:09}Z"
+        case.eventually(lambda: now()[:23] > start[:23], jetstream.TIMEOUT_S)
+        self.js.request("AFTER")
+        for more in ({}, {"batch": 1}):
+            found = self.js.request("$JS.API.DIRECT.GET.AFTER",
+                                    json.dumps({"start_time": start, **more}))
+            self.assertEqual(found.header("Nats-Sequence"), "2", more)
+        info = self.consumer("AFTER", deliver_policy="by_start_time", opt_start_time=start)
+        self.assertEqual(info["num_pending"], 1)
+        self.assertIn("error", self.js.api("CONSUMER.RESET.AFTER.c", {"seq": 1}))
+        self.stream("LATER", mirror={"name": "AFTER", "opt_start_time": start})
+        case.eventually(lambda: self.js.must("STREAM.INFO.LATER")["state"]["last_seq"] == 2,
+                        jetstream.TIMEOUT_S)
+        self.assertEqual(self.js.must("STREAM.INFO.LATER")["state"]["messages"], 1)
+
     def test_a_mirror_from_a_time_skips_no_message(self):
         self.stream("ORIGIN")
         for number in range(5):

@@ -221,8 +221,8 @@ bool jetstream_consumer_reset(struct jetstream_consumer *consumer, uint64_t seq,
         if (seq < config->start_seq)
             return reset_refused(api_error, "below start seq");
     } else if (config->deliver == JETSTREAM_DELIVER_BY_START_TIME) {
-        if (seq <
-            jetstream_index_at_time(consumer->index, config->start_time_ns / NS_PER_MS_SIGNED))
+        if (seq < jetstream_index_at_time(consumer->index,
+                                          jetstream_time_start_ms(config->start_time_ns)))
             return reset_refused(api_error, "below start time");
     } else if (config->deliver != JETSTREAM_DELIVER_ALL) {
         return reset_refused(api_error, "not allowed");

@@ -1,6 +1,7 @@
 // Finds a consumer's start position and the next message for a first delivery.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer/consumer_state.h"
+#include "jetstream/gocompat/time.h"
 
 /* --- the next message --- */
 
@@ -85,7 +86,8 @@ static uint64_t first_wanted(const struct jetstream_consumer *consumer,
     case JETSTREAM_DELIVER_BY_START_SEQUENCE:
         return MIN(config->start_seq, JETSTREAM_HEAD_GONE - 1); /* the largest that is stored */
     case JETSTREAM_DELIVER_BY_START_TIME:
-        seq = jetstream_index_at_time(consumer->index, config->start_time_ns / 1000000);
+        seq = jetstream_index_at_time(consumer->index,
+                                      jetstream_time_start_ms(config->start_time_ns));
         return seq > 0 ? first_match(consumer, seq, state) : state->last_seq + 1;
     case JETSTREAM_DELIVER_NEW:
         break;

@@ -13,11 +13,14 @@ NODISCARD bool jetstream_time_read_duration(struct slice text, int64_t *out_ns);
 /* Appends a duration such as "1h30m0s". */
 void jetstream_time_write_duration(struct text *out, int64_t ns);
 
-/* Message timestamps have millisecond resolution, so a start time is rounded down to avoid skipping
- * a message stored after it. */
+/* Returns the first timestamp that a start time selects. Timestamps are whole milliseconds. A time
+ * of at most one clock tick (100 ns) after one is a reported timestamp plus the smallest step, and
+ * asks for the later messages. Any other is a reading of a clock, and is rounded down, because a
+ * message that was stored after it can have the timestamp of the same millisecond. */
 static inline int64_t jetstream_time_start_ms(int64_t start_ns)
 {
-    return start_ns / 1000000;
+    int64_t rest_ns = start_ns % 1000000;
+    return start_ns / 1000000 + (rest_ns > 0 && rest_ns <= 100);
 }
 
 /* Converts a record timestamp to ns. Kafka producers can write any value, so it is clamped. */
