@@ -52,6 +52,28 @@ def contents(client, name):
 class External:
     """For a test case with the method user(name), and with ACCOUNTS."""
 
+    def test_an_edited_source_copies_only_what_the_stream_has_not_had(self):
+        client = self.user("a")
+        client.must("STREAM.CREATE.JOBS", {"name": "JOBS", "subjects": ["j.*"]})
+
+        def edit(verb, texts, wanted, **source):
+            """Each text is the last token of a subject, and then a number."""
+            client.must(f"STREAM.{verb}.WORK", {"name": "WORK", "retention": "workqueue",
+                                                "sources": [{"name": "JOBS", **source}]})
+            for text in texts:
+                client.request(f"j.{text[0]}", text)
+            case.eventually(lambda: texts[-1] in contents(client, "WORK").values(), WAIT_S)
+            self.assertEqual(list(contents(client, "WORK").values()), wanted)
+            client.must("STREAM.PURGE.WORK")
+        client.request("j.a", "a1")
+        edit("CREATE", ["b2", "a3"], ["a3"], filter_subject="j.a", opt_start_seq=2)
+        edit("UPDATE", ["a4", "b5"], ["a1", "b2", "a4", "b5"], filter_subject="j.*")
+        edit("UPDATE", ["b6", "a7"], ["a7"], filter_subject="j.a")
+        edit("UPDATE", ["b8"], ["b2", "b5", "b6", "b8"],
+             subject_transforms=[{"src": "j.b", "dest": "w.b"}])
+        edit("UPDATE", ["b9"], ["a1", "a3", "a4", "a7", "b9"],
+             subject_transforms=[{"src": "j.*", "dest": "w.{{wildcard(1)}}"}])
+
     def test_an_external_origin_needs_both_imports(self):
         owner = self.user("a")
         owner.must("STREAM.CREATE.O", {"name": "O", "subjects": ["o.*"]})

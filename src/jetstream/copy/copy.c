@@ -18,6 +18,7 @@
 #include "jetstream/retention/retention_scan.h"
 #include "jetstream/source/source.h"
 #include "jetstream/source/source_position.h"
+#include "jetstream/source/source_replaced.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/crowd.h"
@@ -154,8 +155,9 @@ static enum err begin(struct jetstream_source *source)
     memcpy(position->identity, start.identity, sizeof(start.identity));
     if (position->seq == 0)
         position->seq = position->kept_seq = start.first_seq - 1;
-    source->next_seq = position->seq + 1;
-    return ERR_OK;
+    err = jetstream_source_replaced_begin(source, start.first_seq);
+    source->next_seq = err ? 0 : position->seq + 1;
+    return err;
 }
 
 static bool has_room(const struct jetstream_source *source)

@@ -13,6 +13,7 @@
 #include "jetstream/publish/counters.h"
 #include "jetstream/publish/publish.h"
 #include "jetstream/source/source_position.h"
+#include "jetstream/source/source_replaced.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/digits.h"
@@ -226,6 +227,11 @@ enum err jetstream_source_batch_add(struct jetstream_source_batch *self, uint64_
     struct text names[2];
     if (!has_space(self, seq, &parts))
         return ERR_TOO_LARGE;
+    enum err err = self->batch ? jetstream_source_replaced_check(self->source, seq, found) : ERR_OK;
+    if (err == ERR_EXISTS)
+        self->last_seq = seq;
+    if (err)
+        return err == ERR_EXISTS ? ERR_OK : err;
     uint8_t *memory = malloc(parts.header.size + 1);
     if (!memory)
         return ERR_NO_MEMORY;
@@ -235,10 +241,10 @@ enum err jetstream_source_batch_add(struct jetstream_source_batch *self, uint64_
     parts.subject = rename_subject(self->source, parts.subject, names);
     bool is_known = !self->stream->config->allow_counter ||
                     jetstream_counters_fetch(self->stream, parts.subject);
-    enum err err = names[0].failed || names[1].failed ? ERR_NO_MEMORY
-                   : !is_known                        ? ERR_BUSY
-                   : self->batch ? add_sourced(self, seq, &parts, found->parts.subject)
-                                 : add_mirrored(self, seq, &parts, found->time_ms);
+    err = names[0].failed || names[1].failed ? ERR_NO_MEMORY
+          : !is_known                        ? ERR_BUSY
+          : self->batch                      ? add_sourced(self, seq, &parts, found->parts.subject)
+                                             : add_mirrored(self, seq, &parts, found->time_ms);
     text_deinit(&names[0]);
     text_deinit(&names[1]);
     free(memory);

@@ -57,6 +57,7 @@ struct jetstream_source {
     struct core_timer retry;
     struct jetstream_source_position *position; /* for a source, once it has started */
     uint64_t next_seq;         /* next origin sequence to copy; 0 if not known yet */
+    uint64_t replaced_seq;     /* the last one that a removed source may have copied */
     uint64_t released_seq;     /* the origin was notified that copies up to here are durable */
     uint64_t lag;              /* last known lag */
     int64_t polled_ns;         /* when the origin was last polled; 0 if never */

@@ -17,11 +17,6 @@
 #define SEEN_PREFIX "*seen " /* no key begins with it */
 #define STAMP_SHIFT 31
 
-static struct jetstream_source_position *position_at(struct list *node)
-{
-    return LIST_ENTRY(node, struct jetstream_source_position, node);
-}
-
 void jetstream_source_position_identify(const struct jetstream_stream *stream,
                                         char out[JETSTREAM_IDENTITY_SIZE])
 {
@@ -39,7 +34,7 @@ struct jetstream_source_position *jetstream_source_position_get(struct jetstream
                                                                 struct slice key)
 {
     list_for_each (node, &stream->sources->positions) {
-        struct jetstream_source_position *position = position_at(node);
+        struct jetstream_source_position *position = jetstream_source_position_at(node);
         if (slice_equal(slice_make(position->key, position->key_size), key))
             return position;
     }
@@ -80,13 +75,12 @@ void jetstream_source_position_advance(struct jetstream_stream *stream,
 void jetstream_source_position_durable(struct jetstream_stream *stream)
 {
     list_for_each (node, &stream->sources->positions)
-        keep_durable(position_at(node), stream->durable_seq);
+        keep_durable(jetstream_source_position_at(node), stream->durable_seq);
 }
 
 /* --- recovery from the log -------------------------------------------------------------------- */
 
-/* Returns the text before the separator, and removes both from *rest. */
-static struct slice next_word(struct slice *rest, char blank)
+struct slice jetstream_source_position_word(struct slice *rest, char blank)
 {
     const uint8_t *end = rest->size > 0 ? memchr(rest->data, blank, rest->size) : NULL;
     size_t size = end ? (size_t)(end - rest->data) : rest->size;
@@ -94,6 +88,22 @@ static struct slice next_word(struct slice *rest, char blank)
     size += end != NULL;
     *rest = slice_make(rest->data + size, rest->size - size);
     return word;
+}
+
+/* The targets of transforms can have blanks within braces, as in "{{ wildcard(1) }}". */
+static struct slice next_targets(struct slice *rest)
+{
+    size_t size = 0;
+    while (size < rest->size && rest->data[size] != ' ') {
+        struct slice left = slice_make(rest->data + size, rest->size - size);
+        const uint8_t *end =
+            slice_has_prefix_text(left, "{{") ? memmem(left.data, left.size, "}}", 2) : NULL;
+        size += end ? (size_t)(end - left.data) : 1;
+    }
+    struct slice targets = slice_make(rest->data, size);
+    *rest = slice_make(rest->data + size, rest->size - size);
+    (void)jetstream_source_position_word(rest, ' ');
+    return targets;
 }
 
 /* Returns NULL if out of memory. */
@@ -136,7 +146,7 @@ void jetstream_source_position_recover(struct jetstream_stream *stream, uint64_t
         !wire_nats_headers_find(header, "Nats-Stream-Source", &rest))
         return;
     for (size_t i = 0; i < COUNT_OF(words); i++)
-        words[i] = next_word(&rest, ' ');
+        words[i] = i == 3 ? next_targets(&rest) : jetstream_source_position_word(&rest, ' ');
     if (words[3].size == 0 || !text_parse_u64(words[1], &seq))
         return;
     text_init(&key);
@@ -156,8 +166,9 @@ void jetstream_source_position_recover(struct jetstream_stream *stream, uint64_t
 
 bool jetstream_source_position_parse_seen(struct slice text, struct jetstream_source_seen *out)
 {
-    return text_parse_u64(next_word(&text, ' '), &out->seq) &&
-           text_parse_i64(next_word(&text, ' '), &out->time_ms) && out->time_ms < INT64_MAX;
+    return text_parse_u64(jetstream_source_position_word(&text, ' '), &out->seq) &&
+           text_parse_i64(jetstream_source_position_word(&text, ' '), &out->time_ms) &&
+           out->time_ms < INT64_MAX;
 }
 
 /* Release 0.4 keeps such a line without its time, which is then ignored here. */
@@ -176,15 +187,15 @@ static void seen_set(struct jetstream_stream *stream, struct slice key, struct s
 void jetstream_source_position_read(struct jetstream_stream *stream, struct slice state)
 {
     uint64_t own_seq;
-    if (!state.data || !text_parse_u64(next_word(&state, '\n'), &own_seq) ||
+    if (!state.data || !text_parse_u64(jetstream_source_position_word(&state, '\n'), &own_seq) ||
         own_seq < stream->sources->positions_seq)
         return;
     stream->sources->positions_seq = own_seq;
     while (state.size > 0) {
-        struct slice line = next_word(&state, '\n'), key = line;
+        struct slice line = jetstream_source_position_word(&state, '\n'), key = line;
         uint64_t seq;
-        bool is_good = text_parse_u64(next_word(&key, ' '), &seq);
-        struct slice identity = next_word(&key, ' ');
+        bool is_good = text_parse_u64(jetstream_source_position_word(&key, ' '), &seq);
+        struct slice identity = jetstream_source_position_word(&key, ' ');
         if (slice_has_prefix_text(key, SEEN_PREFIX))
             seen_set(stream, key, line);
         else if (is_good && key.size > 0)
@@ -246,7 +257,8 @@ void jetstream_source_position_write(const struct jetstream_stream *stream, stru
 {
     text_add_format(out, "%" PRIu64 "\n", stream->durable_seq);
     list_for_each (node, &stream->sources->positions)
-        add_position(position_at(node), position_at(node)->kept_seq, out);
+        add_position(jetstream_source_position_at(node),
+                     jetstream_source_position_at(node)->kept_seq, out);
 }
 
 static void note_result(void *arg, enum err err)
@@ -263,7 +275,8 @@ bool jetstream_source_position_cut(struct jetstream_stream *stream)
     text_init(&state);
     text_add_format(&state, "%" PRIu64 "\n", stream->next_seq - 1);
     list_for_each (node, &stream->sources->positions)
-        add_position(position_at(node), position_at(node)->seq, &state);
+        add_position(jetstream_source_position_at(node), jetstream_source_position_at(node)->seq,
+                     &state);
     struct jetstream_state_record record = {.name = SLICE_LITERAL(JETSTREAM_SOURCE_POSITION_RECORD),
                                             .config = SLICE_LITERAL("{}"),
                                             .state = text_slice(&state),
@@ -294,7 +307,7 @@ void jetstream_source_position_store(struct jetstream_stream *stream, jetstream_
     text_init(&state);
     jetstream_source_position_write(stream, &state);
     list_for_each (node, &stream->sources->positions)
-        if (position_at(node)->copy_count > 0)
+        if (jetstream_source_position_at(node)->copy_count > 0)
             storing->version = 0; /* some copies are not durable yet: store again later */
     struct jetstream_state_record record = {.name = SLICE_LITERAL(JETSTREAM_SOURCE_POSITION_RECORD),
                                             .config = SLICE_LITERAL("{}"),
@@ -383,5 +396,5 @@ void jetstream_source_position_close(struct jetstream_stream *stream)
     if (stream->is_deleted)
         jetstream_state_store_drop(stream, is_record);
     while ((node = list_pop_front(&stream->sources->positions)))
-        free(position_at(node));
+        free(jetstream_source_position_at(node));
 }

@@ -44,6 +44,13 @@ struct jetstream_source_position {
     uint8_t key[]; /* jetstream_source_config_key() */
 };
 
+static inline struct jetstream_source_position *jetstream_source_position_at(struct list *node)
+{
+    return LIST_ENTRY(node, struct jetstream_source_position, node);
+}
+
+/* Returns the text before the separator, and removes both from *rest. */
+struct slice jetstream_source_position_word(struct slice *rest, char blank);
 /* Computes the identity that distinguishes a stream from a later one with the same name. */
 void jetstream_source_position_identify(const struct jetstream_stream *stream,
                                         char out[JETSTREAM_IDENTITY_SIZE]);
