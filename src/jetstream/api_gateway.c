@@ -322,6 +322,26 @@ static bool locate_change(struct jetstream_request *request, struct slice name,
     return is_here;
 }
 
+/* After a name conflict, a client of another region may mean the stream that it has just deleted.
+ */
+static bool refuse_ambiguous_deletion(struct jetstream_request *request, struct slice name)
+{
+    struct jetstream_api_error api_error;
+    struct slice own = request->js->bus->peers->cluster_name;
+    struct slice rival =
+        request->is_placed ? jetstream_gateway_conflict_rival(request->account, name) : SLICE_NULL;
+    if (!rival.data)
+        return false;
+    jetstream_api_error_format(
+        &api_error, JETSTREAM_ERROR_STREAM_DELETE,
+        "this stream belongs to the region %.*s, and %.*s has or had another "
+        "of the same name; delete it through a server of its own region",
+        (int)MIN(own.size, (size_t)64), (const char *)own.data, (int)MIN(rival.size, (size_t)64),
+        (const char *)rival.data);
+    jetstream_api_refuse(request, &api_error);
+    return true;
+}
+
 bool jetstream_api_gateway_locate(struct jetstream_request *request)
 {
     if (!concerns_regions(request) || request->is_restored)
@@ -348,6 +368,8 @@ bool jetstream_api_gateway_locate(struct jetstream_request *request)
         return locate_change(request, name, JETSTREAM_STREAM_UPDATE);
     if (!is_named(request, "STREAM.DELETE."))
         return true;
+    if (refuse_ambiguous_deletion(request, name))
+        return false;
     struct jetstream_regional *regional = regional_of(request);
     if (regional)
         regional->is_change = true;

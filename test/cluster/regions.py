@@ -211,8 +211,8 @@ class Tests:
         self.assertNotIn("error", near.create("FAR"))
 
     def test_a_conflict_deletes_nothing(self):
-        regions = [self.region("east", self.is_east_cluster), self.region("west"),
-                   self.region("north")]
+        regions = [self.region("east", self.is_east_cluster),
+                   self.region("west", not self.is_east_cluster), self.region("north")]
         for number, each in enumerate(regions[:2], 1):
             each.configure(()).start()
             client = self.client(each)
@@ -237,6 +237,15 @@ class Tests:
         self.assertEqual(count(east, "east") + count(east, "west"), 3)
         east.must("STREAM.DELETE.S")
         self.assertEqual([count(each, "S") for each in (east, west, north)], [2, 2, 2])
+        regions[1].stop()
+        regions[1].start()
+        west = self.client(regions[1])
+        for client in east, north:
+            self.assertIn("own region", client.api("STREAM.DELETE.S")["error"]["description"])
+        self.assertEqual(count(west, "S"), 2)
+        west.must("STREAM.DELETE.S")
+        self.assertNotIn("error", west.create("S"))
+        east.must("STREAM.DELETE.S")
 
     def test_mirrors_and_sources_continue_after_kills(self):
         self.start()

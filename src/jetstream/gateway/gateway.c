@@ -188,11 +188,11 @@ static void written(struct broker_registry_call *call)
     free(writing);
 }
 
-/* The index after the last shard stands for the state. Returns a null slice if out of memory. */
-static struct slice key_of(struct slice region, unsigned index, struct arena *arena)
+struct slice jetstream_gateway_key(const char *prefix, struct slice region, unsigned index,
+                                   struct arena *arena)
 {
     struct text key = {0};
-    text_add_format(&key, PREFIX "%.*s/", (int)region.size, (const char *)region.data);
+    text_add_format(&key, "%s%.*s/", prefix, (int)region.size, (const char *)region.data);
     if (index < JETSTREAM_SHARD_COUNT)
         text_add_format(&key, "%u", index);
     else
@@ -205,7 +205,7 @@ static struct slice key_of(struct slice region, unsigned index, struct arena *ar
 enum err jetstream_gateway_write(struct jetstream_gateway *gateway,
                                  const struct jetstream_gateway_write *write)
 {
-    struct broker_registry_change changes[JETSTREAM_SHARD_COUNT + 1];
+    struct broker_registry_change changes[2 * JETSTREAM_SHARD_COUNT + 1];
     struct slice state = write->state ? slice_text(states[write->state]) : SLICE_NULL;
     uint64_t term = jetstream_gateway_term(gateway);
     struct writing *writing = term ? malloc(sizeof(*writing)) : NULL;
@@ -218,10 +218,13 @@ enum err jetstream_gateway_write(struct jetstream_gateway *gateway,
         struct slice value = i < JETSTREAM_SHARD_COUNT ? write->shards[i] : state;
         if (!value.data)
             continue;
-        changes[count] = (struct broker_registry_change){key_of(write->region, i, &arena),
-                                                         value.size > 0 ? value : SLICE_NULL};
+        changes[count] =
+            (struct broker_registry_change){jetstream_gateway_key(PREFIX, write->region, i, &arena),
+                                            value.size > 0 ? value : SLICE_NULL};
         has_memory = changes[count++].key.data != NULL;
     }
+    has_memory =
+        has_memory && jetstream_gateway_conflict_keep(gateway, write, &arena, changes, &count);
     if (has_memory && count > 0) {
         *writing = (struct writing){{.done = written}, gateway->js, write->done, write->arg};
         jetstream_drain_hold(gateway->js);

@@ -129,6 +129,10 @@ jetstream_gateway_mode(const struct jetstream_gateway *gateway);
 enum jetstream_gateway_verdict
 jetstream_gateway_conflict(const struct jetstream_gateway *gateway,
                            const struct jetstream_shard_stream *stream);
+/* Returns a region that has or had a stream of the same name as this one of the account, or a null
+ * slice. The result is valid during the turn. */
+struct slice jetstream_gateway_conflict_rival(const struct jetstream_account *account,
+                                              struct slice name);
 /* Accepts NULL. */
 size_t jetstream_gateway_conflict_count(const struct jetstream_gateway *gateway);
 void jetstream_gateway_own_listen_to_topics(struct jetstream_gateway *gateway);

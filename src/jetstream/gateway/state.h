@@ -89,9 +89,24 @@ struct jetstream_region *jetstream_gateway_region(struct jetstream_gateway *gate
                                                   struct slice name);
 /* Brings the view of all regions up to date. Returns false if out of memory. */
 bool jetstream_gateway_survey(struct jetstream_gateway *gateway);
+/* The index after the last shard stands for the state. Returns a null slice if out of memory. */
+struct slice jetstream_gateway_key(const char *prefix, struct slice region, unsigned index,
+                                   struct arena *arena);
 /* done is not called after an error. */
 NODISCARD enum err jetstream_gateway_write(struct jetstream_gateway *gateway,
                                            const struct jetstream_gateway_write *write);
+
+/* --- gateway_conflict.c --- */
+
+#define JETSTREAM_GATEWAY_CONFLICTS "conflict/" /* the prefix of its keys */
+
+/* Adds the changes that keep the conflicts of the shards which the write replaces, at most one for
+ * each. Returns false if out of memory. */
+NODISCARD bool jetstream_gateway_conflict_keep(const struct jetstream_gateway *gateway,
+                                               const struct jetstream_gateway_write *write,
+                                               struct arena *arena,
+                                               struct broker_registry_change *changes,
+                                               size_t *count);
 
 /* --- gateway_ask.c --- */
 
