@@ -4,6 +4,10 @@
 // Record n of a stream is named "*removed n". Its state lists the offsets, each as a zigzag varint
 // of the difference from the previous one. A failed write leaves a gap in the numbers. The records
 // also stay in memory, because a stream loads its checkpoint again after a failed write.
+//
+// In place of a configuration, a record has the first sequence that its flush has left, in decimal.
+// The record can be durable before the log's new start is, and its removals would then make room
+// for older messages that a limit had displaced. Up to release 0.6, that field was "{}".
 #include "jetstream/checkpoint/removals.h"
 
 #include <stdio.h>
@@ -32,6 +36,7 @@ struct part {
 struct recording {
     struct jetstream_stream *stream; /* the caller keeps it alive */
     size_t count;
+    uint64_t first_seq;
     uint32_t number_end;
     size_t left;
     const struct part *failed; /* the first part with an error, or NULL */
@@ -107,9 +112,11 @@ static void write_record(struct jetstream_stream *stream, const int64_t *offsets
         text_add(&state, slice_make(bytes, varint_i64_put(bytes, offsets[i] - last)));
         last = offsets[i];
     }
-    struct name name;
+    struct name name, config;
+    (void)snprintf(config.text, sizeof(config.text), "%llu",
+                   (unsigned long long)recording->first_seq);
     struct jetstream_state_record record = {.name = name_of(checkpoint->removals_next, &name),
-                                            .config = SLICE_LITERAL("{}"),
+                                            .config = slice_text(config.text),
                                             .state = slice_make(state.data, state.size),
                                             .is_for_opening = true};
     recording->left++;
@@ -127,9 +134,12 @@ static void write_record(struct jetstream_stream *stream, const int64_t *offsets
     text_deinit(&state);
 }
 
-void jetstream_removals_record(struct jetstream_stream *stream, const int64_t *offsets,
-                               size_t count, jetstream_removals_done_fn done, void *arg)
+void jetstream_removals_record(const struct jetstream_flush *flush, jetstream_removals_done_fn done,
+                               void *arg)
 {
+    struct jetstream_stream *stream = flush->stream;
+    const int64_t *offsets = flush->offsets;
+    size_t count = flush->count;
     const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     if (count == 0 || !checkpoint || (checkpoint->seq == 0 && !checkpoint->is_busy)) {
         done(arg, count, ERR_OK);
@@ -141,8 +151,12 @@ void jetstream_removals_record(struct jetstream_stream *stream, const int64_t *o
         done(arg, 0, ERR_NO_MEMORY);
         return;
     }
-    *recording =
-        (struct recording){.stream = stream, .count = count, .left = 1, .done = done, .arg = arg};
+    *recording = (struct recording){.stream = stream,
+                                    .count = count,
+                                    .first_seq = flush->first_seq,
+                                    .left = 1,
+                                    .done = done,
+                                    .arg = arg};
     for (size_t i = 0; i < part_count && !recording->failed; i++) {
         struct part *part = &recording->parts[i];
         *part = (struct part){recording, i * AT_ONCE, checkpoint->removals_next};
@@ -171,6 +185,17 @@ static uint32_t span_of(const struct jetstream_stream *stream)
     return span;
 }
 
+static void start_apply(struct jetstream_stream *stream, struct slice name)
+{
+    const struct jetstream_state_entry *entry = jetstream_state_store_find(stream, name);
+    struct jetstream_state_value value;
+    uint64_t first_seq;
+    if (entry && jetstream_state_store_decode(entry->value, &value) &&
+        text_parse_u64(value.config, &first_seq) &&
+        first_seq > (uint64_t)stream->hook_set.start + 1)
+        (void)jetstream_limits_trim(stream, MIN(first_seq, stream->checkpoint->seq));
+}
+
 void jetstream_removals_apply(struct jetstream_stream *stream)
 {
     struct jetstream_checkpoint *checkpoint = stream->checkpoint;
@@ -180,6 +205,7 @@ void jetstream_removals_apply(struct jetstream_stream *stream)
         struct slice state = jetstream_state_store_get(stream, name_of(number, &name));
         if (!state.data && number - checkpoint->removals_first >= span)
             break;
+        start_apply(stream, name_of(number, &name));
         int64_t offset = 0;
         while (state.size > 0) {
             int64_t distance;

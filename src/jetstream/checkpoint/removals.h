@@ -2,16 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "jetstream/stream/state.h"
+#include "jetstream/retention/flush.h"
 
 /* The first `count` removals are durable. These are all of them, unless there is an error. */
 typedef void (*jetstream_removals_done_fn)(void *arg, size_t count, enum err err);
 
-/* Records removals before they are applied to the log. done is called after the writes,
- * possibly synchronously; offsets must stay valid until then. Only the durable removals may
- * be applied to the log. */
-void jetstream_removals_record(struct jetstream_stream *stream, const int64_t *offsets,
-                               size_t count, jetstream_removals_done_fn done, void *arg);
+/* Records the holes of a flush before they are applied to the log. done is called after the writes,
+ * possibly synchronously. Only the durable removals may be applied to the log. */
+void jetstream_removals_record(const struct jetstream_flush *flush, jetstream_removals_done_fn done,
+                               void *arg);
 /* Whether a new checkpoint should replace the records, which take memory. */
 bool jetstream_removals_are_many(const struct jetstream_stream *stream);
 /* Applies the recorded removals to an index that was loaded from the checkpoint. */

@@ -10,6 +10,7 @@ static void a_message_after_the_checkpoint_stays_in_the_log(void **state)
     struct jetstream_checkpoint checkpoint = {.seq = 10};
     struct jetstream_stream stream = {.checkpoint = &checkpoint};
     jetstream_removals_apply(&stream);
+    assert_int_equal(first_kept, 3);
     assert_int_equal(deleted, 1 << 4 | 1 << 5 | 1 << 9);
     assert_int_equal(checkpoint.removals_next, 1);
 }
@@ -18,6 +19,7 @@ static void put(struct jetstream_stream *stream, const struct jetstream_state_re
                 jetstream_state_done_fn done, void *arg)
 {
     assert_true(slice_equal(record->state, jetstream_state_store_get(stream, record->name)));
+    assert_true(slice_equal_text(record->config, "3"));
     assert_true(record->is_for_opening);
     done(arg, ERR_OK);
 }
@@ -32,11 +34,13 @@ static void recorded(void *arg, size_t count, enum err err)
 static void a_record_has_the_offsets_of_the_checkpoint_and_stays_in_memory(void **state)
 {
     static const struct jetstream_store_ops ops = {.put = put};
-    static const int64_t offsets[] = {3, 8, 10, 9, 4};
+    int64_t offsets[] = {3, 8, 10, 9, 4};
     struct jetstream_checkpoint checkpoint = {.seq = 11};
     struct jetstream_stream stream = {.checkpoint = &checkpoint, .store = &ops};
     size_t count = 0;
-    jetstream_removals_record(&stream, offsets, COUNT_OF(offsets), recorded, &count);
+    const struct jetstream_flush flush = {
+        .stream = &stream, .offsets = offsets, .count = COUNT_OF(offsets), .first_seq = 3};
+    jetstream_removals_record(&flush, recorded, &count);
     assert_int_equal(count, COUNT_OF(offsets));
     assert_int_equal(checkpoint.removals_next, 1);
 }

@@ -176,6 +176,7 @@ struct jetstream_flush *jetstream_flush_new(struct jetstream_stream *stream, siz
     }
     *flush = (struct jetstream_flush){.stream = jetstream_stream_ref(stream),
                                       .offsets = offsets,
+                                      .first_seq = first_seq,
                                       .last_seq = stream->next_seq - 1,
                                       .done = done,
                                       .arg = arg,

@@ -13,12 +13,14 @@ struct jetstream_flush {
     struct broker_punch punch;
     int64_t *offsets; /* of the holes */
     size_t count;
-    uint64_t last_seq; /* of the stream, when the removals were taken */
-    uint64_t request;  /* it completes the deletions and purges up to this one: undo.h */
-    bool has_work;     /* there are holes, or a new log start */
-    bool is_ready;     /* its holes wait only for earlier flushes */
-    unsigned left;     /* parts that have not ended */
-    struct list node;  /* in the unsent flushes */
+    uint64_t first_seq; /* the log's start after this flush */
+    uint64_t last_seq;  /* of the stream, when the removals were taken */
+    int64_t last_ms;    /* the time of that sequence; only a local stream sets it */
+    uint64_t request;   /* it completes the deletions and purges up to this one: undo.h */
+    bool has_work;      /* there are holes, or a new log start */
+    bool is_ready;      /* its holes wait only for earlier flushes */
+    unsigned left;      /* parts that have not ended */
+    struct list node;   /* in the unsent flushes */
     enum err err;
     jetstream_state_done_fn done;
     void *arg;
