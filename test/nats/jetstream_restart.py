@@ -218,6 +218,53 @@ class Restart(jetstream.StreamCase):
         self.assertEqual(messages[0].data, b"x")
         client.must("STREAM.DELETE.hurt")
 
+    def test_a_source_with_blanks_in_its_transform_keeps_its_position(self):
+        client = self.client()
+        client.must("STREAM.CREATE.O", {"name": "O", "subjects": ["o.*"]})
+        client.must("STREAM.CREATE.T", {"name": "T", "sources": [{
+            "name": "O", "subject_transforms": [{"src": "o.*", "dest": "t.{{ wildcard(1) }}"}]}]})
+        for seq in 1, 2:
+            client.request(f"o.{seq}")
+            found = case.eventually(lambda c=client, seq=seq: c.api(
+                "STREAM.MSG.GET.T", {"last_by_subj": f"t.{seq}"}).get("message"), jetstream.TIMEOUT_S)
+            self.assertEqual(found["seq"], seq)
+            self.server.restart(kill=True)
+            client = self.client()
+        client.forget_streams()
+
+    def test_the_last_time_outlives_the_last_message(self):
+        client = self.client()
+        for name, verb, beyond in ("E", "PURGE", 1), ("H", "MSG.DELETE", 0):
+            client.must(f"STREAM.CREATE.{name}", {"name": name})
+            client.request(name)
+            stored = client.must(f"STREAM.INFO.{name}")["state"]["last_ts"]
+            seq = 1
+            while client.must(f"STREAM.INFO.{name}")["state"]["last_ts"] == stored:
+                seq = client.request(name).json()["seq"]
+            client.must(f"STREAM.{verb}.{name}", {"seq": seq + beyond})
+        before = self.see(client)
+        for kill in True, False:
+            self.server.restart(kill=kill)
+            self.assertEqual(self.see(self.client()), before)
+        self.client().forget_streams()
+
+    def test_acknowledgements_wait_until_the_stream_is_loaded(self):
+        """Without its checkpoint, the stream reads its whole log."""
+        client = self.client()
+        self.fill(client, "acked")
+        client.must("CONSUMER.CREATE.acked.c", {"stream_name": "acked", "config": {
+            "durable_name": "c", "ack_policy": "explicit"}})
+        first, second, third = client.pull("acked", "c", 3)[0]
+        self.server.stop()
+        shutil.rmtree(self.server.data / "indexes")
+        self.server.start()
+        client = self.client()
+        client.publish(first.reply)
+        confirmed, declined = map(client.ask, (second.reply, third.reply.replace(".c.", ".gone.")))
+        self.assertEqual((client.next(confirmed).status, client.next(declined).status), ("", "503"))
+        self.assertEqual(client.must("CONSUMER.INFO.acked.c")["num_ack_pending"], 1)
+        client.must("STREAM.DELETE.acked")
+
     def test_the_last_id_is_that_of_the_last_message(self):
         """An older message's id does not match, even after a rejected batch or a restart."""
         client = self.client()

@@ -6,6 +6,7 @@
 #include "jetstream/delivery/acks.h"
 #include "jetstream/lifecycle/accounts.h"
 #include "jetstream/replica/replica.h"
+#include "jetstream/stream/decline.h"
 #include "lib/base/shrinkable.h"
 
 #define BATCH_COUNT 128
@@ -35,24 +36,6 @@ struct jetstream_handoff_batch {
 };
 
 /* --- on the receiving core -------------------------------------------------------------------- */
-
-void jetstream_handoff_no_responders(struct bus *bus, const struct bus_message *message)
-{
-    struct text header = {0};
-    if (!message->reply.data || message->is_forwarded)
-        return;
-    text_add_text(&header, "NATS/1.0 503\r\nNats-Subject: ");
-    text_add(&header, message->subject);
-    text_add_text(&header, "\r\n\r\n");
-    struct bus_outbound_message outbound = {.account = message->account,
-                                            .to = message->reply,
-                                            .asker = message->asker,
-                                            .header = text_slice(&header),
-                                            .is_last = true};
-    if (!header.failed)
-        (void)bus->ops->publish(bus, &outbound);
-    text_deinit(&header);
-}
 
 /* Returns false if the message is declined. */
 static bool deliver(struct jetstream *home, struct jetstream_stream *stream,
@@ -86,7 +69,7 @@ static void serve_locally(struct jetstream_address *front, struct bus_message *m
 {
     struct jetstream_account *account = jetstream_subscribe_account(front, message->account);
     if (!account || !account->api.receive(&account->api, message))
-        jetstream_handoff_no_responders(front->js->bus, message);
+        jetstream_decline(front->js->bus, message);
 }
 
 static void batch_run(struct jetstream_handoff_batch *batch)
@@ -117,7 +100,7 @@ static void batch_run(struct jetstream_handoff_batch *batch)
         else if (entry->action == JETSTREAM_HANDOFF_OUTCOME)
             jetstream_trace_finish(address, item);
         else if (entry->action == JETSTREAM_HANDOFF_REFUSE || !deliver(home, stream, item))
-            jetstream_handoff_no_responders(home->bus, &item->message);
+            jetstream_decline(home->bus, &item->message);
         batch->met_full |= item->message.is_full;
     }
 }

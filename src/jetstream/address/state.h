@@ -200,8 +200,6 @@ bool jetstream_handoff_add(struct jetstream_address *address, enum jetstream_han
                            struct jetstream_address_item *item);
 /* Sends the queued items now. */
 void jetstream_handoff_flush(struct jetstream_address *address);
-/* Publishes status 503 in response to a message. */
-void jetstream_handoff_no_responders(struct bus *bus, const struct bus_message *message);
 
 /* --- unanswered.c --- */
 

@@ -9,6 +9,7 @@
 #include "jetstream/address/hop.h"
 #include "jetstream/address/state.h"
 #include "jetstream/config/request.h"
+#include "jetstream/stream/decline.h"
 #include "lib/base/shrinkable.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
@@ -324,7 +325,7 @@ static void respond(struct jetstream_address *address, const struct request *req
         text_deinit(&text);
     } else if (failure == JETSTREAM_HOP_NO_RESPONDERS) {
         CHECK(request->kind != JETSTREAM_FRAME_PUBLISH); /* invariant 3: it may be stored */
-        jetstream_handoff_no_responders(js->bus, &message);
+        jetstream_decline(js->bus, &message);
     } else if (jetstream_target_copy(&message)) {
         struct jetstream_account *account = jetstream_subscribe_account(address, request->account);
         if (account)

@@ -108,16 +108,31 @@ static struct jetstream_dispatcher *read_fast(const struct jetstream_account *ac
     return dispatcher;
 }
 
+/* Returns the stream's name among the tokens, or NULL if the subject is not for this account. */
+static const struct slice *split_ack(const struct jetstream_account *account, struct slice subject,
+                                     struct slice tokens[TOKENS_MAX])
+{
+    size_t count = split(subject, tokens);
+    if (count == TOKENS_OLD)
+        return &tokens[2];
+    return count >= TOKENS_NEW && is_in_scope(account, tokens) ? &tokens[4] : NULL;
+}
+
 static struct jetstream_dispatcher *read_any(const struct jetstream_account *account,
                                              struct slice subject, struct jetstream_delivery *out)
 {
     struct slice tokens[TOKENS_MAX];
-    size_t count = split(subject, tokens);
-    size_t at = count >= TOKENS_NEW ? 4 : 2;
-    if (count != TOKENS_OLD && (count < TOKENS_NEW || !is_in_scope(account, tokens)))
-        return NULL;
-    struct jetstream_dispatcher *dispatcher = dispatcher_of(account, &tokens[at]);
-    return dispatcher && read_numbers(&tokens[at + 2], out) ? dispatcher : NULL;
+    const struct slice *names = split_ack(account, subject, tokens);
+    struct jetstream_dispatcher *dispatcher = names ? dispatcher_of(account, names) : NULL;
+    return dispatcher && read_numbers(&names[2], out) ? dispatcher : NULL;
+}
+
+struct jetstream_stream *jetstream_acks_stream(const struct jetstream_account *account,
+                                               struct slice subject)
+{
+    struct slice tokens[TOKENS_MAX];
+    const struct slice *names = split_ack(account, subject, tokens);
+    return names ? jetstream_stream_find(account, names[0]) : NULL;
 }
 
 /* Whether the delivery was lost in a crash or with a leader, so that it cannot be confirmed. Other

@@ -7,6 +7,7 @@
 #include "jetstream/copy/copy.h"
 #include "jetstream/delivery/acks.h"
 #include "jetstream/distant/distant.h"
+#include "jetstream/lifecycle/early_acks.h"
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/stream.h"
@@ -17,7 +18,7 @@ static bool receive_ack(struct bus_service *service, struct bus_message *message
 {
     const struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, acks);
     const struct jetstream_spread_ops *spread = account->js->spread_ops;
-    return (spread ? spread->receive_ack : jetstream_acks_receive)(service, message) ||
+    return (spread ? spread->receive_ack : jetstream_early_acks_receive)(service, message) ||
            account->js->upcalls->ack_forward(account, false, message);
 }
 
@@ -48,7 +49,7 @@ static void init_api(struct jetstream_account *account)
 {
     account->api.account = account->acks.account = account->flow.account = account->number;
     account->api.receive = account->js->upcalls->api_receive;
-    account->acks.receive = jetstream_acks_receive;
+    account->acks.receive = jetstream_early_acks_receive;
     account->flow.receive = jetstream_acks_receive_flow;
     const struct jetstream_spread_ops *spread = account->js->spread_ops;
     if (!spread)

@@ -12,6 +12,8 @@ struct jetstream_lifecycle {
     struct list unread;          /* in the list of struct jetstream */
     bool is_inherited;           /* it is from an earlier run, and has not been opened yet */
     struct jetstream_load *load; /* while it is loading */
+    bool keeps_early_acks;       /* its store calls jetstream_early_acks_release() */
+    struct jetstream_early_ack *early_acks; /* the newest one that waits for the load */
     struct core_timer reopen_timer;
     unsigned failures;                          /* consecutive failed attempts to read the log */
     uint64_t stale_ns;                          /* time of the last failed write; 0 if none */

@@ -12,7 +12,9 @@
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/delivery/dispatcher_record.h"
 #include "jetstream/distant/distant.h"
+#include "jetstream/lifecycle/early_acks.h"
 #include "jetstream/lifecycle/hook.h"
+#include "jetstream/lifecycle/last_time.h"
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/lifecycle/load.h"
 #include "jetstream/lifecycle/reopen.h"
@@ -52,8 +54,7 @@ static void flush_apply(struct jetstream_flush *flush, enum err err)
     if (flush->count > 0 && !err && !jetstream_checkpoint_finish_discard(flush->stream))
         err = ERR_IO; /* the old checkpoint would bring the messages back */
     if (flush->count > 0 && !err)
-        jetstream_removals_record(flush->stream, flush->offsets, flush->count, holes_are_recorded,
-                                  flush);
+        jetstream_removals_record(flush, holes_are_recorded, flush);
     else if (flush->has_work)
         jetstream_flush_punch(flush, err);
     jetstream_flush_release(flush);
@@ -113,6 +114,16 @@ static void positions_are_stored(void *arg, enum err err)
         jetstream_stored_ids_store(stream, last_deleted(flush), ids_are_stored, flush);
 }
 
+/* The time is not worth a deletion that fails or waits, as it would on a full disk. */
+static void last_time_is_stored(void *arg, enum err err)
+{
+    struct jetstream_flush *flush = arg;
+    if (flush->stream->stage == JETSTREAM_STAGE_CLOSED)
+        flush_apply(flush, ERR_CANCELLED);
+    else
+        jetstream_source_position_store(flush->stream, positions_are_stored, flush);
+}
+
 static void messages_are_stored(struct jetstream_flush *flush, enum err err)
 {
     struct jetstream_stream *stream = flush->stream;
@@ -127,7 +138,12 @@ static void messages_are_stored(struct jetstream_flush *flush, enum err err)
     }
     struct jetstream_undo_mark *stored = &stream->limits->undoable.stored;
     stored->seq = MAX(stored->seq, flush->last_seq);
-    jetstream_source_position_store(stream, positions_are_stored, flush);
+    if (stream->config->storage == JETSTREAM_STORAGE_FILE && flush->last_ms > 0 &&
+        last_deleted(flush) == flush->last_seq)
+        jetstream_last_time_store(stream, flush->last_seq, flush->last_ms, last_time_is_stored,
+                                  flush);
+    else
+        last_time_is_stored(flush, ERR_OK);
 }
 
 struct flush_sync {
@@ -190,6 +206,7 @@ static void flush_start(struct jetstream_stream *stream, uint64_t request,
         jetstream_flush_new(stream, deletes->count, first_seq, done, arg);
     if (!flush)
         return;
+    flush->last_ms = jetstream_last_time_ms(stream, &state);
     bool is_partial = deletes->count > 0 || first_seq < state.first_seq;
     flush->request = is_partial ? request : stream->limits->undoable.latest.request;
     if (is_partial)
@@ -396,6 +413,7 @@ static bool is_spent(struct jetstream_stream *stream, struct slice name)
     if (slice_equal_text(name, JETSTREAM_SOURCE_POSITION_RECORD))
         return !is_async(stream);
     return !slice_equal_text(name, JETSTREAM_DAMAGE_RECORD) &&
+           !slice_equal_text(name, JETSTREAM_LAST_TIME_RECORD) &&
            !slice_equal_text(name, JETSTREAM_RETENTION_SCAN_RECORD);
 }
 
@@ -404,8 +422,17 @@ static void restored(struct jetstream_stream *stream)
     jetstream_state_store_drop(stream, is_spent);
 }
 
+static void closed(struct jetstream_stream *stream)
+{
+    jetstream_early_acks_release(stream);
+    jetstream_stored_ids_close(stream);
+    if (stream->is_deleted)
+        jetstream_last_time_erase(stream);
+}
+
 static void opened(struct jetstream_stream *stream)
 {
+    jetstream_early_acks_release(stream);
     if (stream->js->spread_ops)
         stream->js->spread_ops->review(stream);
 }
@@ -498,7 +525,7 @@ static const struct jetstream_store_ops store_ops = {
     .restored = restored,
     .opened = opened,
     .restart = restart,
-    .closed = jetstream_stored_ids_close,
+    .closed = closed,
     .released = jetstream_stored_ids_free,
     .unindexed = unindexed,
     .removed = removed,
@@ -565,6 +592,7 @@ void jetstream_local_store_start(struct jetstream *js, const struct broker_topic
     }
     CHECK(jetstream_lifecycle_list(stream, topic));
     stream->lifecycle->is_inherited = !js->is_ready;
+    stream->lifecycle->keeps_early_acks = true;
     list_push_back(&js->unread, &stream->lifecycle->unread);
     enum err err = subscribe(stream);
     if (err)

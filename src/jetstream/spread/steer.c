@@ -7,10 +7,12 @@
 #include "jetstream/address/state.h"
 #include "jetstream/delivery/acks.h"
 #include "jetstream/lifecycle/accounts.h"
+#include "jetstream/lifecycle/early_acks.h"
 #include "jetstream/publish/publish.h"
 #include "jetstream/spread/state.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/creator.h"
+#include "jetstream/stream/decline.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/bus/refusal.h"
 
@@ -34,7 +36,7 @@ static bool deliver_to_account(struct jetstream_account *account, enum jetstream
 {
     if (kind == JETSTREAM_FRAME_API)
         return account->js->upcalls->api_receive(&account->api, message);
-    return kind == JETSTREAM_FRAME_ACK ? jetstream_acks_receive(&account->acks, message)
+    return kind == JETSTREAM_FRAME_ACK ? jetstream_early_acks_receive(&account->acks, message)
                                        : jetstream_acks_receive_flow(&account->flow, message);
 }
 
@@ -127,7 +129,7 @@ static void decline(struct jetstream_spread_core *here, enum jetstream_frame_kin
         kind == JETSTREAM_FRAME_API ? jetstream_accounts_numbered(here->js, message->account)
                                     : NULL;
     if (!account || !deliver_to_account(account, kind, message))
-        jetstream_handoff_no_responders(here->js->bus, message);
+        jetstream_decline(here->js->bus, message);
 }
 
 /* The marks of a move follow the deliveries, so a notice arrives before the old core gives up its
@@ -154,7 +156,7 @@ bool jetstream_steer_passed(struct bus_service *service, struct bus_message *mes
     if (id == ID_NONE) {
         struct jetstream_account *account = jetstream_accounts_numbered(here->js, message->account);
         if (!account || !administer(account, message))
-            jetstream_handoff_no_responders(here->js->bus, message);
+            jetstream_decline(here->js->bus, message);
         return true;
     }
     struct jetstream_spread_part *part = jetstream_table_numbered(here, id);
