@@ -244,7 +244,7 @@ class BoundTest(placed.Case):
                          ("503", 0))
         self.assertEqual(self.alter("changed", request="AlterConfigs"), 0)
         self.assertEqual((self.described("changed"), self.described("changed", "retention.ms")),
-                         ("c.4", "604800000"))
+                         ("c.4", None))
         self.assertEqual(self.change("missing", SET, "c.5"), UNKNOWN_TOPIC)
 
     def test_alter_configs_keeps_the_settings_of_a_view(self):

@@ -226,7 +226,8 @@ class Restart(jetstream.StreamCase):
         for seq in 1, 2:
             client.request(f"o.{seq}")
             found = case.eventually(lambda c=client, seq=seq: c.api(
-                "STREAM.MSG.GET.T", {"last_by_subj": f"t.{seq}"}).get("message"), jetstream.TIMEOUT_S)
+                "STREAM.MSG.GET.T", {"last_by_subj": f"t.{seq}"}).get("message"),
+                jetstream.TIMEOUT_S)
             self.assertEqual(found["seq"], seq)
             self.server.restart(kill=True)
             client = self.client()
