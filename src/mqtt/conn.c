@@ -313,6 +313,7 @@ static const struct nats_protocol protocol = {
 
 static const struct nats_delivery_ops delivery = {
     .deliver = mqtt_deliver_live,
+    .held_memory = mqtt_held_memory,
     .revoked = revoked,
     .ending = ending,
 };

@@ -8,6 +8,7 @@
 #include "lib/wire/mqtt_topic.h"
 #include "mqtt/state.h"
 #include "nats/delivery/authorizer.h"
+#include "nats/delivery/output.h"
 #include "nats/delivery/share.h"
 
 #define STORED_COPY_MAX 4096 /* up to which each subscriber gets its own copy of a payload */
@@ -58,7 +59,7 @@ static bool must_hold(const struct mqtt_conn *conn)
 void mqtt_deliver_held(void *owner)
 {
     struct mqtt_conn *conn = owner;
-    if (conn->held.size > 0 && mqtt_state_is_open(conn) && !must_hold(conn))
+    if (conn->client.conn.held_size > 0 && mqtt_state_is_open(conn) && !must_hold(conn))
         mqtt_held_release(conn, true);
 }
 
@@ -107,7 +108,7 @@ static bool send_publish(struct mqtt_conn *conn, const struct wire_mqtt_publish 
     struct slice payload = publish->message.payload;
     DCHECK(conn->phase >= MQTT_PHASE_CONNECTED); /* invariant 3 */
     struct wire_mqtt_publish aliased = *publish;
-    bool is_held = live && (conn->held.size > 0 || must_hold(conn));
+    bool is_held = live && (client->held_size > 0 || must_hold(conn));
     bool is_new_alias = !is_held && choose_alias(conn, &aliased);
     struct slice head = encode(conn, &aliased);
     if (aliased.alias > 0 && head.size + payload.size > conn->packet_size_max) {
@@ -308,8 +309,12 @@ bool mqtt_deliver_stored(void *owner, const struct wire_mqtt_publish *stored)
         metric_add(&client->home->counters.out_messages, 1);
         metric_add(&client->home->counters.out_bytes, publish->message.payload.size);
     }
+    enum nats_output_level level =
+        nats_conn_is_open(client) ? nats_output_admit(client, 0) : NATS_OUTPUT_CLOSED;
+    if (level == NATS_OUTPUT_CLOSED)
+        return false;
     if (!conn->is_congested &&
-        (conn_output_size(client->conn) > STORED_OUTPUT_SIZE || conn_output_full(client->conn))) {
+        conn_output_size(client->conn) > (level == NATS_OUTPUT_FREE ? STORED_OUTPUT_SIZE : 0)) {
         conn->is_congested = true;
         conn_sent_await(client->conn, output_sent);
     }

@@ -5,6 +5,7 @@
 // Memory from malloc() would stay resident after the budget had been given it back.
 #include <stdlib.h>
 
+#include "lib/reactor/conn_backlog.h"
 #include "lib/reactor/conn_reserve.h"
 #include "mqtt/state.h"
 
@@ -18,7 +19,8 @@ struct part {
 static bool add_range(struct mqtt_conn *conn, struct buf_range range)
 {
     struct mqtt_held *held = &conn->held;
-    struct part *last = held->size > 0 ? LIST_ENTRY(held->parts.prev, struct part, node) : NULL;
+    struct part *last =
+        list_empty(&held->parts) ? NULL : LIST_ENTRY(held->parts.prev, struct part, node);
     if (last && last->range.buf == range.buf &&
         last->range.offset + last->range.size == range.offset) {
         last->range.size += range.size;
@@ -29,7 +31,7 @@ static bool add_range(struct mqtt_conn *conn, struct buf_range range)
         last->range = (struct buf_range){buf_ref(range.buf), range.offset, range.size};
         list_push_back(&held->parts, &last->node);
     }
-    held->size += range.size;
+    conn->client.conn.held_size += range.size;
     return true;
 }
 
@@ -56,7 +58,7 @@ static bool add_copy(struct mqtt_conn *conn, struct slice bytes)
 void mqtt_held_add(struct mqtt_conn *conn, struct slice head, struct buf_range payload)
 {
     struct nats_conn *client = &conn->client.conn;
-    if (conn->held.size + head.size + payload.size > client->config->pending_size_max)
+    if (client->held_size + head.size + payload.size > client->config->pending_size_max)
         nats_conn_cut(client, NATS_REASON_SLOW_CONSUMER_PENDING);
     else if (!add_copy(conn, head) ||
              !(payload.size > NATS_COPY_MAX ? add_range(conn, payload)
@@ -79,5 +81,15 @@ void mqtt_held_release(struct mqtt_conn *conn, bool is_sent)
     }
     buf_unref(held->fill);
     held->fill = NULL;
-    held->size = 0;
+    conn->client.conn.held_size = 0;
+}
+
+size_t mqtt_held_memory(struct nats_conn *client)
+{
+    const struct mqtt_held *held = &mqtt_state_conn(client)->held;
+    size_t size = conn_backlog_part(held->fill);
+    list_for_each (node, &held->parts)
+        size +=
+            sizeof(struct part) + conn_backlog_part(LIST_ENTRY(node, struct part, node)->range.buf);
+    return size;
 }

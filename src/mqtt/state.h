@@ -65,9 +65,8 @@ struct mqtt_aliases {
 
 /* Live messages that wait for SUBACK and for retained messages. */
 struct mqtt_held {
-    struct list parts;
-    size_t size;
-    struct buf *fill; /* for copied bytes; a reference, or NULL */
+    struct list parts; /* their size is nats_conn.held_size */
+    struct buf *fill;  /* for copied bytes; a reference, or NULL */
     uint32_t fill_used;
 };
 
@@ -276,6 +275,8 @@ void mqtt_subscribe_restored(void *owner, const struct mqtt_session_filter *filt
 void mqtt_held_add(struct mqtt_conn *conn, struct slice head, struct buf_range payload);
 /* Writes or drops all packets. */
 void mqtt_held_release(struct mqtt_conn *conn, bool is_sent);
+/* Implements nats_delivery_ops.held_memory. */
+size_t mqtt_held_memory(struct nats_conn *client);
 
 /* deliver.c */
 void mqtt_deliver_init(struct mqtt_core *here);

@@ -16,6 +16,7 @@
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/bound.h"
 #include "nats/delivery/move.h"
+#include "nats/delivery/output.h"
 #include "nats/delivery/queue_load.h"
 #include "nats/delivery/streams.h"
 #include "nats/evict.h"
@@ -78,6 +79,7 @@ static bool core_open(struct nats *nats, struct core *core)
     home->filter_serials = calloc(count, sizeof(*home->filter_serials));
     home->parcels = calloc(count, sizeof(*home->parcels));
     nats_account_import_init(home);
+    nats_output_init(home);
     map_init(&home->zones, core_random(core));
     list_init(&home->conns);
     list_init(&home->arrivals);
@@ -113,6 +115,7 @@ static void core_close(struct nats_core *home)
     nats_peers_close(home);
     nats_queue_load_free(home->loads);
     nats_account_import_deinit(home);
+    nats_output_deinit(home);
     nats_deliver_deinit(home);
     nats_parcel_deinit(home);
     nats_announce_deinit(home);

@@ -3,10 +3,12 @@
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
+import os
 import re
 import threading
 import time
 import unittest
+import unittest.mock
 
 from lib import case
 from lib import jetstream
@@ -143,6 +145,40 @@ class Cores(case.ServerCase):
             self.assertEqual(server.message()[0], b"MSG ask.%d %d in.%d 0" % ((number,) * 3))
             server.send(b"PUB in.%d 0\r\n\r\n" % number)
             self.assertEqual(asker.message()[0], b"MSG in.%d %d 0" % ((number,) * 2))
+
+
+class Rotation(case.ServerCase):
+    nats = True
+    cores = 3
+
+    @classmethod
+    def setUpClass(cls):
+        cls.http_port = leatd.free_port()
+        cls.config = f"http: 127.0.0.1:{cls.http_port}\n"
+        with unittest.mock.patch.dict(os.environ, LEAT_TEST_PLACEMENT="rotate"):
+            super().setUpClass()
+
+    moved, client = Cores.moved, Cores.client
+
+    def test_a_report_has_each_moving_client_once(self):
+        clients = [self.client() for _ in range(60)]
+        for client in clients[::2]:
+            client.send(b"SUB idle 1\r\n")
+        for client in clients:
+            client.flush()
+        wanted = sorted(client.info["client_id"] for client in clients)
+        page = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=20)
+        self.addCleanup(page.close)
+
+        def has_moved():
+            for _ in range(20):
+                for client in clients:
+                    client.send(b"PING\r\n")
+                page.request("GET", "/connz")
+                found = json.loads(page.getresponse().read())["connections"]
+                self.assertEqual([each["cid"] for each in found], wanted)
+            return self.moved() > 1000
+        case.eventually(has_moved, 60 * SLOWER, 0)
 
 
 if __name__ == "__main__":

@@ -1,22 +1,27 @@
 #!/usr/bin/env python3
 """Consumers that do not read: bounded memory, closed with a reason, others not held up."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
 import http.client
 import json
 import socket
+import threading
 import unittest
 
 from lib import case
+from lib import jetstream
 from lib import leatd
 from lib import nats
+from lib import websocket
+from mqtt import device
 
 SLOWER = case.SLOWER
 
 
-class Slow(case.ServerCase):
+class Case(case.ServerCase):
     nats = True
     memory = "64m"
-    limits = 'max_pending: 8mb, write_deadline: "1s"'
+    limits = ""
 
     @classmethod
     def setUpClass(cls):
@@ -24,13 +29,16 @@ class Slow(case.ServerCase):
         cls.config = f"http: 127.0.0.1:{cls.http_port}\n{cls.limits}\n"
         super().setUpClass()
 
-    def varz(self):
+    def get(self, path):
         page = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=20)
         try:
-            page.request("GET", "/varz")
+            page.request("GET", path)
             return json.loads(page.getresponse().read())
         finally:
             page.close()
+
+    def varz(self):
+        return self.get("/varz")
 
     def client(self):
         client = nats.Client(self.server.nats_port, 30 * SLOWER)
@@ -44,6 +52,10 @@ class Slow(case.ServerCase):
         client.send(b"SUB %s 1\r\n" % subject)
         client.flush()
         return client
+
+
+class Slow(Case):
+    limits = 'max_pending: 8mb, write_deadline: "1s"'
 
     def test_too_much_pending(self):
         before = self.varz()
@@ -102,6 +114,93 @@ class Slow(case.ServerCase):
 
 class SlowOnTwoCores(Slow):
     cores = 2
+
+
+class Sharing(Case):
+    memory = "256m"
+    cores = 1
+    limits = "write_deadline: 600"
+
+    def test_subscribers_that_lag_share_the_bytes_of_messages(self):
+        for size in 128, 2000:
+            with self.subTest(size):
+                sleepers = [self.sleeper(b"shared.%d" % size) for _ in range(10)]
+                writer, before = self.client(), self.server.anonymous_bytes()
+                count = (16 << 20) // size
+                writer.send(b"PUB shared.%d %d\r\n%s\r\n" % (size, size, bytes(size)) * count)
+                writer.flush()
+                self.assertLess(self.server.anonymous_bytes() - before, 48 << 20)
+                waiting = self.get("/connz?sort=pending&limit=10")["connections"]
+                self.assertGreater(min(each["pending_bytes"] for each in waiting), 8 << 20)
+                self.assertTrue(all(each["pending_memory"] for each in waiting))
+                for sleeper in sleepers:
+                    sleeper.close()
+
+
+class Crowd(Case):
+    cores = 2
+
+    @classmethod
+    def setUpClass(cls):
+        cls.mqtt_port, cls.websocket_port = leatd.free_port(), leatd.free_port()
+        cls.limits = (f"write_deadline: 600\nmqtt {{ listen: 127.0.0.1:{cls.mqtt_port} }}\n"
+                      f"websocket {{ listen: 127.0.0.1:{cls.websocket_port}, no_tls: true }}")
+        super().setUpClass()
+
+    def subscriber(self, number):
+        """Returns the socket of a NATS, WebSocket or MQTT client with a subject of its own."""
+        if number % 3 == 2:
+            client = device.Device(self.mqtt_port, f"d{number}", clean=True, expiry_s=0)
+            client.subscribe(f"crowd/{number}", 0)
+        else:
+            client = (websocket.Client(self.websocket_port, 30 * SLOWER) if number % 3
+                      else nats.Client(self.server.nats_port, 30 * SLOWER, connect=False))
+            client.connect()
+            client.send(b"SUB crowd.%d 1\r\n" % number)
+        self.addCleanup(client.close)
+        client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        client.socket.setblocking(False)
+        return client.socket
+
+    def check(self, count, size):
+        """The publisher continues until the server has closed the last slow subscriber."""
+        before, is_over = self.varz()["slow_consumers"], threading.Event()
+        subscribers = [self.subscriber(number) for number in range(count)]
+        writer = self.enterContext(jetstream.Client(self.server.nats_port))
+        writer.must("STREAM.CREATE.ORDERS", {"name": "ORDERS"})
+        publisher, prompt = self.client(), self.client()
+        prompt.send(b"SUB ticks 1\r\n")
+        prompt.flush()
+        block = b"".join(b"PUB crowd.%d %d\r\n%s\r\n" % (number, size, bytes(size))
+                         for number in range(count)) * ((1 << 20) // count // size)
+        sent = []
+
+        def flood():
+            while not is_over.is_set():
+                sent.append(publisher.send(block + b"PUB ticks 0\r\n\r\n"))
+
+        def are_closed():
+            for subscriber in subscribers:
+                with contextlib.suppress(OSError):
+                    subscriber.recv(16384)
+            self.assertNotIn("error", writer.request("ORDERS", bytes(1000)).json())
+            return self.varz()["slow_consumers"] == before + count
+        thread = threading.Thread(target=flood)
+        thread.start()
+        try:
+            case.eventually(are_closed, 120 * SLOWER, 0.05)
+        finally:
+            is_over.set()
+            thread.join()
+        for _ in sent:
+            self.assertEqual(prompt.message(), (b"MSG ticks 1 0", b""))
+        self.assertIn("exceeds its share of 'memory' cid=", "".join(self.server.lines))
+
+    def test_ten_slow_subscribers_hold_up_only_themselves(self):
+        self.check(10, 128)
+
+    def test_a_hundred_slow_subscribers_hold_up_only_themselves(self):
+        self.check(100, 5000)
 
 
 if __name__ == "__main__":

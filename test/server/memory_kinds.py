@@ -209,7 +209,7 @@ class Full(client.Case):
             files = self.server.rss_bytes() - self.server.anonymous_bytes()
             self.assertLess(self.server.rss_peak_bytes() - files, MEMORY_BYTES * 1.25)
 
-    def check(self, fill, delete):
+    def prepare(self):
         with self.nats() as nats, self.admin_client() as kafka:
             nats.must("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"], "max_consumers": 10**6,
                                           "duplicate_window": HOUR_MS * 10**6})
@@ -218,6 +218,13 @@ class Full(client.Case):
                 nats.must(f"STREAM.CREATE.{name.upper()}", {"name": name.upper()})
                 kafka.create_topic(name)
                 kafka.produce(name, 0, batch.build([(None, b"v", ())], int(time.time() * 1000)))
+
+    def closed_count(self):
+        """Returns the number of subscribers that have exceeded their share of the output."""
+        return sum("exceeds its share" in line for line in self.server.lines)
+
+    def check(self, fill, delete):
+        self.prepare()
         self.steps = refusals = 0
         for is_taken in itertools.islice(fill(self), STEPS_MAX):
             self.steps += 1
@@ -303,9 +310,9 @@ class Full(client.Case):
             yield sender.connack.reason == 0 and acknowledged(sender, 1000, device.PUBREC)
             sender.close()
 
-    @kind()
     def test_mqtt_subscribers_that_do_not_read(self):
         """They never get to the end of the retained messages, so the live ones wait."""
+        self.prepare()
         sender = self.connect()
         for number in range(20):
             sender.publish(f"photo/{number}", bytes([number]) * 400_000, retain=True)
@@ -318,11 +325,17 @@ class Full(client.Case):
             with contextlib.suppress(AssertionError, ConnectionError):
                 return self.nats()
             return None
-        for size in itertools.cycle((50_000, 1000)):
+        sizes = itertools.cycle((50_000, 1000))
+
+        def are_closed():
+            size = next(sizes)
             with case.eventually(connect, TIMEOUT_S, 0.1) as sender:
                 sender.send(sender.encode("live", bytes(size)) * (200_000 // size))
                 sender.settle()
-            yield not self.is_full()
+            return self.page("/connz?limit=0")["total"] < 10
+        case.eventually(are_closed, TIMEOUT_S, 0)
+        self.assertGreater(self.closed_count(), 0)
+        self.operate("first")
 
     @kind()
     def test_nats_subscriptions(self):
@@ -332,11 +345,14 @@ class Full(client.Case):
                                     for each in range(first, first + 100)).encode() + b"PING\r\n")
             yield not list(iter(subscriber.spoken, b"PONG"))
 
-    @kind()
     def test_nats_subscribers_that_do_not_read(self):
+        self.prepare()
         for number in range(20):
             self.stall(self.nats_port, b'CONNECT {"verbose":false}\r\nSUB to.%d 1\r\n' % number)
-        return flood(self, [f"to.{number}" for number in range(20)])
+        steps = flood(self, [f"to.{number}" for number in range(20)])
+        case.eventually(lambda: not next(steps) or self.closed_count() == 20, TIMEOUT_S, 0)
+        self.assertFalse(self.is_full())
+        self.operate("first")
 
     @kind()
     def test_readers_of_events_that_do_not_read(self):

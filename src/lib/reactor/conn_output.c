@@ -5,6 +5,7 @@
 
 #include "lib/base/buf_reclaim.h"
 #include "lib/base/point.h"
+#include "lib/reactor/conn_backlog.h"
 #include "lib/reactor/conn_reserve.h"
 #include "lib/reactor/conn_sent.h"
 #include "lib/reactor/conn_tls.h"
@@ -242,15 +243,39 @@ bool conn_write_buf(struct conn *conn, struct buf_range take_range)
     return is_written;
 }
 
+/* A range that waits for long holds its whole buffer, which pays only if the connection gets most
+ * of that buffer. Two are followed, because protocol lines and payloads may be in different ones.
+ */
+static bool output_is_worth_sharing(struct conn *conn, struct buf_range range)
+{
+    struct conn_offer *offer = &conn->offers[0];
+    if (offer->buf != range.buf) {
+        struct conn_offer older = conn->offers[1];
+        conn->offers[1] = *offer;
+        *offer = older;
+    }
+    bool is_same = offer->buf == range.buf && offer->end <= range.offset;
+    bool is_adjacent = is_same && offer->end == range.offset;
+    if (!is_same)
+        *offer = (struct conn_offer){.buf = range.buf,
+                                     .missing_size = range.buf->capacity / 2,
+                                     .follows_dense = offer->buf && offer->missing_size == 0};
+    offer->end = range.offset + range.size;
+    offer->missing_size -= MIN(range.size, offer->missing_size);
+    return (offer->missing_size == 0 || offer->follows_dense) &&
+           (is_adjacent || range.size > CONN_COPY_MAX);
+}
+
 bool conn_write_shared(struct conn *conn, struct buf_range range)
 {
     if (conn->phase != CONN_OPEN)
         return false;
-    if (conn->is_blocked && range.size <= CONN_COPY_BLOCKED_MAX)
-        return conn_write(conn, buf_range_slice(range));
+    bool is_shared =
+        (conn->is_blocked || conn->out_own.buf) && output_is_worth_sharing(conn, range);
     struct conn_segment *tail = output_tail(conn, conn->layer);
     bool is_joined = tail && tail->buf == range.buf && tail->offset + tail->size == range.offset;
-    if (!is_joined && range.size <= CONN_COPY_MAX && output_is_scattered(conn))
+    if (!is_joined && !is_shared &&
+        (conn->is_blocked || (range.size <= CONN_COPY_MAX && output_is_scattered(conn))))
         return conn_write(conn, buf_range_slice(range));
     if (!is_joined)
         return output_push(
@@ -282,6 +307,33 @@ bool conn_output_full(const struct conn *conn)
 {
     size_t size_max = conn->limits->output_size_max;
     return size_max > 0 && conn->out_size > size_max;
+}
+
+static size_t chunks_memory(const struct conn_chunk *chunk)
+{
+    size_t size = 0;
+    for (; chunk; chunk = chunk->next) {
+        size += sizeof(*chunk);
+        for (unsigned i = chunk->first; i < chunk->end; i++)
+            size += conn_backlog_part(chunk->segments[i].buf);
+    }
+    return size;
+}
+
+size_t conn_backlog_memory(const struct conn *conn)
+{
+    return chunks_memory(conn->out_first) + chunks_memory(conn->layer ? conn->layer->open : NULL) +
+           conn_backlog_part(conn->out_own.buf);
+}
+
+uint64_t conn_backlog_sent(const struct conn *conn)
+{
+    return conn->sent_size;
+}
+
+bool conn_backlog_is_blocked(const struct conn *conn)
+{
+    return conn->is_blocked;
 }
 
 void conn_sent_await(struct conn *conn, void (*on_sent)(struct conn *conn))
@@ -433,6 +485,7 @@ static void conn_flush(struct conn *conn)
             return;
         conn->active_ns = core->now_ns;
         conn->sent_in_turn += (size_t)sent;
+        conn->sent_size += (uint64_t)sent;
         conn->awaited_size -= MIN((size_t)sent, conn->awaited_size);
         metric_add(&core->metrics.bytes_out, (uint64_t)sent);
     }

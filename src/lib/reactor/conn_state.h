@@ -57,6 +57,14 @@ struct conn_chunk {
     struct conn_segment segments[CONN_CHUNK_SEGMENTS];
 };
 
+/* The ranges of one buffer that conn_write_shared() has been given for a connection. */
+struct conn_offer {
+    const struct buf *buf; /* holds no reference */
+    uint32_t end;          /* of the last range */
+    uint32_t missing_size; /* until the ranges are half of the buffer */
+    bool follows_dense;    /* the ranges of an earlier buffer were */
+};
+
 /* The connections of one address. Core 0. */
 struct listener_ip {
     uint8_t address[16];
@@ -133,6 +141,8 @@ struct conn {
     size_t out_size;
     struct metric_counter *out_gauge; /* NULL: none */
     struct core_fill out_own;         /* while blocked or scattered */
+    struct conn_offer offers[2];      /* at those times; the newer one is first */
+    uint64_t sent_size;
     uint64_t sent_turn;
     size_t sent_in_turn;
     void (*on_sent)(struct conn *conn); /* conn_sent.h; NULL: not pending */

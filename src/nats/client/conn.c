@@ -14,6 +14,7 @@
 #include "nats/delivery/audit.h"
 #include "nats/delivery/gateways.h"
 #include "nats/delivery/move.h"
+#include "nats/delivery/output.h"
 #include "nats/delivery/trace.h"
 #include "nats/report/closed.h"
 #include "nats/report/events.h"
@@ -348,6 +349,7 @@ static void conn_detach_all(struct nats_conn *conn)
     struct nats_core *home = conn->home;
     nats_connect_forget(conn);
     nats_fence_forget(conn);
+    nats_output_forget(conn);
     nats_stall_forget(conn);
     nats_stall_release(conn);
     nats_subs_end(conn);
@@ -414,7 +416,9 @@ void nats_conn_leaves(struct conn *conn)
     struct nats_core *home = state->home;
     /* Invariant 3 of nats/delivery: later messages would overtake these. */
     DCHECK(state->parcels_out == 0 && state->appends_out == 0);
-    DCHECK(state->waits == 0); /* invariant 5 */
+    DCHECK(state->waits == 0);                        /* invariant 5 */
+    home->nats->departure_count += !client->protocol; /* the others move before their login */
+    nats_output_forget(state);
     nats_move_leave(state);
     nats_stall_release(state);
     core_timer_cancel(home->core, &client->timer);
@@ -429,6 +433,7 @@ void nats_conn_arrives(struct conn *conn, struct core *from)
     struct nats_conn *state = conn_state(conn);
     struct nats_core *home = nats_state_of(conn_core(conn));
     state->home = home;
+    home->nats->arrival_count += !nats_client_of(state)->protocol;
     state->acc = nats_account_state_open(home, state->account);
     list_push_back(&home->conns, &state->node);
     metric_add(&home->counters.here, 1);

@@ -17,6 +17,7 @@ struct bus_service;
 struct nats_view_append;
 struct nats_bound;
 struct nats_move;
+struct nats_output;
 struct nats_trace;
 struct nats_frames;
 struct nats_delivery_ops;
@@ -72,6 +73,9 @@ struct nats_conn {
     struct nats_conn *stalled_by;     /* while NATS_WAIT_STALL; NULL: a consumer on another core */
     struct list stalled;              /* node in stalling of the one that stalled it */
     struct list stalling;
+    struct nats_output *output; /* output.h; NULL while little output waits */
+    size_t quiet_size;          /* up to which its output needs no check */
+    size_t held_size;           /* of messages that its protocol has not yet queued */
 
     struct nats_view_append *append; /* being gathered, or NULL */
     size_t append_size_out;          /* bytes that are not durable yet */

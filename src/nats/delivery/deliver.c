@@ -14,6 +14,7 @@
 #include "nats/delivery/foreign.h"
 #include "nats/delivery/gateways.h"
 #include "nats/delivery/move.h"
+#include "nats/delivery/output.h"
 #include "nats/delivery/share.h"
 #include "nats/delivery/trace.h"
 
@@ -170,7 +171,7 @@ static bool is_denied(const struct nats_sub *sub, const struct nats_message *mes
 }
 
 static inline void note_delivery(struct nats_conn *taker, struct nats_message *message,
-                                 bool is_full)
+                                 enum nats_output_level level)
 {
     if (message->reply.data && taker->replies)
         nats_replies_track(taker, message->reply);
@@ -178,14 +179,15 @@ static inline void note_delivery(struct nats_conn *taker, struct nats_message *m
         nats_gateways_remember(taker, message);
     if (taker->awaited)
         nats_answers_note(taker, message);
-    if (is_full) {
+    if (level == NATS_OUTPUT_FULL) {
         message->met_full = true;
         if (message->publisher && message->publisher != taker)
             nats_stall_begin(message->publisher, taker);
     }
 }
 
-static NOINLINE bool give_foreign(struct nats_sub *sub, struct nats_message *message, bool is_full)
+static NOINLINE bool give_foreign(struct nats_sub *sub, struct nats_message *message,
+                                  enum nats_output_level level)
 {
     struct nats_conn *taker = sub->conn;
     if (conn_output_size(taker->conn) + message->payload.size > taker->config->pending_size_max) {
@@ -200,7 +202,7 @@ static NOINLINE bool give_foreign(struct nats_sub *sub, struct nats_message *mes
         taker->next_ending = taker->home->endings;
         taker->home->endings = taker;
     }
-    note_delivery(taker, message, is_full);
+    note_delivery(taker, message, level);
     return true;
 }
 
@@ -221,11 +223,11 @@ static bool give(struct delivery *delivery, struct nats_sub *sub)
     if (!nats_conn_is_open(taker) || (taker == message->publisher && !taker->connect.echo) ||
         is_denied(sub, message))
         return false;
-    bool is_full = conn_output_full(taker->conn);
-    if (is_full && taker->config->no_stall)
+    enum nats_output_level level = nats_output_admit(taker, message->payload.size);
+    if (level >= NATS_OUTPUT_FULL && (level == NATS_OUTPUT_CLOSED || taker->config->no_stall))
         return false;
     if (taker->delivery)
-        return give_foreign(sub, message, is_full);
+        return give_foreign(sub, message, level);
     if (!count_delivery(delivery->home, sub))
         return false;
     if (!is_same_text(delivery, sub) && !make_text(delivery, sub)) {
@@ -241,7 +243,7 @@ static bool give(struct delivery *delivery, struct nats_sub *sub)
     write_message(delivery, taker->conn);
     taker->out_messages++;
     taker->out_bytes += body_of(delivery).size - 2;
-    note_delivery(taker, message, is_full);
+    note_delivery(taker, message, level);
     return true;
 }
 

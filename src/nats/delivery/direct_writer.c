@@ -4,6 +4,7 @@
 
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/conn.h"
+#include "nats/delivery/output.h"
 #include "nats/delivery/publish.h"
 #include "nats/delivery/view.h"
 
@@ -31,11 +32,11 @@ bool nats_direct_writer_find(struct nats_core *home, struct slice to, struct bus
 bool nats_direct_writer_open(struct nats_core *home, struct bus_direct_writer *writer, size_t size)
 {
     const struct nats_sub *sub = writer->sub;
-    const struct nats_conn *conn = sub->conn;
+    struct nats_conn *conn = sub->conn;
     size_t size_max = conn->config->pending_size_max;
     size_t queued = conn_output_size(conn->conn);
-    if (queued > size_max || size > size_max - queued ||
-        (conn->config->no_stall && conn_output_full(conn->conn)))
+    if (queued > size_max || size > size_max - queued || !nats_conn_is_open(conn) ||
+        nats_output_admit(conn, size) != NATS_OUTPUT_FREE)
         return false;
     if (home->fill && buf_is_exclusive(home->fill))
         home->fill_used = 0; /* reuse the buffer while it is in the CPU cache */
@@ -54,6 +55,8 @@ void nats_direct_writer_close(struct nats_core *home, struct bus_direct_writer *
     if (size > 0)
         (void)conn_write_shared(conn->conn, (struct buf_range){home->fill, home->fill_used, size});
     home->fill_used += size;
+    if (nats_conn_is_open(conn))
+        (void)nats_output_admit(conn, 0); /* a run may be larger than its reservation */
     sub->delivered += writer->messages;
     conn->out_messages += writer->messages;
     conn->out_bytes += writer->bytes;

@@ -24,6 +24,8 @@ struct nats_delivery_ops {
                     const struct nats_message *message);
     /* Runs once for a message that `deliver` has accepted, after all matching subscriptions. */
     void (*deliver_end)(struct nats_conn *conn, const struct nats_message *message);
+    /* Returns the memory of the messages that nats_conn.held_size counts. Required with those. */
+    size_t (*held_memory)(struct nats_conn *conn);
     /* Replaces the -ERR about a subject. The connection stays open. */
     void (*denied)(struct nats_conn *conn, const struct nats_denial *denial);
     /* A reload takes the subscription away. The caller removes it afterwards. */

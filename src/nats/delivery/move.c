@@ -158,8 +158,8 @@ static struct nats_move *move_new(struct nats_conn *conn, unsigned to)
 static bool may_begin(const struct nats_conn *conn)
 {
     return nats_conn_is_open(conn) && !conn->move && conn->waits == 0 && !conn->home->is_lame &&
-           conn->holds[BUS_HOLD_WAITING] == 0 && conn->subs.count > 0 &&
-           conn->subs.count <= NATS_MOVE_SUBS_MAX &&
+           conn->home->nats->survey_count == 0 && conn->holds[BUS_HOLD_WAITING] == 0 &&
+           conn->subs.count > 0 && conn->subs.count <= NATS_MOVE_SUBS_MAX &&
            conn_output_size(conn->conn) <= NATS_MOVE_OUTPUT_SIZE_MAX;
 }
 
@@ -181,7 +181,8 @@ void nats_move_on_wish(struct conn *conn, unsigned to)
 bool nats_move_is_ready(const struct nats_conn *conn)
 {
     const struct nats_move *move = conn->move;
-    return move ? move->is_settled && !move->has_ended : conn->subs.count == 0;
+    return move ? move->is_settled && !move->has_ended
+                : conn->subs.count == 0 && conn->home->nats->survey_count == 0;
 }
 
 void nats_move_leave(struct nats_conn *conn)

@@ -128,7 +128,13 @@ struct nats {
     _Atomic uint32_t front_stream_count; /* subscriptions of streams that only core 0 has */
     _Atomic uint64_t response_count;     /* that name the server */
     _Atomic bool has_withheld;           /* answers.c has logged a withheld message */
-    _Atomic uint64_t unpinned_count;     /* logins that resolver_pinned_accounts has refused */
+    _Atomic size_t output_size;          /* the memory of all struct nats_output */
+    _Atomic size_t output_count;
+    _Atomic size_t slow_count;        /* among them */
+    _Atomic uint64_t departure_count; /* of connections that change cores */
+    _Atomic uint64_t arrival_count;
+    _Atomic unsigned survey_count;   /* reports that visit the cores, during which no move begins */
+    _Atomic uint64_t unpinned_count; /* logins that resolver_pinned_accounts has refused */
 
     /* The state of the rooms above, which declare these structs. */
     struct nats_live *live;          /* core 0 */
@@ -191,6 +197,9 @@ struct nats_core {
     bool has_queue_rules;     /* there are peers, loads or leaves: queue.h chooses members */
     struct nats_peers *peers; /* peers.h; NULL without a cluster */
     struct nats_loads *loads; /* queue_load.h; NULL unless queue groups are least_loaded */
+
+    struct list outputs; /* struct nats_output */
+    struct core_timer output_timer;
 
     struct buf *fill; /* text that several connections get */
     uint32_t fill_used;

@@ -11,6 +11,7 @@
 #include "lib/security/ocsp.h"
 #include "lib/security/tls_pin.h"
 #include "nats/delivery/account_state.h"
+#include "nats/delivery/output.h"
 #include "nats/report/account_stats.h"
 #include "nats/report/closed.h"
 #include "nats/report/parts.h"
@@ -222,7 +223,8 @@ void nats_report_no_jetstream(struct nats *nats, nats_report_fn fn, void *arg)
 
 /* --- every core in turn ----------------------------------------------------------------------- */
 
-/* Goes from core to core and home again. */
+/* Goes from core to core and home again. It would miss or repeat a connection that changes cores
+ * meanwhile, so it then begins again. That ends, because no further move begins during a walk. */
 struct walk {
     struct core_message message;
     struct nats *nats;
@@ -231,6 +233,7 @@ struct walk {
     nats_report_fn fn;
     void *arg;
     int64_t started_ms;
+    uint64_t arrival_count; /* when it began */
     unsigned next;
     bool is_conns;
     bool failed;
@@ -295,6 +298,10 @@ static void add_conn(struct json_writer *w, const struct nats_conn_facts *facts,
                          (uint64_t)MAX(facts->now_ms - facts->opened_ms, (int64_t)0) / 1000);
     nats_report_duration(w, "idle", facts->idle_ns / NS_PER_S);
     json_uint(w, "pending_bytes", facts->pending_bytes);
+    if (conn && conn->output) {
+        json_uint_nonzero(w, "pending_memory", conn->output->memory_size);
+        json_flag(w, "slow", conn->output->is_slow);
+    }
     json_uint(w, "in_msgs", facts->in_messages);
     json_uint(w, "out_msgs", facts->out_messages);
     json_uint(w, "in_bytes", facts->in_bytes);
@@ -516,11 +523,28 @@ static void walk_end(struct walk *walk)
     free(walk);
 }
 
+static void walk_begin(struct walk *walk)
+{
+    struct core *core = walk->nats->cores[0].core;
+    nats_rows_init(&walk->rows, walk->options.offset, walk->options.limit);
+    walk->stats = (struct interest_stats){0};
+    walk->arrival_count = walk->nats->arrival_count;
+    walk->next = 1;
+    walk->started_ms = core_wall_ms(core);
+    core_send(core, 0, &walk->message);
+}
+
 static void walk_step(struct core *core, struct core_message *message)
 {
     struct walk *walk = CONTAINER_OF(message, struct walk, message);
     struct nats_core *home = nats_state_of(core);
+    if (walk->next > walk->nats->core_count && walk->nats->departure_count != walk->arrival_count) {
+        nats_rows_deinit(&walk->rows);
+        walk_begin(walk);
+        return;
+    }
     if (walk->next > walk->nats->core_count) {
+        walk->nats->survey_count--;
         walk_end(walk);
         return;
     }
@@ -554,7 +578,6 @@ static void walk_start(struct nats *nats, const struct walk *how, nats_report_fn
         return;
     }
     *walk = *how;
-    nats_rows_init(&walk->rows, how->options.offset, how->options.limit);
     walk->message.run = walk_step;
     walk->nats = nats;
     walk->texts = bytes;
@@ -564,9 +587,8 @@ static void walk_start(struct nats *nats, const struct walk *how, nats_report_fn
     keep_text(&walk->options.account, &bytes);
     walk->fn = fn;
     walk->arg = arg;
-    walk->next = 1;
-    walk->started_ms = core_wall_ms(nats->cores[0].core);
-    core_send(nats->cores[0].core, 0, &walk->message);
+    nats->survey_count++;
+    walk_begin(walk);
 }
 
 void nats_report_connz(struct nats *nats, const struct nats_report_options *options,
@@ -651,6 +673,7 @@ void nats_report_metrics(const struct nats *nats, const struct nats_report_proce
     for (unsigned reason = 1; reason < NATS_REASON_COUNT; reason++)
         text_add_format(out, "leat_nats_closed_total{reason=\"%s\"} %" PRIu64 "\n",
                         nats_error_reason_text(reason), totals.closed[reason]);
+    nats_output_metrics(nats, out);
     nats_gateway_report_metrics(nats, out);
 }
 
