@@ -6,6 +6,7 @@
 #include "lib/base/units.h"
 #include "lib/reactor/conn_catch_up.h"
 #include "mqtt/state.h"
+#include "nats/delivery/peers.h"
 
 #define ASSIGNED_ID_SIZE 40
 #define REASON_SIZE_MAX  100 /* keeps every length in one byte */
@@ -154,6 +155,19 @@ static bool read_rest(void *owner)
     return !mqtt_state_is_open(conn) || conn_catch_up(conn->client.conn.conn);
 }
 
+/* Messages with QoS 0 do not pass the shard. They keep arriving while this node has a route. */
+static bool needs_shard(void *owner)
+{
+    const struct nats_conn *client = &((struct mqtt_conn *)owner)->client.conn;
+    const struct nats_peers *peers = client->home->peers;
+    struct nats_sids_walk walk = {0};
+    const struct nats_sub *sub;
+    while ((sub = nats_sids_next(&client->subs, &walk)) != NULL)
+        if ((sub->tag & WIRE_MQTT_OPTION_QOS) || (peers && list_empty(&peers->links)))
+            return true;
+    return false;
+}
+
 static void ended(void *owner, enum wire_mqtt_reason reason)
 {
     mqtt_conn_fail(owner, reason,
@@ -173,6 +187,7 @@ static const struct mqtt_session_ops session_ops = {
     .release = release,
     .caught_up = mqtt_deliver_held,
     .read_rest = read_rest,
+    .needs_shard = needs_shard,
     .ended = ended,
 };
 

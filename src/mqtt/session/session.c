@@ -9,6 +9,7 @@
 #define CHECK_MS      100
 #define YIELD_MS      1
 #define STALL_MS      30000
+#define PROBE_MS      5000
 #define CREDIT_SIZE   ((size_t)64 << 10)
 #define CONSUMED_SIZE ((size_t)1 << 20)
 /* Input pauses from these two sizes of unanswered requests on. */
@@ -270,6 +271,25 @@ static void session_end(struct mqtt_session *session, enum wire_mqtt_reason reas
     session->ops->ended(session->owner, reason);
 }
 
+static void probe_schedule(struct mqtt_session_front *front)
+{
+    if (front->service->peers && !core_timer_is_set(&front->probe_timer))
+        core_timer_set(front->core, &front->probe_timer,
+                       core_now_ns(front->core) + PROBE_MS * NS_PER_MS);
+}
+
+/* A client that only listens makes no request, and so would not notice that its node is cut off.
+ * A shard that may have been deposed answers even an empty request only after a committed write. */
+static void probe_run(struct core *core, struct core_timer *timer)
+{
+    struct mqtt_session_front *front = CONTAINER_OF(timer, struct mqtt_session_front, probe_timer);
+    if (front->sessions.count == 0)
+        return;
+    if (front->requests.size == front->done_size)
+        request_add(front, &(struct mqtt_item){.kind = MQTT_ITEM_CONSUMED});
+    probe_schedule(front);
+}
+
 /* --- events ----------------------------------------------------------------------------------- */
 
 /* A callback may close its session, so the session is looked up again after each. */
@@ -395,6 +415,7 @@ static void event_take(struct mqtt_session *session, const struct mqtt_item *eve
         held_drop(session);
         copies_note(session, event);
         list_remove(&session->waiting);
+        probe_schedule(session->front);
         ops->connected(session->owner, event->flags & MQTT_ITEM_WAS_PRESENT);
     } else if (event->kind == MQTT_ITEM_CAUGHT_UP && session->has_copies) {
         session->has_copies = false;
@@ -514,9 +535,10 @@ static void requests_sift(struct mqtt_session_front *front)
 
 typedef bool (*session_test_fn)(const struct mqtt_session *session);
 
-static bool awaits_answer(const struct mqtt_session *session)
+static bool awaits_shard(const struct mqtt_session *session)
 {
-    return session->pending_size > 0;
+    return session->pending_size > 0 ||
+           (session->ops->needs_shard && session->ops->needs_shard(session->owner));
 }
 
 /* The shard forgets a retained message with QoS 0 when it sends it, and a repeated SUBSCRIBE does
@@ -623,8 +645,9 @@ static void timer_run(struct core *core, struct core_timer *timer)
     while ((node = list_first(&front->connecting)) &&
            LIST_ENTRY(node, struct mqtt_session, waiting)->deadline_ns <= core_now_ns(core))
         session_end(LIST_ENTRY(node, struct mqtt_session, waiting), WIRE_MQTT_UNAVAILABLE);
-    if (core_now_ns(core) - front->progress_ns >= STALL_MS * NS_PER_MS &&
-        sessions_end(front, awaits_answer))
+    if (front->requests.size > front->done_size &&
+        core_now_ns(core) - front->progress_ns >= STALL_MS * NS_PER_MS &&
+        sessions_end(front, awaits_shard))
         front->progress_ns = core_now_ns(core);
     core_task_post(core, &front->flush);
 }
@@ -640,6 +663,7 @@ void mqtt_session_front_init(struct mqtt_session_front *front, struct mqtt_servi
     core_task_init(&front->flush, flush_run);
     core_timer_init(&front->timer, timer_run);
     core_timer_init(&front->yield_timer, yield_run);
+    core_timer_init(&front->probe_timer, probe_run);
 }
 
 void mqtt_session_front_stop(struct mqtt_session_front *front)
@@ -647,6 +671,7 @@ void mqtt_session_front_stop(struct mqtt_session_front *front)
     core_task_cancel(&front->flush);
     core_timer_cancel(front->core, &front->timer);
     core_timer_cancel(front->core, &front->yield_timer);
+    core_timer_cancel(front->core, &front->probe_timer);
     budget_overhead_set(&front->overhead, 0);
 }
 

@@ -104,6 +104,8 @@ struct mqtt_session_ops {
     /* Another connection wants the session. Process the packets that have arrived, and return false
      * if some may be left; the call is then repeated. Unless one is DISCONNECT, ended follows. */
     bool (*read_rest)(void *owner);
+    /* Whether the client would miss messages while the shard does not answer. May be NULL. */
+    bool (*needs_shard)(void *owner);
     /* The connection must end, with CONNACK or DISCONNECT: TAKEN_OVER, ADMINISTRATIVE, QUOTA,
      * BAD_CLIENT_ID or UNAVAILABLE. This is the last callback; the owner still calls
      * mqtt_session_close(). */

@@ -33,6 +33,7 @@ struct mqtt_session_front {
     struct core_task flush;
     struct core_timer timer;
     struct core_timer yield_timer;
+    struct core_timer probe_timer;
 } __attribute__((aligned(MQTT_CACHE_LINE)));
 
 /* One end of the ordered stream between a node's fronts and the shard. A generation names one

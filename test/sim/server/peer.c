@@ -88,7 +88,8 @@ static void timer_run(struct core *core, struct core_timer *timer)
     reading_vary(peer);
     if (!peer->act(peer))
         patience_renew(peer);
-    if (peer->conn && (sim_now_ns(sim) > peer->patient_until_ns || sim_dice(sim, 200) == 0))
+    if (peer->conn &&
+        (sim_now_ns(sim) > peer->patient_until_ns || (!peer->stays && sim_dice(sim, 200) == 0)))
         peer_leave(peer, sim_dice(sim, 2));
 }
 

@@ -20,6 +20,7 @@ struct peer {
     /* Runs after each pause, while the client is connected. Returns whether the client waits for
      * the server, which must then not be silent for long. */
     bool (*act)(struct peer *peer);
+    bool stays;          /* it does not leave a server without a reason */
     struct member *only; /* NULL: any node of the cluster, or the single server */
     struct member *member;
     struct member *next; /* for one attempt to connect; may be NULL */
