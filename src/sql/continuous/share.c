@@ -128,12 +128,25 @@ static void borrow(struct continuous_task *task, size_t size_max)
     task->loan_size = size;
 }
 
+/* The heap would give the memory of a large result to the system, and fault it in again for the
+ * next step. As many tasks as there are threads may therefore keep it while they have a backlog. */
+static void keeper_set(struct continuous_task *task, bool is_wanted)
+{
+    struct continuous_threads *threads = &task->query->continuous->threads;
+    struct continuous_job *job = &task->job;
+    threads->keeper_count -= job->is_keeper;
+    job->is_keeper = job->keeps_memory = is_wanted && threads->keeper_count < threads->count_max;
+    threads->keeper_count += job->is_keeper;
+}
+
 void continuous_share_begin_step(struct continuous_task *task)
 {
     bool has_outbox = task->sink->is_external || task->target.uses_outbox;
     size_t size_max = has_outbox ? outbox_room(task) : SIZE_MAX;
     task->step_size = MIN(task->step_size_max, size_max);
     borrow(task, MIN(task->loan_size_max, size_max));
+    keeper_set(task, !has_outbox && task->step_lag >= LARGE_LAG &&
+                         !budget_is_full(memory_of(task)->budget));
     if (has_outbox) /* the steps of other sinks may begin before this one has ended */
         outbox_count(task, MAX(task->step_size, task->loan_size));
 }
@@ -151,6 +164,7 @@ void continuous_share_update(struct continuous_task *task)
             budget_release(memory_of(task)->budget, task->output_size - size);
         task->output_size = size;
     }
+    keeper_set(task, task->job.keeps_memory && task->stage != CONTINUOUS_STAGE_CLOSE);
     outbox_count(task, has_outbox ? task->output_size : 0);
     task->held_size = task->stage == CONTINUOUS_STAGE_STEP ? task->output_size : 0;
     if (task->stage == CONTINUOUS_STAGE_STEP &&

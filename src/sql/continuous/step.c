@@ -180,8 +180,9 @@ enum err continuous_step_run(struct continuous_task *task)
                       result->change_count > 0 || result->output_count > 0 ||
                       result->dead_letter_count > 0;
     err = task->sink->write(task, err, &reads);
+    task->job.keeps_memory &= !err && is_live && !continuous_step_is_whole(task, &reads);
     continuous_input_release(task, &reads);
-    operator_memory_release(task->evaluator);
+    operator_memory_release(task->evaluator, task->job.keeps_memory);
     return err;
 }
 

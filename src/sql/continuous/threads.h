@@ -16,6 +16,9 @@ struct continuous_job {
     struct query_meter meter; /* ends a job that is cancelled or exceeds QUERY_WORK_SECONDS_MAX */
     enum continuous_job_state state; /* out, on core 0 */
     uint64_t since_ns;               /* out: when it got that state */
+    /* For share.c. A step clears the second if no large one follows it. */
+    bool is_keeper;
+    bool keeps_memory;
     /* private */
     struct continuous_threads *threads;
     struct os_work work;
@@ -35,6 +38,7 @@ struct continuous_threads {
     size_t count_max;                  /* of steps that run and are not slow */
     size_t running_count;              /* jobs on threads */
     size_t slow_count;                 /* among them */
+    size_t keeper_count;               /* for share.c: jobs with is_keeper */
     struct list running;               /* the others, oldest first */
     struct core_timer timer;
     struct core_timer trim_timer;

@@ -24,6 +24,8 @@ static size_t kept_size(const struct operator_task *task)
     const struct operator_chain *chain = task->chain;
     size_t size = sizeof(*task) + task->stored.capacity + task->progress.done_key.capacity +
                   task->plan->summary.input_count * sizeof(*task->fields);
+    size += task->outputs.capacity + task->dead_letters.capacity + task->changes.capacity +
+            task->arena.size_total + task->group_arena.size_total;
     for (size_t i = 0; i < COUNT_OF(task->partitions); i++)
         size += task->partitions[i].count * sizeof(*task->partitions[i].list);
     if (chain)
@@ -45,18 +47,22 @@ void operator_memory_charge(struct operator_task *task, size_t size)
     task->charged_size = size;
 }
 
-void operator_memory_release(struct operator_task *task)
+void operator_memory_release(struct operator_task *task, bool keeps_result)
 {
-    struct text *texts[] = {&task->outputs, &task->dead_letters, &task->changes, &task->rows,
-                            &task->key,     &task->session_key,  &task->value,   &task->loaded,
-                            &task->column,  &task->json,         &task->name};
+    struct text *texts[] = {&task->rows,   &task->key,    &task->session_key, &task->value,
+                            &task->loaded, &task->column, &task->json,        &task->name};
+    if (!keeps_result) {
+        text_deinit(&task->outputs);
+        text_deinit(&task->dead_letters);
+        text_deinit(&task->changes);
+        arena_deinit(&task->arena);
+    }
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         text_deinit(texts[i]);
     for (size_t i = 0; i < COUNT_OF(task->values); i++) {
         free(task->values[i]);
         task->values[i] = NULL;
     }
-    arena_deinit(&task->arena);
     if (task->groups.count == 0)
         arena_deinit(&task->group_arena);
     for (size_t i = 0; task->chain && i < task->chain->node_count; i++)

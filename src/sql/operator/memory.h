@@ -1,13 +1,13 @@
-// The memory of plans and tasks, apart from their state.
+// The memory of a task, apart from its state.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "sql/operator/operator.h"
 
-/* Frees the arrays of the last result and the scratch space, so that only the numbers and the
- * warning of that result stay valid. The step can still be committed or rolled back. The rest of
- * the task is charged to the budget until it is closed. */
-void operator_memory_release(struct operator_task *task);
+/* Frees the scratch space, and the last result unless the next step should reuse its memory. Its
+ * numbers and its warning stay valid, and the step can still be committed or rolled back. The rest
+ * of the task is charged to the budget until it is closed. */
+void operator_memory_release(struct operator_task *task, bool keeps_result);
 
 /* --- For this room --- */
 void operator_memory_charge(struct operator_task *task, size_t size); /* replaces the last charge */

@@ -282,7 +282,7 @@ void operator_close(struct operator_task *task)
     if (task->chain && task->chain->store.is_ahead)
         catch_up(task);
     operator_file_close(task);
-    operator_memory_release(task);
+    operator_memory_release(task, false);
     operator_memory_charge(task, 0);
     text_deinit(&task->stored);
     text_deinit(&task->progress.done_key);
