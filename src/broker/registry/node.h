@@ -36,6 +36,7 @@ struct broker_registry_node {
     /* The accounts whose streams it should not lead, because a leaf connection is down. Each name
      * is followed by a line feed. Earlier releases ignore the field. */
     struct slice unlinked;
+    bool is_memory_full; /* it refuses new state, so other nodes get new streams first */
     enum broker_registry_wanted wanted; /* not part of node/<id> */
 };
 

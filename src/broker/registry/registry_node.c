@@ -43,6 +43,7 @@ enum err broker_registry_node_parse(const struct broker_registry_entry *entry, s
         .storage_size_max = limit_of(root, "max_storage"),
         .level = json_get_int(root, "level"),
         .unlinked = json_get_string(root, "unlinked"),
+        .is_memory_full = json_is(json_get(root, "memory_full"), JSON_TRUE),
     };
     for (const struct json_node *tag = count > 0 ? list->first : NULL; tag; tag = tag->next)
         if (tag->kind == JSON_STRING)
@@ -105,6 +106,8 @@ void broker_registry_node_write(const struct broker_registry_node *node, struct 
     json_int(w, "max_memory", node->memory_size_max);
     json_int(w, "max_storage", node->storage_size_max);
     json_string_nonempty(w, "unlinked", node->unlinked);
+    if (node->is_memory_full)
+        json_bool(w, "memory_full", true);
     json_end(w);
 }
 

@@ -9,6 +9,9 @@
 #include "jetstream/meta/group.h"
 #include "jetstream/meta/meta.h"
 #include "jetstream/stream/drain.h"
+#include "lib/base/units.h"
+
+#define MEMORY_HOLD_MS 5000 /* a node at its limit must not rewrite its entry all the time */
 
 struct jetstream_membership {
     struct jetstream_meta *meta;
@@ -18,8 +21,10 @@ struct jetstream_membership {
     struct cluster_admin admin;
     struct text removed; /* the name of the node that is being unregistered */
     bool is_busy;
-    bool is_outdated; /* own lacks a change of the options or of unlinked */
-    bool is_started;  /* the wanted state from before this start has been examined */
+    uint64_t memory_ns;  /* when is_memory_full may change again */
+    bool is_memory_full; /* as in that entry */
+    bool is_outdated;    /* own lacks a change of the options or of unlinked */
+    bool is_started;     /* the wanted state from before this start has been examined */
 };
 
 static void begin(struct jetstream_membership *membership)
@@ -149,6 +154,7 @@ static bool describe(struct jetstream_membership *membership)
         .storage_size_max = options->storage_size_max,
         .level = BROKER_REGISTRY_NODE_LEVEL,
         .unlinked = text_slice(&membership->unlinked),
+        .is_memory_full = membership->is_memory_full,
     };
     text_deinit(&membership->own);
     text_init(&membership->own);
@@ -183,6 +189,17 @@ static void follow_links(struct jetstream_membership *membership)
     membership->is_outdated = true;
 }
 
+static void follow_memory(struct jetstream_membership *membership)
+{
+    struct core *core = membership->meta->js->core;
+    bool is_full = budget_is_full(reactor_budget(core_reactor(core)));
+    if (is_full == membership->is_memory_full || core_now_ns(core) < membership->memory_ns)
+        return;
+    membership->memory_ns = core_now_ns(core) + MEMORY_HOLD_MS * NS_PER_MS;
+    membership->is_memory_full = is_full;
+    membership->is_outdated = true;
+}
+
 void jetstream_membership_reload(struct jetstream_membership *membership)
 {
     membership->is_outdated = true;
@@ -196,6 +213,7 @@ void jetstream_membership_update(struct jetstream_membership *membership)
     if (membership->is_busy || meta->is_stopping || !meta->directory->is_loaded)
         return;
     follow_links(membership);
+    follow_memory(membership);
     if (membership->is_outdated && !describe(membership))
         return;
     membership->is_started = membership->is_started || !is_emptied(meta);

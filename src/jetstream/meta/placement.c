@@ -92,6 +92,8 @@ static int compare_candidates(const void *a, const void *b)
     const struct candidate *left = a, *right = b;
     if (left->item->is_online != right->item->is_online)
         return left->item->is_online ? -1 : 1;
+    if (left->item->node.is_memory_full != right->item->node.is_memory_full)
+        return left->item->node.is_memory_full ? 1 : -1;
     if (left->replica_count != right->replica_count)
         return left->replica_count < right->replica_count ? -1 : 1;
     if (left->leader_count != right->leader_count)

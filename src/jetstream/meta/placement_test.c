@@ -205,6 +205,15 @@ static void leaving_and_full_nodes_get_no_replica(void **state)
     assert_string_equal(CREATE(.replicas = 1), "3");
 }
 
+static void a_node_with_full_memory_comes_last(void **state)
+{
+    struct world *world = *state;
+    world->items[0].node.is_memory_full = true;
+    for (int i = 0; i < 3; i++)
+        assert_null(strchr(CREATE(.replicas = 3), '1'));
+    assert_non_null(strchr(CREATE(.replicas = (int)COUNT_OF(world->items)), '1'));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_open, world_close)
 
 int main(void)
@@ -215,6 +224,7 @@ int main(void)
         TEST(only_a_minority_of_a_new_stream_may_be_offline),
         TEST(tags_and_the_cluster_restrict_the_nodes),
         TEST(reserved_and_used_bytes_take_room),
+        TEST(a_node_with_full_memory_comes_last),
         TEST(leaving_and_full_nodes_get_no_replica),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
