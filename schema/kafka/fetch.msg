@@ -67,6 +67,8 @@ response
       purged_version          int64  12+  tag=10002
       # Leat's own, on request: see store_log_compacted_end().
       compacted_end           int64  12+  tag=10003
+      # Leat's own, with CORRUPT_MESSAGE: the end of the damage whose loss is not accepted.
+      damage_next             int64  12+  tag=10004
       aborted_transactions    []aborted_transaction  null
         producer_id           int64
         first_offset          int64

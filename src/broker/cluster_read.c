@@ -4,6 +4,7 @@
 
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
+#include "broker/loss.h"
 #include "broker/mask.h"
 #include "cluster/cluster.h"
 #include "cluster/reads.h"
@@ -33,6 +34,15 @@ enum err broker_cluster_read_take(struct cluster_read *remote, struct broker_rea
     return ERR_OK;
 }
 
+void broker_cluster_read_refusal(struct core *core, const struct cluster_read *remote,
+                                 struct broker_read *read)
+{
+    const struct broker_loss loss = {
+        remote->topic, remote->partition, {read->offset, remote->offset_next}};
+    if (remote->err == ERR_CORRUPT && remote->offset_next > read->offset)
+        broker_loss_refuse(core, &loss, read);
+}
+
 static void read_done(struct cluster_read *remote)
 {
     struct read_request *request = CONTAINER_OF(remote, struct read_request, remote);
@@ -45,6 +55,7 @@ static void read_done(struct cluster_read *remote)
     if (!err && remote->records.buf)
         err = broker_cluster_read_take(remote, read);
     read->call = (struct broker_call){.done = read->call.done, .origin = request->core};
+    broker_cluster_read_refusal(request->core, remote, read);
     broker_mask_finish(request->core, read, &remote->topic, remote->partition, err);
     free(request);
 }

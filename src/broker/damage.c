@@ -8,6 +8,7 @@
 // entry is removed.
 #include <stdlib.h>
 
+#include "broker/loss.h"
 #include "broker/owner.h"
 #include "lib/base/endian.h"
 #include "lib/base/slice_prefix.h"
@@ -108,7 +109,7 @@ static void damage_log(struct broker *broker, const struct broker_topic *topic, 
                   "/metrics");
     else
         log_error(broker->logger, "broker",
-                  "records are damaged or missing on disk, readers skip them topic=%.*s "
+                  "records are damaged or missing on disk topic=%.*s "
                   "partition=%u offsets=%lld..%lld",
                   (int)topic->name.size, (const char *)topic->name.data, partition,
                   (long long)span.first, (long long)span.next - 1);
@@ -131,7 +132,9 @@ static void damage_found(void *arg, struct store_log_key key, int64_t first, int
         damage_set(partition, now);
         entry_store(broker, &key, now);
     }
-    damage_log(broker, topic, key.partition, (struct broker_span){first, next});
+    const struct broker_loss loss = {key.topic, (int32_t)key.partition, {first, next}};
+    if (!broker_loss_is_accepted(reactor_core(broker->reactor, 0), &loss))
+        damage_log(broker, topic, key.partition, loss.span);
 }
 
 /* --- damage recorded before the restart --- */

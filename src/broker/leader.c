@@ -6,6 +6,7 @@
 
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
+#include "broker/loss.h"
 #include "cluster/replication/offer.h"
 #include "cluster/replication/repairs.h"
 #include "cluster/replication/reserve.h"
@@ -277,8 +278,21 @@ static struct cluster_throttle *replication_throttle(struct broker_replication *
                                                                     : NULL;
 }
 
-/* Decides whether a reader may skip damaged records. If not, a client gets ERR_MOVED, so that it
- * looks up the leader again; the leader is about to change. */
+/* A follower that skips records has no damage, so as a leader it would hide their loss. */
+static bool follower_must_wait(const struct broker_leader *leader, struct cluster_span damage)
+{
+    const struct broker_partition *partition = leader->partition;
+    const struct broker_loss loss = {
+        partition->topic_id, (int32_t)partition->index, {damage.first, damage.next}};
+    if (damage.first >= partition->high_watermark || cluster_replicas_is_side(leader->replica) ||
+        broker_loss_skip_end(leader->core, &loss) == damage.next)
+        return false;
+    broker_loss_report(leader->core, &loss);
+    return true;
+}
+
+/* Decides whether damaged records are lost. If not, a client gets ERR_MOVED, so that it looks up
+ * the leader again; the leader is about to change. */
 static enum err replication_damaged(struct broker_replication *replication,
                                     const struct broker_read *read)
 {
@@ -287,6 +301,8 @@ static enum err replication_damaged(struct broker_replication *replication,
     bool is_replica = read->replica && read->replica != &broker_cluster_self;
     if (!cluster_repairs_may_skip(leader->replica, damage, is_replica))
         return is_replica ? ERR_IO : ERR_MOVED;
+    if (is_replica && follower_must_wait(leader, damage))
+        return ERR_IO;
     if (damage.next > leader->partition->high_watermark) {
         if (is_replica && !cluster_marks_damage_keep(leader->replica, damage))
             return ERR_IO; /* is_skipped() needs the damage after a restart, too */

@@ -121,6 +121,9 @@ void broker_cluster_settings_close(struct cluster_defaults *defaults);
 struct cluster_read;
 /* Moves the records of another broker's response into read. On ERR_NO_MEMORY they are dropped. */
 NODISCARD enum err broker_cluster_read_take(struct cluster_read *remote, struct broker_read *read);
+/* Marks read as refused if the other broker has stopped it at damage (loss.h). */
+void broker_cluster_read_refusal(struct core *core, const struct cluster_read *remote,
+                                 struct broker_read *read);
 
 /* --- cluster_requests.c: the remote halves of calls in broker.h --- */
 void broker_cluster_producer_id_get(struct core *core, struct broker_producer_id *call);

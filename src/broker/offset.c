@@ -1,7 +1,9 @@
 // Finds offsets by time, and the ends of a log and of its epochs.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/leader_state.h"
+#include "broker/loss.h"
 #include "store/log/store_remote.h"
+#include "store/loss.h"
 
 /* Kafka asks the whole log and leaves out what the reader may not have yet. */
 static bool is_beyond(const struct broker_partition *partition,
@@ -18,20 +20,35 @@ static bool is_unsure(const struct broker_partition *partition,
     return !find->is_replica && partition->leader && broker_leader_is_behind(partition->leader);
 }
 
-/* A damaged record may be the right answer, so it is skipped only if a reader may skip it. The
- * damage lies before the result, or anywhere if that is the greatest time. */
-static enum err damage_judge(const struct broker_partition *partition,
-                             const struct broker_offset_find *find)
+/* Returns ERR_CORRUPT if no other replica can have the damaged records. They lie before the result,
+ * or anywhere if that is the greatest time. */
+static enum err damage_confirm(const struct broker_partition *partition,
+                               const struct broker_offset_find *find)
 {
     struct broker_replication *replication = partition->replication;
     if (!replication)
-        return partition->leader || partition->followed ? ERR_MOVED : ERR_OK;
+        return partition->leader || partition->followed ? ERR_MOVED : ERR_CORRUPT;
     bool is_bounded = find->kind == BROKER_OFFSET_TIMESTAMP && find->store.offset >= 0;
     const struct broker_read passed = {
         .offset = MAX(store_log_start(partition->log), find->offset_min),
         .store.offset_next = is_bounded ? find->store.offset : store_log_durable(partition->log)};
-    enum err err = replication->ops->damaged(replication, &passed);
-    return err == ERR_CORRUPT ? ERR_OK : err;
+    return replication->ops->damaged(replication, &passed);
+}
+
+/* A damaged record may be the right answer, so it is skipped only if a reader may skip it. */
+static enum err damage_judge(const struct broker_partition *partition,
+                             const struct broker_offset_find *find)
+{
+    struct core *core = broker_partition_core(partition);
+    struct broker_loss loss = {partition->topic_id, (int32_t)partition->index, {0, 0}};
+    enum err err = damage_confirm(partition, find);
+    if (err != ERR_CORRUPT)
+        return err;
+    store_damage_passed(partition->log, &loss.span.first, &loss.span.next);
+    if (broker_loss_skip_end(core, &loss) == loss.span.next)
+        return ERR_OK;
+    broker_loss_report(core, &loss);
+    return ERR_CORRUPT;
 }
 
 static void offset_done(struct store_lookup *store)

@@ -4,6 +4,7 @@
 
 #include "broker/hook.h"
 #include "broker/leader_state.h"
+#include "broker/loss.h"
 
 static void partition_notify_visible(struct broker_partition *partition)
 {
@@ -346,8 +347,9 @@ static void state_serve(struct core *core, struct broker_call *call)
     state->leader_epoch = broker_partition_epoch(partition);
     state->size_bytes = store_log_size(partition->log);
     state->offline = store_log_state(partition->log) != ERR_OK;
-    struct broker_span damage = broker_damage_of(partition);
-    state->damaged = damage.next > damage.first;
+    const struct broker_loss loss = {partition->topic_id, (int32_t)partition->index,
+                                     broker_damage_of(partition)};
+    state->damaged = !broker_loss_is_accepted(core, &loss);
     broker_call_finish(core, call, ERR_OK);
 }
 

@@ -4,6 +4,7 @@
 
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
+#include "broker/loss.h"
 #include "broker/mask.h"
 #include "broker/replication.h"
 #include "broker/state.h"
@@ -16,14 +17,35 @@
 /* Limit on one masked read, so that it does not occupy a worker thread for long. */
 #define MASKED_SIZE_MAX SHRINKABLE("broker: masked read", (size_t)1 << 20, 128)
 
-/* ERR_CORRUPT lets the reader skip the damage; other replicas of a cluster may have the records. */
-static enum err damage_judge(const struct broker_read *read)
+static void read_serve_settled(struct core *core, struct broker_call *call);
+
+/* Returns ERR_CORRUPT if the records are lost; other replicas of a cluster may have them. */
+static enum err damage_confirm(const struct broker_read *read)
 {
     const struct broker_partition *partition = read->call.partition;
     struct broker_replication *replication = partition->replication;
     if (replication)
         return replication->ops->damaged(replication, read);
     return partition->leader || partition->followed ? ERR_MOVED : ERR_CORRUPT;
+}
+
+/* A client's read passes lost records only as far as their loss is accepted. */
+static enum err damage_judge(struct core *core, struct broker_read *read)
+{
+    const struct broker_partition *partition = read->call.partition;
+    const struct broker_loss loss = {
+        partition->topic_id, (int32_t)partition->index, {read->offset, read->store.offset_next}};
+    enum err err = damage_confirm(read);
+    if (err != ERR_CORRUPT || read->call.serve != read_serve_settled)
+        return err;
+    read->store.offset_next = broker_loss_skip_end(core, &loss);
+    if (read->store.offset_next > read->offset)
+        return ERR_CORRUPT;
+    if (!broker_table_has_shared(core))
+        return ERR_MOVED; /* the acceptance may not have reached this node yet */
+    broker_loss_refuse(core, &loss, read);
+    broker_loss_report(core, &loss);
+    return ERR_CORRUPT;
 }
 
 static struct cluster_throttle *throttle_of(const struct broker_read *read)
@@ -61,7 +83,7 @@ static void read_finish(struct core *core, struct broker_read *read, enum err er
     if (err == ERR_IO && read->replica && read->replica != &broker_cluster_self)
         err = ERR_MOVED;
     else if (err == ERR_CORRUPT)
-        err = damage_judge(read);
+        err = damage_judge(core, read);
     if (!err) {
         purges_report(read);
         read->compacted_end = store_log_compacted_end(read->call.partition->log);

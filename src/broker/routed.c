@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/leader_state.h"
+#include "broker/loss.h"
 #include "broker/mask.h"
 #include "cluster/cluster.h"
 #include "cluster/metadata/image.h"
@@ -78,8 +79,13 @@ bool broker_routed_is_replica_damaged(struct core *core, const struct broker_top
     struct store_log_key side = {topic->id, key.partition | CLUSTER_SIDE_PARTITION};
     const struct map *damage =
         broker->cluster ? cluster_homes_damage(cluster_homes_of(broker->cluster)) : NULL;
-    return damage && (map_get(damage, slice_make(&key, sizeof(key))) ||
-                      map_get(damage, slice_make(&side, sizeof(side))));
+    const struct cluster_damage *own =
+        damage ? map_get(damage, slice_make(&key, sizeof(key))) : NULL;
+    struct broker_loss loss = {topic->id, partition, {0, 0}};
+    if (own)
+        loss.span = (struct broker_span){own->span.first, own->span.next};
+    return !broker_loss_is_accepted(core, &loss) ||
+           (damage && map_get(damage, slice_make(&side, sizeof(side))));
 }
 
 size_t broker_routed_partition_count(struct core *core)
@@ -140,6 +146,9 @@ void broker_routed_explain(const struct broker_routed_call *routed, struct diag 
         diag_set(diag, "its leader, broker %d, does not respond", routed->leader);
     else if (routed->err == ERR_LOADING)
         diag_set(diag, "its old records do not arrive from the bucket; see /healthz");
+    else if (routed->err == ERR_CORRUPT && routed->op == BROKER_ROUTED_READ &&
+             broker_loss_refused_end(&routed->read) > 0)
+        *diag = routed->read.call.diag;
     else if (routed->err == ERR_RECORD_INVALID)
         diag_set(diag, "a record cannot be parsed, and the mask stops at such records");
     else if (routed->err == ERR_ACCESS && routed->leader >= 0)
@@ -161,6 +170,7 @@ static enum err records_take(struct broker_routed_call *routed, struct cluster_r
     read->compacted_end = result->compacted_end;
     if (result->err == ERR_OUT_OF_RANGE && result->log_start <= read->offset)
         return ERR_MOVED; /* the leader lacks the records but may get them soon */
+    broker_cluster_read_refusal(routed->core, result, read);
     if (result->err)
         return result->err;
     if (result->records.buf)

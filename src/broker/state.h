@@ -382,6 +382,7 @@ struct broker_core {
     struct broker_stream_config_guard *stream_guard; /* on core 0, or NULL */
     struct broker *broker;
     struct core *core;
+    uint64_t loss_quiet_ns;    /* loss.c logs no reader before this time */
     struct topic_view topics;  /* this node's own */
     struct topic_view cluster; /* its cluster's; none without one */
     enum { CLUSTER_TOPICS_AWAITED, CLUSTER_TOPICS_KNOWN, CLUSTER_TOPICS_GONE } cluster_topics;

@@ -10,6 +10,7 @@
 #include "store/index/transactions.h"
 #include "store/log/store_remote.h"
 #include "store/log/store_sync.h"
+#include "store/loss.h"
 #include "store/replica.h"
 
 struct fixture_fact {
@@ -651,6 +652,11 @@ void store_log_find_time(struct store_log *log, struct store_lookup *lookup)
     }
     lookup->result = ERR_OK;
     lookup->done(lookup);
+}
+
+void store_damage_passed(const struct store_log *log, int64_t *out_first, int64_t *out_next)
+{
+    *out_first = *out_next = 0;
 }
 
 void store_log_find_max_time(struct store_log *log, struct store_lookup *lookup)

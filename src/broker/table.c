@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/authorizer_state.h"
+#include "broker/loss.h"
 #include "broker/owner.h"
 #include "broker/table_delta.h"
 #include "lib/base/shrinkable.h"
@@ -631,7 +632,8 @@ bool broker_table_has_shared(const struct core *core)
 
 /* --- kinds ------------------------------------------------------------------------------------ */
 
-static const struct broker_table_kind *const own_kinds[] = {&broker_authorizer_table};
+static const struct broker_table_kind *const own_kinds[] = {&broker_authorizer_table,
+                                                            &broker_loss_table};
 
 const struct broker_table_kind *broker_table_kind_at(const struct broker *broker, size_t index)
 {

@@ -13,6 +13,7 @@
 #include "cli/config.h"
 #include "cli/consume.h"
 #include "cli/consumer.h"
+#include "cli/damage.h"
 #include "cli/dashboard.h"
 #include "cli/demo.h"
 #include "cli/doctor.h"

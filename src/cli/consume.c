@@ -316,6 +316,17 @@ static void take_error(struct consuming *c, const rd_kafka_message_t *message)
         : err == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED
             ? "an administrator can grant access: leat acl allow USER read group:GROUP"
             : NULL;
+    if (err == RD_KAFKA_RESP_ERR_INVALID_MSG && message->rkt) {
+        const char *topic = rd_kafka_topic_name(message->rkt);
+        words = cli_words(c->cli,
+                          "%s partition %d has a damaged record at offset %" PRId64
+                          ", or one that your mask cannot parse",
+                          topic, message->partition, message->offset);
+        fix = cli_words(c->cli,
+                        "leat doctor lists damage; restore a backup, or skip it with: leat "
+                        "topic accept-loss %s -p %d",
+                        topic, message->partition);
+    }
     c->result = cli_fail(c->cli, cli_client_exit(err), fix, "cannot continue reading: %s", words);
     c->stop = true;
 }

@@ -204,15 +204,16 @@ static void check_damage(struct checkup *c,
             const struct kafka_describe_log_dirs_response_partition *found = &topic->partitions[p];
             if (found->damage_next <= found->damage_first || count++ >= NAMED_MAX)
                 continue;
-            report(c, CLI_ADVICE_PROBLEM,
-                   cli_words(cli,
-                             "%s partition %d has records that are damaged or missing on disk, "
-                             "from offset %" PRId64 " to %" PRId64,
-                             name, found->partition_index, found->damage_first,
-                             found->damage_next - 1),
-                   cli_damage_remedy(cli, &(struct cli_damage){topic->name, found->partition_index,
-                                                               found->damage_next, &c->topics,
-                                                               is_in_cluster}));
+            report(
+                c, CLI_ADVICE_PROBLEM,
+                cli_words(cli,
+                          "%s partition %d has records that are damaged or missing on disk, "
+                          "from offset %" PRId64 " to %" PRId64,
+                          name, found->partition_index, found->damage_first,
+                          found->damage_next - 1),
+                cli_damage_remedy(cli, &(struct cli_damage){topic->name, found->partition_index,
+                                                            found->damage_first, found->damage_next,
+                                                            &c->topics, is_in_cluster}));
         }
     }
     if (count > NAMED_MAX)

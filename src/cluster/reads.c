@@ -120,6 +120,10 @@ static enum err partition_take(struct cluster_read *read,
     read->log_start = partition->log_start_offset;
     read->compacted_end = partition->compacted_end;
     enum err err = cluster_rpc_err(errors, partition->error_code);
+    if (partition->damage_next > 0) {
+        err = ERR_CORRUPT;
+        read->offset_next = partition->damage_next;
+    }
     if (!err && partition->records.bytes.size > 0)
         err = batches_take(read, partition->records.bytes);
     if (!err && read->records.buf)

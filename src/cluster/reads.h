@@ -36,7 +36,7 @@ struct cluster_read {
     int64_t last_stable;           /* out */
     int64_t log_start;             /* out, also with OUT_OF_RANGE */
     int64_t compacted_end;         /* out, with is_prompt; 0 if the leader does not report it */
-    int64_t offset_next;           /* out: the offset after the last batch */
+    int64_t offset_next;           /* out: the offset after the last batch, or after damage */
     struct buf_range records;      /* out: a reference to whole batches; buf is NULL if none */
     struct store_aborted *aborted; /* out: sorted by first offset; the caller frees them */
     uint32_t aborted_count;

@@ -19,6 +19,7 @@
 #include "jetstream/retention/retention_scan.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/advisory.h"
+#include "jetstream/stream/loss.h"
 #include "jetstream/stream/mask.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/slice_prefix.h"
@@ -318,6 +319,23 @@ static void start_correct(const struct jetstream_request *request,
         config->start_seq = MIN(config->start_seq, seq);
 }
 
+/* A consumer of the last messages would present earlier ones as the last. Returns false after
+ * rejecting the request. */
+static bool has_known_lasts(struct jetstream_request *request, struct jetstream_stream *stream,
+                            const struct jetstream_consumer_config *config)
+{
+    struct jetstream_api_error api_error;
+    struct diag why;
+    if (config->deliver != JETSTREAM_DELIVER_LAST_PER_SUBJECT ||
+        jetstream_dispatcher_find(stream, config->name) ||
+        !jetstream_loss_hides_last(stream, config->filters, config->filter_count))
+        return true;
+    jetstream_loss_explain(stream, jetstream_loss_last(stream), &why);
+    jetstream_api_error_format(&api_error, JETSTREAM_ERROR_CONSUMER_CREATE, "%s", why.text);
+    jetstream_api_refuse(request, &api_error);
+    return false;
+}
+
 static void create(struct jetstream_request *request, struct jetstream_consumer_subject *subject)
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, subject->stream);
@@ -355,7 +373,7 @@ static void create(struct jetstream_request *request, struct jetstream_consumer_
         jetstream_api_refuse(request, &api_error);
         return;
     }
-    if (!may_copy(request, stream, config)) {
+    if (!may_copy(request, stream, config) || !has_known_lasts(request, stream, config)) {
         jetstream_consumer_config_free(config);
         return;
     }
@@ -508,9 +526,14 @@ void jetstream_api_consumer_why(struct jetstream_request *request, struct slice 
     int64_t now_ns = jetstream_state_now_ns(request->js);
     text_init(&why);
     jetstream_consumer_state(dispatcher->consumer, now_ns, &state);
+    struct diag damage;
+    if (dispatcher->damaged_seq > 0)
+        jetstream_loss_explain(dispatcher->stream, dispatcher->damaged_seq, &damage);
     if (dispatcher->is_denied)
         text_add_text(
             &why, "the consumer's creator may no longer read the stream or create the consumer");
+    else if (dispatcher->damaged_seq > 0)
+        text_add_text(&why, damage.text);
     else if (dispatcher->is_stopped)
         text_add_text(
             &why, "the consumer's mask cannot parse the next message, which may not be skipped");

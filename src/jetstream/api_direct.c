@@ -11,6 +11,7 @@
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/publish/republish.h"
 #include "jetstream/stream/find.h"
+#include "jetstream/stream/loss.h"
 #include "jetstream/stream/mask.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/stream.h"
@@ -130,6 +131,18 @@ static void send_found(struct jetstream_request *request, const struct jetstream
         (void)bus->ops->publish(bus, &outbound);
 }
 
+/* The status is valid as long as the request. */
+static const char *status_of_damage(struct jetstream_request *request,
+                                    struct jetstream_stream *stream, uint64_t seq)
+{
+    struct diag why, *status = arena_alloc_array(&request->arena, 1, sizeof(*status));
+    if (!status)
+        return "500 insufficient resources";
+    jetstream_loss_explain(stream, seq, &why);
+    diag_set(status, "500 %s", why.text);
+    return status->text;
+}
+
 static const char *status_of(enum err err)
 {
     if (err == ERR_RECORD_INVALID)
@@ -160,7 +173,8 @@ static void get_one(struct jetstream_request *request, struct jetstream_stream *
     if (err == ERR_AGAIN)
         return;
     if (err) {
-        send_status(request, status_of(err));
+        send_status(request,
+                    err == ERR_CORRUPT ? status_of_damage(request, stream, seq) : status_of(err));
         return;
     }
     text_clear(&request->out);
@@ -237,6 +251,8 @@ static const char *begin_lasts(struct jetstream_request *request, struct jetstre
         if (direct->up_to < state.first_seq)
             return "404 No Results";
     }
+    if (jetstream_loss_hides_last(stream, params->multi_last, params->multi_last_count))
+        return status_of_damage(request, stream, jetstream_loss_last(stream));
     const char *status = find_lasts(request, stream, direct);
     direct->seq = status || direct->last_count == 0 ? 0 : direct->lasts[0];
     return status;
@@ -349,8 +365,9 @@ static void get_many(struct jetstream_request *request, struct jetstream_stream 
         }
         if (wait)
             jetstream_find_wait_free(wait);
-        if (err == ERR_NO_MEMORY || err == ERR_RECORD_INVALID) {
-            direct_end(request, status_of(err));
+        if (err == ERR_NO_MEMORY || err == ERR_RECORD_INVALID || err == ERR_CORRUPT) {
+            direct_end(request, err == ERR_CORRUPT ? status_of_damage(request, stream, direct->seq)
+                                                   : status_of(err));
             return;
         }
         uint64_t left = direct->left - (direct->left > 0);

@@ -8,6 +8,7 @@
 #include "jetstream/gocompat/time.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/stream/find.h"
+#include "jetstream/stream/loss.h"
 #include "jetstream/stream/mask.h"
 #include "jetstream/stream/read.h"
 
@@ -51,6 +52,12 @@ void jetstream_api_message_get(struct jetstream_request *request, struct slice r
         jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_GENERAL_ERROR, "%s",
                                    err == ERR_ACCESS ? "the user may not read the stream"
                                                      : JETSTREAM_MASK_STOPS);
+        jetstream_api_refuse(request, &api_error);
+    } else if (err == ERR_CORRUPT) {
+        struct diag why;
+        jetstream_loss_explain(stream, seq, &why);
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_GENERAL_ERROR, "%s",
+                                   why.text);
         jetstream_api_refuse(request, &api_error);
     } else if (err) {
         jetstream_api_refuse_with(request, err == ERR_NOT_FOUND

@@ -329,7 +329,7 @@ static void read_done(struct broker_call *call)
     struct broker_read *read = &join->read;
     int64_t before = join->next;
     enum err err = call->err ? call->err : take_batches(join);
-    /* Messages that are removed or reported as damaged are not in the index either. */
+    /* Messages that are removed, or whose loss is accepted, are not in the index either. */
     if (call->err == ERR_OUT_OF_RANGE)
         join->next = MAX(before, read->log_start);
     else if (!err || call->err == ERR_CORRUPT)
@@ -339,6 +339,8 @@ static void read_done(struct broker_call *call)
         later(join, 0, send_batches);
     else if (call->err == ERR_BUSY)
         later(join, POLL_NS, read_next);
+    else if (call->err == ERR_CORRUPT)
+        fail(join, call->diag.text, ERR_OK);
     else
         fail(join, "cannot read the local stream", err);
     jetstream_drain_release(join->js);

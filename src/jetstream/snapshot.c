@@ -12,6 +12,7 @@
 #include "jetstream/lifecycle/info.h"
 #include "jetstream/state.h"
 #include "jetstream/stream/creator.h"
+#include "jetstream/stream/loss.h"
 #include "jetstream/stream/mask.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/stream.h"
@@ -226,6 +227,15 @@ static void finish(struct snapshot *snapshot, const char *header)
     snapshot_free(snapshot);
 }
 
+static void finish_failed(struct snapshot *snapshot, enum err err)
+{
+    struct diag why = {"cannot read the stream"}, status;
+    if (err == ERR_CORRUPT)
+        jetstream_loss_explain(snapshot->stream, snapshot->next_seq - 1, &why);
+    diag_set(&status, "NATS/1.0 500 %.480s\r\n\r\n", why.text);
+    finish(snapshot, status.text);
+}
+
 static void step(struct snapshot *snapshot)
 {
     struct core *core = snapshot->js->core;
@@ -243,7 +253,7 @@ static void step(struct snapshot *snapshot)
         if (err == ERR_AGAIN)
             return; /* resumed when the read completes */
         if (err) {
-            finish(snapshot, "NATS/1.0 500 cannot read the stream\r\n\r\n");
+            finish_failed(snapshot, err);
             return;
         }
         size_t left = packed->size - snapshot->packed_sent;

@@ -158,7 +158,12 @@ static void report_delete_records(struct reporter *reporter)
                 continue;
             change_begin(reporter, "topic", topic->name);
             json_int(reporter->w, "partition", topic->partitions[j].partition_index);
-            json_int(reporter->w, "log_start", topic->partitions[j].low_watermark);
+            if (topic->partitions[j].loss_next > 0) {
+                json_int(reporter->w, "lost_first", topic->partitions[j].loss_first);
+                json_int(reporter->w, "lost_last", topic->partitions[j].loss_next - 1);
+            } else {
+                json_int(reporter->w, "log_start", topic->partitions[j].low_watermark);
+            }
             change_end(reporter);
         }
     }

@@ -1,5 +1,7 @@
-// DeleteRecords: moves the start of logs. KIP-107.
+// DeleteRecords: moves the start of logs (KIP-107), or accepts the loss of damaged records.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/loss.h"
+#include "broker/tenant.h"
 #include "lib/wire/kafka_delete_records.h"
 
 #include "broker/topic_config.h"
@@ -10,7 +12,10 @@
 #include "kafka/topic.h"
 
 struct records_part {
-    struct broker_trim trim;
+    union {
+        struct broker_trim trim;
+        struct broker_loss_accept accept;
+    };
     struct kafka_request *request;
     struct kafka_delete_records_response_partition *out;
 };
@@ -60,6 +65,48 @@ static void part_start(struct kafka_request *request, const struct broker_topic 
     broker_trim(request->core, partition, &part->trim);
 }
 
+static void loss_done(struct broker_call *call)
+{
+    struct records_part *part = CONTAINER_OF(call, struct records_part, accept.call);
+    part->out->error_code = kafka_error_of(call->err);
+    if (!call->err) {
+        part->out->loss_first = part->accept.loss.span.first;
+        part->out->loss_next = part->accept.loss.span.next;
+    }
+    kafka_request_call_end(part->request);
+}
+
+/* The server's operator may also name a hidden topic, or a local topic of a cluster's node. */
+static const struct broker_topic *loss_topic(const struct kafka_request *request, struct slice name)
+{
+    const struct broker_topic *topic = kafka_topic_find(request, name);
+    if (topic || !broker_tenant_allows_server(request->core, &request->caller, SECURITY_ACL_ALTER))
+        return topic;
+    return broker_topic_find(request->core, BROKER_SCOPE_BOTH, name);
+}
+
+/* Any node serves this, whichever leads the partition. */
+static void loss_start(struct kafka_request *request, const struct broker_topic *topic,
+                       const struct kafka_delete_records_request_partition *asked,
+                       struct records_part *part)
+{
+    part->out->low_watermark = -1;
+    if (!broker_topic_has(topic, asked->partition_index))
+        part->out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    else if (broker_loss_is_exempt(topic->name))
+        part->out->error_code = KAFKA_INVALID_TOPIC_EXCEPTION;
+    else if (asked->loss_first < 0 || asked->loss_next <= asked->loss_first)
+        part->out->error_code = KAFKA_INVALID_REQUEST;
+    if (part->out->error_code)
+        return;
+    part->request = request;
+    part->accept.call.done = loss_done;
+    part->accept.loss = (struct broker_loss){
+        topic->id, asked->partition_index, {asked->loss_first, asked->loss_next}};
+    kafka_request_call_begin(request);
+    broker_loss_accept(request->core, &part->accept);
+}
+
 void kafka_delete_records_handle(struct kafka_request *request)
 {
     size_t count;
@@ -80,7 +127,9 @@ void kafka_delete_records_handle(struct kafka_request *request)
         for (size_t j = 0; j < asked->partitions_count; j++, part++) {
             part->out = &state->response.topics[i].partitions[j];
             part->out->error_code = refused;
-            if (!refused)
+            if (!refused && asked->partitions[j].loss_next != 0)
+                loss_start(request, loss_topic(request, asked->name), &asked->partitions[j], part);
+            else if (!refused)
                 part_start(request, topic, &asked->partitions[j], part);
         }
     }

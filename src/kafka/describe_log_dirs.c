@@ -1,6 +1,7 @@
 // DescribeLogDirs: the data folder, its space, and the size and damage of each partition in it.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/forecast.h"
+#include "broker/loss.h"
 #include "kafka/account.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
@@ -21,6 +22,17 @@ struct dirs {
     size_t topic_count;
 };
 
+/* Damage whose loss is accepted needs no further action, so it is not reported. */
+static void accepted_omit(struct core *core, struct kafka_describe_log_dirs_response_topic *out)
+{
+    for (size_t i = 0; i < out->partitions_count; i++) {
+        struct kafka_describe_log_dirs_response_partition *p = &out->partitions[i];
+        const struct broker_span span = {p->damage_first, p->damage_next};
+        if (!broker_loss_is_open(core, out->name, p->partition_index, span))
+            p->damage_first = p->damage_next = 0;
+    }
+}
+
 /* A client sees the topics of its account. The disk belongs to the server. */
 static void dir_answer(struct kafka_request *request,
                        struct kafka_describe_log_dirs_response_result *dir)
@@ -33,6 +45,8 @@ static void dir_answer(struct kafka_request *request,
         if (kafka_account_has(request, SECURITY_ACL_TOPIC, dir->topics[i].name))
             dir->topics[count++] = dir->topics[i];
     dir->topics_count = count;
+    for (size_t i = 0; i < count; i++)
+        accepted_omit(request->core, &dir->topics[i]);
     broker_space(request->core, &total_bytes, &free_bytes);
     dir->log_dir = slice_text(kafka->options.data_dir ? kafka->options.data_dir : "");
     if (request->account) {

@@ -1,5 +1,6 @@
 // Fetch: which partitions (with sessions, KIP-227), what was found, and the answer.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/loss.h"
 #include "broker/query_names.h"
 #include "broker/stream.h"
 #include "broker/topic_name.h"
@@ -73,6 +74,8 @@ static void part_answer(const struct fetch *fetch, struct fetch_part *part,
         (part->error == KAFKA_OFFSET_OUT_OF_RANGE ||
          part->error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE))
         out->log_start_offset = part->read.log_start;
+    if (part->error == KAFKA_CORRUPT_MESSAGE && part->read.call.err == ERR_CORRUPT)
+        out->damage_next = broker_loss_refused_end(&part->read);
     if (part->error)
         return;
     out->read_round = part->read.round;

@@ -141,7 +141,7 @@ static void part_done(struct broker_call *call)
     struct fetch *fetch = fetch_of(part);
     fetch->reading--;
     if (call->err == ERR_CORRUPT && part->read.store.offset_next > part->read.offset) {
-        /* The damage has been reported; the good records behind it are served. */
+        /* The broker lets this reader skip the damage, so the records after it are served. */
         part_read_at(fetch, part, part->read.store.offset_next, part->read.size_max,
                      part->read.want_one);
         return;

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "broker/loss.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/group.h"
@@ -216,6 +217,8 @@ static void fetch_part_answer(const struct share_state *state, size_t index,
     kafka_share_fetch_response_partition_init(out);
     out->partition_index = part->index;
     out->error_code = kafka_error_of_share_fetch(part->err);
+    if (part->err == ERR_CORRUPT && broker_loss_refused_end(&part->read) > 0)
+        out->error_message = slice_text(part->read.call.diag.text);
     out->acknowledge_error_code = share_acknowledge_code(state->request, part);
     out->records.bytes = SLICE_LITERAL("");
     if (!part->is_read)

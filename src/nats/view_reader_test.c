@@ -1,5 +1,6 @@
 // Tests of readers that cannot read: what is lost is told, what is not lost comes later.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/loss.h"
 #include "broker/state.h"
 #include "lib/reactor/balance.h"
 #include "nats/nats_fixture.h"
@@ -51,7 +52,7 @@ static void fail_reads(struct peer *p, enum err err)
     atomic_store(&p->store.read_err, (int)err);
 }
 
-static void damage_is_stepped_over_and_told(void **state)
+static void an_accepted_loss_is_stepped_over_and_told(void **state)
 {
     struct peer *p = watching();
     fail_reads(p, ERR_CORRUPT);
@@ -59,6 +60,15 @@ static void damage_is_stepped_over_and_told(void **state)
     append(p, 0);
     PEER_UNTIL(p, atomic_load(&p->store.read_failures) > 0);
     append(p, 1);
+    PEER_UNTIL(p, atomic_load(&p->store.read_failures) > 2);
+    assert_non_null(strstr(p->logged.data, "leat topic accept-loss t 0-1 -p 0"));
+    assert_null(strstr(p->logged.data, "continue at offset"));
+    struct broker_loss_accept accept = {
+        .call.done = peer_done,
+        .loss = {
+            broker_topic_find(p->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t"))->id, 0, {0, 2}}};
+    broker_loss_accept(p->core, &accept);
+    PEER_UNTIL(p, !accept.call.done && strstr(p->logged.data, "continue at offset"));
     fail_reads(p, ERR_OK);
     append(p, 2);
     expect_record(p, 2);
@@ -210,7 +220,7 @@ static void a_reader_does_not_overtake_what_it_sent(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(damage_is_stepped_over_and_told),
+        cmocka_unit_test(an_accepted_loss_is_stepped_over_and_told),
         cmocka_unit_test(a_passing_failure_loses_nothing),
         cmocka_unit_test(what_is_gone_is_told),
         cmocka_unit_test(a_reader_ends_with_its_topic_and_the_next_of_the_name_has_another),

@@ -351,6 +351,12 @@ enum err store_open(const struct store_options *options, struct store **out, str
 
 /* --- damage --- */
 
+void store_damage_passed(const struct store_log *log, int64_t *out_first, int64_t *out_next)
+{
+    *out_first = log->readers.passed_first;
+    *out_next = log->readers.passed_next;
+}
+
 bool store_has_journal_loss(const struct store *store)
 {
     return store->has_journal_loss;

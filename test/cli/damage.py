@@ -1,4 +1,4 @@
-"""leat after records are lost on disk: consume terminates and doctor suggests a remedy."""
+"""leat after records are lost on disk: consume fails and doctor suggests a remedy."""
 # SPDX-License-Identifier: Apache-2.0
 import re
 import unittest
@@ -17,8 +17,8 @@ class DamageTest(command.CommandCase):
         cls.server.start()
 
     def test_from_the_damage_to_its_end(self):
-        values = [line.split()[0] for line in
-                  self.leat("consume", damaged.TOPIC, "-e").splitlines()]
+        before = self.leat("consume", damaged.TOPIC, "-e", code=command.FAILED)
+        values = [line.split()[0] for line in before.splitlines()]
         self.assertEqual(values, [str(i) for i in range(len(values))])
         lost = f"from offset {len(values)} to {damaged.COUNT - 1}"
         text = self.leat("doctor", code=command.FAILED)
@@ -26,9 +26,10 @@ class DamageTest(command.CommandCase):
                       f"disk, {lost}", re.sub(r"\s+", " ", text))
         (problem,) = [row for row in self.leat_json("doctor", code=command.FAILED)
                       if row["result"] == "problem"]
-        advice = re.search(r"leat (topic trim .*)$", problem["fix"])[1]
+        advice = re.search(r"leat (topic accept-loss .*)$", problem["fix"])[1]
         self.leat(*advice.split(), "--yes")
         self.assertNotIn("damaged", self.leat("doctor"))
+        self.assertEqual(self.leat("consume", damaged.TOPIC, "-e"), before)
 
 
 class GroupsTest(command.CommandCase):
@@ -50,9 +51,10 @@ class GroupsTest(command.CommandCase):
 
     def test_groups_heal(self):
         """Once the surviving group state is known, the groups' log is rewritten."""
-        self.assertEqual(self.leat("consume", damaged.TOPIC, "-g", "billing", "-e"), "")
+        self.leat("consume", damaged.TOPIC, "-g", "billing", "-e", code=command.FAILED)
         case.eventually(lambda: self.damaged() == [damaged.TOPIC], 20 * case.SLOWER, 0.2,
                         what=self.damaged)
+        self.leat("topic", "accept-loss", "--all", "--yes")
         self.assertEqual(self.leat("consume", damaged.TOPIC, "-g", "billing", "-e"), "")
 
 

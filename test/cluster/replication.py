@@ -424,10 +424,12 @@ class DamageTest(Case):
         self.controller.wait(lambda c: c.folder != LOST)
         self.assertEqual(self.copy()["end"], 10)
 
-    def test_damage_is_skipped_only_when_no_replica_has_the_records(self):
+    def test_damage_is_a_loss_only_when_no_replica_has_the_records(self):
         self.lead_with_damage([7])
         self.assertEqual(self.read(4)["error_code"], 6)  # broker 1 has not reported its log end
-        self.assertIn(b"value 5", self.fetch(4)["records"])
+        self.assertEqual(self.fetch(4)["error_code"], 56)
+        self.until(lambda: self.read(4)["error_code"] == 2)
+        self.assertEqual(self.read(4)["damage_next"], 5)
         self.assertEqual(self.copy()["damage"], [4, 4])
 
     def test_damage_is_remembered_until_the_file_is_restored(self):

@@ -71,6 +71,10 @@ class Case(jetstream.StreamCase):
         self.server.start()
         return self.client()
 
+    def accept(self, stream):
+        done = command.run(self.server.address, "topic", "accept-loss", stream, "--yes")
+        self.assertEqual(done.code, command.OK, done)
+
     def said(self, words):
         return sum(words in line for line in self.server.lines)
 
@@ -250,8 +254,9 @@ class ConsumerRecords(Case):
         self.assertEqual(state(client, "ORDERS")["messages"], about["state"]["messages"])
 
 
+@unittest.skipUnless(command.BINARY, "needs the leat binary")
 class Messages(Case):
-    def test_consumers_pass_over_a_damaged_batch(self):
+    def test_consumers_wait_at_a_damaged_batch(self):
         """The stream is large enough for a checkpoint, which still lists the damaged messages."""
         client = self.client()
         make_stream(client, "S")
@@ -260,14 +265,17 @@ class Messages(Case):
             client.request("S.a", part)
         client = self.flip(b"victim")
         make_consumer(client, "S", "pull", ack_policy="none")
-        messages, status = client.pull("S", "pull", 200, WAIT_S)
-        self.assertEqual((len(messages), status), (200, ""))
+        messages, _ = client.pull("S", "pull", 100, WAIT_S)
+        self.assertEqual(client.pull("S", "pull", 1, 0.2)[0], [])
+        case.eventually(lambda: self.said("leat topic accept-loss S 100-100 -p 0"), WAIT_S)
+        self.accept("S")
+        messages += client.pull("S", "pull", 100, WAIT_S)[0]
         numbers = [[int(token) for token in message.reply.split(".")[-4:-2]]
                    for message in messages]
         self.assertEqual(numbers, [[seq + (seq > 100), seq] for seq in range(1, 201)])
         self.assertEqual(state(client, "S")["messages"], 10_100)
 
-    def test_a_get_removes_a_damaged_message_from_the_index(self):
+    def test_a_get_removes_a_lost_message_from_the_index(self):
         """Readers and conditional publishers then agree on the last message of its subject."""
         client = self.client()
         make_stream(client, "S", allow_direct=True)
@@ -278,6 +286,9 @@ class Messages(Case):
         self.flip(b"victim-1")
         client = self.flip(b"victim-2")
         self.assertEqual(state(client, "S")["messages"], 10_004)
+        for subject in "S.two", "S.one":
+            self.assertIn("accept-loss", client.request(f"$JS.API.DIRECT.GET.S.{subject}").status)
+        self.accept("S")
         self.assertEqual(client.request("$JS.API.DIRECT.GET.S.S.two").data, b"older")
         self.assertIn("error", client.api("STREAM.MSG.GET.S", {"last_by_subj": "S.one"}))
         for subject, last in (("S.two", "1"), ("S.one", "0")):

@@ -1,4 +1,4 @@
-"""Records lost on disk: consumers skip them, and the server reports their offsets."""
+"""Records lost on disk: the server reports their offsets, and consumers stop there."""
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
@@ -6,6 +6,7 @@ import re
 import struct
 import unittest
 
+from lib import api
 from lib import batch
 from lib import case
 from lib import damaged
@@ -14,6 +15,7 @@ from lib import leatd
 from lib import raw
 
 DESCRIBE_LOG_DIRS = 35
+CORRUPT_MESSAGE = 2
 FIRST_LOST = damaged.COUNT - damaged.ZEROED // damaged.SIZE
 
 
@@ -43,14 +45,22 @@ class DamageTest(unittest.TestCase):
         self.assertEqual(answer["status"], "ok")
         return answer.get("warning")
 
-    def read(self, isolation=0):
-        """All records as a consumer reads them, up to the high watermark."""
+    def accept(self, first):
+        with api.Client(self.server.port) as client:
+            answer = client.ask("DeleteRecords", 2, topics=[{"name": damaged.TOPIC, "partitions": [
+                {"offset": -2, "loss_first": first, "loss_next": damaged.COUNT}]}])
+        self.assertEqual(answer["topics"][0]["partitions"][0]["error_code"], 0)
+
+    def read(self, isolation=0, stops=True):
+        """All records as a consumer reads them, up to the damage or the high watermark."""
         found, offset, high = [], 0, 1
         with raw.Client(self.server.port) as client:
             while offset < high:
                 body = client.fetch_body(damaged.TOPIC, 0, offset, wait_ms=1000)
                 body = body[:16] + struct.pack(">b", isolation) + body[17:]
                 code, high, data = client.fetch_answer(client.call(raw.FETCH, 4, body))
+                if stops and code == CORRUPT_MESSAGE:
+                    return found
                 self.assertEqual(code, 0)
                 batches = list(batch.split(data))
                 self.assertTrue(batches, f"nothing at {offset}, and the log ends at {high}")
@@ -59,7 +69,7 @@ class DamageTest(unittest.TestCase):
                     found += range(one.offset, one.offset + one.count)
                     self.assertGreaterEqual(one.offset + one.last_delta, offset)
                     offset = one.offset + one.last_delta + 1
-        self.assertEqual(offset, high)
+        self.assertEqual((offset, stops), (high, False))
         return found
 
     def assert_told(self, first):
@@ -84,12 +94,17 @@ class DamageTest(unittest.TestCase):
             self.assertEqual(found, list(range(len(found))))
             self.assertIn(len(found), (FIRST_LOST - 1, FIRST_LOST, FIRST_LOST + 1))
         self.assert_told(len(found))
+        self.accept(len(found) + 1)
+        self.assertEqual(self.read(), found)
+        self.accept(len(found))
+        self.assertEqual(self.read(stops=False), found)
+        self.assertIsNone(self.warning())
         with raw.Client(self.server.port) as client:
             damaged.produce(client, b"behind it")
-        self.assertEqual(self.read(), found + [damaged.COUNT])
+        self.assertEqual(self.read(stops=False), found + [damaged.COUNT])
 
     def test_logs_that_were_given_up(self):
-        """Accepting the loss once is enough, whether or not the logs are read."""
+        """The option is needed only once, whether or not the logs are read."""
         damaged.lose_logs(self.server)
         self.start()
         self.assert_told(0)
@@ -99,8 +114,9 @@ class DamageTest(unittest.TestCase):
             self.server.restart(kill=kill)
             self.assert_told(0)
         self.assertEqual(self.read(), [])
-        self.server.restart()
-        self.assertEqual(self.read(), [])
+        self.accept(0)
+        self.server.restart(kill=True)
+        self.assertEqual(self.read(stops=False), [])
 
     def test_a_lost_disk_does_not_flood_the_log(self):
         count = 200
@@ -155,7 +171,7 @@ class DamageTest(unittest.TestCase):
         case.eventually(lambda: "readable again" in self.server.tail(), 10 * case.SLOWER,
                         what=self.server.tail)
         self.assertTrue(case.eventually(lambda: not self.warning(), 10 * case.SLOWER))
-        self.assertEqual(self.read(), list(range(damaged.COUNT)))
+        self.assertEqual(self.read(stops=False), list(range(damaged.COUNT)))
 
     def test_records_that_are_deleted_are_no_damage(self):
         damaged.zero_end(self.server)

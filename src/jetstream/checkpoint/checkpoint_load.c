@@ -4,6 +4,7 @@
 #include "jetstream/checkpoint/checkpoint_state.h"
 #include "jetstream/checkpoint/removals.h"
 #include "jetstream/index/index_delta.h"
+#include "jetstream/index/lost.h"
 #include "jetstream/retention/expiry.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/retention/prune.h"
@@ -32,6 +33,8 @@ int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint)
         return -1; /* the log has lost messages */
     if (checkpoint->is_ignored)
         return -1;
+    if (jetstream_lost_last(stream->index) > 0)
+        return -1; /* the damaged messages may have been restored */
     if (jetstream_damage_is_new(stream))
         return -1; /* removal records may be missing */
     if (!jetstream_checkpoint_read_extra(checkpoint, mapped))

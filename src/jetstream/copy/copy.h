@@ -53,3 +53,5 @@ int64_t jetstream_copy_idle_ns(const struct jetstream_source *source);
 bool jetstream_copy_is_missing(const struct jetstream_source *source);
 /* Writes the member "sources" of STREAM.WHY. */
 void jetstream_copy_why_write(struct json_writer *w, const struct jetstream_stream *stream);
+/* Formats the message for source->err. */
+void jetstream_copy_why_error(const struct jetstream_source *source, struct diag *diag);

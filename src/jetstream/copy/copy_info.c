@@ -43,6 +43,8 @@ static void add_source(struct json_writer *w, const char *key,
 {
     struct jetstream_api_error api_error;
     struct jetstream_source_cause cause;
+    struct diag why;
+    jetstream_copy_why_error(source, &why);
     bool is_missing = jetstream_copy_is_missing(source);
     json_object(w, key);
     json_string(w, "name", source->config->name);
@@ -65,8 +67,7 @@ static void add_source(struct json_writer *w, const char *key,
             &api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED,
             "the stream's creator may not read the origin stream or write to this stream");
     else if (source->err && !jetstream_source_consumer_explain(source, &api_error))
-        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s",
-                                   err_text(source->err));
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s", why.text);
     /* ERR_MOVED: the origin is changing its leader. */
     if (is_missing || (source->err && source->err != ERR_MOVED))
         jetstream_api_error_write(w, "error", &api_error);

@@ -11,7 +11,7 @@ static bool set(struct jetstream_source_cause *out, const char *code, const char
                 const char *fix)
 {
     *out = (struct jetstream_source_cause){.code = code, .fix = fix};
-    snprintf(out->why, sizeof(out->why), "%s", why);
+    snprintf(out->why, sizeof(out->why), "%.*s", (int)sizeof(out->why) - 1, why);
     return true;
 }
 
@@ -42,6 +42,21 @@ static bool explain_destination(const struct jetstream_source *source,
 }
 
 /* Returns false unless the origin, or the way to it, is what holds the source up. */
+/* The origin may be on another node, which alone knows the end of the damage. */
+void jetstream_copy_why_error(const struct jetstream_source *source, struct diag *diag)
+{
+    struct slice name = source->config->name;
+    if (source->err != ERR_CORRUPT) {
+        diag_set(diag, "%s", err_text(source->err));
+        return;
+    }
+    diag_set(diag,
+             "%.*s has damaged messages at or after offset %" PRIu64 "; restore a backup, or skip "
+             "them with: leat topic accept-loss %.*s",
+             (int)name.size, (const char *)name.data, MAX(source->next_seq, UINT64_C(1)) - 1,
+             (int)name.size, (const char *)name.data);
+}
+
 static bool explain_origin(const struct jetstream_source *source,
                            struct jetstream_source_cause *out)
 {
@@ -56,7 +71,9 @@ static bool explain_origin(const struct jetstream_source *source,
                    "check the consumer that the source names");
     if (source->err == ERR_MOVED)
         return set(out, "no_responder", "the origin has no leader, or is changing it", NULL);
-    return source->err && set(out, "error", err_text(source->err), "see the server's log");
+    struct diag why;
+    jetstream_copy_why_error(source, &why);
+    return source->err && set(out, "error", why.text, "see the server's log");
 }
 
 static void add_source(struct json_writer *w, const struct jetstream_source *source)

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "jetstream/stream/loss.h"
 #include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
 
@@ -107,8 +108,10 @@ void jetstream_consumer_match_add(struct jetstream_dispatcher *dispatcher)
 bool jetstream_consumer_match_find(const struct jetstream_stream *stream, struct slice subject,
                                    const struct interest_match **out)
 {
-    /* A record from a Kafka producer may not have a valid literal subject. */
+    /* A record from a Kafka producer may not have a valid literal subject, and a damaged one has
+     * none. */
     return stream->dispatchers->matches && subject_is_literal(subject) &&
+           !jetstream_loss_is_subject(subject) &&
            interest_match_series(stream->dispatchers->matches, subject, out) == ERR_OK;
 }
 

@@ -192,7 +192,8 @@ static enum err read_message(void *arg, uint64_t seq)
         err = ERR_RECORD_INVALID;
     else if (err == ERR_ACCESS && marker_substitute(dispatcher, seq))
         err = ERR_OK;
-    dispatcher->is_stopped = err == ERR_RECORD_INVALID;
+    dispatcher->is_stopped = err == ERR_RECORD_INVALID || err == ERR_CORRUPT;
+    dispatcher->damaged_seq = err == ERR_CORRUPT ? seq : 0;
     if (err == ERR_AGAIN)
         dispatcher->read_ns = jetstream_state_now_ns(dispatcher->stream->js);
     else if (err == ERR_NOT_FOUND)
@@ -382,6 +383,7 @@ static void dispatcher_run(struct core *core, struct core_task *task)
         dispatcher->stream->events->copying(dispatcher);
     jetstream_ack_subject_reset(&js->ack_subject, dispatcher->stream->account->ack_scope);
     dispatcher->is_stopped = false;
+    dispatcher->damaged_seq = 0;
     size_t left = JETSTREAM_DELIVERY_RUN_ANY;
     for (unsigned i = 1;; i++) {
         /* A pending, failed or masked read is handled by a single step, not by a delivery run. */

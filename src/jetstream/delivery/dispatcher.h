@@ -26,13 +26,14 @@ struct jetstream_dispatcher {
     bool is_denied;       /* push consumer whose creator may not read the stream */
     uint64_t mask;        /* the creator's, at acl_generation; 0 if none */
     uint64_t reader;      /* the creator of a push consumer as an asker, if regions share users */
-    bool is_stopped;      /* the mask cannot parse the next message, which may not be skipped */
+    bool is_stopped;      /* the next message is damaged, or its mask cannot parse it */
     uint64_t omitted_seq; /* a message that the mask omits; 0 if none */
     bool is_refused;      /* no subscriber accepted the last push delivery */
     struct jetstream_wait wait;         /* waits for the next message to be read */
     struct jetstream_step step;         /* the step being executed */
     struct jetstream_read_result found; /* the message of step */
     int64_t read_ns;                    /* when the wait began; 0 if none since the last run */
+    uint64_t damaged_seq;               /* the damaged message at which it has stopped, or 0 */
     uint64_t lost_seq;                  /* a message in the index but not in the log; 0 if none */
     uint64_t version_stored;            /* consumer version in the stored record */
     bool is_restored;      /* it may have made deliveries that its record did not have */

@@ -84,11 +84,13 @@ static void feed_run(struct core *core, struct core_task *task)
         CHECK(err || seq <= source->origin->durable_seq); /* invariant 3 */
         if (!err)
             jetstream_feed_frame_write_message(seq, &found, out);
-        if (!err || err == ERR_NOT_FOUND) { /* a deleted or damaged message is skipped */
+        if (!err || err == ERR_NOT_FOUND) { /* a deleted or lost message is skipped */
             feed->next_seq = seq + 1;
             err = ERR_OK;
         }
     }
+    if (err == ERR_CORRUPT && out->size > feed->head_size)
+        err = ERR_OK; /* the next poll meets the damage, after the messages before it */
     bool is_reading = !list_empty(&source->wait.node);
     if (err != ERR_AGAIN || (out->size > feed->head_size && !is_reading))
         feed_answer(feed, err == ERR_AGAIN ? ERR_OK : err);

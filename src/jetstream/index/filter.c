@@ -99,8 +99,8 @@ static int compare_patterns(const void *a, const void *b)
     return slice_compare(*left, *right);
 }
 
-struct jetstream_filter *jetstream_filter_new(struct jetstream_index *index,
-                                              const struct slice *filters, size_t count)
+struct jetstream_filter *jetstream_filter_new_exact(struct jetstream_index *index,
+                                                    const struct slice *filters, size_t count)
 {
     struct jetstream_filter *filter = NULL;
     size_t size = sizeof(*filter) + count * sizeof(*filters);

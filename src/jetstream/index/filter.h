@@ -16,9 +16,13 @@ struct jetstream_filter_range {
 };
 
 /* Creates a filter from literal or wildcard subjects, which are copied. With no subjects, every
- * message matches; a message that matches several counts once. Returns NULL if out of memory. */
+ * message matches; a message that matches several counts once. The entries of lost.h always match.
+ * Returns NULL if out of memory. */
 struct jetstream_filter *jetstream_filter_new(struct jetstream_index *index,
                                               const struct slice *filters, size_t count);
+/* The same for a removal, which must not take a damaged message for one of its subjects. */
+struct jetstream_filter *jetstream_filter_new_exact(struct jetstream_index *index,
+                                                    const struct slice *filters, size_t count);
 void jetstream_filter_free(struct jetstream_filter *filter);
 bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq);
 /* Return the first match at or after `seq`, or the last at or before it; 0 if there is none. */

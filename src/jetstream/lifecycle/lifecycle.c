@@ -31,6 +31,7 @@
 #include "jetstream/stream/claims.h"
 #include "jetstream/stream/damage.h"
 #include "jetstream/stream/drain.h"
+#include "jetstream/stream/loss.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream.h"
@@ -218,6 +219,7 @@ bool jetstream_lifecycle_enter(struct jetstream_stream *stream, struct jetstream
     request->stream = NULL;
     if (jetstream_stream_is_available(stream) && !is_stalled &&
         !jetstream_stream_is_held(stream, JETSTREAM_HOLD_REQUESTS)) {
+        jetstream_loss_settle(stream);
         request->stream = stream->store->barrier ? jetstream_stream_ref(stream) : NULL;
         return true;
     }

@@ -4,7 +4,9 @@
 
 #include <stdlib.h>
 
+#include "broker/loss.h"
 #include "jetstream/checkpoint/checkpoint.h"
+#include "jetstream/index/lost.h"
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/record_iter.h"
@@ -23,15 +25,44 @@ struct jetstream_load {
     struct core_task task;
     struct core_timer timer;
     uint64_t first_seq; /* the index already has the messages before this one */
+    struct broker_span
+        damage; /* passed since the last record; it has no entries in the index yet */
     struct jetstream_load_options options;
     bool is_stopped;
 };
 
 static void load_read(struct jetstream_load *load);
 
+/* Indexes the damaged messages whose loss is not accepted. They get a time that is not before their
+ * own, so that they do not expire early. */
+static enum err damage_add(struct jetstream_load *load, int64_t time_ms)
+{
+    struct jetstream_stream *stream = load->stream;
+    struct broker_loss loss = {stream->topic->id,
+                               0,
+                               {MAX(load->damage.first, (int64_t)stream->next_seq - 1),
+                                MIN(load->damage.next, load->options.end)}};
+    load->damage.next = 0;
+    if (loss.span.first >= loss.span.next)
+        return ERR_OK;
+    int64_t first = broker_loss_skip_end(stream->js->core, &loss);
+    stream->next_seq = (uint64_t)loss.span.next + 1;
+    return jetstream_lost_add(stream->index, (uint64_t)first + 1, stream->next_seq, time_ms);
+}
+
+static enum err record_add(struct jetstream_load *load, const struct record *record)
+{
+    enum err err = load->damage.next > 0
+                       ? damage_add(load, jetstream_record_iter_time_ms(&load->iter, record))
+                       : ERR_OK;
+    return err ? err : load->options.add(load->stream, &load->iter, record);
+}
+
 static void load_end(struct jetstream_load *load, enum err err)
 {
     struct jetstream_stream *stream = load->stream;
+    if (!err && !load->is_stopped)
+        err = damage_add(load, core_wall_ms(stream->js->core));
     core_timer_cancel(stream->js->core, &load->timer);
     jetstream_record_iter_end(&load->iter);
     stream->lifecycle->load = NULL;
@@ -66,7 +97,7 @@ static void load_take(struct core *core, struct core_task *task)
         if (!err && (uint64_t)jetstream_record_iter_offset(iter, &record) + 1 < load->first_seq)
             err = jetstream_checkpoint_verify_record(stream, iter, &record);
         else if (!err)
-            err = load->options.add(stream, iter, &record);
+            err = record_add(load, &record);
         if (err)
             break;
         if (i % 64 == 0 && core_time_is_up(core)) {
@@ -102,7 +133,8 @@ static void load_done(struct broker_call *call)
         read->offset = read->log_start;
         load_read(load);
     } else if (err == ERR_CORRUPT && read->store.offset_next > read->offset) {
-        read->offset = read->store.offset_next; /* the broker reports the damage */
+        load->damage.first = load->damage.next > 0 ? load->damage.first : read->offset;
+        load->damage.next = read->offset = read->store.offset_next;
         load_read(load);
     } else if (err == ERR_BUSY || err == ERR_NO_MEMORY || is_early) {
         core_timer_set(core, &load->timer, core_now_ns(core) + LOAD_RETRY_NS);

@@ -27,7 +27,7 @@ static enum err find_end(struct jetstream_stream *stream, struct slice filter,
                          struct jetstream_purge *purge)
 {
     struct jetstream_filter *messages =
-        jetstream_filter_new(stream->index, &filter, filter.size > 0 ? 1 : 0);
+        jetstream_filter_new_exact(stream->index, &filter, filter.size > 0 ? 1 : 0);
     bool is_late = false;
     if (!messages)
         return ERR_NO_MEMORY;
@@ -84,7 +84,7 @@ static bool is_within(const struct jetstream_consumer_config *config, struct sli
  * remaining messages. A consumer with wider filters moves to the start of the stream. */
 static enum err move_consumers(struct jetstream_stream *stream, struct slice filter)
 {
-    struct jetstream_filter *messages = jetstream_filter_new(stream->index, &filter, 1);
+    struct jetstream_filter *messages = jetstream_filter_new_exact(stream->index, &filter, 1);
     struct jetstream_index_state state;
     if (!messages)
         return ERR_NO_MEMORY;

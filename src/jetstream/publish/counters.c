@@ -9,6 +9,7 @@
 #include "jetstream/index/memory.h"
 #include "jetstream/publish/publish.h"
 #include "jetstream/publish/state.h"
+#include "jetstream/stream/loss.h"
 #include "jetstream/stream/read.h"
 #include "lib/base/shrinkable.h"
 #include "lib/json/json.h"
@@ -181,7 +182,9 @@ static void cache_stored(struct jetstream_stream *stream, struct slice subject, 
 static uint64_t last_seq(const struct jetstream_stream *stream, struct slice name)
 {
     struct jetstream_subject subject;
-    return jetstream_index_subject(stream->index, name, &subject) ? subject.last_seq : 0;
+    uint64_t seq = jetstream_index_subject(stream->index, name, &subject) ? subject.last_seq : 0;
+    uint64_t lost_seq = jetstream_loss_last(stream);
+    return MAX(seq, lost_seq);
 }
 
 /* Returns NULL if the value is not cached or the subject has no message. */
@@ -254,7 +257,13 @@ bool jetstream_counters_apply(struct jetstream_stream *stream, struct jetstream_
         return false;
     }
     jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
-    if (!counter && last_seq(stream, item->subject) > 0)
+    uint64_t unread_seq = counter ? 0 : last_seq(stream, item->subject);
+    if (unread_seq > 0 && jetstream_loss_is_damaged(stream, unread_seq)) {
+        struct diag why;
+        jetstream_loss_explain(stream, unread_seq, &why);
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_GENERAL_ERROR, "%s", why.text);
+    }
+    if (unread_seq > 0)
         return false;
     if (counter) {
         value = slice_make(counter->bytes + counter->subject_size, counter->value_size);

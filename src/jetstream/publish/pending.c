@@ -6,6 +6,7 @@
 #include "jetstream/retention/limits.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/find.h"
+#include "jetstream/stream/loss.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/hash.h"
 #include "lib/base/subject.h"
@@ -175,8 +176,11 @@ static bool may_discard(struct jetstream_pending *pending, uint64_t seq)
 /* Returns the last sequence on the subjects that match, unless discard: old removes it. */
 static uint64_t last_of(struct jetstream_pending *pending, struct slice filter)
 {
-    if (!subject_has_wildcard(filter))
-        return subject_of(pending, filter).last_seq;
+    if (!subject_has_wildcard(filter)) {
+        uint64_t known_seq = subject_of(pending, filter).last_seq;
+        uint64_t lost_seq = pending->is_rolled_up ? 0 : jetstream_loss_last(pending->batch->stream);
+        return MAX(known_seq, lost_seq);
+    }
     uint64_t last = 0;
     for (size_t i = 0; i < pending->subject_count; i++)
         if (pending->subjects[i].last_seq > last &&

@@ -9,6 +9,7 @@
 #include "jetstream/publish/state.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/stream/creator.h"
+#include "jetstream/stream/find.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/schedules.h"
 #include "lib/base/date.h"
@@ -116,11 +117,11 @@ static enum err get(struct jetstream_stream *stream, uint64_t seq,
 static enum err get_content(struct jetstream_stream *stream, struct slice source,
                             struct jetstream_read_result *found)
 {
-    struct jetstream_subject subject;
     struct jetstream_read_result other;
-    if (source.size == 0 || !jetstream_index_subject(stream->index, source, &subject))
+    uint64_t seq = subject_is_literal(source) ? jetstream_find_last(stream, source) : 0;
+    if (seq == 0)
         return ERR_OK;
-    enum err err = get(stream, subject.last_seq, &other);
+    enum err err = get(stream, seq, &other);
     if (!err)
         *found = other;
     return err == ERR_NOT_FOUND ? ERR_OK : err;

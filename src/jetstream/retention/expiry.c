@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/retention/expiry.h"
 
+#include "jetstream/index/lost.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/retention/prune.h"
 #include "jetstream/stream/stream.h"
@@ -41,6 +42,7 @@ static bool expire_one(struct jetstream_stream *stream, uint64_t seq)
     struct jetstream_message message = message_at(stream, seq);
     struct jetstream_subject subject;
     if (stream->config->marker_ttl_ns > 0 && !stream->config->sealed &&
+        !jetstream_lost_is_subject(message.subject) &&
         jetstream_index_subject(stream->index, message.subject, &subject) && subject.count == 1 &&
         special_of(stream, seq) != JETSTREAM_SPECIAL_MARKER)
         return false;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "jetstream/delivery/dispatcher.h"
+#include "jetstream/index/lost.h"
 #include "jetstream/retention/expiry.h"
 #include "jetstream/retention/limits.h"
 #include "lib/base/shrinkable.h"
@@ -41,7 +42,8 @@ static bool prune_subject(struct jetstream_stream *stream, struct slice name,
 {
     struct jetstream_subject subject;
     while (jetstream_index_subject(stream->index, name, &subject) &&
-           subject.first_seq < prune->before && subject.count > prune->keep) {
+           !jetstream_lost_is_subject(name) && subject.first_seq < prune->before &&
+           subject.count > prune->keep) {
         prune->count += jetstream_limits_remove_undoable(stream, subject.first_seq);
         if (should_yield(stream, steps))
             return false;

@@ -50,7 +50,7 @@ static void run(struct core *core, struct core_task *task)
             err = apply(stream, seq, &found);
         if (err == ERR_NO_MEMORY)
             core_timer_set(core, &scan->retry, core_now_ns(core) + RETRY_NS);
-        if (err && err != ERR_NOT_FOUND)
+        if (err && err != ERR_NOT_FOUND && err != ERR_CORRUPT) /* a damaged message stays */
             break;
         scan->seq = seq;
         if (i % CLOCK_CHECK_EVERY == 0 && core_time_is_up(core)) {

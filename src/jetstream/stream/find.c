@@ -6,6 +6,8 @@
 
 #include "jetstream/gocompat/time.h"
 #include "jetstream/index/filter.h"
+#include "jetstream/index/lost.h"
+#include "jetstream/stream/loss.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/shrinkable.h"
 #include "lib/base/subject.h"
@@ -42,7 +44,7 @@ void jetstream_find_wait_free(struct jetstream_wait *wait)
     free(CONTAINER_OF(wait, struct get_wait, wait));
 }
 
-uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice filter)
+static uint64_t last_known(const struct jetstream_stream *stream, struct slice filter)
 {
     struct jetstream_subject subject = {.name = SLICE_NULL};
     uint64_t last = 0;
@@ -53,7 +55,7 @@ uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice
         last = MAX(last, subject.last_seq);
         /* If many subjects match, searching backwards through the messages finds a match sooner. */
         struct jetstream_filter *messages =
-            i == SUBJECTS_FEW ? jetstream_filter_new(stream->index, &filter, 1) : NULL;
+            i == SUBJECTS_FEW ? jetstream_filter_new_exact(stream->index, &filter, 1) : NULL;
         if (!messages)
             continue;
         last = jetstream_filter_last(messages, UINT64_MAX);
@@ -61,6 +63,24 @@ uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice
         break;
     }
     return last;
+}
+
+uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice filter)
+{
+    uint64_t known_seq = last_known(stream, filter), lost_seq = jetstream_loss_last(stream);
+    return MAX(known_seq, lost_seq);
+}
+
+/* The middle of a very long damaged range has no entries, so the next one stands for it. */
+static enum err find_by_seq(const struct jetstream_stream *stream, uint64_t *seq)
+{
+    uint64_t next_seq = jetstream_index_next(stream->index, *seq);
+    if (next_seq != *seq &&
+        !(jetstream_lost_has(stream->index, next_seq) &&
+          jetstream_lost_has(stream->index, jetstream_index_last(stream->index, *seq))))
+        return ERR_NOT_FOUND;
+    *seq = next_seq;
+    return ERR_OK;
 }
 
 /* Returns ERR_BUSY if the search has to continue in a later turn. */
@@ -83,7 +103,6 @@ static enum err find_next(struct jetstream_request *request, struct jetstream_st
 static enum err find_first(struct jetstream_request *request, struct jetstream_stream *stream,
                            const struct jetstream_request_get *params, uint64_t *out_seq)
 {
-    struct jetstream_message message;
     *out_seq =
         params->has_start_time
             ? jetstream_index_at_time(stream->index, jetstream_time_start_ms(params->start_time_ns))
@@ -93,7 +112,7 @@ static enum err find_first(struct jetstream_request *request, struct jetstream_s
     if (params->next_by_subject.size > 0)
         return find_next(request, stream, params->next_by_subject, out_seq);
     if (*out_seq > 0)
-        return jetstream_index_get(stream->index, *out_seq, &message) ? ERR_OK : ERR_NOT_FOUND;
+        return find_by_seq(stream, out_seq);
     *out_seq = jetstream_find_last(stream, params->last_by_subject);
     return *out_seq > 0 ? ERR_OK : ERR_NOT_FOUND;
 }
@@ -116,7 +135,7 @@ static enum err find_and_read(struct jetstream_request *request, struct jetstrea
             request->omitted_seq = (*out_seq)++;
             err = find_next(request, stream, params->next_by_subject, out_seq);
         } else if (err == ERR_NOT_FOUND) {
-            /* The message is damaged, so drop it from the index. Otherwise a publisher's expected
+            /* The message is lost, so drop it from the index. Otherwise a publisher's expected
              * last sequence would have to name a message that it cannot read. */
             stream->store->unreadable(stream, *out_seq);
             err = find_first(request, stream, params, out_seq);

@@ -6,6 +6,8 @@
 // returns, reads little more than a batch at a time.
 #include "jetstream/stream/read.h"
 
+#include "jetstream/index/lost.h"
+#include "jetstream/stream/loss.h"
 #include "jetstream/stream/window.h"
 #include "lib/base/shrinkable.h"
 
@@ -56,7 +58,7 @@ static enum err window_get(struct jetstream_window *window, int64_t offset,
     struct jetstream_record_iter *iter = &window->iter;
     struct record record;
     if (window->err == ERR_CORRUPT)
-        return ERR_NOT_FOUND;
+        return jetstream_loss_judge(window->key.stream, (uint64_t)offset + 1);
     if (window->err) { /* the next request reads again */
         enum err err = window->err;
         jetstream_window_drop(window);
@@ -102,6 +104,8 @@ static enum err message_get(struct jetstream_stream *stream,
         list_push_back(&stream->early, &wait->node);
         return ERR_AGAIN;
     }
+    if (jetstream_lost_has(stream->index, options->seq))
+        return jetstream_loss_judge(stream, options->seq);
     const struct jetstream_window_key key = {
         .stream = stream, .mask = options->mask, .first = offset};
     struct jetstream_window *window = jetstream_window_find(&key);
@@ -141,7 +145,8 @@ enum err jetstream_read_masked(struct jetstream_stream *stream,
 {
     struct jetstream_message message;
     enum err err = message_get(stream, options, wait, out);
-    if (!options->mask || (err && err != ERR_NOT_FOUND))
+    if (!options->mask || (err && err != ERR_NOT_FOUND) ||
+        jetstream_lost_has(stream->index, options->seq))
         return err;
     if (err || !jetstream_index_get(stream->index, options->seq, &message))
         return ERR_ACCESS;

@@ -13,7 +13,8 @@ struct jetstream_read_result {
 /* Reads the message with sequence seq once it is durable. is_ahead enables read-ahead.
  * - ERR_OK: *out is valid until the next call for any stream.
  * - ERR_AGAIN: wait->ready will be called.
- * - ERR_NOT_FOUND: the message is deleted or damaged.
+ * - ERR_NOT_FOUND: the message is deleted, or its loss is accepted.
+ * - ERR_CORRUPT: the message is damaged, and the reader must stop (loss.h).
  * - ERR_NO_MEMORY: it cannot be read now (no memory, no file descriptors, or a disk error). */
 NODISCARD enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool is_ahead,
                                       struct jetstream_wait *wait,
@@ -27,7 +28,7 @@ struct jetstream_read_options {
     uint64_t mask; /* for broker_read.mask */
 };
 /* Like jetstream_read_get(), but through a mask unless that is 0. A masked read cannot tell a
- * damaged message from an omitted one, so it has these errors instead of ERR_NOT_FOUND:
+ * lost message from an omitted one, so it has these errors instead of ERR_NOT_FOUND:
  * - ERR_ACCESS: the reader skips the message.
  * - ERR_RECORD_INVALID: the message cannot be parsed, and the mask stops there. */
 NODISCARD enum err jetstream_read_masked(struct jetstream_stream *stream,

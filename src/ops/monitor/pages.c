@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "broker/loss.h"
 #include "broker/registry/registry.h"
 #include "broker/staleness.h"
 #include "broker/tenant.h"
@@ -379,6 +380,7 @@ static const char *complaint(const struct monitor_pages *pages, bool allows_full
 }
 
 struct damages {
+    struct core *core;
     struct text words;
     size_t count;
 };
@@ -387,7 +389,9 @@ static void damage_name(void *arg, struct slice topic, uint32_t partition, int64
                         int64_t next)
 {
     struct damages *damages = arg;
-    if (next <= first || damages->count++ >= DAMAGE_NAMED_MAX)
+    const struct broker_span span = {first, next};
+    if (!broker_loss_is_open(damages->core, topic, (int32_t)partition, span) ||
+        damages->count++ >= DAMAGE_NAMED_MAX)
         return;
     text_add_format(&damages->words, "%s%.*s partition %u (offsets %" PRId64 " to %" PRId64 ")",
                     damages->count > 1 ? ", " : "records are damaged or missing on disk: ",
@@ -399,7 +403,7 @@ static void damage_name(void *arg, struct slice topic, uint32_t partition, int64
 static void add_warning(const struct monitor_pages *pages, struct json_writer *w)
 {
     struct core *core = reactor_core(pages->options.reactor, 0);
-    struct damages damages = {.count = 0};
+    struct damages damages = {.core = core};
     text_init(&damages.words);
     const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
     for (; topic; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))

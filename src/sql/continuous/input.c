@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "broker/loss.h"
 #include "broker/subject.h"
 #include "sql/continuous/decode.h"
 #include "sql/query/skim.h"
@@ -229,6 +230,23 @@ static size_t batches_count(size_t room, const struct query_batches *batches, si
     return count;
 }
 
+/* Handles a fetch that has failed. Damage is tried again, until a replica has repaired it or its
+ * loss is accepted. */
+static enum err fetch_fail(const struct collection *collection, enum err err)
+{
+    const struct continuous_input *input = collection->partition->input;
+    const struct broker_routed_call *fetch = &input->task->port.fetch;
+    int64_t offset_next = fetch->read.store.offset_next;
+    if (fetch->err == ERR_CORRUPT && broker_loss_refused_end(&fetch->read) > 0)
+        return continuous_task_fail(input->task, CONTINUOUS_HALT_RETRY,
+                                    "The query waits, because %s", fetch->read.call.diag.text);
+    if (fetch->err != ERR_CORRUPT || offset_next <= fetch->read.offset ||
+        broker_loss_is_exempt(input->source.topic->name))
+        return damage_pass(collection, err, offset_next);
+    collection->read->offset_next = MIN(offset_next, collection->partition->stable);
+    return ERR_OK;
+}
+
 static bool has_gap(const struct query_batches *batches, const struct store_read *store,
                     int64_t offset)
 {
@@ -259,7 +277,7 @@ static enum err records_read(struct continuous_partition *partition, struct cont
             " of partition %u of %s.",
             fetch.offset, partition->index, partition->input->stored->name);
     if (err)
-        return damage_pass(&collection, err, store->offset_next);
+        return fetch_fail(&collection, err);
     if (partition->input->planned->is_changing && !partition->input->begins_again &&
         has_gap(&reads->batches, store, fetch.offset)) {
         err = continuous_reread_check(partition->input);

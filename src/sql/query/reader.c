@@ -82,13 +82,12 @@ static void fetch_send(struct query_reader *reader, unsigned number, int64_t off
 static enum err reader_fail(struct query_reader *reader, enum err err)
 {
     struct query_meter *meter = reader->options.meter;
-    struct broker_routed_call look = {.err = err, .leader = -1};
+    const struct broker_routed_call *look = &reader->fetches[reader->current].look;
+    const struct broker_routed_call other = {.err = err, .leader = -1};
     struct diag why;
     if (!meter->err) {
-        if (reader->fetches[reader->current].look.err == err)
-            look.leader = reader->fetches[reader->current].look.leader;
         meter->err = err;
-        broker_routed_explain(&look, &why);
+        broker_routed_explain(look->err == err ? look : &other, &why);
         diag_set(&meter->diag, "Partition %d cannot be read at offset %lld: %s.",
                  reader->options.partition, (long long)reader->next, why.text);
     }
@@ -151,8 +150,8 @@ static enum err check_gaps(struct query_reader *reader, const struct broker_read
                : ERR_OK;
 }
 
-/* Waits for the current fetch. Like a consumer, it fetches again after damaged records, or from the
- * new log start offset. */
+/* Waits for the current fetch. Like a consumer, it fetches again after an accepted loss, or from
+ * the new log start offset. */
 static enum err fetch_finish(struct query_reader *reader)
 {
     struct query_reader_fetch *fetch = &reader->fetches[reader->current];
@@ -176,7 +175,7 @@ static enum err fetch_finish(struct query_reader *reader)
             break;
         if (reader->options.source->is_strict && err == ERR_OUT_OF_RANGE)
             return fail_for_loss(reader, fetch->offset);
-        if (offset <= fetch->offset || reader->options.source->is_strict)
+        if (offset <= fetch->offset)
             return reader_fail(reader, err);
         if (offset >= reader->options.range.high)
             return ERR_NOT_FOUND;

@@ -75,9 +75,11 @@ struct segment_job;
 
 /* Reads of a log that are not answered yet. */
 struct log_readers {
-    struct list reads;   /* store_read that wait for the log to wake, or for a span */
-    struct list lookups; /* find_job, likewise */
-    struct list jobs;    /* read_job, find_job and read_span */
+    struct list reads;    /* store_read that wait for the log to wake, or for a span */
+    struct list lookups;  /* find_job, likewise */
+    struct list jobs;     /* read_job, find_job and read_span */
+    int64_t passed_first; /* see store_damage_passed() */
+    int64_t passed_next;
 };
 
 /* Hot fields first: with many logs, cache misses dominate. */

@@ -41,7 +41,8 @@ struct find_job {
     bool is_rough;
     bool want_max;
     bool is_sweeping;
-    bool is_past_damage;
+    int64_t passed_first; /* all damage so far; passed_next is 0 if there is none */
+    int64_t passed_next;
     int64_t damage_first; /* in the segment asked last; equal to damage_next if there is none */
     int64_t damage_next;
     int64_t swept; /* the offset of the sweep's result so far, or -1 */
@@ -230,8 +231,10 @@ static void finish(struct find_job *job, enum err err)
     if (job->log->tier.depth > 0 && job->log->start > job->start)
         err = ERR_LOADING; /* a local segment was removed during the search */
     lookup->result = err == ERR_NOT_FOUND ? ERR_OK : err;
-    if (lookup->result == ERR_OK && job->is_past_damage)
+    if (lookup->result == ERR_OK && job->passed_next > 0)
         lookup->result = ERR_CORRUPT;
+    job->log->readers.passed_first = job->passed_first;
+    job->log->readers.passed_next = job->passed_next;
     lookup->offset = err == ERR_OK ? job->offset : -1;
     lookup->found_timestamp_ms = err == ERR_OK ? job->found_ms : -1;
     lookup->leader_epoch = err == ERR_OK ? job->epoch : -1;
@@ -254,7 +257,10 @@ static void segment_done(struct core *core, struct core_work *work)
     if (segment && job->damage_next > MAX(job->damage_first, job->start)) {
         store_damage_add(job->log->store, core, &job->log->key, job->damage_first,
                          job->damage_next);
-        job->is_past_damage |= job->damage_first < job->end;
+        if (job->damage_first < job->end) {
+            job->passed_first = MIN(job->passed_first, MAX(job->damage_first, job->start));
+            job->passed_next = MAX(job->passed_next, job->damage_next);
+        }
     }
     job->damage_first = job->damage_next = 0;
     if (segment && job->file) {
@@ -437,6 +443,7 @@ void log_find_local(struct store_log *log, struct store_lookup *lookup, bool wan
     job->timestamp_ms = lookup->timestamp_ms;
     job->is_loading = job->want_max = want_max;
     job->swept = -1;
+    job->passed_first = INT64_MAX;
     job->start = MAX(log->start, lookup->offset_min);
     job->is_rough = lookup->is_rough;
     job->end = log_durable(log);

@@ -117,8 +117,8 @@ static void produce(struct archive *archive)
 static void skip_to(struct archive *archive, int64_t offset)
 {
     struct site *site = &archive->client.sim->site;
-    /* An only replica skips a damaged batch on its disk, even if the bucket has a copy of it. */
-    bool may_skip = archive->log.sole_id && site->fault_counts[FAULT_FLIP] > 0;
+    /* An only replica loses a damaged batch on its disk, even if the bucket has a copy of it. */
+    bool may_skip = offset <= archive->accepted_next;
     for (; archive->cursor < offset; archive->cursor++)
         REQUIRE(&site->world, may_skip || !archive->log.ids[archive->cursor],
                 "%s skips offset %" PRId64, archive->client.name, archive->cursor);
@@ -137,6 +137,30 @@ static void record_take(struct archive *archive, int64_t offset, struct slice va
     archive->cursor = MAX(archive->cursor, offset + 1);
 }
 
+/* A failure only delays the reader, whose next fetch meets the damage again. */
+static void accepted(void *arg, const void *message, const char *why)
+{
+    round_end(arg, KAFKA_NONE);
+}
+
+static void loss_accept(struct archive *archive, int64_t next)
+{
+    struct site *site = &archive->client.sim->site;
+    REQUIRE(&site->world, archive->log.sole_id && site->fault_counts[FAULT_FLIP] > 0,
+            "%s stops at damage before offset %" PRId64, archive->client.name, next);
+    TRACE(&archive->client.sim->clients, "%s accepts a loss up to %" PRId64, archive->client.name,
+          next);
+    archive->accepted_next = MAX(archive->accepted_next, next);
+    struct kafka_delete_records_request_topic *topic =
+        NEW(struct kafka_delete_records_request_topic, slice_text(archive->log.name),
+            NEW(struct kafka_delete_records_request_partition, 0, -2, archive->cursor, next), 1);
+    kafka_peer_send(
+        &archive->client,
+        (struct cluster_request){&kafka_delete_records_request_codec,
+                                 NEW(struct kafka_delete_records_request, topic, 1, 1000),
+                                 &kafka_delete_records_response_codec, 2, .done = accepted});
+}
+
 static void fetched(void *arg, const void *message, const char *why)
 {
     struct archive *archive = arg;
@@ -151,6 +175,10 @@ static void fetched(void *arg, const void *message, const char *why)
     const struct kafka_fetch_response_partition *partition = response->responses->partitions;
     TRACE(&sim->clients, "%s gets %zu bytes at offset %" PRId64, archive->client.name,
           partition->records.bytes.size, archive->cursor);
+    if (partition->damage_next > 0) {
+        loss_accept(archive, partition->damage_next);
+        return;
+    }
     for (struct slice bytes = partition->records.bytes;
          batch_header_read(bytes, &header) == ERR_OK && header.size <= bytes.size;
          bytes = slice_make(bytes.data + header.size, bytes.size - header.size)) {
@@ -197,7 +225,7 @@ static void trim(struct archive *archive, int64_t offset)
     archive->trimmed = offset;
     struct kafka_delete_records_request_topic *topic =
         NEW(struct kafka_delete_records_request_topic, slice_text(archive->log.name),
-            NEW(struct kafka_delete_records_request_partition, 0, offset), 1);
+            NEW(struct kafka_delete_records_request_partition, .offset = offset), 1);
     kafka_peer_send(&archive->client, (struct cluster_request){
                                           &kafka_delete_records_request_codec,
                                           NEW(struct kafka_delete_records_request, topic, 1, 1000),

@@ -7,10 +7,11 @@
 /* The topic as one server or cluster has it, with a client that writes, trims and reads it. */
 struct archive {
     struct kafka_peer client;
-    struct log log;      /* its ids are those of the archive's own records */
-    struct member *only; /* the server, unless it is the hub */
-    int64_t trimmed;     /* the highest start that was ever requested */
-    int64_t trusted_end; /* nothing is demanded of the records from here on */
+    struct log log;        /* its ids are those of the archive's own records */
+    struct member *only;   /* the server, unless it is the hub */
+    int64_t accepted_next; /* the end of the last loss whose acceptance was requested */
+    int64_t trimmed;       /* the highest start that was ever requested */
+    int64_t trusted_end;   /* nothing is demanded of the records from here on */
     bool may_trim;
     bool may_delete;
     bool is_doomed; /* its deletion was requested */

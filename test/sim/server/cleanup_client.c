@@ -410,8 +410,8 @@ static void trim(struct client *client)
                         : partition->end;
     partition->start_max = MAX(partition->start_max, client->asked);
     TRACE(&caller->sim->clients, "%s is trimmed to %" PRId64, caller->name, client->asked);
-    void *asked =
-        NEW(caller, kafka_delete_records_request_partition, partition->index, client->asked);
+    void *asked = NEW(caller, kafka_delete_records_request_partition,
+                      .partition_index = partition->index, .offset = client->asked);
     void *topic = NEW(caller, kafka_delete_records_request_topic,
                       slice_text(partition->topic->name), asked, 1);
     void *request = NEW(caller, kafka_delete_records_request, topic, 1, TIMEOUT_MS);

@@ -51,7 +51,7 @@ static int16_t trimmed(struct caller *caller, const void *message)
 
 static void trim_send(struct caller *caller)
 {
-    void *partition = NEW(caller, kafka_delete_records_request_partition, 0, acked_end);
+    void *partition = NEW(caller, kafka_delete_records_request_partition, .offset = acked_end);
     void *topic =
         NEW(caller, kafka_delete_records_request_topic, SLICE_LITERAL(TOPIC), partition, 1);
     void *request = NEW(caller, kafka_delete_records_request, topic, 1, 3000);
