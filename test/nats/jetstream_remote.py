@@ -64,9 +64,22 @@ class RemoteTest(Case):
         """The parts share their servers, because a cluster takes long to start."""
         for part in (self.filters_and_headers, self.a_full_copy_leaves_the_queue_alone,
                      self.a_recreated_origin, self.more_than_a_window, self.an_outage,
-                     self.the_consumer_of_a_copy):
+                     self.the_consumer_of_a_copy, self.wider_filters):
             with self.subTest(part.__name__):
                 part()
+
+    def wider_filters(self):
+        self.create(self.hub, "WIDE", subjects=["WIDE.*"])
+        self.publish(self.far, "WIDE.b", "b")
+        self.publish(self.far, "WIDE.a", "a")
+        self.create(self.edge, "WIDER",
+                    sources=[sites.origin(self.hub, "WIDE", filter_subject="WIDE.a")])
+        self.wait_texts(self.near, "WIDER", "a")
+        config = sites.ask(self.near, "STREAM.INFO.WIDER")["config"]
+        sites.ask(self.near, "STREAM.UPDATE.WIDER",
+                  config | {"sources": [sites.origin(self.hub, "WIDE", filter_subject="WIDE.*")]})
+        self.publish(self.far, "WIDE.a", "c")
+        self.wait_texts(self.near, "WIDER", "abc")
 
     def test_an_origin_that_returns_to_an_earlier_state(self):
         origins = {"Q": "workqueue", "L": "limits", "SHORT": "limits", "M": "workqueue"}
