@@ -135,8 +135,9 @@ def open_queries(rig: Rig, size: int) -> None:
         sessions = []
         for index in rig.shuffled(size):
             session = open_session(rig)
+            is_query = index % 2 and index < 32  # further ones would wait for these
             if is_accepted(rig, session.ask(postgres.query(
-                    f"BEGIN; DECLARE c CURSOR FOR {queries[index % 2]}; FETCH c"))):
+                    f"BEGIN; DECLARE c CURSOR FOR {queries[is_query]}; FETCH c"))):
                 sessions.append(session)
             else:
                 session.close()

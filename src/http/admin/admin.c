@@ -7,7 +7,8 @@
 #define ADMIN_IDLE_MS          60000
 #define ADMIN_HANDSHAKE_MS     10000
 #define ADMIN_OUTPUT_SIZE_MAX  ((size_t)16 << 20)
-#define ADMIN_CONNECTIONS_MAX  256
+#define ADMIN_CONNECTIONS_MAX  1024
+#define ADMIN_SPARED_MAX       256 /* connections that are accepted even if descriptors are short */
 #define ADMIN_UNKNOWN_SIZE_MAX ((size_t)64 << 10) /* of a request before authentication */
 
 #define HEAD_TOO_LARGE "the request header is too large\n"
@@ -376,6 +377,15 @@ void admin_close(struct admin *admin)
     free(admin);
 }
 
+static void limits_update(void *arg, struct conn_limits *limits)
+{
+    struct admin *admin = arg;
+    size_t count = 0;
+    list_for_each (node, &admin->conns)
+        count++;
+    limits->is_spared = count < ADMIN_SPARED_MAX;
+}
+
 enum err admin_listen(struct admin *admin, const struct sockaddr_storage *address,
                       socklen_t address_size, struct listener **out, struct diag *diag)
 {
@@ -384,6 +394,7 @@ enum err admin_listen(struct admin *admin, const struct sockaddr_storage *addres
         .address_size = address_size,
         .ops = &ops,
         .arg = admin,
+        .limits_now = limits_update,
         .limits =
             {
                 .idle_timeout_ms = ADMIN_IDLE_MS,
@@ -392,7 +403,6 @@ enum err admin_listen(struct admin *admin, const struct sockaddr_storage *addres
                 .output_size_max = ADMIN_OUTPUT_SIZE_MAX,
                 .connections_max = ADMIN_CONNECTIONS_MAX,
                 .makes_room = true,
-                .is_spared = true,
             },
     };
     return listener_open(reactor_core(admin->options.reactor, 0), &options, out, diag);

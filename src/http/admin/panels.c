@@ -29,6 +29,7 @@ struct panel {
 struct panels {
     struct admin_sql *sql;
     struct admin_call *call;
+    struct admin_sql_response response;
     struct core *core;
     struct core_timer heartbeat;
     size_t running_count;
@@ -66,7 +67,7 @@ static void panels_release(struct panels *panels)
     CHECK(panels->running_count > 0);
     if (--panels->running_count > 0)
         return;
-    panels->sql->subscription_count--;
+    list_remove(&panels->response.node);
     core_timer_cancel(panels->core, &panels->heartbeat);
     admin_end(panels->call, true);
     free(panels);
@@ -197,6 +198,17 @@ static size_t body_parse(struct slice body, struct slice out_elements[QUERIES_MA
     return count;
 }
 
+static bool has_subscription(const struct slice *elements, size_t count)
+{
+    struct text scratch = {0};
+    bool is_found = false;
+    for (size_t i = 0; i < count && !is_found; i++)
+        is_found = query_is_subscription(
+            slice_or_empty(query_json_text(query_json_member(elements[i], "sql"), &scratch)));
+    text_deinit(&scratch);
+    return is_found;
+}
+
 void admin_panels_serve(struct admin_sql *sql, struct admin_call *call)
 {
     struct slice elements[QUERIES_MAX];
@@ -207,11 +219,8 @@ void admin_panels_serve(struct admin_sql *sql, struct admin_call *call)
                      "with 1 to 100 queries.");
         return;
     }
-    if (!call->conn || sql->subscription_count >= ADMIN_SQL_SUBSCRIPTIONS_MAX) {
-        admin_refuse(call, 503, "Too many dashboards and subscriptions are open on this server.");
-        return;
-    }
-    struct panels *panels = calloc(1, sizeof(*panels) + count * sizeof(struct panel));
+    struct panels *panels =
+        call->conn ? calloc(1, sizeof(*panels) + count * sizeof(struct panel)) : NULL;
     if (!panels) {
         admin_refuse(call, 503, err_text(ERR_NO_MEMORY));
         return;
@@ -222,7 +231,10 @@ void admin_panels_serve(struct admin_sql *sql, struct admin_call *call)
                               .core = conn_core(call->conn->conn),
                               .running_count = 1,
                               .count = count};
-    sql->subscription_count++;
+    if (!admin_sql_admit(sql, call, has_subscription(elements, count), &panels->response)) {
+        free(panels);
+        return;
+    }
     admin_begin(call, &(struct admin_http_head){.status = 200, .content_type = ADMIN_SQL_JSON});
     core_timer_init(&panels->heartbeat, on_heartbeat);
     core_timer_set(panels->core, &panels->heartbeat, core_now_ns(panels->core) + HEARTBEAT_NS);

@@ -12,7 +12,7 @@
 #include "http/admin/state.h"
 #include "http/admin/statement.h"
 #include "sql/query/json.h"
-#include "sql/syntax/subscribe.h"
+#include "sql/query/users.h"
 
 #define BODY_SIZE_MAX ((size_t)1 << 20)
 #define PANELS_PATH   "/api/v1/panels"
@@ -22,8 +22,8 @@
 /* A running query and the HTTP call that receives its rows. */
 struct running_query {
     struct admin_call *call;
-    struct query_call *query;   /* NULL before the start and after the end */
-    size_t *subscription_count; /* NULL for a query */
+    struct query_call *query; /* NULL before the start and after the end */
+    struct admin_sql_response response;
     const char *content_type;
     struct core *core;
     struct core_timer heartbeat; /* of server-sent events, or for reports of progress */
@@ -152,8 +152,7 @@ static void on_query_done(void *arg, const struct query_end *end)
         /* The query wrote any error as its last line. */
         admin_end_noted(running_query->call, end->note.text);
     }
-    if (running_query->subscription_count)
-        (*running_query->subscription_count)--;
+    list_remove(&running_query->response.node);
     core_timer_cancel(running_query->core, &running_query->heartbeat);
     free(running_query);
 }
@@ -281,6 +280,29 @@ void admin_sql_caller(const struct admin_actor *actor, struct broker_caller *out
     out->by_subjects = true;
 }
 
+bool admin_sql_admit(struct admin_sql *sql, struct admin_call *call, bool has_subscription,
+                     struct admin_sql_response *response)
+{
+    size_t own = 0, all = 0;
+    response->principal = admin_principal(call);
+    list_for_each (node, &sql->responses[has_subscription]) {
+        own += query_users_is_same(LIST_ENTRY(node, struct admin_sql_response, node)->principal,
+                                   response->principal);
+        all++;
+    }
+    if (!query_users_may_take(
+            own, all, has_subscription ? ADMIN_SQL_SUBSCRIPTIONS_MAX : ADMIN_SQL_QUERIES_MAX)) {
+        admin_refuse(
+            call, 503,
+            has_subscription
+                ? "Too many subscriptions and live dashboards are open. Close some of them."
+                : "Too many queries are waiting. Send fewer at a time.");
+        return false;
+    }
+    list_push_back(&sql->responses[has_subscription], &response->node);
+    return true;
+}
+
 static void start(struct admin_sql *sql, struct parsed *parsed, struct admin_call *call)
 {
     const struct sockaddr_storage nowhere = {0};
@@ -299,18 +321,23 @@ static void start(struct admin_sql *sql, struct parsed *parsed, struct admin_cal
     bool wants_progress = admin_method(call) != ADMIN_GET &&
                           admin_http_field(admin_request(call), "leat-progress").data;
     parsed->request.delays_names = wants_progress; /* reports must precede the result */
-    bool is_subscription = syntax_subscribe_is(parsed->request.sql);
-    if (running_query &&
-        (!is_subscription || sql->subscription_count < ADMIN_SQL_SUBSCRIPTIONS_MAX))
-        running_query->query = query_start(sql->query, &parsed->request);
-    if (!running_query || !running_query->query) {
+    if (!running_query) {
+        admin_refuse(call, 503, err_text(ERR_NO_MEMORY));
+        return;
+    }
+    if (!admin_sql_admit(sql, call, query_is_subscription(parsed->request.sql),
+                         &running_query->response)) {
+        free(running_query);
+        return;
+    }
+    running_query->query = query_start(sql->query, &parsed->request);
+    if (!running_query->query) {
         admin_refuse(call, 503, query_refusal(parsed->request.sql));
+        list_remove(&running_query->response.node);
         free(running_query);
         return;
     }
     running_query->call = call;
-    running_query->subscription_count = is_subscription ? &sql->subscription_count : NULL;
-    sql->subscription_count += is_subscription;
     running_query->is_csv = parsed->request.format == QUERY_FORMAT_CSV;
     running_query->content_type = running_query->is_csv ? ADMIN_SQL_CSV : call->page->content_type;
     running_query->has_events = admin_method(call) == ADMIN_GET;
@@ -409,5 +436,7 @@ void admin_sql_init(struct admin_sql *sql, struct query *query, struct continuou
                   .body_size_max = BODY_SIZE_MAX,
                   .act = {.operation = "read", .resource = "query"}}},
     };
+    list_init(&sql->responses[0]);
+    list_init(&sql->responses[1]);
     sql->pages = (struct admin_pages){.pages = sql->page, .count = COUNT_OF(sql->page)};
 }

@@ -369,7 +369,9 @@ void query_call_run(struct query_call *call)
 {
     query_schedule_begin(&call->turn);
     enum pause pause = advance(call);
-    query_schedule_end(&call->turn);
+    query_schedule_end(&call->turn, call->phase != QUERY_CALL_RUNNING ? QUERY_TURN_IDLE
+                                    : pause == PAUSE_FOR_CLIENT       ? QUERY_TURN_FOR_CLIENT
+                                                                      : QUERY_TURN_FOR_THREAD);
     hand_over(call, pause);
 }
 

@@ -26,7 +26,8 @@ struct query_call {
     struct query_turn turn;
     bool has_chunk_arrived;  /* core 0: a chunk is waiting for query_continue() */
     bool has_dropped_output; /* core 0: a chunk was dropped after cancellation */
-    bool is_subscription;
+    bool is_subscription;    /* SUBSCRIBE */
+    size_t charged_size;     /* of this struct and its strings */
     struct query *query;
     struct query_tails *tails;
     struct list node; /* core 0: entry in the list of all queries */

@@ -15,4 +15,4 @@ struct query_host {
 NODISCARD bool query_host_get(struct query *query, struct query_host *out);
 /* Lets SQLite use size bytes more than QUERY_MEMORY_SHARE allows, for connections that stay open.
  * The memory that it really uses is still charged to the budget. Core 0 only. */
-void query_host_reserve(const struct query_memory *memory, size_t size);
+void query_host_reserve(struct query_memory *memory, size_t size);

@@ -14,6 +14,9 @@ struct query_memory {
     struct budget *budget;
     _Atomic size_t sqlite; /* bytes currently charged for SQLite */
     _Atomic size_t blocks; /* the sum of all struct query_block */
+    /* Core 0: the memory of SQLite beyond the share of queries, for connections that stay open. */
+    size_t reserved_size; /* by continuous queries */
+    size_t subscriptions_size;
 };
 
 /* Memory of a hash table. All blocks together have another eighth of the budget. */

@@ -8,6 +8,7 @@
 #include "sql/query/host.h"
 #include "sql/query/key_index.h"
 #include "sql/query/sort.h"
+#include "sql/query/tables.h"
 #include "sql/query/tail.h"
 #include "sql/syntax/subscribe.h"
 
@@ -23,7 +24,6 @@ struct query {
     bool has_sqlite; /* the first query initializes SQLite, so an unused service costs nothing */
     struct list calls;
     size_t count;
-    size_t subscription_count; /* part of count */
     struct query_tails tails;
     bool is_refusing;
     bool is_abandoned;
@@ -63,9 +63,11 @@ enum err query_open(const struct query_options *options, struct query **out)
 
 /* --- SQLite ----------------------------------------------------------------------------------- */
 
-void query_host_reserve(const struct query_memory *memory, size_t size)
+void query_host_reserve(struct query_memory *memory, size_t size)
 {
-    size_t size_max = memory->budget->size_max / QUERY_MEMORY_SHARE + size;
+    memory->reserved_size = size;
+    size_t size_max =
+        memory->budget->size_max / QUERY_MEMORY_SHARE + size + memory->subscriptions_size;
     (void)sqlite3_hard_heap_limit64((sqlite3_int64)size_max);
     (void)sqlite3_soft_heap_limit64((sqlite3_int64)size_max); /* it follows only downwards */
 }
@@ -90,8 +92,17 @@ bool query_host_get(struct query *query, struct query_host *out)
 
 /* --- queries ---------------------------------------------------------------------------------- */
 
+/* Open subscriptions must not take the memory that ad-hoc queries need. */
+static void subscriptions_reserve(struct query *query)
+{
+    query->memory.subscriptions_size =
+        query->schedule.pools[QUERY_POOL_SUBSCRIPTIONS].count * QUERY_SUBSCRIPTION_SIZE;
+    query_host_reserve(&query->memory, query->memory.reserved_size);
+}
+
 static void call_free(struct query_call *call)
 {
+    budget_release(call->query->memory.budget, call->charged_size);
     query_core_call_queue_stop(&call->replies);
     bool is_closed = query_core_call_queue_close(&call->replies);
     CHECK(is_closed);
@@ -112,7 +123,8 @@ static void call_has_ended(struct core *core, struct core_message *message)
     list_remove(&call->node);
     if (--call->query->count == 0 && call->query->is_refusing)
         core_timer_cancel(core, &call->query->abandon_timer);
-    call->query->subscription_count -= call->is_subscription;
+    query_schedule_dismiss(&call->turn);
+    subscriptions_reserve(call->query);
     /* A query that had finished may still have lost its last rows to the cancellation. */
     bool is_cut = call->end.err == ERR_CANCELLED || call->has_dropped_output;
     call->request.done(call->request.arg, is_cut ? &cancelled : &call->end);
@@ -133,24 +145,20 @@ static bool copy(struct slice *bytes)
     return is_there;
 }
 
-/* A waiting subscription holds about 64 KiB in SQLite, so they get half of the queries' memory. */
-static size_t subscriptions_max(const struct query *query)
+bool query_is_subscription(struct slice sql)
 {
-    size_t size = query->memory.budget->size_max / QUERY_MEMORY_SHARE / 2;
-    return MIN(size / ((size_t)64 << 10), (size_t)QUERY_SUBSCRIPTIONS_MAX);
+    return syntax_subscribe_is(sql) || query_tail_strip(&sql);
 }
 
 struct query_call *query_start(struct query *query, const struct query_request *request)
 {
-    bool is_subscription = syntax_subscribe_is(request->sql);
-    bool has_room = is_subscription ? query->subscription_count < subscriptions_max(query)
-                                    : query->count - query->subscription_count < QUERY_COUNT_MAX;
-    bool may_start = !query->is_refusing && has_room;
-    struct query_call *call = may_start && sqlite_start(query) ? calloc(1, sizeof(*call)) : NULL;
+    bool may_start = !query->is_refusing && sqlite_start(query);
+    struct query_call *call = may_start ? calloc(1, sizeof(*call)) : NULL;
     if (!call)
         return NULL;
     *call = (struct query_call){
-        .is_subscription = is_subscription,
+        .is_subscription = syntax_subscribe_is(request->sql),
+        .charged_size = sizeof(*call) + request->sql.size + request->parameters.size,
         .query = query,
         .tails = &query->tails,
         .request = *request,
@@ -162,28 +170,33 @@ struct query_call *query_start(struct query *query, const struct query_request *
         .engine.keys = &query->keys,
         .left_ns = QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000),
     };
-    enum query_lane_kind lane = is_subscription ? QUERY_LANE_SNAPSHOT : QUERY_LANE_AD_HOC;
-    if (!query_schedule_assign(&call->turn, lane) ||
-        query_core_call_queue_open(&call->replies, query->core)) {
+    if (query_core_call_queue_open(&call->replies, query->core)) {
         free(call);
         return NULL;
     }
+    budget_charge_always(query->memory.budget, call->charged_size);
     security_principal_ref(call->caller.principal);
     text_init(&call->chunk);
     text_init(&call->output.text);
     bool is_copied = copy(&call->request.sql);
     is_copied &= copy(&call->request.parameters);
     is_copied &= copy(&call->request.time_zone);
-    if (!is_copied) {
+    if (!is_copied || !query_schedule_admit(&call->turn, call->caller.principal,
+                                            query_is_subscription(request->sql))) {
         call_free(call);
         return NULL;
     }
     list_push_back(&query->calls, &call->node);
     query->count++;
-    query->subscription_count += is_subscription;
+    subscriptions_reserve(query);
     broker_hold(query->core);
-    query_schedule_submit(&call->turn);
     return call;
+}
+
+void query_tables_fill_workload(void *arg, struct core *core, struct query_rows *rows)
+{
+    struct query *query = CONTAINER_OF(query_rows_options(rows), struct query, options);
+    query_users_report(&query->schedule.users, core, rows);
 }
 
 enum syntax_dialect query_dialect(const struct query *query)
@@ -193,8 +206,9 @@ enum syntax_dialect query_dialect(const struct query *query)
 
 const char *query_refusal(struct slice sql)
 {
-    return syntax_subscribe_is(sql) ? "Too many subscriptions are open, or the server is stopping."
-                                    : "Too many queries are running, or the server is stopping.";
+    return query_is_subscription(sql)
+               ? "Too many subscriptions are open, or the server is stopping."
+               : "Too many queries are waiting, or the server is stopping.";
 }
 
 void query_continue(struct query_call *call)
@@ -209,7 +223,11 @@ void query_continue(struct query_call *call)
 void query_cancel(struct query_call *call)
 {
     atomic_store(&call->meter.is_cancelled, true);
-    query_schedule_cancel(&call->turn);
+    if (query_schedule_cancel(&call->turn)) {
+        call->end = cancelled;
+        core_send_from_outside(call->query->core, &call->end_message);
+        return;
+    }
     query_tail_wake(call);
     query_continue(call);
 }

@@ -13,13 +13,16 @@ struct query_options;
 struct query_postgres;
 
 enum query_limit {
-    QUERY_WORK_SECONDS_MAX = 300,   /* time limit, without waits for a client or a turn */
-    QUERY_COUNT_MAX = 64,           /* concurrent queries */
-    QUERY_SUBSCRIPTIONS_MAX = 1000, /* these do not count as queries */
-    QUERY_ROUND_THREADS_MAX = 16,   /* threads for snapshots, and as many for later changes */
-    QUERY_GRANTS_MAX = 3,           /* queries that may use much memory at the same time */
-    QUERY_MEMORY_SHARE = 8,         /* all queries together may use 1/n of the memory budget */
-    QUERY_FILES_SHARE = 64,         /* key indexes may use 1/n of the descriptors */
+    QUERY_WORK_SECONDS_MAX = 300, /* time limit, without waits for a client or a turn */
+    /* The next five are for one user. All users together have a third more; see users.h. */
+    QUERY_COUNT_MAX = 64,               /* ad-hoc queries that have begun */
+    QUERY_WAITING_MAX = 1000,           /* further ones, which wait for them */
+    QUERY_SUBSCRIPTIONS_MAX = 1000,     /* SUBSCRIBE and EMIT CHANGES */
+    QUERY_ROUND_THREADS_MAX = 16,       /* threads in each lane but that of ad-hoc queries */
+    QUERY_GRANTS_MAX = 2,               /* queries that may use much memory at the same time */
+    QUERY_SUBSCRIPTION_SIZE = 64 << 10, /* that a waiting subscription holds in SQLite */
+    QUERY_MEMORY_SHARE = 8,             /* all queries together may use 1/n of the memory budget */
+    QUERY_FILES_SHARE = 64,             /* key indexes may use 1/n of the descriptors */
 };
 
 #define QUERY_ROWS_MAX  UINT64_C(100000000) /* default; a request may set another limit */
@@ -175,8 +178,11 @@ struct query_request {
     void (*done)(void *arg, const struct query_end *end);
     void *arg;
 };
-/* Starts a query; never invokes a callback before it returns. Returns NULL if there are too many
- * queries, memory runs out, or the server is stopping. */
+/* Returns true for SUBSCRIBE and EMIT CHANGES, which do not end by themselves. */
+bool query_is_subscription(struct slice sql);
+/* Starts a query, or queues it; never invokes a callback before it returns. Returns NULL if the
+ * user has too many waiting queries or subscriptions, memory runs out, or the server is stopping.
+ */
 struct query_call *query_start(struct query *query, const struct query_request *request);
 /* Returns the message for a statement that query_start() has refused. */
 const char *query_refusal(struct slice sql);

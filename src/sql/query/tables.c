@@ -13,6 +13,7 @@
 #include "lib/json/json.h"
 #include "sql/query/catalog.h"
 #include "sql/query/steps.h"
+#include "sql/query/users.h"
 
 #define STEP_PARTITIONS SHRINKABLE("query: partitions of a step", (size_t)256, 1)
 #define STEP_SETTINGS   32 /* topics */
@@ -277,4 +278,5 @@ const struct query_table query_tables[QUERY_TABLES_COUNT] = {
     [QUERY_TABLES_TABLES] = {"tables", QUERY_CATALOG_TABLES, query_catalog_fill, NULL},
     [QUERY_TABLES_COLUMNS] = {"columns", QUERY_CATALOG_COLUMNS, NULL,
                               NULL}, /* has its own module */
+    {"workload", QUERY_USERS_COLUMNS, query_tables_fill_workload, NULL},
 };

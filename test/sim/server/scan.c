@@ -1,10 +1,12 @@
-// The workload of SQL queries that read a whole log. It also gives the servers their threads.
+// SQL queries that read a whole log, beside a slow user. It also gives the servers their threads.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
 #include "lib/http/head.h"
 #include "sim/server/threads.h"
 #include "sql/query/query.h"
+
+#define SLOW_COUNT 4 /* more than the least number of places */
 
 /* It is never freed, because a killed server does not end its queries. */
 struct scan {
@@ -35,6 +37,37 @@ static void done(void *arg, const struct query_end *end)
         (void)ledger_read(&scan->sim->ledger, &scan->reader, offset, row);
     }
     text_deinit(&scan->output);
+}
+
+static void slow_output(void *arg, struct slice bytes)
+{
+}
+
+static void slow_done(void *arg, const struct query_end *end)
+{
+}
+
+/* This user never reads a result, so its queries keep their places and their memory until the
+ * server stops. It cancels the last one, which may be waiting behind them. */
+static void slow_start(struct member *member)
+{
+    static const struct security_principal principal = {.account = {(const uint8_t *)"$G", 2},
+                                                        .name = {(const uint8_t *)"slow", 4}};
+    static const struct broker_caller caller = {.principal = &principal};
+    static const char *const statements[] = {
+        "SELECT printf('%200d', value) FROM generate_series(1, 1500) ORDER BY -value",
+        "SELECT printf('%200d', value) FROM generate_series(1, 100000000)"};
+    struct query_call *call = NULL;
+    TRACE(&member->host, "gets %d queries of a slow user", SLOW_COUNT);
+    for (size_t i = 0; member->server && i < SLOW_COUNT; i++)
+        call = query_start(member->server->http.query,
+                           &(struct query_request){.sql = slice_text(statements[i % 2]),
+                                                   .caller = &caller,
+                                                   .output = slow_output,
+                                                   .done = slow_done});
+    if (call)
+        query_cancel(call);
+    host_wake(&member->host);
 }
 
 /* The random order makes the history depend on SQLite's randomness. */
@@ -74,8 +107,11 @@ static const char *scan_lack(struct sim *sim, void *arg)
     return (*scan)->is_complete ? NULL : "no query completes";
 }
 
+/* The scans must complete although every server has the queries of the slow user. */
 static void check(struct sim *sim)
 {
+    for (int32_t id = 1; id <= sim->hub_count; id++)
+        slow_start(&sim->site.members[id]);
     for (unsigned i = 0; i < sim->ledger.log_count; i++) {
         struct log *log = &sim->ledger.logs[i];
         int64_t end = log->end;
