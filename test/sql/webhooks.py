@@ -279,7 +279,9 @@ class DeliveryTest(WebhookCase):
         self.send(self.topic, [(0, {"device": device, "ts": now - 5000 + n * 500, "n": n})
                                for n in range(10) for device in "ab" if n < 3 or device == "b"])
         self.addCleanup(self.sql, f"DROP SINK {self.name}")
-        self.assertIn("on_idle", self.rows("CREATE " + text.format(""))[0]["message"])
+        self.assertIn("needs the option on_idle",
+                      self.sql("CREATE " + text.format("")).error["message"])
+        self.rows("CREATE " + text.format(", on_idle = 'wait'"))
         self.await_numbers([2])
         answer = self.rows("CREATE OR REPLACE " + text.format(", on_idle = 'advance', idle = '1s'"))
         self.assertNotIn("on_idle", answer[0]["message"])

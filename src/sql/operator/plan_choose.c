@@ -220,14 +220,25 @@ static bool awaits_absence(const struct plan_chain *chain)
     return false;
 }
 
-static void absence_warn(const struct operator_binding *binding, struct operator_plan *plan)
+/* Neither value of on_idle is safe for an alert: one omits it, and the other may send a false one.
+ */
+static enum err absence_check(const struct operator_binding *binding, struct operator_plan *plan,
+                              struct syntax_error *error)
 {
     const struct syntax_options *options = &plan->statement.options;
-    if (!plan->summary.note && !options->has_on_idle && !options->advances_when_idle &&
-        awaits_absence(plan->kind == OPERATOR_CHAIN ? &plan->chain : &binding->chain))
+    if (options->has_on_idle || options->advances_when_idle ||
+        !awaits_absence(plan->kind == OPERATOR_CHAIN ? &plan->chain : &binding->chain))
+        return ERR_OK;
+    if (options->connector == SYNTAX_CONNECTOR_HTTP || options->connector == SYNTAX_CONNECTOR_MQTT)
+        return refuse(error, "A sink that reports an absence needs the option on_idle. With "
+                             "'advance' the clock proves an absence while the whole input is "
+                             "silent, and a stalled producer causes false rows. With 'wait' only "
+                             "later records prove it.");
+    if (!plan->summary.note)
         plan->summary.note = "Only later records prove an absence, so no row appears while the "
                              "whole input is silent. With on_idle = 'advance' the clock decides "
                              "then, and a stalled producer causes false rows.";
+    return ERR_OK;
 }
 
 /* Sets out_is_newer if the error is that another node could not load the plan. */
@@ -244,7 +255,7 @@ static enum err plan_new(struct operator_binding *binding, struct operator_plan 
     if (!err && plan->kind != OPERATOR_CHAIN)
         err = stages_consult(binding, &plan, error);
     if (!err)
-        absence_warn(binding, plan);
+        err = absence_check(binding, plan, error);
     if (!err && plan_has(&binding->bound, PLAN_WINDOW_CLOSE) && lacks_window(plan))
         err = refuse(error, "The query has no window, so its rows would be written at once. Remove "
                             "EMIT ON WINDOW CLOSE, or add ORDER BY on the column of the WATERMARK "
