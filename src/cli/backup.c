@@ -16,17 +16,9 @@
 
 #include "cli/term/doc.h"
 #include "cli/term/stamp.h"
+#include "lib/base/data_format.h"
 
-#define INCOMPLETE "incomplete-backup"
-
-struct target {
-    const char *path;
-    int fd;
-    int inner_fd;    /* the subdirectory for the incomplete backup */
-    bool is_created; /* this command created the directory */
-};
-
-static enum cli_exit fail_target(struct cli *cli, const struct target *target, int error)
+static enum cli_exit fail_target(struct cli *cli, const struct cli_backup_target *target, int error)
 {
     return cli_fail(cli, error == EACCES || error == EPERM ? CLI_DENIED : CLI_FAILED, NULL,
                     "cannot write to %s: %s", target->path, strerror(error));
@@ -53,7 +45,7 @@ static bool is_inside(int fd, int data_fd)
     return is_in;
 }
 
-static enum cli_exit empty_check(struct cli *cli, const struct target *target)
+static enum cli_exit empty_check(struct cli *cli, const struct cli_backup_target *target)
 {
     int again = openat(target->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *dir = again < 0 ? NULL : fdopendir(again);
@@ -68,7 +60,7 @@ static enum cli_exit empty_check(struct cli *cli, const struct target *target)
             found = cli_string(cli, slice_text(entry->d_name));
     }
     closedir(dir);
-    if (found && strcmp(found, INCOMPLETE) == 0)
+    if (found && strcmp(found, CLI_BACKUP_INCOMPLETE) == 0)
         return cli_fail(cli, CLI_USAGE, "remove it, or choose another directory",
                         "%s contains an incomplete backup", target->path);
     if (found)
@@ -77,9 +69,10 @@ static enum cli_exit empty_check(struct cli *cli, const struct target *target)
     return CLI_OK;
 }
 
-static enum cli_exit target_open(struct cli *cli, struct target *target)
+enum cli_exit cli_backup_target_open(struct cli *cli, struct cli_backup_target *target,
+                                     const char *path)
 {
-    target->path = cli->arguments[0];
+    target->path = path;
     target->fd = target->inner_fd = -1;
     target->is_created = mkdir(target->path, 0750) == 0;
     if (!target->is_created && errno == ENOENT)
@@ -95,13 +88,25 @@ static enum cli_exit target_open(struct cli *cli, struct target *target)
     return target->is_created ? CLI_OK : empty_check(cli, target);
 }
 
-/* Removes the directories created for a backup that failed before copying anything. */
-static void target_undo(struct target *target)
+enum cli_exit cli_backup_target_begin(struct cli *cli, struct cli_backup_target *target)
 {
-    if (target->inner_fd >= 0)
-        (void)unlinkat(target->fd, INCOMPLETE, AT_REMOVEDIR);
-    if (target->is_created)
+    if (mkdirat(target->fd, CLI_BACKUP_INCOMPLETE, 0750) != 0)
+        return fail_target(cli, target, errno);
+    target->inner_fd =
+        openat(target->fd, CLI_BACKUP_INCOMPLETE, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return target->inner_fd < 0 ? fail_target(cli, target, errno) : CLI_OK;
+}
+
+void cli_backup_target_close(struct cli_backup_target *target, bool undoes)
+{
+    if (undoes && target->inner_fd >= 0)
+        (void)unlinkat(target->fd, CLI_BACKUP_INCOMPLETE, AT_REMOVEDIR);
+    if (undoes && target->is_created)
         (void)rmdir(target->path);
+    if (target->inner_fd >= 0)
+        close(target->inner_fd);
+    if (target->fd >= 0)
+        close(target->fd);
 }
 
 static const char *format_size(struct cli *cli, uint64_t size)
@@ -117,7 +122,7 @@ static const char *format_size(struct cli *cli, uint64_t size)
 /* Checks the free space. On the same file system the copy may share blocks with the source, which
  * only an attempt can detect. */
 static enum cli_exit space_check(struct cli *cli, const struct cli_backup_source *source,
-                                 const struct target *target)
+                                 const struct cli_backup_target *target)
 {
     struct statvfs space;
     struct stat from, to;
@@ -135,7 +140,7 @@ static enum cli_exit space_check(struct cli *cli, const struct cli_backup_source
 
 /* --- completion --- */
 
-static enum cli_exit move_up(struct cli *cli, const struct target *target)
+enum cli_exit cli_backup_target_finish(struct cli *cli, const struct cli_backup_target *target)
 {
     int again = openat(target->inner_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *dir = again < 0 ? NULL : fdopendir(again);
@@ -151,7 +156,7 @@ static enum cli_exit move_up(struct cli *cli, const struct target *target)
     closedir(dir);
     if (!error && fsync(target->fd) != 0)
         error = errno;
-    if (!error && unlinkat(target->fd, INCOMPLETE, AT_REMOVEDIR) != 0)
+    if (!error && unlinkat(target->fd, CLI_BACKUP_INCOMPLETE, AT_REMOVEDIR) != 0)
         error = errno;
     if (!error && fsync(target->fd) != 0)
         error = errno;
@@ -165,8 +170,7 @@ static enum cli_exit move_up(struct cli *cli, const struct target *target)
     return error ? fail_target(cli, target, error) : CLI_OK;
 }
 
-/* Quotes path for a shell. */
-static const char *shell_quote(struct cli *cli, const char *path)
+const char *cli_backup_quote(struct cli *cli, const char *path)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
                                 "/._-+,:@%";
@@ -188,7 +192,7 @@ static const char *shell_quote(struct cli *cli, const char *path)
 }
 
 static enum cli_exit print_result(struct cli *cli, const struct cli_backup_source *source,
-                                  const struct target *target, int64_t began_ms)
+                                  const struct cli_backup_target *target, int64_t began_ms)
 {
     char *whole = realpath(target->path, NULL);
     struct cli_doc *doc = cli_doc_record(cli);
@@ -201,38 +205,40 @@ static enum cli_exit print_result(struct cli *cli, const struct cli_backup_sourc
     cli_doc_add(cli, doc, "files", CLI_DOC_NUMBER, (int64_t)source->file_count);
     cli_doc_add(cli, doc, "size_bytes", CLI_DOC_BYTES, (int64_t)source->bytes);
     cli_doc_add(cli, doc, "took_ms", CLI_DOC_DURATION, cli_now_ms() - began_ms);
-    cli_doc_add_text(cli, doc, "restore",
-                     slice_text(cli_words(cli, "leatd --data %s", shell_quote(cli, path))));
+    const char *restore = cli_words(cli, "leatd --data %s", cli_backup_quote(cli, path));
+    if (faccessat(source->fd, DATA_MEMBER_FILE, F_OK, 0) == 0)
+        restore = "only this node, into its running cluster; leat cluster backup copies all nodes "
+                  "and the cluster's metadata";
+    cli_doc_add_text(cli, doc, "restore", slice_text(restore));
     return cli_doc_print(cli, doc);
 }
 
 static enum cli_exit copy_all(struct cli *cli, struct cli_backup_source *source,
-                              struct target *target)
+                              struct cli_backup_target *target)
 {
     struct stat stat;
-    if (mkdirat(target->fd, INCOMPLETE, 0750) != 0)
-        return fail_target(cli, target, errno);
-    target->inner_fd = openat(target->fd, INCOMPLETE, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (target->inner_fd < 0)
-        return fail_target(cli, target, errno);
+    enum cli_exit result = cli_backup_target_begin(cli, target);
+    if (result)
+        return result;
     /* A server that does not run as root needs access to the backup. */
     if (geteuid() == 0 && fstat(source->fd, &stat) == 0 &&
         fchown(target->fd, stat.st_uid, stat.st_gid) != 0)
         return fail_target(cli, target, errno);
-    enum cli_exit result = cli_backup_copy(cli, source, target->inner_fd);
+    result = cli_backup_copy(cli, source, target->inner_fd);
     if (!result)
-        result = move_up(cli, target);
+        result = cli_backup_target_finish(cli, target);
     if (result)
-        cli_note(cli, "%s/" INCOMPLETE " is incomplete and can be removed.", target->path);
+        cli_note(cli, "%s/" CLI_BACKUP_INCOMPLETE " is incomplete and can be removed.",
+                 target->path);
     return result;
 }
 
 enum cli_exit cli_backup_run(struct cli *cli)
 {
     struct cli_backup_source source;
-    struct target target;
+    struct cli_backup_target target;
     int64_t began_ms = cli_now_ms();
-    enum cli_exit result = target_open(cli, &target);
+    enum cli_exit result = cli_backup_target_open(cli, &target, cli->arguments[0]);
     bool is_begun = false;
     if (!result) {
         result = cli_backup_source_open(cli, &source);
@@ -251,11 +257,6 @@ enum cli_exit cli_backup_run(struct cli *cli)
             result = print_result(cli, &source, &target, began_ms);
         cli_backup_source_close(&source);
     }
-    if (!is_begun)
-        target_undo(&target);
-    if (target.inner_fd >= 0)
-        close(target.inner_fd);
-    if (target.fd >= 0)
-        close(target.fd);
+    cli_backup_target_close(&target, !is_begun);
     return result;
 }

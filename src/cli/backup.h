@@ -41,9 +41,41 @@ struct cli_backup_source {
 };
 
 enum cli_exit cli_backup_run(struct cli *cli);
+/* Quotes path for a shell. */
+const char *cli_backup_quote(struct cli *cli, const char *path);
+
+#define CLI_BACKUP_INCOMPLETE "incomplete-backup"
+
+/* A directory that receives a data directory, first in its subdirectory CLI_BACKUP_INCOMPLETE. */
+struct cli_backup_target {
+    const char *path;
+    int fd;
+    int inner_fd;    /* of the subdirectory */
+    bool is_created; /* this command created the directory */
+};
+
+/* Creates the directory, or checks that it is empty. Close it also after a failure. */
+enum cli_exit cli_backup_target_open(struct cli *cli, struct cli_backup_target *target,
+                                     const char *path);
+/* Creates the subdirectory. */
+enum cli_exit cli_backup_target_begin(struct cli *cli, struct cli_backup_target *target);
+/* Moves the contents of the subdirectory up. */
+enum cli_exit cli_backup_target_finish(struct cli *cli, const struct cli_backup_target *target);
+/* With `undoes`, this removes the directories that were created, if they are empty. */
+void cli_backup_target_close(struct cli_backup_target *target, bool undoes);
 
 /* Finds the data directory and, if its server is running, requests a consistent snapshot. */
 enum cli_exit cli_backup_source_open(struct cli *cli, struct cli_backup_source *source);
+/* Only connects to the running server of this directory. Close the source also after a failure. */
+enum cli_exit cli_backup_source_connect(struct cli *cli, struct cli_backup_source *source,
+                                        const char *data);
+/* Sends a command of server/backup.c, and lists and links what the server names, up to a line that
+ * begins with the word `last`. *out_rest is the rest of that line, in the arena. */
+enum cli_exit cli_backup_source_ask(struct cli *cli, struct cli_backup_source *source,
+                                    const char *command, const char *last, const char **out_rest);
+/* Adds a "file", a "folder" or a "tree" that the server does not name, once it has sent "links". */
+enum cli_exit cli_backup_source_add(struct cli *cli, struct cli_backup_source *source,
+                                    const char *kind, const char *path);
 /* Sends a keepalive; call it periodically. Returns false if the server, and with it the snapshot,
  * is gone. */
 bool cli_backup_source_keepalive(struct cli_backup_source *source);
@@ -61,5 +93,13 @@ struct cli_backup_progress {
 /* Returns true if a file in the empty directory target_fd can share blocks with the source
  * (reflink). */
 bool cli_backup_can_reflink(const struct cli_backup_source *source, int target_fd);
+struct cli_backup_tail {
+    uint64_t offset;
+    size_t size;
+    uint8_t bytes[8192];
+};
+/* Reads the end of the first `size` bytes of a file. The server may be rewriting the last cipher
+ * block of an encrypted segment, and an ordinary read may have half of it. Returns 0 or errno. */
+int cli_backup_tail_read(int fd, uint64_t size, struct cli_backup_tail *out);
 /* Copies all items into the empty directory target_fd and syncs them. */
 enum cli_exit cli_backup_copy(struct cli *cli, struct cli_backup_source *source, int target_fd);

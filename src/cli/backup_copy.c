@@ -15,7 +15,6 @@
 
 #define PART_SIZE   ((uint64_t)8 << 20)
 #define BUFFER_SIZE ((size_t)1 << 20)
-#define TAIL_SIZE   8192u
 #define PROGRESS_MS 200
 
 struct copy {
@@ -157,23 +156,33 @@ static int bytes_copy(struct copy *copy, uint64_t size)
     return 0;
 }
 
-/* The server may be rewriting the last cipher block of an encrypted segment, and a copy may then
- * have half of it. Two reads that agree have all of one version. */
-static int tail_copy_again(const struct copy *copy, uint64_t size)
+/* Two reads that agree have all of one version. */
+int cli_backup_tail_read(int fd, uint64_t size, struct cli_backup_tail *out)
 {
-    uint8_t reads[2][TAIL_SIZE];
-    size_t count = (size_t)MIN(size, TAIL_SIZE);
-    off_t at = (off_t)(size - count);
+    uint8_t again[sizeof(out->bytes)];
+    size_t count = (size_t)MIN(size, sizeof(again));
     ssize_t got[2];
+    out->offset = size - count;
+    out->size = 0;
     do {
         for (size_t i = 0; i < 2; i++) {
-            got[i] = pread(copy->in, reads[i], count, at);
+            got[i] = pread(fd, i ? again : out->bytes, count, (off_t)out->offset);
             if (got[i] < 0)
                 return errno;
         }
-    } while (got[0] != got[1] || memcmp(reads[0], reads[1], (size_t)got[0]) != 0);
-    ssize_t put = pwrite(copy->out, reads[0], (size_t)got[0], at);
-    return put == got[0] ? 0 : put < 0 ? errno : ENOSPC;
+    } while (got[0] != got[1] || memcmp(out->bytes, again, (size_t)got[0]) != 0);
+    out->size = (size_t)got[0];
+    return 0;
+}
+
+static int tail_copy_again(const struct copy *copy, uint64_t size)
+{
+    struct cli_backup_tail tail;
+    int error = cli_backup_tail_read(copy->in, size, &tail);
+    if (error)
+        return error;
+    ssize_t put = pwrite(copy->out, tail.bytes, tail.size, (off_t)tail.offset);
+    return put == (ssize_t)tail.size ? 0 : put < 0 ? errno : ENOSPC;
 }
 
 static bool is_cloned(struct copy *copy)

@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -322,19 +323,31 @@ static enum cli_exit line_handle(struct cli *cli, struct cli_backup_source *sour
                     "the server sent an unexpected response: %s", line);
 }
 
-static enum cli_exit snapshot_request(struct cli *cli, struct cli_backup_source *source)
+enum cli_exit cli_backup_source_add(struct cli *cli, struct cli_backup_source *source,
+                                    const char *kind, const char *path)
+{
+    const char *size = strcmp(kind, "file") == 0 ? cli_words(cli, "%llu ", ULLONG_MAX) : "";
+    return line_handle(cli, source, (char *)cli_words(cli, "%s %s%s", kind, size, path));
+}
+
+enum cli_exit cli_backup_source_ask(struct cli *cli, struct cli_backup_source *source,
+                                    const char *command, const char *last, const char **out_rest)
 {
     char line[sizeof(source->input)];
     enum cli_exit result = CLI_OK;
-    bool is_sent = send_line(source, "backup\n");
+    /* A server that has closed the connection may have left its reason there. */
+    (void)send_line(source, cli_words(cli, "%s\n", command));
     while (!result) {
-        if (!is_sent || !line_read(source, line))
+        if (!line_read(source, line))
             return cli_fail(cli, CLI_UNREACHABLE, NULL, "the server that uses %s does not respond",
                             source->data);
-        if (strcmp(line, "ok") == 0)
+        const char *rest = strcmp(line, last) == 0 ? "" : after_keyword(line, last);
+        if (rest) {
+            *out_rest = cli_string(cli, slice_text(rest));
             return CLI_OK;
+        }
         if (strcmp(line, "go") == 0)
-            is_sent = send_line(source, "linked\n");
+            (void)send_line(source, "linked\n");
         else
             result = line_handle(cli, source, line);
     }
@@ -403,10 +416,10 @@ static enum cli_exit tree_list(struct cli *cli, struct cli_backup_source *source
 
 /* --- finding the data directory --- */
 
-static enum cli_exit data_dir_find(struct cli *cli, struct cli_backup_source *source)
+static enum cli_exit data_dir_find(struct cli *cli, struct cli_backup_source *source,
+                                   const char *given)
 {
     static const char *const usual[] = {"./leat-data", "/var/lib/leat"};
-    const char *given = cli_flags_text(&cli->flags, CLI_FLAG_DATA, NULL);
     source->fd = -1;
     for (size_t i = 0; i < COUNT_OF(usual) && source->fd < 0; i++) {
         source->data = given ? given : usual[i];
@@ -447,19 +460,37 @@ static enum cli_exit format_check(struct cli *cli, struct cli_backup_source *sou
     return CLI_OK;
 }
 
-enum cli_exit cli_backup_source_open(struct cli *cli, struct cli_backup_source *source)
+static enum cli_exit source_init(struct cli *cli, struct cli_backup_source *source,
+                                 const char *given)
 {
     *source = (struct cli_backup_source){
         .fd = -1, .lock_fd = -1, .server_fd = -1, .links_fd = -1, .alive_ms = cli_now_ms()};
-    enum cli_exit result = data_dir_find(cli, source);
-    if (!result)
-        result = format_check(cli, source);
+    enum cli_exit result = data_dir_find(cli, source, given);
+    return result ? result : format_check(cli, source);
+}
+
+enum cli_exit cli_backup_source_connect(struct cli *cli, struct cli_backup_source *source,
+                                        const char *data)
+{
+    enum cli_exit result = source_init(cli, source, data);
+    if (result || server_connect(cli, source))
+        return result;
+    if (errno == EACCES)
+        return fail_file(cli, source, SOCKET_NAME, EACCES);
+    return cli_fail(cli, CLI_UNREACHABLE, "start the node", "no server is running in %s", data);
+}
+
+enum cli_exit cli_backup_source_open(struct cli *cli, struct cli_backup_source *source)
+{
+    const char *rest;
+    enum cli_exit result =
+        source_init(cli, source, cli_flags_text(&cli->flags, CLI_FLAG_DATA, NULL));
     if (result)
         return result;
     if (server_connect(cli, source)) {
         close(source->lock_fd);
         source->lock_fd = -1;
-        result = snapshot_request(cli, source);
+        result = cli_backup_source_ask(cli, source, "backup", "ok", &rest);
     } else if (errno == EACCES) {
         result = fail_file(cli, source, SOCKET_NAME, EACCES);
     } else if (flock(source->lock_fd, LOCK_EX | LOCK_NB) != 0) {

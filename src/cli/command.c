@@ -9,6 +9,7 @@
 #include "cli/cert.h"
 #include "cli/client/client.h"
 #include "cli/client/profiles.h"
+#include "cli/cluster_backup.h"
 #include "cli/completion.h"
 #include "cli/config.h"
 #include "cli/consume.h"

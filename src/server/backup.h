@@ -8,6 +8,9 @@
 struct server_backup {
     struct store *store;
     struct os *os;
+    struct core *core;
+    struct core_timer hold;    /* is set while the store waits for the other nodes */
+    bool is_shared;            /* the running backup is that of a whole cluster */
     struct listener *listener; /* NULL if the socket is closed */
     struct conn *conn;         /* client of the running backup, or NULL */
     char *path;                /* socket path */

@@ -70,9 +70,11 @@ struct backup {
     bool is_busy;   /* a step is in progress */
     bool is_active; /* the current step belongs to a requested backup */
     bool is_released;
-    bool wants_link_dir;  /* create the link directory after clearing it */
-    bool is_listed;       /* names holds the directory's contents */
-    store_backup_fn done; /* NULL if no backup is requested */
+    bool wants_link_dir;       /* create the link directory after clearing it */
+    bool is_listed;            /* names holds the directory's contents */
+    bool is_holding;           /* all cores are paused until the caller resumes them */
+    store_backup_held_fn held; /* NULL if the cut does not wait for the caller */
+    store_backup_fn done;      /* NULL if no backup is requested */
     void *arg;
     struct core_work work;
     unsigned pending; /* replies outstanding from the cores and the catalogue */
@@ -411,11 +413,21 @@ static void resumed(struct backup *backup)
 }
 
 /* Takes the cut, now that nothing is in flight on any core. */
-static void all_paused(struct backup *backup)
+static void cut_take(struct backup *backup)
 {
+    backup->is_holding = false;
     old_hold(backup);
     catalogue_cut(backup->store->catalogue, &backup->catalogue);
     broadcast(backup, core_resume, resumed);
+}
+
+static void all_paused(struct backup *backup)
+{
+    backup->is_holding = backup->held && backup->is_active;
+    if (backup->is_holding)
+        backup->held(backup->arg, backup->folder + strlen(backup->store->dir) + 1);
+    else
+        cut_take(backup);
 }
 
 static void core_paused(void *arg)
@@ -514,18 +526,31 @@ static void proceed(struct backup *backup)
     }
 }
 
-enum err store_backup_start(struct store *store, store_backup_fn done, void *arg)
+enum err store_backup_hold(struct store *store, store_backup_held_fn held, store_backup_fn done,
+                           void *arg)
 {
     struct backup *backup = store->backup;
     if (store->is_draining)
         return ERR_CLOSED;
     if (backup->done)
         return ERR_BUSY;
+    backup->held = held;
     backup->done = done;
     backup->arg = arg;
     backup->is_released = false;
     proceed(backup);
     return ERR_OK;
+}
+
+enum err store_backup_start(struct store *store, store_backup_fn done, void *arg)
+{
+    return store_backup_hold(store, NULL, done, arg);
+}
+
+void store_backup_resume(struct store *store)
+{
+    if (store->backup->is_holding)
+        cut_take(store->backup);
 }
 
 void store_backup_release(struct store *store)
@@ -543,6 +568,7 @@ void backup_cancel(struct backup *backup)
 {
     backup->done = NULL;
     backup->is_active = false;
+    store_backup_resume(backup->store);
     proceed(backup);
 }
 
@@ -573,6 +599,9 @@ void backup_close(struct store *store)
 {
     store->backup->done = NULL;
     store->backup->is_active = false;
+    if (store->backup->is_holding) /* no message is in flight that would end the step */
+        store->cores[0].job_count--;
+    store->backup->is_holding = false;
     for (unsigned i = 0; i < store->core_count; i++) {
         journal_resume(store->cores[i].journal);
         home_release(&store->cores[i]);

@@ -7,6 +7,15 @@
 
 struct backup;
 
+/* Like store_backup_start(), but nothing becomes durable from the call of `held` until
+ * store_backup_resume() or store_backup_end(). Several servers can thus take their cuts at the same
+ * moment. `held` gets the folder for hard links. Core 0 only. */
+typedef void (*store_backup_held_fn)(void *arg, const char *folder);
+NODISCARD enum err store_backup_hold(struct store *store, store_backup_held_fn held,
+                                     store_backup_fn done, void *arg);
+/* Does nothing unless the store is being held. */
+void store_backup_resume(struct store *store);
+
 /* Returns NULL if out of memory. */
 struct backup *backup_new(struct store *store);
 /* No backup work may be in flight. Accepts NULL. */

@@ -477,7 +477,7 @@ class SettingsTest(FakeJavaCase):
         self.assertNotIn("REPLICATION", leatd.run(["--check", str(path)])[1])
 
 
-class VotersTest(FakeJavaCase):
+class QuorumCase(FakeJavaCase):
 
     def members(self, count, voter_count=3, **options):
         """Returns a mock controller, and running nodes of which the first are its voters."""
@@ -500,6 +500,9 @@ class VotersTest(FakeJavaCase):
         quorum.behind = ()
         self.until(lambda: nodes[0].report()["stop"]["safe"], nodes[0].report)
         return quorum, nodes
+
+
+class VotersTest(QuorumCase):
 
     @staticmethod
     def admits(port, user, password):

@@ -21,7 +21,7 @@ from lib import command
 CLUSTER, NATS, REPAIR = "cluster.md", "nats-cluster.md", "repair.md"
 RECOVERY = "reference/cluster-recovery.md"
 METADATA = "Back up and restore the metadata"
-WHOLE = "Back up and restore a whole cluster"
+WHOLE = "Restore from the backups of single nodes"
 ID_BASE = 1_000_000
 # All nodes share the processors and the disk of the test machine, however full that is.
 KAFKA = """broker.session.timeout.ms: 6000

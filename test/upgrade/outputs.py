@@ -136,7 +136,8 @@ REGIONS = ["gateway list", "gateway conflicts"]
 # These print records, a file for another program, or only a confirmation.
 WITHOUT_CSV = {"consume", "topic consume", "generate dashboard", "generate alerts", "completion",
                "cluster unregister", "cluster upgrade", "dashboard export", "txn abort",
-               "txn commit", "gateway excuse", "gateway forget"}
+               "cluster backup", "cluster restore", "txn commit",
+               "gateway excuse", "gateway forget"}
 
 
 class Site(contextlib.ExitStack):

@@ -616,6 +616,11 @@ const struct cluster_endpoint *server_setup_endpoints(const struct server_setup 
     return setup->endpoints;
 }
 
+const char *server_setup_cluster_id(const struct server_setup *setup)
+{
+    return setup->cluster_id;
+}
+
 enum err server_setup_start(struct server_setup *setup, struct cluster *cluster,
                             struct bus_peers *peers, struct diag *diag)
 {

@@ -35,3 +35,5 @@ NODISCARD enum err server_setup_start(struct server_setup *setup, struct cluster
 void server_setup_stop(struct server_setup *setup);
 /* Call after the reactor is closed. Accepts NULL. */
 void server_setup_close(struct server_setup *setup);
+/* Returns an empty string until the node has joined its cluster. */
+const char *server_setup_cluster_id(const struct server_setup *setup);
