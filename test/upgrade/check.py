@@ -12,6 +12,7 @@ import os
 import pathlib
 import re
 import subprocess
+import tempfile
 import threading
 import unittest
 from unittest import mock
@@ -20,8 +21,10 @@ from cluster import trio
 from lib import bucket
 from lib import case
 from lib import command
+from lib import damaged
 from lib import jetstream
 from lib import leatd
+from sql import webhooks
 from upgrade import secured
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -125,7 +128,8 @@ class ServerTest(Case):
             "a cluster": None, "a tiered topic": None,
         }, of_04={"MQTT": None, "push consumers": None, "views": None, "`bucket": None,
                   "queries over": None, "liveness probes": "unchecked"},
-            of_06={"a plan to return": "unchecked"})
+            of_06={"a plan to return": "unchecked", "damaged": None, "sources with": None,
+                   "sinks into": None, "local topics": None, "slow NATS": "unchecked"})
 
     def test_a_share_group_without_a_member_hides_no_step(self):
         server = self.start()
@@ -163,6 +167,42 @@ class ServerTest(Case):
             "ACLs, and push": None})
         results = [step["result"] for step in steps]
         self.assertEqual(results, sorted(results))
+
+    def test_retention_and_damage(self):
+        server = self.start()
+        self.leat(server, "topic", "create", "kept", "losing", "out", "-c", "retention.ms=-1")
+        for name in "kept", "losing":
+            self.sql(server, f"CREATE SOURCE {name} (id TEXT, PRIMARY KEY (id))")
+        self.leat(server, "topic", "config", "losing", "retention.ms=60000")
+        self.leat(server, "topic", "create", damaged.TOPIC, "short", "-p", "1")
+        for name in "out", "short":
+            self.sql(server, f"CREATE SINK to_{name} INTO {name} AS SELECT 1 AS n FROM orders")
+        self.leat(server, "produce", damaged.TOPIC, "x" * 100 * damaged.SIZE)
+        self.sql(server, "CREATE SOURCE short (id TEXT)")
+        self.assertEqual(server.stop(), 0)
+        damaged.zero_end(server)
+        command.run(server.start().address, "consume", damaged.TOPIC, "-e", "--timeout", "1s")
+        self.expect(self.check(self.older(server.http_port)), {}, of_06={
+            "sources with": ("applies", "sources (losing)"),
+            "sinks into": ("unchecked", "sinks (to_short)"),
+            "damaged": ("applies", f"damaged topics ({damaged.TOPIC})")})
+
+    def test_webhooks(self):
+        if RELEASED and self.version < "0.6":
+            self.skipTest("the release has no webhooks")
+        files = webhooks.endpoint_files(pathlib.Path(self.enterContext(
+            tempfile.TemporaryDirectory())))
+        server = self.start(f'endpoints {{ hook {{ url: "http://127.0.0.1:{leatd.free_port()}/", '
+                            f'users: "*", {files} }} }}')
+        self.expect(self.check(self.older(server.http_port)), {}, of_06={"webhooks": None})
+        self.leat(server, "topic", "create", "beats")
+        idle = "" if RELEASED else ", on_idle = 'wait'"  # this version requires it
+        self.sql(server, f"CREATE SINK silent INTO hook WITH ({webhooks.OPTIONS}{idle}) AS "
+                 "SELECT a._key AS id FROM beats a WHERE NOT EXISTS (SELECT 1 FROM beats b WHERE "
+                 "b._key = a._key AND b._timestamp BETWEEN a._timestamp + 1 AND a._timestamp + 9)")
+        self.expect(self.check(self.older(server.http_port)), {}, of_06={
+            "webhooks": ("unchecked", "webhook sinks (silent)"), "scripts that create a webhook": (
+                "unchecked", "such sinks without on_idle (silent)" if RELEASED else None)})
 
     def test_formats(self):
         port = self.older(self.start().http_port)
@@ -241,7 +281,7 @@ class ClusterTest(Case):
         self.expect(self.check(*ports), {OTHER_NODES: None}, of_05={
             "a cluster whose": "applies", "many scheduled": "unchecked",
             "compacted topics": ("applies", "a cluster; compacted topics (state)"),
-            "a tiered topic": None})
+            "a tiered topic": None}, of_06={"local topics": None})
         self.expect(self.check(ports[0], ports[1], ports[0]),
                     {OTHER_NODES: ("unchecked", "3 nodes, of which this check has asked 2")})
         newer = self.proxy(cluster[1].http_port, "0.7.0")
