@@ -186,6 +186,18 @@ static void read_run(struct core *core, struct core_timer *timer)
     }
 }
 
+/* A new definition may have other tasks and another plan. It may also be the RESUME that a webhook
+ * sink, which has one task, has asked for. Without memory the sink only asks again. */
+static void tasks_forget(struct continuous_query *query)
+{
+    enum continuous_doubt doubt = query->tasks ? query->tasks[0].doubt : CONTINUOUS_DOUBT_NONE;
+    continuous_task_free_all(query);
+    operator_plan_free(query->plan);
+    query->plan = NULL;
+    if (doubt && !query->definition->is_unreadable && continuous_task_new_all(query) == ERR_OK)
+        query->tasks[0].doubt = doubt;
+}
+
 /* --- applying --------------------------------------------------------------------------------- */
 
 /* Errors: ERR_BUSY while the query's tasks stop, ERR_CORRUPT, ERR_NO_MEMORY. */
@@ -204,9 +216,7 @@ static enum err definition_apply(struct continuous_shared *shared,
     if (err == ERR_NO_MEMORY || !query)
         return err;
     query->offset = record->offset;
-    continuous_task_free_all(query);
-    operator_plan_free(query->plan);
-    query->plan = NULL;
+    tasks_forget(query);
     /* The node that has begun a statement gets time to complete it. */
     if (query->definition->phase == CONTINUOUS_READY)
         continuous_unsettle(query);
