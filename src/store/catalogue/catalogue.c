@@ -357,9 +357,9 @@ static enum err group_write(struct catalogue_commit *commit, struct os *os,
     journal_writer_pad(writer, sizeof(group_head) + commit->body_size);
     enum err err = journal_writer_flush(writer);
     /* The next group gets the same sequence number, and may begin another file. */
-    if (err != ERR_OK && err != ERR_OFFLINE && role == CATALOGUE_ORIGINAL &&
-        !journal_group_withdraw(os, fd, MAX(file->used, JOURNAL_GROUP_BLOCK), &commit->head))
-        return ERR_OFFLINE;
+    if (err != ERR_OK && err != ERR_OFFLINE && role == CATALOGUE_ORIGINAL)
+        err =
+            journal_group_settle(os, fd, MAX(file->used, JOURNAL_GROUP_BLOCK), &commit->head, err);
     if (err == ERR_OK && os->ops->fdatasync(os, fd) < 0) {
         err = ERR_OFFLINE;
         (void)os->ops->truncate(os, fd, file->used);

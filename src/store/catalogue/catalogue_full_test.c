@@ -75,13 +75,14 @@ static struct fixture *fixture_before_new_file(void)
 
 /* The disk has no space for a new file. The old one takes the head and the body of the group, but
  * not all of its padding. */
-static enum err put_fail_in_padding(struct fixture *f)
+static enum err put_fail_in_padding(struct fixture *f, unsigned failure_count)
 {
     os_fake_fault_add(f->fake, &(struct os_fake_fault){.kind = OS_FAKE_OPEN, .error = ENOSPC});
     os_fake_fault_add(
         f->fake, &(struct os_fake_fault){.kind = OS_FAKE_WRITE, .count = 1, .short_bytes = 6000});
-    os_fake_fault_add(f->fake, &(struct os_fake_fault){
-                                   .kind = OS_FAKE_WRITE, .skip = 1, .count = 1, .error = ENOSPC});
+    os_fake_fault_add(
+        f->fake, &(struct os_fake_fault){
+                     .kind = OS_FAKE_WRITE, .skip = 1, .count = failure_count, .error = ENOSPC});
     const struct put *refused = put_new(f, 2, 5000);
     turns(f, 3);
     return refused->err;
@@ -89,12 +90,20 @@ static enum err put_fail_in_padding(struct fixture *f)
 
 /* The next group has the failed one's sequence number, in another file. No snapshot replaces
  * the two files before the restart. */
-static void failed_group_is_not_loaded(void **state)
+static void group_fail(bool stays_valid)
 {
     struct fixture *f = fixture_before_new_file();
     const uint64_t number = f->catalogue->file.number;
-    assert_int_equal(put_fail_in_padding(f), ERR_DISK_FULL);
+    assert_int_equal(put_fail_in_padding(f, 1), ERR_DISK_FULL);
     os_fake_fault_clear(f->fake);
+    if (stays_valid) {
+        uint8_t head[JOURNAL_HEAD_SIZE];
+        const struct catalogue *c = f->catalogue;
+        journal_head_put(head, &c->commit.head);
+        assert_int_equal(c->os->ops->pwritev(c->os, c->file.fds[CATALOGUE_ORIGINAL],
+                                             &(struct iovec){head, sizeof(head)}, 1, c->file.used),
+                         sizeof(head));
+    }
     os_fake_fault_add(f->fake, &(struct os_fake_fault){.kind = OS_FAKE_WRITE,
                                                        .path_part = "snapshot.tmp",
                                                        .error = ENOSPC});
@@ -107,15 +116,35 @@ static void failed_group_is_not_loaded(void **state)
     fixture_free(f);
 }
 
+static void failed_group_is_not_loaded(void **state)
+{
+    group_fail(false);
+    group_fail(true); /* as releases before 0.6 left it */
+}
+
 static void failed_group_that_stays_valid_is_final(void **state)
 {
     struct fixture *f = fixture_before_new_file();
     os_fake_fault_add(f->fake, &(struct os_fake_fault){.kind = OS_FAKE_SYNC, .error = EIO});
-    assert_int_equal(put_fail_in_padding(f), ERR_OFFLINE);
+    assert_int_equal(put_fail_in_padding(f, 1), ERR_OFFLINE);
     os_fake_fault_clear(f->fake);
     const struct put *next = put_new(f, 3, 50);
     turns(f, 3);
     assert_int_equal(next->err, ERR_OFFLINE);
+    reopen(f);
+    assert_true(is_state_after(f, f->put_count));
+    fixture_free(f);
+}
+
+/* As on a full copy-on-write file system, not even the group's head can be overwritten. */
+static void whole_group_that_cannot_be_invalidated_succeeds(void **state)
+{
+    struct fixture *f = fixture_before_new_file();
+    assert_int_equal(put_fail_in_padding(f, 2), ERR_OK);
+    os_fake_fault_clear(f->fake);
+    const struct put *next = put_new(f, 3, 50);
+    turns(f, 3);
+    assert_true(next->is_done && next->err == ERR_OK);
     reopen(f);
     assert_true(is_state_after(f, f->put_count));
     fixture_free(f);
@@ -127,6 +156,7 @@ int main(void)
         cmocka_unit_test(full_disk),
         cmocka_unit_test(snapshot_waits_for_space),
         cmocka_unit_test(failed_group_is_not_loaded),
+        cmocka_unit_test(whole_group_that_cannot_be_invalidated_succeeds),
         cmocka_unit_test(failed_group_that_stays_valid_is_final),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

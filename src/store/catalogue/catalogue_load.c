@@ -201,13 +201,14 @@ static enum err file_load(struct load *load, const struct catalogue_pair_name *n
     return err;
 }
 
-/* The sequence with which the original of a changes file begins; 0: unknown. */
-static uint64_t sequence_first(const struct catalogue *catalogue, uint64_t number)
+/* The sequence with which a changes file or its copy begins; 0: unknown. */
+static uint64_t sequence_first(const struct catalogue *catalogue, uint64_t number,
+                               enum catalogue_role role)
 {
     struct os *os = catalogue->os;
     uint8_t bytes[JOURNAL_HEAD_SIZE];
     struct journal_head head = {0};
-    char *path = catalogue_path(catalogue->dir, "changes", number);
+    char *path = catalogue_path(catalogue->dir, catalogue_pair_kind(false, role), number);
     int fd = path ? os->ops->open(os, path, OS_OPEN_READ) : -1;
     free(path);
     if (fd < 0)
@@ -237,8 +238,12 @@ static enum err load_from(struct load *load, uint64_t snapshot)
         if (load->changes.items[i] < snapshot)
             continue;
         name = (struct catalogue_pair_name){.number = load->changes.items[i]};
-        if (i + 1 < load->changes.count)
-            name.sequence_limit = sequence_first(catalogue, load->changes.items[i + 1]);
+        if (i + 1 < load->changes.count) {
+            uint64_t next = load->changes.items[i + 1];
+            name.sequence_limit = sequence_first(catalogue, next, CATALOGUE_ORIGINAL);
+            name.is_limit_certain =
+                sequence_first(catalogue, next, CATALOGUE_COPY) == name.sequence_limit;
+        }
         err = file_load(load, &name);
     }
     return err;

@@ -121,6 +121,8 @@ enum err catalogue_pair_next(struct catalogue_pair *pair, const struct journal_s
     uint64_t limit = pair->name.sequence_limit;
     if (sequence == UINT64_MAX)
         return ERR_NOT_FOUND;
+    if (pair->name.is_limit_certain && sequence == limit && copy->step.kind == JOURNAL_SCAN_END)
+        return ERR_NOT_FOUND;
     if (original->step.kind == JOURNAL_SCAN_END && limit != 0 && sequence >= limit) {
         pair->is_superseded = true;
         return ERR_NOT_FOUND;

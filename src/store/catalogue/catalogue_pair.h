@@ -12,6 +12,9 @@ struct catalogue_pair_name {
     /* From this sequence on, groups that only the copy has are ignored, because the next file uses
      * these sequences again. 0 means no limit. */
     uint64_t sequence_limit;
+    /* The next file has a copy, so its first group has succeeded. A group with that sequence in
+     * this original has then failed, and a release before 0.6 has left it valid. */
+    bool is_limit_certain;
 };
 
 struct catalogue_side {

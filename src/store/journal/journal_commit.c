@@ -219,9 +219,9 @@ void journal_commit_run(struct core_work *work)
     if (err == ERR_OK) {
         err = group_write(commit, os);
         /* The logs use the LSNs of a failed group again. */
-        if (err != ERR_OK && err != ERR_OFFLINE &&
-            !journal_group_withdraw(os, commit->piece->file.fd, group_start(commit), &commit->head))
-            err = ERR_OFFLINE;
+        if (err != ERR_OK && err != ERR_OFFLINE)
+            err = journal_group_settle(os, commit->piece->file.fd, group_start(commit),
+                                       &commit->head, err);
     }
     if (err == ERR_OK)
         err = group_sync(commit, os, is_new);

@@ -131,23 +131,51 @@ enum err journal_writer_flush(struct journal_writer *writer)
     return writer->err;
 }
 
-bool journal_group_withdraw(struct os *os, int fd, uint64_t start, const struct journal_head *head)
+/* Returns ERR_OK if the file has the group's head and its whole body, and ERR_DISK_FULL if not. */
+static enum err group_verify(struct os *os, int fd, uint64_t start, const struct journal_head *head)
+{
+    uint8_t part[JOURNAL_GROUP_BLOCK], own[JOURNAL_HEAD_SIZE];
+    uint32_t crc = 0;
+    if (os->ops->pread(os, fd, part, sizeof(own), start) != (ssize_t)sizeof(own))
+        return ERR_OFFLINE;
+    journal_head_put(own, head);
+    if (memcmp(own, part, sizeof(own)) != 0)
+        return ERR_DISK_FULL;
+    for (uint64_t at = 0; at < head->body_size; at += sizeof(part)) {
+        size_t size = (size_t)MIN((uint64_t)sizeof(part), head->body_size - at);
+        if (os->ops->pread(os, fd, part, size, start + JOURNAL_HEAD_SIZE + at) != (ssize_t)size)
+            return ERR_OFFLINE;
+        crc = crc32c(crc, part, size);
+    }
+    return crc == head->crc ? ERR_OK : ERR_DISK_FULL;
+}
+
+enum err journal_group_settle(struct os *os, int fd, uint64_t start,
+                              const struct journal_head *head, enum err failure)
 {
     uint8_t own[JOURNAL_HEAD_SIZE], found[JOURNAL_HEAD_SIZE];
     struct os_stat stat;
     if (os->ops->fstat(os, fd, &stat) < 0)
-        return false;
+        return ERR_OFFLINE;
     if (stat.size_bytes < start + JOURNAL_HEAD_SIZE + head->body_size)
-        return true;
+        return failure;
     if (os->ops->pread(os, fd, found, sizeof(found), start) != (ssize_t)sizeof(found))
-        return false;
+        return ERR_OFFLINE;
     journal_head_put(own, head);
     if (memcmp(own, found, sizeof(own)) != 0)
-        return true;
+        return failure;
     memset(found, 0, sizeof(found));
     const struct iovec no_head = {found, sizeof(found)};
-    return os->ops->pwritev(os, fd, &no_head, 1, start) == (ssize_t)sizeof(found) &&
-           os->ops->fdatasync(os, fd) >= 0;
+    ssize_t written = os->ops->pwritev(os, fd, &no_head, 1, start);
+    if (written == (ssize_t)sizeof(found))
+        return os->ops->fdatasync(os, fd) < 0 ? ERR_OFFLINE : failure;
+    if (written != -ENOSPC && written != -EDQUOT)
+        return ERR_OFFLINE;
+    /* A copy-on-write file system needs space even to overwrite. A hole serves as the padding. */
+    uint64_t end = start + journal_group_size(head->body_size);
+    if (stat.size_bytes < end && os->ops->truncate(os, fd, end) < 0)
+        return ERR_OFFLINE;
+    return group_verify(os, fd, start, head);
 }
 
 void journal_writer_add(struct journal_writer *writer, struct slice bytes)

@@ -78,9 +78,11 @@ void journal_writer_pad(struct journal_writer *writer, uint64_t size);
 NODISCARD enum err journal_writer_flush(struct journal_writer *writer);
 /* Call after the write of the group at start has failed. A write that fails only in the padding
  * leaves a valid group, which a scan would take in place of a later, acknowledged one. Returns
- * false unless the group is now durably invalid. fd must be open for reading too. */
-NODISCARD bool journal_group_withdraw(struct os *os, int fd, uint64_t start,
-                                      const struct journal_head *head);
+ * that failure if the group is now invalid, and ERR_OFFLINE if that is unknown. ERR_OK means that
+ * it is whole and cannot be invalidated, so that it counts as written, and must be synced. fd must
+ * be open for reading too. */
+NODISCARD enum err journal_group_settle(struct os *os, int fd, uint64_t start,
+                                        const struct journal_head *head, enum err failure);
 
 /* What a step of a scan found. */
 enum journal_scan_kind {

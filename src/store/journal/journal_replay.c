@@ -22,6 +22,7 @@ struct replay_piece {
     uint64_t mark;
     uint64_t number_before;
     uint64_t sequence_first;
+    struct journal_head first; /* the file's head, before the scan; its run is 0 if there is none */
     struct journal_scan_step tail;
     bool has_head;
 };
@@ -257,6 +258,16 @@ static enum err group_salvage(struct replay *replay, struct journal_piece *piece
     return err;
 }
 
+/* Releases before 0.6 left a group valid whose write had failed in its padding. The run's next
+ * piece then begins with the same sequence number, and has the entries that were acknowledged. */
+static bool is_given_up(const struct replay *replay, const struct journal_head *group)
+{
+    for (size_t i = replay->piece_at + 1; i < replay->piece_count; i++)
+        if (replay->pieces[i].first.run == group->run)
+            return replay->pieces[i].first.sequence <= group->sequence;
+    return false;
+}
+
 static enum err piece_scan(struct replay *replay, struct replay_piece *found)
 {
     struct journal_scan *scan = &replay->scan;
@@ -274,6 +285,8 @@ static enum err piece_scan(struct replay *replay, struct replay_piece *found)
             if (err != ERR_OK)
                 break;
         }
+        if (found->tail.kind == JOURNAL_SCAN_GROUP && is_given_up(replay, &found->tail.head))
+            continue;
         err = found->tail.kind == JOURNAL_SCAN_GROUP
                   ? group_deliver(replay, found->piece, &found->tail)
                   : group_salvage(replay, found->piece, &found->tail);
@@ -296,6 +309,13 @@ static enum err piece_open(struct replay *replay, uint64_t number)
     if (piece->file.fd < 0)
         return err_from_errno(-piece->file.fd);
     int error = sync_recovered(os, piece->file.fd);
+    uint8_t bytes[JOURNAL_HEAD_SIZE];
+    struct journal_head head;
+    if (error >= 0 &&
+        os->ops->pread(os, piece->file.fd, bytes, sizeof(bytes), 0) == (ssize_t)sizeof(bytes) &&
+        journal_head_get(bytes, JOURNAL_MAGIC_PIECE, &head) && head.number == number &&
+        head.sequence > 0)
+        replay->pieces[replay->piece_count - 1].first = head;
     return error < 0 ? err_from_errno(-error) : ERR_OK;
 }
 
