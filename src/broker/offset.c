@@ -44,7 +44,7 @@ static enum err damage_judge(const struct broker_partition *partition,
     enum err err = damage_confirm(partition, find);
     if (err != ERR_CORRUPT)
         return err;
-    store_damage_passed(partition->log, &loss.span.first, &loss.span.next);
+    store_loss_passed(partition->log, &loss.span.first, &loss.span.next);
     if (broker_loss_skip_end(core, &loss) == loss.span.next)
         return ERR_OK;
     broker_loss_report(core, &loss);

@@ -654,7 +654,7 @@ void store_log_find_time(struct store_log *log, struct store_lookup *lookup)
     lookup->done(lookup);
 }
 
-void store_damage_passed(const struct store_log *log, int64_t *out_first, int64_t *out_next)
+void store_loss_passed(const struct store_log *log, int64_t *out_first, int64_t *out_next)
 {
     *out_first = *out_next = 0;
 }

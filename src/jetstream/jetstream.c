@@ -189,9 +189,7 @@ static void state_loaded(struct jetstream *js, enum err err)
          * confirmation. */
         js->damage = core_random(core) | 1;
     }
-    if (js->options.has_journal_loss)
-        /* The journal may have lost a consumer's record. */
-        js->damage = core_random(core) | 1;
+    js->damage ^= js->options.journal_loss; /* the journal may have lost a consumer's record */
     delete_leftovers(js);
     begin_end(js);
 }

@@ -398,7 +398,7 @@ static enum err open_jetstream(struct server *server, struct diag *diag)
         .server_name = slice_text(nats_id(server->nats)),
         .data_dir = server->options.data_dir,
         .is_encrypted = store_crypt_is_on(server->options.os),
-        .has_journal_loss = store_has_journal_loss(server->store),
+        .journal_loss = store_loss_of_journal(server->store),
         .cluster = server->cluster,
     };
     if (!server->options.settings->jetstream.is_on)

@@ -149,6 +149,34 @@ static void a_lookup_reports_the_damage_that_it_passes(void **state)
     log_fixture_free(f);
 }
 
+/* The damaged header of the only recent batch makes the whole segment look older. */
+static void a_lookup_does_not_trust_an_index_of_damaged_headers(void **state)
+{
+    const uint32_t max_timestamp_at = 35;
+    uint32_t sizes[BATCH_COUNT], position = 0;
+    char path[256];
+    struct log_fixture *f = filled(sizes);
+    path_of(path, sizeof(path));
+    for (unsigned i = 0; i < BATCH_COUNT; i++)
+        position += sizes[i];
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    for (unsigned i = 0; i < 2; i++) {
+        struct log_fixture_batch batch = {
+            .count = RECORDS, .size = 10, .timestamp_ms = i ? 5000 : 1 << 16};
+        (void)log_fixture_put(f, 0, &batch);
+    }
+    log_fixture_drain(f);
+    log_fixture_close(f);
+    assert_int_equal(os_fake_flip(f->fake, path, position + max_timestamp_at + 5, 0), 0);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    struct log_fixture_read r; /* builds the index */
+    assert_int_equal(log_fixture_read(f, 0, 0, 1000, &r), ERR_OK);
+    free(r.bytes);
+    for (unsigned i = 0; i < 2; i++)
+        assert_int_equal(time_find(f, 1 << 16).result, ERR_CORRUPT);
+    log_fixture_free(f);
+}
+
 static void short_file(void **state)
 {
     uint32_t sizes[BATCH_COUNT];
@@ -426,6 +454,7 @@ int main(void)
         cmocka_unit_test(flips),
         cmocka_unit_test(a_lookup_reports_the_damage_that_it_passes),
         cmocka_unit_test(short_file),
+        cmocka_unit_test(a_lookup_does_not_trust_an_index_of_damaged_headers),
         cmocka_unit_test(a_failed_read_skips_nothing),
         cmocka_unit_test(gone_file),
         cmocka_unit_test(journal_flips),

@@ -164,7 +164,7 @@ static void the_interval_is_a_setting(void **state)
 }
 
 /* Nothing reaches the journal while the log opens, so the journal cannot show the stall. */
-static void a_write_that_waits_for_an_opening_is_a_stall(void **state)
+static void opening_hang(bool replays)
 {
     struct log_fixture *f = log_fixture_new(10);
     assert_int_equal(log_fixture_open(f), ERR_OK);
@@ -172,6 +172,12 @@ static void a_write_that_waits_for_an_opening_is_a_stall(void **state)
     for (unsigned i = 0; i < 3; i++)
         round_pass(f);
     assert_int_equal(f->logs[0]->state, LOG_CLOSED);
+    if (replays) {
+        assert_int_equal(put(f, 0, 1), 1);
+        log_fixture_close(f);
+        assert_int_equal(log_fixture_open(f), ERR_OK);
+        assert_true(f->logs[0]->waking.restore_count > 0);
+    }
     log_wake(f->logs[0]);
     struct core_queue hung = f->core->inline_work;
     f->core->inline_work = (struct core_queue){NULL, NULL};
@@ -193,6 +199,12 @@ static void a_write_that_waits_for_an_opening_is_a_stall(void **state)
     assert_int_equal(store_stalled_s(f->store), 0);
     free(append);
     log_fixture_free(f);
+}
+
+static void a_write_that_waits_for_an_opening_is_a_stall(void **state)
+{
+    opening_hang(false);
+    opening_hang(true);
 }
 
 int main(void)

@@ -9,8 +9,12 @@ struct store;
 struct store_log;
 
 /* Within the callback of a lookup with ERR_CORRUPT: a range with all the damage that it passed. */
-void store_damage_passed(const struct store_log *log, int64_t *out_first, int64_t *out_next);
+void store_loss_passed(const struct store_log *log, int64_t *out_first, int64_t *out_next);
 
-/* Whether this start found a part of the journal damaged or missing. Any log may then lack its last
- * records without a damaged range, because only a later record of the same log reveals a gap. */
-bool store_has_journal_loss(const struct store *store);
+/* Returns a number that changes with each start that finds a part of the journal damaged or
+ * missing, or 0 if none has. Any log may then lack its last records without a damaged range,
+ * because only a later record of the same log reveals a gap. */
+uint64_t store_loss_of_journal(const struct store *store);
+
+/* Call after the replay. A new loss is stored durably. */
+void store_loss_load(struct store *store, bool is_new);

@@ -26,14 +26,16 @@ static void store_rest_check(struct log_core *home);
 /* --- a full or stalled disk --- */
 
 /* A write to a closed log reaches the journal only after the log has opened. Many openings may
- * queue for the worker threads, so the wait counts only while no commit and no other job ends. */
+ * queue for the worker threads, so the wait counts only while no commit and no other job ends, and
+ * nothing is copied from the journal. */
 static uint32_t openings_watch(struct store *store)
 {
     uint64_t progress = 0;
     bool is_awaited = false;
     for (unsigned i = 0; i < store->core_count; i++) {
         struct log_core *home = &store->cores[i];
-        progress += journal_progress(home->journal) + metric_get(&home->jobs_ended);
+        progress += journal_progress(home->journal) + metric_get(&home->jobs_ended) +
+                    atomic_load_explicit(&home->restored_count, memory_order_relaxed);
         is_awaited |= atomic_load(&home->awaited_count) > 0;
     }
     store->watched_s = is_awaited && progress == store->watched_progress ? store->watched_s + 1 : 0;
@@ -323,7 +325,7 @@ static enum err store_fill(struct store *store, struct diag *diag)
         return err;
     }
     core_timer_set(store->cores[0].core, &store->space_timer, 0);
-    store->has_journal_loss = replay.damage_count > 0 || replay.missing_count > 0;
+    store_loss_load(store, replay.damage_count > 0 || replay.missing_count > 0);
     /* Quiet when all is well: the first line that a start prints says where the server listens. */
     enum log_level level = replay.damage_count > 0 ? LOG_WARN : LOG_DEBUG;
     LOG_AT(store->logger, level, "store", "open dir=%s entries=%llu damaged=%llu", store->dir,
@@ -347,19 +349,6 @@ enum err store_open(const struct store_options *options, struct store **out, str
     else
         store_free(store);
     return err;
-}
-
-/* --- damage --- */
-
-void store_damage_passed(const struct store_log *log, int64_t *out_first, int64_t *out_next)
-{
-    *out_first = log->readers.passed_first;
-    *out_next = log->readers.passed_next;
-}
-
-bool store_has_journal_loss(const struct store *store)
-{
-    return store->has_journal_loss;
 }
 
 /* --- what nobody claimed --- */

@@ -240,8 +240,14 @@ class ConsumerRecords(Case):
         for message in client.pull("I", "first", 3, WAIT_S)[0]:
             client.request(message.reply, "+ACK")
         self.assertEqual(state(client, "I")["messages"], 3)
+        for _ in range(2):  # the damaged file is gone by then
+            self.server.restart()
+        client = self.client()
+        self.assertEqual(state(client, "I")["messages"], 3)
         self.assertEqual(self.health("?account=$G&stream=I"), 503)
         self.assertTrue(client.must("STREAM.CONFIRM.I")["success"])
+        self.server.restart()
+        client = self.client()
         self.assertTrue(case.eventually(lambda: state(client, "I")["messages"] == 0, WAIT_S))
 
     def test_restored_stream_is_not_taken_for_an_unfinished_one(self):

@@ -21,7 +21,7 @@ struct jetstream_options {
     int64_t pending_size_max;    /* unsent output at which a client is closed; 0 for no limit */
     int64_t storage_size_max;    /* total of all file streams; -1 for no limit */
     int64_t memory_size_max;     /* total of all memory streams; -1 for no limit */
-    bool has_journal_loss;       /* the last records of any topic may be missing */
+    uint64_t journal_loss;       /* store_loss_of_journal() */
     bool is_encrypted;           /* files cannot be mapped into memory */
     bool spreads_at_once;        /* local streams leave core 0 whatever the load */
     bool rotates;                /* they then keep moving from core to core */

@@ -78,7 +78,7 @@ struct log_readers {
     struct list reads;    /* store_read that wait for the log to wake, or for a span */
     struct list lookups;  /* find_job, likewise */
     struct list jobs;     /* read_job, find_job and read_span */
-    int64_t passed_first; /* see store_damage_passed() */
+    int64_t passed_first; /* see store_loss_passed() */
     int64_t passed_next;
 };
 
@@ -164,7 +164,9 @@ struct log_core {
     struct log_ahead ahead;
     uint64_t watched_group; /* core 0 only: the journal's group in flight at the last check */
     uint32_t watched_s;     /* likewise: for how long that has been the same */
-    _Atomic unsigned awaited_count;   /* openings for which a write waits; core 0 reads it */
+    _Atomic unsigned awaited_count; /* openings for which a write waits; core 0 reads it */
+    _Atomic uint64_t
+        restored_count; /* parts that openings have copied from the journal; likewise */
     struct metric_counter jobs_ended; /* of struct segment_job; likewise */
     uint64_t unreadable_quiet_ns;     /* no failed read is logged before this time */
     unsigned open_count;
@@ -256,7 +258,7 @@ struct store {
     _Atomic size_t keys_lent_bytes; /* see compact_keys_claim() */
     _Atomic size_t index_count;     /* entries of all indexes; see segment_index_limit() */
     uint64_t replayed_lsn_max;      /* of all logs, deleted ones too */
-    bool has_journal_loss;          /* loss.h */
+    uint64_t journal_loss;          /* loss.h */
     bool is_claimed;
     _Atomic bool is_draining;
     _Atomic bool is_behind_bucket;

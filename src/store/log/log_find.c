@@ -176,9 +176,10 @@ static enum err find_in_segment(struct find_job *job)
 }
 
 /* Where to begin in a segment. */
-static struct read_step step_of(const struct find_job *job, const struct index *index, int64_t base)
+static struct read_step step_of(const struct find_job *job, const struct index *index, int64_t base,
+                                bool has_times)
 {
-    uint32_t position = index_time_position(index, job->timestamp_ms);
+    uint32_t position = has_times ? index_time_position(index, job->timestamp_ms) : 0;
     if (job->start > base)
         position = MAX(position, index_position(index, base, job->start));
     return (struct read_step){position, position == 0 ? base : -1};
@@ -191,7 +192,7 @@ static struct read_step step_loaded(const struct find_job *job)
     if (job->window.is_index_partial)
         return (struct read_step){0, job->scope.base};
     if (job->index.timestamp_max_ms >= job->timestamp_ms)
-        return step_of(job, &job->index, job->scope.base);
+        return step_of(job, &job->index, job->scope.base, true);
     return (struct read_step){position, position == 0 ? job->scope.base : -1};
 }
 
@@ -268,7 +269,8 @@ static void segment_done(struct core *core, struct core_work *work)
         job->file = NULL;
     }
     if (segment && !job->has_index && (job->err == ERR_OK || job->err == ERR_NOT_FOUND))
-        read_index_install(job->log, segment, &job->index, job->index_to);
+        read_index_install(job->log, segment, &job->index, job->index_to,
+                           job->window.is_index_partial);
     index_deinit(&job->index);
     segment_file_unref(job->file);
     job->file = NULL;
@@ -301,7 +303,7 @@ static bool ask_segment(struct find_job *job, struct segment *segment)
     job->index_to = segment->index_from;
     job->window.at = job->window.size = 0;
     job->window.is_index_partial = false;
-    job->step = step_of(job, &segment->index, segment->base);
+    job->step = step_of(job, &segment->index, segment->base, !segment->has_unknown_times);
     if (segment->file) {
         atomic_fetch_add(&segment->file->file.refs, 1);
         job->file = segment->file;
@@ -331,8 +333,9 @@ static struct segment *segment_next(const struct find_job *job)
         /* Retention needs the whole index, even if memory has all records from the start on. */
         if ((job->is_loading ? next : end) <= job->start)
             continue;
-        if (segment->index_from == 0 &&
-            (job->is_loading || segment->index.timestamp_max_ms < job->timestamp_ms))
+        bool is_older =
+            !segment->has_unknown_times && segment->index.timestamp_max_ms < job->timestamp_ms;
+        if (segment->index_from == 0 && (job->is_loading || is_older))
             continue;
         return segment;
     }

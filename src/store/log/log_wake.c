@@ -194,6 +194,7 @@ static enum err restore_one(struct log_opening *opening, struct job_segment *seg
         if (err != ERR_OK)
             return err;
         done += part;
+        atomic_fetch_add_explicit(&opening->job.log->home->restored_count, 1, memory_order_relaxed);
     }
     return ERR_OK;
 }
@@ -454,14 +455,13 @@ void log_wake(struct store_log *log)
     segment_job_submit(job, wake_run, wake_done);
 }
 
-/* An opening that copies records from the journal may take long on a healthy disk. */
 void log_wake_for_write(struct store_log *log)
 {
     log_wake(log);
     if (log->state != LOG_WAKING)
         return;
     struct log_opening *opening = CONTAINER_OF(log->job, struct log_opening, job);
-    if (opening->is_awaited || opening->restore_count > 0)
+    if (opening->is_awaited)
         return;
     opening->is_awaited = true;
     atomic_fetch_add(&log->home->awaited_count, 1);

@@ -459,7 +459,7 @@ static void segment_run(struct core_work *work)
 /* --- back on the core --- */
 
 void read_index_install(struct store_log *log, struct segment *segment, struct index *older,
-                        uint32_t to)
+                        uint32_t to, bool has_unknown_times)
 {
     if (segment->index_from != to)
         return;
@@ -489,6 +489,7 @@ void read_index_install(struct store_log *log, struct segment *segment, struct i
     *newer = *older;
     index_init(older);
     segment->index_from = 0;
+    segment->has_unknown_times = has_unknown_times;
     segment_index_limit(log, segment);
 }
 
@@ -506,7 +507,7 @@ static void job_results(struct read_job *job)
     atomic_fetch_add(&job->file->file.refs, 1);
     segment_file_set(log, segment, job->file);
     if (job->is_indexed)
-        read_index_install(log, segment, &job->index, job->index_to);
+        read_index_install(log, segment, &job->index, job->index_to, job->window.is_index_partial);
 }
 
 static enum err chunk_take(struct read_job *job)

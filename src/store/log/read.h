@@ -11,7 +11,7 @@ NODISCARD bool read_scope_fill(struct store_log *log, const struct segment *segm
                                struct read_scope *out);
 /* The older part of a segment's index, [0, to), goes in front of what was added since. */
 void read_index_install(struct store_log *log, struct segment *segment, struct index *older,
-                        uint32_t to);
+                        uint32_t to, bool has_unknown_times);
 /* On a helper: a file for the path, with one reference. */
 NODISCARD enum err read_segment_open(struct os *os, const char *path, struct segment_file **out);
 /* --- read_tail.c --- */

@@ -173,6 +173,18 @@ enum err read_file_resync(struct read_window *window, const struct read_scope *s
 
 /* --- indexes --- */
 
+bool read_file_is_intact(struct read_window *window, const struct read_scope *scope,
+                         uint32_t position, uint32_t size)
+{
+    const uint8_t *bytes = NULL;
+    ssize_t got = read_file_get(window, position, size, &bytes);
+    if (got >= 0)
+        return read_file_check(scope, slice_make(bytes, (size_t)got));
+    window->error = 0;
+    window->size = 0;
+    return false;
+}
+
 static enum err walk(struct read_window *window, const struct read_scope *scope,
                      struct read_step step, uint32_t to, struct index *out)
 {
@@ -196,6 +208,7 @@ static enum err walk(struct read_window *window, const struct read_scope *scope,
         if (err != ERR_OK)
             break;
         before = step;
+        window->is_index_partial |= !read_file_is_intact(window, scope, step.position, header.size);
         err = index_add(out, scope->base, step.position, &header, scope->index_interval);
         step.position += header.size;
         step.expected = batch_last_offset(&header) + 1;

@@ -15,7 +15,7 @@ struct read_window {
     uint64_t at;
     uint32_t size;
     int error;             /* of the first failed read, with which all later ones fail too */
-    bool is_index_partial; /* read_file_index() has passed damage, whose times the index lacks */
+    bool is_index_partial; /* read_file_index() has passed a batch whose times are uncertain */
 };
 
 /* What is known of a segment, for the walk. */
@@ -57,3 +57,6 @@ void read_file_approach(struct read_window *window, const struct read_scope *sco
 /* The index of [0, to): from its files when they fit, else by a walk. */
 NODISCARD enum err read_file_index(struct read_window *window, const struct read_scope *scope,
                                    const char *path, uint32_t to, struct index *out);
+/* Whether the batch can be read and is good. A failed read does not affect later ones. */
+bool read_file_is_intact(struct read_window *window, const struct read_scope *scope,
+                         uint32_t position, uint32_t size);

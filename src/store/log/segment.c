@@ -122,6 +122,7 @@ void segment_index_clear(struct store_log *log, struct segment *segment)
 {
     (void)index_recount(log->store, &segment->index, 0);
     index_deinit(&segment->index);
+    segment->has_unknown_times = false;
 }
 
 void segment_remove(struct store_log *log, struct segment *segment)

@@ -43,6 +43,8 @@ struct segment {
     uint32_t index_from;           /* 0 if the index is complete */
     bool is_named;                 /* its directory entry is durable */
     bool is_dirty;                 /* written since the last sync */
+    bool has_unknown_times; /* its index was built past damage, and is neither saved nor used by
+                               time */
     bool is_sealed;
     bool is_cut; /* sealed, truncated to size, and its index files are written */
 };

@@ -161,7 +161,8 @@ static bool gap_time_find(struct os *os, const struct job_segment *segment, cons
     struct batch_header header = {0};
     int64_t max_ms = INT64_MIN;
     read_file_widen(&window, READ_SEEK_SIZE);
-    while ((err = read_file_header(&window, &scope, &step, &header)) == ERR_OK) {
+    while ((err = read_file_header(&window, &scope, &step, &header)) == ERR_OK &&
+           read_file_is_intact(&window, &scope, step.position, header.size)) {
         max_ms = MAX(max_ms, header.max_timestamp_ms);
         step = (struct read_step){step.position + header.size, batch_last_offset(&header) + 1};
     }
@@ -384,7 +385,7 @@ static void index_take(struct job_segment *into, const struct segment *segment, 
 {
     const struct index *index = &segment->index;
     uint32_t count = index->count - index->saved;
-    if (count == 0 || (count < count_min && !into->is_cut) ||
+    if (count == 0 || segment->has_unknown_times || (count < count_min && !into->is_cut) ||
         index_encode(index, index->saved, &into->entries.offsets, &into->entries.times) != ERR_OK)
         return;
     into->entry_count = count;
