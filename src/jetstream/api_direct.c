@@ -10,6 +10,7 @@
 #include "jetstream/gocompat/time.h"
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/publish/republish.h"
+#include "jetstream/stream/drain.h"
 #include "jetstream/stream/find.h"
 #include "jetstream/stream/loss.h"
 #include "jetstream/stream/mask.h"
@@ -18,10 +19,12 @@
 #include "lib/base/subject.h"
 #include "lib/base/units.h"
 
-#define LASTS_MAX   1024
-#define HELD_SIZE   ((size_t)256 << 10) /* bytes of a batch that share one confirmation */
-#define LINE_SIZE   64 /* of a protocol line without its subject, and a share of the final status */
-#define SOCKET_SIZE INT64_C(65536) /* bytes that the buffers of a socket take at once */
+#define LASTS_MAX    1024
+#define HELD_SIZE    ((size_t)256 << 10) /* bytes of a batch that share one confirmation */
+#define LINE_SIZE    64 /* of a protocol line without its subject, and a part of the last status */
+#define SOCKET_SIZE  INT64_C(65536)     /* bytes that the buffers of a socket take at once */
+#define BUSY_SIZE    ((size_t)64 << 10) /* bytes for a busy link after which a batch pauses */
+#define PAUSE_NS_MAX (250 * NS_PER_MS)
 
 /* State of a request with several responses. Allocated in the request's arena. */
 struct jetstream_direct {
@@ -45,6 +48,10 @@ struct jetstream_direct {
     uint8_t *held;
     size_t held_size;
     size_t held_capacity;
+    struct jetstream_request *request;
+    struct core_timer timer;
+    size_t busy_size;  /* sent to a busy link since the last pause */
+    uint64_t pause_ns; /* of the last pause; 0 if the link has not been busy since */
 };
 
 struct held {
@@ -75,10 +82,21 @@ static bool hold(struct jetstream_request *request, struct slice payload)
     return true;
 }
 
-static void send_held(struct jetstream_request *request)
+static void publish(struct jetstream_request *request, const struct bus_outbound_message *outbound)
 {
     struct jetstream_direct *direct = request->direct;
     struct bus *bus = request->js->bus;
+    bus->met_busy_link = false;
+    (void)bus->ops->publish(bus, outbound);
+    if (direct && bus->met_busy_link)
+        direct->busy_size += outbound->header.size + outbound->payload.size;
+    else if (direct)
+        direct->busy_size = direct->pause_ns = 0;
+}
+
+static void send_held(struct jetstream_request *request)
+{
+    struct jetstream_direct *direct = request->direct;
     struct bus_outbound_message outbound = {.account = request->account->number,
                                             .to = request->reply,
                                             .asker = request->asker,
@@ -89,7 +107,7 @@ static void send_held(struct jetstream_request *request)
         at += sizeof(held);
         outbound.header = slice_make(direct->held + at, held.header_size);
         outbound.payload = slice_make(direct->held + at + held.header_size, held.payload_size);
-        (void)bus->ops->publish(bus, &outbound);
+        publish(request, &outbound);
     }
     direct->held_size = 0;
 }
@@ -118,7 +136,6 @@ static void send_status(struct jetstream_request *request, const char *status)
 
 static void send_found(struct jetstream_request *request, const struct jetstream_read_result *found)
 {
-    struct bus *bus = request->js->bus;
     struct bus_outbound_message outbound = {
         .account = request->account->number,
         .to = request->reply,
@@ -128,7 +145,7 @@ static void send_found(struct jetstream_request *request, const struct jetstream
         .origin = request->origin,
     };
     if (!request->out.failed)
-        (void)bus->ops->publish(bus, &outbound);
+        publish(request, &outbound);
 }
 
 /* The status is valid as long as the request. */
@@ -342,12 +359,39 @@ static void held_confirmed(struct jetstream_request *request)
     jetstream_stream_request_retry(request);
 }
 
-/* Sends messages until the request is complete or has to wait for a read or a confirmation. */
+static void pause_end(struct core *core, struct core_timer *timer)
+{
+    struct jetstream_request *request =
+        CONTAINER_OF(timer, struct jetstream_direct, timer)->request;
+    jetstream_stream_request_retry(request);
+    jetstream_drain_release(request->js);
+}
+
+/* No notice reaches a batch, as one reaches a consumer. Its pauses grow while the link is busy. */
+static void pause_begin(struct jetstream_request *request)
+{
+    struct jetstream_direct *direct = request->direct;
+    struct core *core = request->js->core;
+    jetstream_filter_free(direct->filter);
+    direct->filter = NULL;
+    direct->request = request;
+    direct->busy_size = 0;
+    direct->pause_ns = MIN(MAX(2 * direct->pause_ns, NS_PER_MS), PAUSE_NS_MAX);
+    jetstream_drain_hold(request->js);
+    core_timer_init(&direct->timer, pause_end);
+    core_timer_set(core, &direct->timer, core_now_ns(core) + direct->pause_ns);
+}
+
+/* Sends messages until the request is complete or waits for a read, a confirmation or a link. */
 static void get_many(struct jetstream_request *request, struct jetstream_stream *stream)
 {
     struct jetstream_direct *direct = request->direct;
     struct jetstream_read_result found;
     while (!is_enough(direct)) {
+        if (direct->busy_size >= BUSY_SIZE && !request->js->is_draining) {
+            pause_begin(request);
+            return;
+        }
         if (direct->held_size >= HELD_SIZE) {
             jetstream_filter_free(direct->filter);
             direct->filter = NULL;

@@ -17,6 +17,7 @@
 #include "nats/delivery/bound.h"
 #include "nats/delivery/move.h"
 #include "nats/delivery/output.h"
+#include "nats/delivery/pace.h"
 #include "nats/delivery/queue_load.h"
 #include "nats/delivery/streams.h"
 #include "nats/evict.h"
@@ -94,7 +95,7 @@ static bool core_open(struct nats *nats, struct core *core)
         home->listeners[0] = true;
         home->listener_count = 1;
     }
-    if (!nats_peers_open(home))
+    if (!nats_pace_init(home) || !nats_peers_open(home))
         return false;
     if (home->config->is_least_loaded)
         home->loads = nats_queue_load_new(interest.budget, core_random(core));
@@ -116,6 +117,7 @@ static void core_close(struct nats_core *home)
     nats_queue_load_free(home->loads);
     nats_account_import_deinit(home);
     nats_output_deinit(home);
+    nats_pace_deinit(home);
     nats_deliver_deinit(home);
     nats_parcel_deinit(home);
     nats_announce_deinit(home);

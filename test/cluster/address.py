@@ -12,6 +12,7 @@ import placed
 import trio
 
 from lib import browser
+from lib import frozen_link
 from lib import jetstream
 from lib import leatd
 from lib import nats
@@ -84,6 +85,14 @@ class PathTest(Case):
                 pull = json.dumps({"batch": 1, "expires": 30 * 10**9, "idle_heartbeat": 10**9})
                 self.assertEqual(client.request(f"$JS.API.CONSUMER.MSG.NEXT.{name}.C", pull).status,
                                  "503")
+
+    def test_deliveries_wait_for_a_route(self):
+        self.start(cores=2, config=frozen_link.CONFIG, placement="spread")
+        near = self.client(1)
+        near.must("STREAM.CREATE.S", {"name": "S"})
+        leader = self.cluster.lead(self.cluster.leader("S"), placed.REGISTRY)
+        other = self.cluster.others(leader)[0]
+        frozen_link.check(self, self.client(leader), self.client(other), other)
 
     def test_accounts_and_imports(self):
         self.start(config=ACCOUNTS, cores=3, placement="spread")

@@ -3,6 +3,7 @@
 import contextlib
 import unittest
 
+from lib import frozen_link
 from lib import gateways
 from lib import jetstream
 from lib import nkey
@@ -56,6 +57,18 @@ class JetStreamTest(gateways.Case):
         client = self.user(node)
         create(client, "S", placement={"cluster": "R1"})
         self.use(client)
+
+    def test_deliveries_wait_for_a_gateway_and_for_a_leaf_behind_it(self):
+        (home,), (other,) = self.regions("L", "L", config=lambda node: (
+            enabled(node) + frozen_link.CONFIG))
+        near = self.user(home)
+        for server, is_push in ((other, False), (self.spoke(home.remote()), True),
+                                (self.spoke(other.remote()), True)):
+            create(near, "S", placement={"cluster": "R0"})
+            frozen_link.check(self, near, self.user(server), server, is_push)
+        create(near, "S", placement={"cluster": "R0"}, allow_direct=True)
+        frozen_link.check_batch(self, near, self.user(other), other)
+        self.assertEqual([node.get("/varz")["slow_consumers"] for node in (home, other)], [0, 0])
 
     def test_the_accounts_of_an_operator(self):
         nodes = gateways.nodes_of(self.regions("L", "L", config=lambda node: enabled(node) +

@@ -196,6 +196,22 @@ class Crowd(Case):
             self.assertEqual(prompt.message(), (b"MSG ticks 1 0", b""))
         self.assertIn("exceeds its share of 'memory' cid=", "".join(self.server.lines))
 
+    def test_deliveries_wait_for_their_client_but_not_for_an_observer(self):
+        writer, reader = (self.enterContext(jetstream.Client(self.server.nats_port)) for _ in "wr")
+        writer.must("STREAM.CREATE.LARGE", {"name": "LARGE"})
+        for _ in range(40):
+            writer.burst([("LARGE", bytes(200_000), ())] * 10)
+        writer.must("CONSUMER.DURABLE.CREATE.LARGE.C", {
+            "stream_name": "LARGE", "config": {"durable_name": "C", "ack_policy": "explicit"}})
+        observer = self.sleeper(b"_INBOX.>")
+        sid = reader.ask("$JS.API.CONSUMER.MSG.NEXT.LARGE.C", '{"batch":400}')
+        case.eventually(lambda: "slow client" in writer.must("CONSUMER.WHY.LARGE.C")["why"],
+                        30 * SLOWER)
+        for seq in range(1, 401):
+            self.assertEqual(reader.next(sid).reply.split(".")[-4], str(seq))
+        observer.close()
+        writer.must("STREAM.DELETE.LARGE")
+
     def test_ten_slow_subscribers_hold_up_only_themselves(self):
         self.check(10, 128)
 

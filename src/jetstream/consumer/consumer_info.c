@@ -31,11 +31,21 @@ void jetstream_consumer_state(struct jetstream_consumer *consumer, int64_t now_n
     };
 }
 
+static bool awaits_link(const struct jetstream_consumer *consumer, int64_t now_ns)
+{
+    return (consumer->hold == JETSTREAM_HOLD_FIT || consumer->hold == JETSTREAM_HOLD_RATE) &&
+           jetstream_consumer_busy_until(consumer, SLICE_NULL, now_ns) > 0;
+}
+
 void jetstream_consumer_explain(struct jetstream_consumer *consumer, int64_t now_ns,
                                 struct text *out)
 {
     const struct jetstream_consumer_config *config = consumer->config;
     const struct jetstream_push *push = &consumer->push;
+    if (awaits_link(consumer, now_ns)) {
+        text_add_text(out, "earlier deliveries wait for a slow client, or for the link to it");
+        return;
+    }
     switch (now_ns < consumer->pause_until_ns ? JETSTREAM_HOLD_PAUSED : consumer->hold) {
     case JETSTREAM_HOLD_NONE:
         text_add_text(out, "messages are being delivered");
@@ -109,6 +119,8 @@ const char *jetstream_consumer_remedy(struct jetstream_consumer *consumer, int64
         [JETSTREAM_HOLD_MEMORY] = "check the log for disk errors; otherwise give leatd more memory "
                                   "(--memory), or close connections",
     };
+    if (awaits_link(consumer, now_ns))
+        return "look for pending bytes in /connz, /routez and /gatewayz, and check the leaf links";
     size_t hold = now_ns < consumer->pause_until_ns ? JETSTREAM_HOLD_PAUSED : consumer->hold;
     return hold < COUNT_OF(fixes) ? fixes[hold] : NULL;
 }

@@ -153,10 +153,32 @@ void jetstream_consumer_pull_clear(struct jetstream_consumer *consumer)
         drop(consumer, pull_of(node));
     jetstream_consumer_pull_free(consumer, consumer->served);
     consumer->served = NULL;
+    jetstream_consumer_busy_clear(consumer);
+}
+
+bool jetstream_consumer_pull_has(const struct jetstream_consumer *consumer, uint64_t address)
+{
+    list_for_each (node, &consumer->requests)
+        if (jetstream_consumer_busy_address(pull_of(node)->reply.subject) == address)
+            return true;
+    return false;
+}
+
+/* Returns whether the request's address is paused, and then schedules the end of that. */
+static bool is_paused(struct jetstream_consumer *consumer, const struct jetstream_pull *request,
+                      int64_t now_ns)
+{
+    int64_t until_ns = consumer->busy
+                           ? jetstream_consumer_busy_until(consumer, request->reply.subject, now_ns)
+                           : 0;
+    if (until_ns > 0)
+        consumer->requests_ns = MIN(consumer->requests_ns, until_ns);
+    return until_ns > 0;
 }
 
 void jetstream_consumer_pull_shift(struct jetstream_consumer *consumer, int64_t delta_ns)
 {
+    jetstream_consumer_busy_clear(consumer); /* the notice of a lasting pause is repeated */
     list_for_each (node, &consumer->requests) {
         jetstream_consumer_shift_time(&pull_of(node)->expires_ns, delta_ns);
         jetstream_consumer_shift_time(&pull_of(node)->heartbeat_at_ns, delta_ns);
@@ -225,7 +247,9 @@ void jetstream_consumer_pull_poll(struct jetstream_consumer *consumer, bool is_e
             continue;
         }
         /* A no_wait request with an expiry waits for its first message only. */
-        if (is_end && request->no_wait &&
+        bool awaits_link =
+            is_paused(consumer, request, now_ns) && consumer->hold == JETSTREAM_HOLD_FIT;
+        if (is_end && request->no_wait && !awaits_link &&
             (request->expires_ns == JETSTREAM_NEVER_NS || request->delivered > 0)) {
             jetstream_consumer_event_status(consumer, request->reply, SLICE_NULL,
                                             "NATS/1.0 404 No Messages\r\n");
@@ -332,7 +356,8 @@ uint64_t jetstream_consumer_pull_plan_run(const struct jetstream_consumer *consu
     list_for_each (node, &consumer->requests) {
         const struct jetstream_pull *request = pull_of(node);
         if (request->bytes > 0 || now_ns >= request->expires_ns ||
-            out->to_count == COUNT_OF(out->to))
+            out->to_count == COUNT_OF(out->to) ||
+            jetstream_consumer_busy_until(consumer, request->reply.subject, now_ns) > 0)
             return out->to_count;
         if (out->to_count == 0)
             out->batch = (uint64_t)(request->batch + request->delivered);
@@ -377,9 +402,10 @@ bool jetstream_consumer_pull_take(struct jetstream_consumer *consumer, struct je
                                   int64_t now_ns, struct jetstream_step *out)
 {
     size_t passed = 0;
+    struct list *before = &consumer->requests; /* paused requests keep their places */
     /* A queued status that ends a request must be sent before the next message. */
     while (passed < consumer->request_count && list_empty(&consumer->events)) {
-        struct jetstream_pull *request = pull_of(consumer->requests.next);
+        struct jetstream_pull *request = pull_of(before->next);
         if (now_ns >= request->expires_ns) {
             end(consumer, request, "408 Request Timeout");
             continue;
@@ -391,6 +417,9 @@ bool jetstream_consumer_pull_take(struct jetstream_consumer *consumer, struct je
         enum fit fit = fit_pin(consumer, request);
         if (fit == FIT_NEVER) {
             end(consumer, request, "423 Nats-Wrong-Pin-Id");
+        } else if (is_paused(consumer, request, now_ns)) {
+            before = &request->node;
+            passed++;
         } else if (fit == FIT_LATER || fit_overflow(consumer, request, next) == FIT_LATER) {
             list_remove(&request->node);
             list_push_back(&consumer->requests, &request->node);

@@ -64,6 +64,11 @@ bool jetstream_consumer_push_allowed(struct jetstream_consumer *consumer,
                                      struct jetstream_next *next, int64_t now_ns)
 {
     struct jetstream_push *push = &consumer->push;
+    int64_t until_ns = jetstream_consumer_busy_until(consumer, SLICE_NULL, now_ns);
+    if (until_ns > 0) {
+        consumer->hold_until_ns = until_ns;
+        return false;
+    }
     if (consumer->config->rate_limit_bps == 0)
         return true;
     int64_t burst = consumer->stream->max_msg_size > 0

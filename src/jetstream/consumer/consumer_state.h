@@ -149,6 +149,7 @@ struct jetstream_consumer {
     int64_t pinned_ns;
     int64_t pin_until_ns;
     struct jetstream_push push;
+    struct jetstream_busy *busy; /* a chain; NULL if no address is paused */
 
     struct list events;                    /* of jetstream_event.node */
     struct jetstream_event *current_event; /* the event last returned; valid until the next step */
@@ -247,8 +248,20 @@ void jetstream_undo_dropping(struct jetstream_consumer *consumer,
                              const struct jetstream_unacked_message *message);
 void jetstream_undo_clear(struct jetstream_consumer *consumer);
 
+/* --- consumer_busy.c: paused addresses --- */
+
+/* Returns the hash by which a pause knows its address. */
+uint64_t jetstream_consumer_busy_address(struct slice to);
+/* Returns the end of the pauses of the address, or of any address if it is null; 0 if it has none.
+ */
+int64_t jetstream_consumer_busy_until(const struct jetstream_consumer *consumer, struct slice to,
+                                      int64_t now_ns);
+void jetstream_consumer_busy_clear(struct jetstream_consumer *consumer);
+
 /* --- consumer_pull.c: requests --- */
 
+/* Returns whether a request has this jetstream_consumer_busy_address(). */
+bool jetstream_consumer_pull_has(const struct jetstream_consumer *consumer, uint64_t address);
 /* Finds a request for the message, charges the message to it, and sets out->to and out->pin_id. */
 bool jetstream_consumer_pull_take(struct jetstream_consumer *consumer, struct jetstream_next *next,
                                   int64_t now_ns, struct jetstream_step *out);
@@ -288,7 +301,7 @@ void jetstream_consumer_pin_expire(struct jetstream_consumer *consumer, int64_t 
 /* --- consumer_push.c --- */
 
 void jetstream_consumer_push_start(struct jetstream_consumer *consumer, int64_t now_ns);
-/* Returns true if the rate limit allows the message now; otherwise sets hold_until_ns. */
+/* Returns true if no pause and no rate limit holds the message; otherwise sets hold_until_ns. */
 bool jetstream_consumer_push_allowed(struct jetstream_consumer *consumer,
                                      struct jetstream_next *next, int64_t now_ns);
 /* Updates the heartbeat timer and flow control after a message is sent. */

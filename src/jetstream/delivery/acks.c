@@ -6,6 +6,7 @@
 #include "jetstream/delivery/acks.h"
 
 #include "jetstream/config/request.h"
+#include "jetstream/consumer/consumer_busy.h"
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/stream/mask.h"
 #include "jetstream/stream/stream.h"
@@ -153,8 +154,7 @@ bool jetstream_acks_receive(struct bus_service *service, struct bus_message *mes
     struct jetstream_dispatcher *dispatcher = read_fast(account, message->subject, &delivery);
     if (!dispatcher)
         dispatcher = read_any(account, message->subject, &delivery);
-    if (!dispatcher ||
-        jetstream_consumer_config_of(dispatcher->consumer)->ack == JETSTREAM_ACK_NONE)
+    if (!dispatcher)
         return false;
     if (message->run_as.data &&
         !jetstream_mask_may_use(dispatcher->stream, dispatcher->consumer, message->run_as))
@@ -162,11 +162,17 @@ bool jetstream_acks_receive(struct bus_service *service, struct bus_message *mes
     struct slice payload = buf_range_slice(message->payload);
     struct slice body =
         slice_make(payload.data + message->header_size, payload.size - message->header_size);
-    if (message->reply.data && is_forgotten(dispatcher, &delivery, body))
+    int64_t now_ns = jetstream_dispatcher_now_ns(dispatcher);
+    if (body.size > strlen("+ACK") &&
+        jetstream_consumer_busy_notice(dispatcher->consumer, body, now_ns)) {
+        jetstream_dispatcher_wake(dispatcher);
+        return true;
+    }
+    if (jetstream_consumer_config_of(dispatcher->consumer)->ack == JETSTREAM_ACK_NONE ||
+        (message->reply.data && is_forgotten(dispatcher, &delivery, body)))
         return false;
     jetstream_consumer_ack(dispatcher->consumer, &delivery, body,
-                           (struct bus_reply){message->reply, message->asker},
-                           jetstream_dispatcher_now_ns(dispatcher));
+                           (struct bus_reply){message->reply, message->asker}, now_ns);
     jetstream_dispatcher_wake(dispatcher);
     return true;
 }

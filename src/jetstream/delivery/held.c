@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "jetstream/consumer/consumer_busy.h"
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/stream/state_store.h"
 #include "lib/base/shrinkable.h"
@@ -18,6 +19,18 @@ struct message {
     uint8_t bytes[];
 };
 
+static bool publish(struct jetstream_dispatcher *dispatcher,
+                    const struct bus_outbound_message *outbound)
+{
+    struct jetstream *js = dispatcher->stream->js;
+    js->bus->pause_token = 0;
+    bool is_taken = js->bus->ops->publish(js->bus, outbound);
+    if (js->bus->pause_token != 0)
+        jetstream_consumer_busy_wait(dispatcher->consumer, js->bus->pause_token, outbound->to,
+                                     jetstream_state_now_ns(js));
+    return is_taken;
+}
+
 /* After an error the deliveries are dropped. Clients notice the gap in the consumer's sequence, at
  * the latest in a heartbeat. */
 static void release(struct jetstream_barrier_wait *wait, enum err err)
@@ -25,11 +38,10 @@ static void release(struct jetstream_barrier_wait *wait, enum err err)
     struct jetstream_dispatcher *dispatcher =
         CONTAINER_OF(wait, struct jetstream_dispatcher, held.wait);
     struct jetstream_held *held = &dispatcher->held;
-    struct bus *bus = dispatcher->stream->js->bus;
     for (struct list *node; (node = list_pop_front(&held->messages));) {
         struct message *message = LIST_ENTRY(node, struct message, node);
         if (!err || !message->outbound.subject.data)
-            (void)bus->ops->publish(bus, &message->outbound);
+            (void)publish(dispatcher, &message->outbound);
         free(message);
     }
     budget_overhead_set(&held->size, 0);
@@ -106,9 +118,8 @@ bool jetstream_held_publish(struct jetstream_dispatcher *dispatcher,
                             const struct bus_outbound_message *outbound)
 {
     struct jetstream_held *held = &dispatcher->held;
-    struct bus *bus = dispatcher->stream->js->bus;
     if (!held->is_collecting)
-        return bus->ops->publish(bus, outbound);
+        return publish(dispatcher, outbound);
     size_t size = sizeof(struct message) + outbound->to.size + outbound->subject.size +
                   outbound->reply.size + outbound->header.size + outbound->payload.size;
     struct message *message = malloc(size);

@@ -300,4 +300,8 @@ struct bus {
     struct bus_observer *observer; /* optional; set by a service */
     /* Optional; receives the messages that are passed to this core, and may publish. */
     struct bus_service *receiver;
+    /* Set when a delivery begins or meets a pause (lib/bus/pause.h) on this core. The consumer can
+     * then stop at once. It clears this before it publishes. */
+    uint64_t pause_token;
+    bool met_busy_link; /* likewise, by any message of a service for a link with much output */
 };

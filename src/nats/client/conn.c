@@ -15,6 +15,7 @@
 #include "nats/delivery/gateways.h"
 #include "nats/delivery/move.h"
 #include "nats/delivery/output.h"
+#include "nats/delivery/pace.h"
 #include "nats/delivery/trace.h"
 #include "nats/report/closed.h"
 #include "nats/report/events.h"
@@ -350,6 +351,7 @@ static void conn_detach_all(struct nats_conn *conn)
     nats_connect_forget(conn);
     nats_fence_forget(conn);
     nats_output_forget(conn);
+    nats_pace_forget(conn);
     nats_stall_forget(conn);
     nats_stall_release(conn);
     nats_subs_end(conn);
@@ -419,6 +421,7 @@ void nats_conn_leaves(struct conn *conn)
     DCHECK(state->waits == 0);                        /* invariant 5 */
     home->nats->departure_count += !client->protocol; /* the others move before their login */
     nats_output_forget(state);
+    nats_pace_forget(state);
     nats_move_leave(state);
     nats_stall_release(state);
     core_timer_cancel(home->core, &client->timer);

@@ -15,6 +15,7 @@
 #include "nats/delivery/gateways.h"
 #include "nats/delivery/move.h"
 #include "nats/delivery/output.h"
+#include "nats/delivery/pace.h"
 #include "nats/delivery/share.h"
 #include "nats/delivery/trace.h"
 
@@ -170,15 +171,19 @@ static bool is_denied(const struct nats_sub *sub, const struct nats_message *mes
            (also.size > 0 && !security_permissions_deliver(permissions, also, queue));
 }
 
-static inline void note_delivery(struct nats_conn *taker, struct nats_message *message,
+static inline void note_delivery(const struct nats_sub *sub, struct nats_message *message,
                                  enum nats_output_level level)
 {
+    struct nats_conn *taker = sub->conn;
     if (message->reply.data && taker->replies)
         nats_replies_track(taker, message->reply);
     if (message->has_routed_reply && !taker->leaf)
         nats_gateways_remember(taker, message);
     if (taker->awaited)
         nats_answers_note(taker, message);
+    if (level == NATS_OUTPUT_FREE)
+        return;
+    nats_pace_sub(sub, message);
     if (level == NATS_OUTPUT_FULL) {
         message->met_full = true;
         if (message->publisher && message->publisher != taker)
@@ -202,7 +207,7 @@ static NOINLINE bool give_foreign(struct nats_sub *sub, struct nats_message *mes
         taker->next_ending = taker->home->endings;
         taker->home->endings = taker;
     }
-    note_delivery(taker, message, level);
+    note_delivery(sub, message, level);
     return true;
 }
 
@@ -243,7 +248,7 @@ static bool give(struct delivery *delivery, struct nats_sub *sub)
     write_message(delivery, taker->conn);
     taker->out_messages++;
     taker->out_bytes += body_of(delivery).size - 2;
-    note_delivery(taker, message, level);
+    note_delivery(sub, message, level);
     return true;
 }
 

@@ -22,6 +22,7 @@
 #include "lib/reactor/conn_backlog.h"
 #include "nats/delivery/describe.h"
 #include "nats/delivery/foreign.h"
+#include "nats/delivery/pace.h"
 
 enum mark { MARK_BUSY = 1, MARK_SLOW, MARK_FULL, MARK_CLOSED, MARK_NEEDED = 12, MARK_COUNT = 16 };
 
@@ -55,7 +56,7 @@ static size_t usual_full_size(const struct nats_conn *conn)
 
 static size_t usual_busy_size(const struct nats_conn *conn)
 {
-    return usual_full_size(conn) / 2;
+    return MIN(usual_full_size(conn) / 2, conn->leaf ? NATS_PACE_LINK_SIZE : SIZE_MAX);
 }
 
 static size_t small_size(const struct nats_conn *conn)

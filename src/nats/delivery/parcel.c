@@ -10,6 +10,7 @@
 #include "nats/delivery/bus.h"
 #include "nats/delivery/leaves.h"
 #include "nats/delivery/move.h"
+#include "nats/delivery/pace.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/queue.h"
 #include "nats/delivery/refusal.h"
@@ -46,6 +47,8 @@ struct nats_parcel {
     struct nats_conn *publisher; /* NULL: the server itself */
     struct nats_source *source;  /* NULL: no reader */
     uint32_t home;
+    uint32_t to;
+    size_t size; /* its part of nats_core.parcel_sizes */
     uint32_t count;
     uint32_t parked; /* of its messages, for connections that are on their way here */
     bool met_full;
@@ -153,6 +156,7 @@ static void parcel_returns(struct core *core, struct core_message *message)
     struct nats_parcel *parcel = CONTAINER_OF(message, struct nats_parcel, message);
     struct nats_core *home = nats_state_of(core);
     struct nats_conn *publisher = parcel->publisher;
+    home->parcel_sizes[parcel->to] -= parcel->size;
     if (publisher)
         nats_parcel_returned(publisher, parcel->met_full);
     if (parcel->source)
@@ -275,6 +279,7 @@ static struct nats_parcel *parcel_new(struct nats_core *home, const struct nats_
     parcel->publisher = publisher;
     parcel->source = source;
     parcel->count = 0;
+    parcel->size = 0;
     parcel->parked = 0;
     parcel->met_full = false;
     parcel->spread_serial = 0;
@@ -288,6 +293,7 @@ static struct nats_parcel *parcel_new(struct nats_core *home, const struct nats_
 static void parcel_send(struct nats_core *home, uint32_t to)
 {
     struct nats_parcel *parcel = home->parcels[to];
+    parcel->to = to;
     home->parcels[to] = NULL;
     home->parcels_open--;
     if (home->has_queue_rules)
@@ -319,6 +325,18 @@ static inline struct nats_parcel *parcel_open(struct nats_core *home, uint32_t t
         home->parcels_open += home->parcels[to] != NULL;
     }
     return home->parcels[to];
+}
+
+/* Returns whether the message is a delivery that no publisher's back-pressure covers. */
+static inline bool count_delivery(struct nats_core *home, uint32_t to,
+                                  const struct nats_message *message)
+{
+    if (!message || !message->to.data || message->publisher)
+        return false;
+    size_t size = message->reply.size + message->payload.size;
+    home->parcels[to]->size += size;
+    home->parcel_sizes[to] += size;
+    return true;
 }
 
 /* SLICE_NULL of a null group; data NULL and a size: out of memory. */
@@ -386,6 +404,8 @@ static inline bool add_message(struct nats_core *home, uint32_t to,
     entry->is_plain = !addressee.group.data;
     parcel->spread_serial = home->is_spreading && addressee.pass_tag == 0 ? home->spread_serial : 0;
     buf_ref(message->payload.buf);
+    if (count_delivery(home, to, message))
+        nats_pace_place(home, to, message);
     if (parcel->count == ENTRIES_MAX && !home->is_spreading) {
         nats_announce_flush(home);
         parcel_send(home, to);
@@ -429,6 +449,8 @@ bool nats_parcel_add_frames(struct nats_core *home, uint32_t to, const struct na
         entry->frames = parts[i];
         buf_ref(parts[i].range.buf);
     }
+    if (parcel)
+        (void)count_delivery(home, to, message);
     return parcel != NULL;
 }
 

@@ -113,7 +113,6 @@ struct nats_egress {
     /* Every core may read these. */
     struct metric_counter messages;
     struct metric_counter bytes;
-    struct metric_counter pending_size;
 };
 
 /* The state of the routes that all cores share. The arrays are indexed by place. */
@@ -121,7 +120,9 @@ struct nats_peers_output {
     /* The core that takes the frames for the peer. One store switches all cores, so the frames of a
      * client that changes cores at the same time keep their order. */
     _Atomic unsigned cores[INTEREST_CORES_MAX];
-    struct metric_counter full[INTEREST_CORES_MAX]; /* 1 while the route is full */
+    struct metric_counter full[INTEREST_CORES_MAX];    /* 1 while the route is full */
+    struct metric_counter pending[INTEREST_CORES_MAX]; /* bytes in the output of its connection */
+    struct metric_counter written[INTEREST_CORES_MAX]; /* bytes that were ever added to that */
     size_t pending_size_max;
     _Atomic uint64_t added_count; /* subscriptions that the cores have reported for the peers */
     /* The rest is for gateways. */

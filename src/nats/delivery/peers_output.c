@@ -116,6 +116,9 @@ static void put(const struct nats_peers *peers, struct nats_egress *egress,
         return;
     }
     (void)conn_write_shared(egress->conn, frames->range);
+    struct metric_counter *pending = &peers->output->pending[egress->place];
+    metric_add(pending, conn_output_size(egress->conn) - metric_get(pending));
+    metric_add(&peers->output->written[egress->place], frames->range.size);
     metric_add(&egress->messages, frames->messages);
     metric_add(&egress->bytes, frames->bytes);
 }

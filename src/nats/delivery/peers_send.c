@@ -10,6 +10,7 @@
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/gateways.h"
 #include "nats/delivery/leaves.h"
+#include "nats/delivery/pace.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/share.h"
 #include "nats/delivery/trace.h"
@@ -387,6 +388,8 @@ void nats_peers_send(struct nats_core *home, struct nats_message *message)
             text_clear(&link->groups);
         if (result == BUS_NOT_SENT)
             metric_add(&home->counters.dropped, 1);
+        else if (message->to.data || !message->publisher)
+            nats_pace_place(home, link->place, message);
         if (result != BUS_SENT_FULL)
             continue;
         message->met_full = true;

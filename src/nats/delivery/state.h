@@ -200,6 +200,10 @@ struct nats_core {
 
     struct list outputs; /* struct nats_output */
     struct core_timer output_timer;
+    struct map pauses; /* pace.c */
+    struct list pause_order;
+    struct core_timer pause_timer;
+    size_t *parcel_sizes; /* of this core's deliveries that are on their way to each core */
 
     struct buf *fill; /* text that several connections get */
     uint32_t fill_used;

@@ -304,6 +304,6 @@ void nats_gateway_report_metrics(const struct nats *nats, struct text *out)
         const struct nats_region *region = LIST_ENTRY(node, struct nats_region, node);
         if (is_reached(region))
             add_sample(out, "leat_nats_gateway_pending_bytes", region,
-                       (double)metric_get(&region->route->io.egress.pending_size));
+                       (double)nats_route_pending_size(region->route));
     }
 }

@@ -37,7 +37,7 @@ void nats_route_report_traffic_of(const struct nats_route *route, const char *pe
         JSON_FORMAT(w, "rtt", "\"%lluµs\"", (unsigned long long)(route->rtt_ns / NS_PER_US));
     nats_report_duration(w, "uptime", age_ns / NS_PER_S);
     nats_report_duration(w, "idle", idle_ns / NS_PER_S);
-    json_uint(w, pending_key, metric_get(&route->io.egress.pending_size));
+    json_uint(w, pending_key, nats_route_pending_size(route));
     json_uint(w, "in_msgs", traffic.in_messages);
     json_uint(w, "out_msgs", traffic.out_messages);
     json_uint(w, "in_bytes", traffic.in_bytes);
@@ -136,7 +136,7 @@ void nats_route_report_stats(const struct nats *nats, struct json_writer *w)
         json_string(w, "name", route->info.peer.name);
         nats_describe_traffic(w, "sent", traffic.out_messages, traffic.out_bytes);
         nats_describe_traffic(w, "received", traffic.in_messages, traffic.in_bytes);
-        json_uint(w, "pending", metric_get(&route->io.egress.pending_size));
+        json_uint(w, "pending", nats_route_pending_size(route));
         json_end(w);
     }
     json_end(w);

@@ -110,6 +110,7 @@ void nats_route_join(struct nats_route *route)
     route->joined_config = nats_config_ref(routes->config);
     route->io.egress.place = place;
     route->io.egress.is_gateway = nats_route_is_gateway(route) && route->is_solicited;
+    conn_carry_set_gauge(route->io.conn, &cluster->output.pending[place]);
     atomic_store(&cluster->output.cores[place], 0);
     atomic_store(&cluster->output.rtts_ns[place], UNKNOWN_RTT_NS);
     nats_peers_output_open(routes->home->peers, &route->io.egress);
@@ -460,7 +461,6 @@ struct nats_route *nats_route_new(struct nats_routes *routes, struct conn *conn,
     client_init(route);
     route->io.egress = (struct nats_egress){.conn = conn, .route_id = route->id};
     list_init(&route->io.egress.node);
-    conn_carry_set_gauge(conn, &route->io.egress.pending_size);
     arena_init(&route->info.arena, 0);
     map_init(&route->interest, core_random(home->core));
     route->interest_overhead.budget = reactor_budget(core_reactor(home->core));

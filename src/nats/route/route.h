@@ -233,6 +233,11 @@ struct nats_routes {
     struct nats_config *imports_config; /* a reference that keeps them */
 };
 
+static inline uint64_t nats_route_pending_size(const struct nats_route *route)
+{
+    return metric_get(&route->routes->home->peers->output->pending[route->place]);
+}
+
 static inline bool nats_route_is_gateway(const struct nats_route *route)
 {
     return route->routes->gateway_ops != NULL;
