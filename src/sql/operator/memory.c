@@ -28,6 +28,8 @@ static size_t kept_size(const struct operator_task *task)
             task->arena.size_total + task->group_arena.size_total;
     for (size_t i = 0; i < COUNT_OF(task->partitions); i++)
         size += task->partitions[i].count * sizeof(*task->partitions[i].list);
+    if (task->options.task_index == 0 && task->options.stage != OPERATOR_KEYED) /* once for all */
+        size += sizeof(*task->plan) + task->plan->arena.size_total;
     if (chain)
         size += sizeof(*chain) + chain->key.capacity + chain->value.capacity;
     for (size_t i = 0; chain && i < chain->node_count; i++) {
