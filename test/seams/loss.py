@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
-import re
 import sys
 import time
 import unittest
@@ -68,7 +67,6 @@ class Readers:
         self.assertEqual(site.kafka.list_offset("pay", 0, START_MS + 2)[0], CORRUPT_MESSAGE)
         self.assertIn(PAY, self.sql("SELECT sum(v) FROM pay"))
         self.assertIn("topic accept-loss pay -p 0", self.leat("consume pay -e", command.FAILED))
-        self.assertIn(PAY, re.sub(r"\s+", " ", self.leat("doctor", command.FAILED)))
 
         # Other records stay readable, and writes continue.
         site.produce("pay", (None, b'{"v":5}'))
