@@ -74,6 +74,7 @@ CALLS_ALLOWED = {
     ("src/lib/base/buf.c", "munmap"): "as mmap",
     ("src/lib/base/buf.c", "madvise"): "as mmap",
     ("src/server/main.c", "getenv"): "main hands the environment down as a callback",
+    ("src/lib/database/link.c", "getenv"): "libpq needs the file that OpenSSL would read",
     ("src/server/main.c", "fprintf"): "main alone speaks to the terminal",
     ("src/server/main.c", "printf"): "main alone speaks to the terminal",
     ("src/server/main.c", "fputs"): "main alone speaks to the terminal",

@@ -1,166 +1,24 @@
-"""Sinks into a real PostgreSQL on loopback, behind a proxy that loses and delays commits."""
+"""Sinks into a real PostgreSQL: values, keys, logins and faults."""
 # SPDX-License-Identifier: Apache-2.0
-import contextlib
 import datetime
 import decimal
 import os
 import pathlib
 import random
-import socket
-import socketserver
 import subprocess
 import tempfile
-import threading
 import unittest
 import unittest.mock
 
-import psycopg
-
 from lib import case
 from lib import leatd
-from lib import pki
-from lib import postgres_peers
-from lib import sinks
+from lib import postgres_sinks
 
-WAIT_S = sinks.WAIT_S
+WAIT_S = postgres_sinks.WAIT_S
 KILLS = int(os.environ.get("LEAT_KILLS", "5"))
-PASSWORD = "s3cret 'word'"
 
 
-class Relay(socketserver.BaseRequestHandler):
-    """`fate` decides each COMMIT: it passes, is dropped, loses its response, or arrives late."""
-
-    def handle(self):
-        proxy = self.server
-        self.is_muted = False
-        with socket.create_connection(("127.0.0.1", proxy.target)) as database:
-            for each in database, self.request:
-                each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            responses = threading.Thread(target=self.respond, args=(database,))
-            responses.start()
-            with contextlib.suppress(OSError):
-                self.forward(database)
-            with contextlib.suppress(OSError):
-                database.shutdown(socket.SHUT_WR)
-            responses.join()
-
-    def forward(self, database):
-        proxy = self.server
-        while data := self.request.recv(1 << 16):
-            if b"RETURNING batch" in data:
-                proxy.has_successor.set()
-            fate = proxy.fate() if data.endswith(b"COMMIT\0") else "passes"
-            if fate == "passes":
-                if not proxy.hangs:
-                    database.sendall(data)
-                continue
-            proxy.fates.append(fate)
-            self.is_muted = True
-            proxy.has_successor.clear()
-            self.request.shutdown(socket.SHUT_RDWR)
-            if fate == "late":
-                proxy.has_successor.wait(WAIT_S)
-            if fate != "dropped":
-                database.sendall(data)
-
-    def respond(self, database):
-        with contextlib.suppress(OSError):
-            while data := database.recv(1 << 16):
-                if not self.is_muted:
-                    self.request.sendall(data)
-            self.request.shutdown(socket.SHUT_RDWR)
-
-
-class Proxy(socketserver.ThreadingTCPServer):
-    daemon_threads = True
-
-    def __init__(self, target):
-        super().__init__(("127.0.0.1", leatd.free_port()), Relay)
-        self.target, self.has_successor = target, threading.Event()
-        self.reset()
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def reset(self):
-        self.fate, self.fates, self.hangs = lambda: "passes", [], False
-
-
-def secure(admin, folder):
-    """Turns TLS on, and makes the user leat give its password. Returns the CA's certificate."""
-    data = pathlib.Path(admin.execute("SHOW data_directory").fetchone()[0])
-    authority = pki.Authority(folder)
-    authority.sign("server")
-    for name in "server.crt", "server.key":
-        (data / name).write_bytes((folder / name).read_bytes())
-        os.chown(data / name, data.stat().st_uid, -1)
-        (data / name).chmod(0o600)
-    (data / "pg_hba.conf").write_text("host all postgres all trust\nhost all leat all md5\n")
-    admin.execute(f"CREATE USER leat PASSWORD $${PASSWORD}$$")
-    admin.execute("GRANT CREATE ON SCHEMA public TO leat")
-    admin.execute("ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO leat")
-    admin.execute("ALTER SYSTEM SET ssl = on")
-    admin.execute("SELECT pg_reload_conf()")
-    case.eventually(lambda: admin.execute("SHOW ssl").fetchone() == ("on",), WAIT_S)
-    return authority.certificate
-
-
-class PostgresCase(sinks.SinkCase):
-    @classmethod
-    def serve(cls, **options):
-        folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        port = cls.enterClassContext(postgres_peers.postgresql())
-        cls.admin = cls.enterClassContext(
-            psycopg.connect(host="127.0.0.1", port=port, user="postgres", autocommit=True))
-        authority = secure(cls.admin, folder)
-        cls.proxy = Proxy(port)
-        cls.addClassCleanup(cls.proxy.server_close)
-        cls.addClassCleanup(cls.proxy.shutdown)
-        (folder / "password").write_text(f"{PASSWORD}\n")
-        (folder / "pgpass").write_text(f"*:*:*:*:{PASSWORD}\n")
-        (folder / "pgpass").chmod(0o600)
-        login = f'password_file: "{folder}/password", users: "*"'
-        url = f"postgresql://leat@127.0.0.1:{port}/postgres"
-        proxied = url.replace(str(port), str(cls.proxy.server_address[1])) + "?sslmode=disable"
-        cls.settings = f"""endpoints {{ shop {{ url: "{proxied}", {login} }}
-            hasty {{ url: "{proxied}", {login}, timeout: "1s" }}
-            verified {{ url: "{url}", {login}, ca_file: "{authority}" }}
-            encrypted {{ url: "{url}?sslmode=require", {login} }}
-            untrusted {{ url: "{url}", {login} }}
-            bare {{ url: "{proxied}", users: "*" }}
-            theirs {{ url: "{proxied}", users: ops }} }}"""
-        # Each of these would make a connection fail that must succeed, or the reverse.
-        cls.enterClassContext(unittest.mock.patch.dict(os.environ, {
-            "PGSERVICE": "none", "PGOPTIONS": "-c default_transaction_read_only=on",
-            "PGPASSWORD": PASSWORD, "PGPASSFILE": f"{folder}/pgpass", "PGTZ": "Nowhere",
-            "PGSSLROOTCERT": str(authority)}))
-        super().serve(**options)
-
-    def setUp(self):
-        super().setUp()
-        self.proxy.reset()
-
-    def statement(self, select, more="", endpoint="shop", table=None):
-        return (f"SINK {self.name} INTO {table or self.topic} WITH (connector = 'postgres', "
-                f"endpoint = '{endpoint}'{more}) AS {select.replace('INPUT', self.topic)}")
-
-    def create(self, columns, select, **options):
-        if columns:
-            self.admin.execute(f"CREATE TABLE {self.topic} ({columns})")
-        self.rows("CREATE OR REPLACE " + self.statement(select, **options))
-        self.addCleanup(self.sql, f"DROP SINK {self.name}")
-
-    def refusal(self, select, **options):
-        answer = self.sql("CREATE " + self.statement(select, **options))
-        self.assertIsNotNone(answer.error, select)
-        return answer.error["message"]
-
-    def table(self, name=None):
-        return self.admin.execute(f"SELECT * FROM {name or self.topic} ORDER BY 1").fetchall()
-
-    def await_table(self, rows, name=None):
-        case.eventually_equal(lambda: self.table(name), list(rows), WAIT_S, 0.05)
-
-
-class RowsTest(PostgresCase):
+class RowsTest(postgres_sinks.PostgresCase):
     def test_values_keep_their_types_and_stay_values(self):
         text = "a\tb\\N\n\r\\.\n'); DROP TABLE x; -- \N{SNOWMAN}"
         self.send(self.topic, [(0, {"n": 1, "t": text, "j": {"a": [1, "\\"]}}),
@@ -193,7 +51,7 @@ class RowsTest(PostgresCase):
                               WAIT_S)
 
     def test_the_keys_of_tables_joins_and_ranks(self):
-        source = self.make_topic(1, name=f"s{self.topic}")
+        source = self.make_topic(1, {"retention.ms": "-1"}, f"s{self.topic}")
         self.rows(f"CREATE SOURCE {source} (id INT, n INT, PRIMARY KEY (id))")
         for select, first, then in (
                 ("SELECT id AS k, n FROM sINPUT WHERE n < 25", {1: 10, 2: 20}, {2: 20, 3: 5}),
@@ -241,16 +99,16 @@ class RowsTest(PostgresCase):
         self.await_status(state="running", lag=0)
         self.assertEqual(self.proxy.fates, ["lost"])
 
-    def test_a_refused_update_leaves_no_old_row(self):
+    def test_a_refused_update_keeps_the_old_row(self):
         self.put([1, 2])
         self.create("n int PRIMARY KEY, c int CHECK (c < 2)",
                     "SELECT n, count(*) AS c FROM INPUT GROUP BY n")
         self.await_table([(1, 1), (2, 1)])
         self.put([2, None])
-        self.await_table([(1, 1)])
         case.eventually_equal(
             lambda: self.sql(f'SELECT n, c FROM "{self.name}.dead" ORDER BY n').rows,
             [{"n": None, "c": 1}, {"n": 2, "c": 2}], WAIT_S)
+        self.assertEqual(self.table(), [(1, 1), (2, 1)])
 
     def test_a_row_that_cannot_be_sent_abandons_its_copy(self):
         self.send(self.topic, [(0, {"n": n, "t": "\0" * (n == 1500)}) for n in range(2000)])
@@ -259,6 +117,7 @@ class RowsTest(PostgresCase):
         self.await_table((n, "") for n in range(2000) if n != 1500)
 
     def test_unique_values_move_between_keys(self):
+        self.topic = self.make_topic(1, {"retention.ms": "-1"}, "moving")
         self.rows(f"CREATE SOURCE {self.topic} (id INT PRIMARY KEY, t TEXT)")
         self.send(self.topic, [(0, {"id": n, "t": t}) for n, t in enumerate("abcdefghi")])
         self.create("id int PRIMARY KEY, t varchar(1) UNIQUE", "SELECT id, t FROM INPUT")
@@ -286,8 +145,20 @@ class RowsTest(PostgresCase):
         self.assertEqual(found.fetchall(),
                          [("00:00:05", float(far), "ok") for far in ("-inf", "inf")])
 
+    def test_numbers_fit_integer_columns_and_extensions_refuse_rows(self):
+        self.admin.execute("CREATE EXTENSION hstore")
+        self.send(self.topic, [(0, {"n": n, "x": x, "tags": "oops" if n == 3 else "a=>1"})
+                               for n, x in enumerate((7.0, -2.5, 1e18, 1, 1e30))])
+        for select in "SELECT n, x, tags FROM INPUT", (
+                "SELECT n * 1.0 AS n, max(x) AS x, max(tags) AS tags FROM INPUT GROUP BY n * 1.0"):
+            self.create("n int PRIMARY KEY, x bigint, tags hstore", select)
+            self.await_table((n, x, '"a"=>"1"') for n, x in enumerate((7, -3, 10**18)))
+            self.await_letters("n", [(3,), (4,)])
+            self.rows(f"DROP SINK {self.name}")
+            self.admin.execute(f"DROP TABLE {self.topic}")
 
-class CreateTest(PostgresCase):
+
+class CreateTest(postgres_sinks.PostgresCase):
     def test_create_explains_what_does_not_fit(self):
         self.put([1])
         self.assertIn("has no table", self.refusal("SELECT n FROM INPUT"))
@@ -310,6 +181,36 @@ class CreateTest(PostgresCase):
         self.assertIn("same target", self.sql("CREATE OR REPLACE " + self.statement(
             "SELECT n AS c FROM INPUT", endpoint="hasty")).error["message"])
 
+    def test_create_refuses_a_table_that_cannot_work(self):
+        self.rows(f"CREATE SOURCE {self.topic} (n INT, at TIMESTAMP(3), d DECIMAL(9, 3))")
+        keyed = "SELECT {0}, max(n) AS c FROM INPUT GROUP BY {0}".format
+        for table, select, words, *options in (
+                ("UNLOGGED TABLE {} (n int)", "SELECT n FROM INPUT", "is UNLOGGED"),
+                ("TABLE {0} (n int) PARTITION BY LIST (n); CREATE UNLOGGED TABLE part "
+                 "PARTITION OF {0} DEFAULT", "SELECT n FROM INPUT", "part is UNLOGGED"),
+                ("TABLE {} (n int, name text NOT NULL)", "SELECT n FROM INPUT", "column name"),
+                ("TABLE {0} (n int); ALTER TABLE {0} ENABLE ROW LEVEL SECURITY",
+                 "SELECT n FROM INPUT", "row-level security"),
+                ("TABLE {} (n timestamptz)", "SELECT n FROM INPUT", "gives it numbers"),
+                ("TABLE {} (t bigint)", "SELECT _timestamp AS t FROM INPUT", "gives it times"),
+                ("TABLE {} (b int)", "SELECT n = 1 AS b FROM INPUT", "gives it booleans"),
+                ("TABLE {} (at timestamp(0) PRIMARY KEY, c int)", keyed("at"), "key column at"),
+                ("TABLE {} (d numeric(9, 2) PRIMARY KEY, c int)", keyed("d"), "key column d"),
+                ("TABLE {} (n int PRIMARY KEY, c int GENERATED ALWAYS AS IDENTITY)", keyed("n"),
+                 "can only be updated to DEFAULT"),
+                ("TABLE {0} (n int PRIMARY KEY, c int); REVOKE UPDATE ON {0} FROM leat",
+                 keyed("n"), "permission denied"),
+                ("TABLE {0} (n int PRIMARY KEY, c int); REVOKE DELETE ON {0} FROM leat",
+                 keyed("n"), "permission denied", ", on_delete = 'delete'"),
+                ("TABLE {} (n int PRIMARY KEY, c int NOT NULL)", keyed("n"), "c has NOT NULL",
+                 ", on_delete = 'clear'"),
+                ("TABLE {} (n int)", "SELECT n FROM INPUT", "'delete' or 'clear'",
+                 ", on_delete = 'x'")):
+            with self.subTest(table):
+                self.admin.execute(f"DROP TABLE IF EXISTS {self.topic}; CREATE "
+                                   + table.format(self.topic))
+                self.assertIn(words, self.refusal(select, more="".join(options)))
+
     def test_only_the_endpoint_decides_the_login_and_the_certificates(self):
         self.put([1])
         self.admin.execute(f"CREATE TABLE {self.topic} (n int)")
@@ -322,9 +223,14 @@ class CreateTest(PostgresCase):
             self.await_table([(1,)] * count)
             self.rows(f"DROP SINK {self.name}")
         self.assertNotIn("s3cret", self.server.log.read_text())
+        self.server.stop()
+        with unittest.mock.patch.dict(os.environ, {"SSL_CERT_FILE": str(self.authority)}):
+            self.server.start()
+        self.create(None, "SELECT n FROM INPUT", endpoint="untrusted")
+        self.await_table([(1,)] * 3)
 
 
-class FaultsTest(PostgresCase):
+class FaultsTest(postgres_sinks.PostgresCase):
     def test_an_outage_is_lag(self):
         self.put([0])
         self.create("n int", "SELECT n FROM INPUT", endpoint="hasty")
@@ -357,21 +263,53 @@ class FaultsTest(PostgresCase):
         self.rows(f"ALTER SINK {self.name} RESUME")
         self.await_table([(0,), (1,)])
 
-    def test_a_restored_database_pauses_the_sink(self):
-        mine = f"WHERE sink LIKE '{self.name}/%'"
-        self.put([0])
-        self.create("n int", "SELECT n FROM INPUT")
+    def test_a_slow_table_gets_its_backlog(self):
+        """The first statement would take longer than the endpoint allows."""
+        self.admin.execute(
+            f"CREATE TABLE {self.topic} (n int); CREATE FUNCTION slow() RETURNS trigger LANGUAGE "
+            "plpgsql AS $$ BEGIN PERFORM pg_sleep(0.005); RETURN NEW; END $$; CREATE TRIGGER slow "
+            f"BEFORE INSERT ON {self.topic} FOR EACH ROW EXECUTE FUNCTION slow()")
+        self.put(range(300))
+        self.create(None, "SELECT n FROM INPUT", endpoint="hasty")
+        self.await_table((n,) for n in range(300))
+
+    def grow(self, count):
+        """Writes the numbers below count in a batch each, and returns the ids of the batches."""
         batches = []
-        for count in 1, 2:
-            self.await_table((n,) for n in range(count))
-            self.await_status(lag=0)
-            batches += self.admin.execute(f"SELECT batch FROM leat_progress {mine}").fetchone()
-            if count == 2:
-                self.admin.execute(f"UPDATE leat_progress SET batch = {batches[0]} {mine}")
-            self.put([count])
+        for n in range(count):
+            self.put([n])
+            self.await_table((n,) for n in range(n + 1))
+            batches += self.admin.execute(
+                f"SELECT batch FROM leat_progress WHERE sink LIKE '{self.name}/%'").fetchone()
+        return batches
+
+    def rewind(self, batch, count):
+        self.admin.execute(f"DELETE FROM {self.topic} WHERE n >= {count}; UPDATE leat_progress "
+                           f"SET batch = {batch} WHERE sink LIKE '{self.name}/%'")
+
+    def test_lost_commits_are_written_again(self):
+        """The sink is idle, so it must notice the loss by itself."""
+        self.create("n int", "SELECT n FROM INPUT")
+        batches = [0, *self.grow(12)]
+        for count in 11, 3, 0:
+            self.rewind(batches[count], count)
+            if count < 11:
+                self.server.kill()
+                self.server.start()
+            self.await_table((n,) for n in range(12))
+            self.await_status(state="running", lag=0, records_out=12)
+
+    def test_a_database_beyond_the_history_pauses_the_sink(self):
+        self.create("n int", "SELECT n FROM INPUT")
+        batches = self.grow(2)
+        self.rewind(5, 2)
+        self.put([2])
         self.await_reason("paused", f"set that batch to {batches[1]}")
+        self.admin.execute(f"DELETE FROM leat_progress WHERE sink LIKE '{self.name}/%'")
+        self.rows(f"ALTER SINK {self.name} RESUME")
+        self.await_reason("paused", "has no row for the sink")
         self.assertEqual(self.table(), [(0,), (1,)])
-        self.admin.execute(f"UPDATE leat_progress SET batch = {batches[1]} {mine}")
+        self.admin.execute(f"TRUNCATE {self.topic}")
         self.rows(f"ALTER SINK {self.name} RESUME")
         self.await_table([(0,), (1,), (2,)])
 

@@ -102,6 +102,19 @@ class RetentionTest(pipelines.PipelineCase):
         self.refused('CREATE SOURCE "AGED" (n INT PRIMARY KEY)', 400, "edit AGED --max-age 0")
         self.rows('CREATE SOURCE "KV_aged" (n INT PRIMARY KEY)')
 
+    def test_a_dead_letter_of_an_old_record_gets_its_whole_retention(self):
+        self.make_topic(settings={"retention.ms": "-1"}, name="mixed")
+        self.view("timed",
+                  "SELECT count(*) FROM TUMBLE(mixed, _timestamp, 1) GROUP BY window_start")
+        self.rows("ALTER MATERIALIZED VIEW timed PAUSE")
+        self.run_command(f"leat topic config timed.dead retention.ms={DAY_MS}")
+        self.rows("ALTER MATERIALIZED VIEW timed RESUME")
+        start = ago(0)
+        self.append("mixed", 0, [{}], start)
+        self.until("timed", records_in=1)
+        self.append("mixed", 0, [{}], ago(30))
+        self.becomes(f'SELECT count(*) FROM "timed.dead" WHERE _timestamp >= {start}', [(1,)])
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -8,7 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/units.h"
 #include "lib/database/table.h"
+#include "lib/os/os.h"
 
 /* The server's time limits free the progress if this process freezes while it has the lock. A
  * commit must be durable, because the batch is forgotten afterwards. Deferred constraints would
@@ -21,11 +23,16 @@
 #define PROGRESS_CREATE_SQL                                                                        \
     "CREATE TABLE IF NOT EXISTS %s"                                                                \
     " (sink text PRIMARY KEY, batch bigint NOT NULL, refused json NOT NULL)"
+/* A row that the statement has inserted has no xmax. */
 #define PROGRESS_LOCK_SQL                                                                          \
     "INSERT INTO %s AS p (sink, batch, refused) VALUES ($1, 0, '[]') ON CONFLICT (sink)"           \
-    " DO UPDATE SET batch = p.batch RETURNING batch, refused"
+    " DO UPDATE SET batch = p.batch RETURNING batch, refused, xmax = 0"
 #define PROGRESS_STORE_SQL "UPDATE %s SET batch = $2, refused = $3 WHERE sink = $1"
 #define COPY_PIECE_ROWS    512
+/* A statement takes more rows while it needs less than a small part of the time limit. */
+#define STATEMENT_ROWS_FIRST 256
+#define STATEMENT_ROWS_MAX   16384
+#define STATEMENT_GROWTH     4
 
 struct session {
     struct database_session base;
@@ -33,7 +40,9 @@ struct session {
     const struct database_target *target;
     struct database_table table;
     struct database_table_statement statement;
-    struct text refused; /* of the progress */
+    struct text entries; /* of the progress */
+    size_t statement_rows;
+    bool is_in_transaction;
     bool has_savepoint;
 };
 
@@ -53,27 +62,21 @@ static enum err sql_run(struct session *session, const char *const *parameters, 
                         struct diag *diag)
 {
     const struct text *sql = &session->statement.sql;
-    const struct database_link_request request = {
-        .sql = sql->data, .parameters = parameters, .parameter_count = count};
-    return sql->failed ? ERR_NO_MEMORY : database_link_run(&session->link, &request, diag);
+    return sql->failed ? ERR_NO_MEMORY
+                       : database_link_query(&session->link, sql->data, parameters, count, diag);
 }
 
 static enum err text_run(struct session *session, const char *sql, struct diag *diag)
 {
-    return database_link_run(&session->link, &(struct database_link_request){.sql = sql}, diag);
+    return database_link_query(&session->link, sql, NULL, 0, diag);
 }
 
 /* Ends the transaction after any error. Only a write may blame a row. */
-static enum err session_fail(struct session *session, enum err err, struct diag *diag)
+static enum err session_fail(struct session *session, enum err err)
 {
-    if (err == ERR_NO_MEMORY)
-        diag_set(diag, "The server is low on memory.");
-    if (err == ERR_CORRUPT)
-        diag_set(diag,
-                 "The saved rows or their progress in " DATABASE_PROGRESS_TABLE " are damaged.");
     database_link_disconnect(&session->link);
     database_table_statement_deinit(&session->statement);
-    return err == ERR_RECORD_INVALID ? ERR_AGAIN : err;
+    return database_is_refusal(err) ? ERR_AGAIN : err;
 }
 
 static enum err transaction_begin(struct session *session, struct diag *diag)
@@ -96,12 +99,18 @@ static enum err progress_lock(struct session *session, struct database_progress 
     text_add_format(sql_begin(session), PROGRESS_LOCK_SQL, session->table.progress);
     if (err || (err = sql_run(session, &session->target->sink, 1, diag)))
         return err;
-    text_deinit(&session->refused);
-    text_add_text(&session->refused, database_link_value(&session->link, 0, 1));
-    out->refused = text_slice(&session->refused);
+    text_deinit(&session->entries);
+    text_add_text(&session->entries, database_link_value(&session->link, 0, 1));
+    out->entries = text_slice(&session->entries);
     if (!text_parse_i64(slice_text(database_link_value(&session->link, 0, 0)), &out->batch))
         return ERR_CORRUPT;
-    return session->refused.failed ? ERR_NO_MEMORY : ERR_OK;
+    out->is_missing = database_link_is_true(&session->link, 0, 2);
+    if (out->is_missing && session->table.shows_any_row) {
+        text_add_format(sql_begin(session), "SELECT FROM %s LIMIT 1", session->table.name);
+        err = sql_run(session, NULL, 0, diag);
+        out->is_missing = err || database_link_row_count(&session->link) > 0;
+    }
+    return session->entries.failed ? ERR_NO_MEMORY : err;
 }
 
 static enum err session_begin(struct database_session *base, const struct database_target *target,
@@ -110,17 +119,27 @@ static enum err session_begin(struct database_session *base, const struct databa
     struct session *session = session_of(base);
     bool was_connected = session->link.conn != NULL;
     session->target = target;
+    session->is_in_transaction = true;
     session->has_savepoint = false;
     enum err err = transaction_begin(session, diag);
     /* The server or a proxy may have closed the idle connection, so try a new one at once. */
     if (err == ERR_OFFLINE && was_connected)
         err = transaction_begin(session, diag);
     if (!err)
-        err = database_table_describe(&session->table, &session->link, target, diag);
+        err = database_table_find(&session->table, &session->link, target, diag);
     if (!err)
         err = progress_lock(session, out, diag);
-    return err ? session_fail(session, err, diag) : ERR_OK;
+    return err ? session_fail(session, err) : ERR_OK;
 }
+
+static enum err session_describe(struct database_session *base, struct diag *diag)
+{
+    struct session *session = session_of(base);
+    enum err err = database_table_describe(&session->table, &session->link, session->target, diag);
+    return err ? session_fail(session, err) : ERR_OK;
+}
+
+/* --- writing ---------------------------------------------------------------------------------- */
 
 /* The rows of a statement that are not built yet. */
 struct writing {
@@ -135,7 +154,7 @@ static enum err piece_build(struct writing *writing, struct database_link_reques
     struct database_table_rows piece = writing->rest;
     piece.count =
         session->table.key_count ? piece.count : MIN(piece.count, (size_t)COPY_PIECE_ROWS);
-    writing->rest.list += piece.count;
+    writing->rest.list = piece.count > 0 ? &piece.list[piece.count] : NULL;
     writing->rest.count -= piece.count;
     enum err err = database_table_build(&session->table, &piece, &session->statement, out);
     if (err == ERR_RECORD_INVALID)
@@ -164,23 +183,154 @@ static enum err rows_run(struct session *session, const struct database_table_ro
     return err ? err : database_link_run(&session->link, &request, diag);
 }
 
+/* Two keys that became equal would share a row, and the deletion of one would remove the other. */
+static enum err rounding_check(struct session *session, struct database_table_rows rows,
+                               struct diag *diag)
+{
+    uint64_t index;
+    rows.verb = DATABASE_TABLE_FIND_ROUNDING;
+    enum err err = rows_run(session, &rows, diag);
+    if (err || database_link_row_count(&session->link) == 0)
+        return err;
+    if (!text_parse_u64(slice_text(database_link_value(&session->link, 0, 0)), &index) ||
+        index >= session->table.column_count || !session->table.columns[index].rounded_type)
+        return ERR_CORRUPT;
+    diag_set(diag, "The key column %s of %s has the type %s, which would round or cut the key.",
+             session->table.columns[index].name, session->target->table,
+             session->table.columns[index].rounded_type);
+    return ERR_RECORD_INVALID;
+}
+
+/* Runs one statement, and adapts the size of the next to the speed of the table. */
+static enum err statement_run(struct session *session, const struct database_table_rows *rows,
+                              struct diag *diag)
+{
+    struct os *os = session->link.lib->os;
+    uint64_t limit_ns = session->target->endpoint->timeout_ms * NS_PER_MS;
+    uint64_t start_ns = os->ops->mono_ns(os);
+    enum err err = session->table.has_rounded_key ? rounding_check(session, *rows, diag) : ERR_OK;
+    if (!err)
+        err = rows_run(session, rows, diag);
+    uint64_t taken_ns = os->ops->mono_ns(os) - start_ns;
+    if (err == ERR_TIMEOUT || taken_ns > limit_ns / 2)
+        session->statement_rows = MAX(rows->count / STATEMENT_GROWTH, (size_t)1);
+    else if (!err && rows->count == session->statement_rows &&
+             taken_ns * STATEMENT_GROWTH < limit_ns / 4)
+        session->statement_rows = MIN(rows->count * STATEMENT_GROWTH, (size_t)STATEMENT_ROWS_MAX);
+    return err;
+}
+
+static bool has_column(const struct database_table *table, const char *name)
+{
+    for (size_t i = 0; i < table->column_count; i++)
+        if (strcmp(table->columns[i].plain_name, name) == 0)
+            return true;
+    return false;
+}
+
+/* Decides whether the row is really at fault. It is not if the constraint concerns columns that
+ * someone else writes, or if only the sink's way to delete it has failed. */
+static enum err refusal_judge(struct session *session, enum database_table_verb verb, enum err err,
+                              struct diag *diag)
+{
+    const struct database_table *table = &session->table;
+    const struct database_link_fault fault = session->link.fault;
+    enum err failure = text_run(session, "ROLLBACK TO leat", diag);
+    bool may_pass = verb == DATABASE_TABLE_CLEAR && strncmp(fault.state, "23", 2) == 0;
+    if (!failure && table->further_column && fault.constraint[0] && !may_pass &&
+        strcmp(fault.state, "23514") == 0)
+        failure =
+            database_table_checks_further(table, &session->link, fault.constraint, &may_pass, diag);
+    if (failure)
+        return session_fail(session, failure);
+    if (table->key_count == 0) /* the other row stays, because this sink changes none */
+        return err == ERR_EXISTS ? ERR_RECORD_INVALID : may_pass ? ERR_NOT_FOUND : err;
+    if (verb == DATABASE_TABLE_WRITE && strcmp(fault.state, "23502") == 0 &&
+        table->further_column && !has_column(table, fault.column)) {
+        const struct diag cause = *diag;
+        diag_set(diag, "The table %s has no row with this key, and the sink cannot insert one. %s",
+                 session->target->table, cause.text);
+        may_pass = true;
+    }
+    return may_pass ? ERR_NOT_FOUND : err;
+}
+
+/* Chooses between deleting and clearing. */
+static enum err deletion_choose(const struct session *session, enum database_table_verb *out,
+                                struct diag *diag)
+{
+    const struct database_table *table = &session->table;
+    enum database_on_delete on_delete = session->target->on_delete;
+    const char *stuck = NULL;
+    *out = on_delete == DATABASE_ON_DELETE_DELETE ||
+                   (on_delete == DATABASE_ON_DELETE_SAFE && !table->further_column)
+               ? DATABASE_TABLE_DELETE
+               : DATABASE_TABLE_CLEAR;
+    for (size_t i = 0; i < table->column_count; i++) {
+        const struct database_table_column *column = &table->columns[i];
+        stuck =
+            !column->is_key && column->is_required && !column->has_default ? column->name : stuck;
+    }
+    if (*out == DATABASE_TABLE_DELETE || (!stuck && table->column_count > table->key_count))
+        return ERR_OK;
+    diag_set(diag,
+             "The query has deleted a row, which the sink cannot clear in %s: %s%s. To delete such "
+             "rows with all their columns, replace the sink with on_delete = 'delete'. Then resume "
+             "it.",
+             session->target->table, stuck ? stuck : "it writes only the key",
+             stuck ? " has NOT NULL and no default" : "");
+    return ERR_UNSUPPORTED;
+}
+
+/* Each write has a savepoint of its own. A release has a second one around that, for undo. */
+static enum err write_begin(struct session *session, enum database_action action,
+                            enum database_table_verb *out, struct diag *diag)
+{
+    bool releases = action == DATABASE_RELEASE, may_release = false;
+    *out = releases ? DATABASE_TABLE_RELEASE : DATABASE_TABLE_WRITE;
+    enum err err = action == DATABASE_DELETE ? deletion_choose(session, out, diag) : ERR_OK;
+    text_add_format(sql_begin(session), "%s%sSAVEPOINT leat",
+                    session->has_savepoint ? "RELEASE leat; " : "",
+                    releases ? "SAVEPOINT released; " : "");
+    session->has_savepoint = true;
+    if (!err)
+        err = sql_run(session, NULL, 0, diag);
+    if (!err && releases)
+        err = database_table_may_release(&session->table, &session->link, &may_release, diag);
+    if (err)
+        return session_fail(session, err);
+    return releases && !may_release ? ERR_RECORD_INVALID : ERR_OK;
+}
+
 static enum err session_write(struct database_session *base, enum database_action action,
                               const struct slice *rows, size_t count, struct diag *diag)
 {
     struct session *session = session_of(base);
-    size_t count_max = database_table_rows_max(&session->table);
-    enum err err = text_run(
-        session, session->has_savepoint ? "RELEASE leat; SAVEPOINT leat" : "SAVEPOINT leat", diag);
-    session->has_savepoint = true;
-    for (size_t first = 0; !err && first < count; first += MIN(count - first, count_max))
-        err = rows_run(
-            session,
-            &(struct database_table_rows){action, rows + first, MIN(count - first, count_max)},
-            diag);
-    if (err == ERR_RECORD_INVALID && !(err = text_run(session, "ROLLBACK TO leat", diag)))
-        return ERR_RECORD_INVALID;
-    return err ? session_fail(session, err, diag) : ERR_OK;
+    struct database_table_rows part = {.list = rows};
+    enum err err = write_begin(session, action, &part.verb, diag);
+    if (err)
+        return err;
+    for (size_t first = 0;; part.list = &rows[first]) {
+        part.count = MIN(count - first, session->statement_rows);
+        err = statement_run(session, &part, diag);
+        first += part.count;
+        if (err || first == count)
+            break;
+    }
+    if (database_is_refusal(err))
+        return refusal_judge(session, part.verb, err, diag);
+    return err ? session_fail(session, err) : ERR_OK;
 }
+
+static enum err session_undo(struct database_session *base, struct diag *diag)
+{
+    struct session *session = session_of(base);
+    session->has_savepoint = false;
+    enum err err = text_run(session, "ROLLBACK TO released; RELEASE released", diag);
+    return err ? session_fail(session, err) : ERR_OK;
+}
+
+/* --- ending ----------------------------------------------------------------------------------- */
 
 static enum err session_commit(struct database_session *base,
                                const struct database_progress *progress, struct diag *diag)
@@ -188,24 +338,26 @@ static enum err session_commit(struct database_session *base,
     struct session *session = session_of(base);
     char batch[24];
     (void)snprintf(batch, sizeof(batch), "%" PRId64, progress->batch);
-    text_clear(&session->refused);
-    text_add(&session->refused, progress->refused);
-    const char *const parameters[] = {session->target->sink, batch, session->refused.data};
+    text_clear(&session->entries);
+    text_add(&session->entries, progress->entries);
+    const char *const parameters[] = {session->target->sink, batch, session->entries.data};
     text_add_format(sql_begin(session), PROGRESS_STORE_SQL, session->table.progress);
-    enum err err = session->refused.failed
+    enum err err = session->entries.failed
                        ? ERR_NO_MEMORY
                        : sql_run(session, parameters, COUNT_OF(parameters), diag);
     if (!err)
         err = text_run(session, "COMMIT", diag);
+    session->is_in_transaction = false;
     database_table_statement_deinit(&session->statement);
-    return err ? session_fail(session, err, diag) : ERR_OK;
+    return err ? session_fail(session, err) : ERR_OK;
 }
 
 static void session_rollback(struct database_session *base)
 {
     struct session *session = session_of(base);
-    if (session->link.conn && text_run(session, "ROLLBACK", NULL))
+    if (session->is_in_transaction && session->link.conn && text_run(session, "ROLLBACK", NULL))
         database_link_disconnect(&session->link);
+    session->is_in_transaction = false;
     database_table_statement_deinit(&session->statement);
 }
 
@@ -219,20 +371,21 @@ static void session_close(struct database_session *base)
     struct session *session = session_of(base);
     database_link_deinit(&session->link);
     database_table_statement_deinit(&session->statement);
-    arena_deinit(&session->table.arena);
-    text_deinit(&session->refused);
+    database_table_deinit(&session->table);
+    text_deinit(&session->entries);
     free(session);
 }
 
 static struct database_session *session_open(struct database *database)
 {
-    static const struct database_session_ops ops = {session_begin,  session_write,
-                                                    session_commit, session_rollback,
-                                                    session_cancel, session_close};
+    static const struct database_session_ops ops = {
+        session_begin,  session_describe, session_write,  session_undo,
+        session_commit, session_rollback, session_cancel, session_close};
     struct session *session = calloc(1, sizeof(*session));
     if (!session)
         return NULL;
     session->base.ops = &ops;
+    session->statement_rows = STATEMENT_ROWS_FIRST;
     if (database_link_init(&session->link,
                            CONTAINER_OF(database, struct database_link_library, database)))
         return &session->base;

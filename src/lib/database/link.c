@@ -4,6 +4,7 @@
 
 #include <dlfcn.h>
 #include <openssl/x509.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 
@@ -125,6 +126,13 @@ static void notice_drop(void *arg, const char *message)
 {
 }
 
+/* Returns the system's certificates, which OpenSSL lets the environment name. */
+static const char *certificates_find(void)
+{
+    const char *path = getenv(X509_get_default_cert_file_env());
+    return path && *path ? path : X509_get_default_cert_file();
+}
+
 /* The URL overrides the options before it, and the settings allow only sslmode in it. With a file
  * of certificates, libpq verifies the server in every mode. */
 static PGconn *connect_start(const struct database_link *link)
@@ -133,7 +141,7 @@ static PGconn *connect_start(const struct database_link *link)
     const char *url = (const char *)endpoint->url.data;
     const char *trusted = endpoint->ca_file.data            ? (const char *)endpoint->ca_file.data
                           : strstr(url, "?sslmode=require") ? NO_FILE
-                                                            : X509_get_default_cert_file();
+                                                            : certificates_find();
     const char *const options[][2] = {{"sslmode", "verify-full"},
                                       {"dbname", url},
                                       {"password", (const char *)endpoint->password.data},
@@ -230,33 +238,61 @@ static bool is_among(const char *state, const char *const *prefixes)
     return *prefixes != NULL;
 }
 
-/* Classifies an SQLSTATE. A row is at fault for a key that a statement has twice (21), a value
- * (22), a constraint (23), the syntax of a value such as a tsquery, a view's check (44) and the
- * size of an index entry. A trigger's RAISE also refuses the row, unless its SQLSTATE denotes a
- * temporary error. */
-static enum err state_classify(const char *state, const char *function)
+/* Classifies an SQLSTATE.
+ *
+ * A row may be stored later if it is refused for a foreign key (23001, 23503) or for a missing
+ * partition, if a trigger's lookup fails (P0002, P0003), or if a function fails for an
+ * unknown reason (27, 2F, 38, 39).
+ *
+ * It is at fault for a key that a statement has twice (21), a value (22), another constraint (23),
+ * the syntax of a value such as a tsquery (42601) or of an extension's type (XX000), a view's check
+ * (44) and the size of an index entry (54000). A trigger's RAISE or ASSERT also refuses the row,
+ * unless its SQLSTATE denotes a temporary error. */
+static enum err state_classify(const struct database_link_fault *fault, const char *function)
 {
-    static const char *const of_rows[] = {"21", "22", "23", "42601", "44", "54000", "P0001", NULL};
+    static const char *const taken[] = {"23505", "23P01", NULL};
+    static const char *const lacking[] = {"23001", "23503", "P0002", "P0003", "27",
+                                          "2F",    "38",    "39",    NULL};
+    static const char *const of_rows[] = {"21",    "22", "23",    "42601", "44",
+                                          "54000", "P0", "XX000", NULL};
     static const char *const passing[] = {"08", "40", "53", "55", "57", "58", NULL};
-    bool is_raised = function && strcmp(function, "exec_stmt_raise") == 0;
+    const char *state = fault->state;
+    bool is_raised = strcmp(function, "exec_stmt_raise") == 0;
+    if (is_among(state, taken))
+        return ERR_EXISTS;
+    if (is_among(state, lacking) || strcmp(function, "ExecFindPartition") == 0)
+        return ERR_NOT_FOUND;
     if (is_among(state, of_rows) || (is_raised && !is_among(state, passing)))
         return ERR_RECORD_INVALID;
-    return is_among(state, (const char *const[]){"42", "3F", NULL}) ? ERR_INVALID : ERR_AGAIN;
+    if (strcmp(state, "57014") == 0)
+        return ERR_TIMEOUT;
+    return is_among(state, (const char *const[]){"0A", "3F", "42", NULL}) ? ERR_INVALID : ERR_AGAIN;
+}
+
+static const char *field_of(const struct database_link *link, const PGresult *result, int code)
+{
+    const char *field = link->lib->PQresultErrorField(result, code);
+    return field ? field : "";
 }
 
 /* Returns ERR_OFFLINE if the error comes from libpq rather than from the server. */
-static enum err response_describe(const struct database_link *link, const PGresult *result,
+static enum err response_describe(struct database_link *link, const PGresult *result,
                                   struct diag *diag)
 {
-    const char *state = link->lib->PQresultErrorField(result, PG_DIAG_SQLSTATE);
-    const char *message = link->lib->PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
-    if (!state || !message)
+    struct database_link_fault *fault = &link->fault;
+    (void)snprintf(fault->state, sizeof(fault->state), "%s",
+                   field_of(link, result, PG_DIAG_SQLSTATE));
+    (void)snprintf(fault->column, sizeof(fault->column), "%s",
+                   field_of(link, result, PG_DIAG_COLUMN_NAME));
+    (void)snprintf(fault->constraint, sizeof(fault->constraint), "%s",
+                   field_of(link, result, PG_DIAG_CONSTRAINT_NAME));
+    if (!fault->state[0])
         return ERR_OFFLINE;
-    enum err err =
-        state_classify(state, link->lib->PQresultErrorField(result, PG_DIAG_SOURCE_FUNCTION));
+    enum err err = state_classify(fault, field_of(link, result, PG_DIAG_SOURCE_FUNCTION));
     diag_set(diag, "The endpoint %s has %s with SQLSTATE %s: %s.",
              (const char *)link->endpoint->name.data,
-             err == ERR_RECORD_INVALID ? "refused a row" : "responded", state, message);
+             database_is_refusal(err) ? "refused a row" : "responded", fault->state,
+             field_of(link, result, PG_DIAG_MESSAGE_PRIMARY));
     return err;
 }
 
@@ -269,6 +305,7 @@ enum err database_link_run(struct database_link *link, const struct database_lin
     CHECK(link->conn);
     lib->PQclear(link->result);
     link->result = NULL;
+    link->fault.state[0] = 0;
     deadline_set(link);
     int is_sent =
         request->parameter_count == 0
@@ -291,6 +328,14 @@ enum err database_link_run(struct database_link *link, const struct database_lin
     return err ? link_fail(link, err, diag) : response;
 }
 
+enum err database_link_query(struct database_link *link, const char *sql,
+                             const char *const *parameters, size_t count, struct diag *diag)
+{
+    const struct database_link_request request = {
+        .sql = sql, .parameters = parameters, .parameter_count = count};
+    return database_link_run(link, &request, diag);
+}
+
 size_t database_link_row_count(const struct database_link *link)
 {
     return (size_t)link->lib->PQntuples(link->result);
@@ -300,4 +345,9 @@ const char *database_link_value(const struct database_link *link, size_t row, in
 {
     const char *value = link->lib->PQgetvalue(link->result, (int)row, column);
     return value ? value : "";
+}
+
+bool database_link_is_true(const struct database_link *link, size_t row, int column)
+{
+    return database_link_value(link, row, column)[0] == 't';
 }

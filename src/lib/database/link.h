@@ -16,6 +16,9 @@
     F(PQntuples) F(PQgetvalue) F(PQclear)
 // clang-format on
 
+/* The server's 63 bytes for a name can grow in UTF-8. */
+#define DATABASE_LINK_NAME_SIZE 256
+
 struct database_link_library {
     struct database database;
     struct os *os;
@@ -33,6 +36,12 @@ struct database_link {
     int event_fd;
     uint64_t deadline_ns;
     _Atomic bool is_cancelled;
+    /* Of the last error that the server has reported. A name is empty if the error has none. */
+    struct database_link_fault {
+        char state[6];
+        char column[DATABASE_LINK_NAME_SIZE];
+        char constraint[DATABASE_LINK_NAME_SIZE];
+    } fault;
 };
 
 struct database_link_request {
@@ -58,10 +67,15 @@ NODISCARD enum err database_link_connect(struct database_link *link,
                                          const struct endpoint *endpoint, struct diag *diag);
 /* The server then rolls back. The link need not be connected. */
 void database_link_disconnect(struct database_link *link);
-/* Errors: ERR_RECORD_INVALID for the content of a row, ERR_INVALID for a name or a right, and
- * others that may pass. */
+/* Errors: those of database_is_refusal(), ERR_INVALID for a name or a right, and others that may
+ * pass. */
 NODISCARD enum err database_link_run(struct database_link *link,
                                      const struct database_link_request *request,
                                      struct diag *diag);
+/* The same for a statement that only has parameters. */
+NODISCARD enum err database_link_query(struct database_link *link, const char *sql,
+                                       const char *const *parameters, size_t count,
+                                       struct diag *diag);
 size_t database_link_row_count(const struct database_link *link);
 const char *database_link_value(const struct database_link *link, size_t row, int column);
+bool database_link_is_true(const struct database_link *link, size_t row, int column);

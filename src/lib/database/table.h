@@ -6,44 +6,82 @@
 #include "lib/database/link.h"
 
 struct database_table_column {
-    const char *name; /* quoted */
-    const char *number;
+    const char *name;       /* quoted */
+    const char *plain_name; /* as errors report it */
+    const char *type;       /* without its domain, length and precision */
+    /* Of a key whose type can change a value: that type, and one that keeps the value. Or NULL. */
+    const char *rounded_type;
+    const char *exact_type;
     enum database_table_form {
         DATABASE_TABLE_TEXT,
         DATABASE_TABLE_JSON,
         DATABASE_TABLE_BYTES,
-        DATABASE_TABLE_INTERVAL
+        DATABASE_TABLE_INTERVAL,
+        DATABASE_TABLE_INTEGER
     } form;
     bool is_key;
+    bool is_required; /* it cannot be NULL */
+    bool has_default;
 };
 
 /* A zeroed table is empty. */
 struct database_table {
     struct arena arena;
-    const char *name;     /* quoted, with its schema */
-    const char *progress; /* the same for the table of the progress */
+    const char *name;      /* quoted, with its schema */
+    const char *only_name; /* the same, without the tables that inherit from it */
+    const char *progress;  /* the name of the table of the progress */
     bool has_progress;
+    bool has_triggers;  /* or rules, also on a partition */
+    bool shows_any_row; /* the endpoint's user can find out whether it is empty */
+    /* The rest is set by database_table_describe(). */
     struct database_table_column *columns; /* in the order of the target's */
     size_t column_count;
     size_t key_count;
+    bool has_rounded_key;
+    /* A column that the sink lacks and that is not generated, or NULL. */
+    const char *further_column;
+    /* Arrays of PostgreSQL with the numbers of the key's columns, and of all but the further ones.
+     */
+    struct text key_numbers;
+    struct text own_numbers;
 };
 
 /* A zeroed statement is empty. */
 struct database_table_statement {
     struct text sql;
-    struct text values;     /* the input of COPY, or the parameters, each with a NUL */
-    struct text parameters; /* an array of pointers */
+    struct text copied;  /* the input of COPY */
+    struct text *arrays; /* the parameter of each column */
+    const char **parameters;
+    size_t array_count;
     struct text scratch;
 };
 
-/* Reads the catalog. Errors: ERR_INVALID if the table does not fit; any error of the link. */
+/* These read the catalog. Errors: ERR_INVALID if the table does not fit; any error of the link. */
+NODISCARD enum err database_table_find(struct database_table *table, struct database_link *link,
+                                       const struct database_target *target, struct diag *diag);
 NODISCARD enum err database_table_describe(struct database_table *table, struct database_link *link,
                                            const struct database_target *target, struct diag *diag);
-/* Returns the number of rows that one statement can take. */
-size_t database_table_rows_max(const struct database_table *table);
+/* Sets out to whether the constraint of this name depends on a further column. */
+NODISCARD enum err database_table_checks_further(const struct database_table *table,
+                                                 struct database_link *link, const char *constraint,
+                                                 bool *out, struct diag *diag);
+/* Sets out to whether DATABASE_TABLE_RELEASE changes something that nothing else acts on. */
+NODISCARD enum err database_table_may_release(const struct database_table *table,
+                                              struct database_link *link, bool *out,
+                                              struct diag *diag);
+void database_table_deinit(struct database_table *table);
+
+/* A table without keys takes only the first. */
+enum database_table_verb {
+    DATABASE_TABLE_WRITE,
+    DATABASE_TABLE_DELETE,
+    DATABASE_TABLE_CLEAR,
+    DATABASE_TABLE_RELEASE,
+    DATABASE_TABLE_FIND_ROUNDING, /* returns the index of a key column that would change a value */
+};
 
 struct database_table_rows {
-    enum database_action action;
+    enum database_table_verb verb;
     const struct slice *list;
     size_t count;
 };

@@ -1,30 +1,29 @@
-// Turns rows into COPY, or into INSERT and DELETE with parameters.
+// Turns rows into COPY, or into statements that have an array of each column as a parameter.
 // SPDX-License-Identifier: Apache-2.0
 //
 // In both cases a value is text that the input function of its column's type reads. It is never
-// part of the SQL, and no cast can shorten it.
+// part of the SQL. A cast names the type without its length, because it would silently cut a
+// string.
+//
+// A write updates the rows that exist, and inserts only the others. INSERT ON CONFLICT would check
+// the constraints of a new row even for an existing key, and so fail for columns that the sink
+// lacks.
+#include <inttypes.h>
+#include <stdlib.h>
+
 #include "lib/base/base64.h"
 #include "lib/base/hex.h"
 #include "lib/database/table.h"
 #include "lib/json/json.h"
 
-#define PARAMETERS_MAX 65535 /* the protocol's limit */
-/* The planner's time grows faster than the number of alternatives in a DELETE. */
-#define KEYED_ROWS_MAX 256
-#define NO_VALUE       SIZE_MAX
-
-size_t database_table_rows_max(const struct database_table *table)
-{
-    return table->key_count == 0
-               ? SIZE_MAX
-               : MIN((size_t)KEYED_ROWS_MAX, PARAMETERS_MAX / table->column_count);
-}
-
 void database_table_statement_deinit(struct database_table_statement *statement)
 {
+    for (size_t i = 0; i < statement->array_count; i++)
+        text_deinit(&statement->arrays[i]);
+    free(statement->arrays);
+    free(statement->parameters);
     text_deinit(&statement->sql);
-    text_deinit(&statement->values);
-    text_deinit(&statement->parameters);
+    text_deinit(&statement->copied);
     text_deinit(&statement->scratch);
     *statement = (struct database_table_statement){0};
 }
@@ -64,6 +63,24 @@ static struct slice bytes_spell(const struct json_token *value, struct text *scr
     return text_slice(scratch);
 }
 
+/* The input of an integer takes no fraction, so this rounds as PostgreSQL's assignment does. A key
+ * is never rounded. A long double has all 64 bits. */
+static struct slice integer_spell(const struct database_table_column *column, struct slice number,
+                                  struct text *scratch)
+{
+    int64_t whole;
+    if (text_parse_i64(number, &whole))
+        return number;
+    text_add(scratch, number);
+    long double exact = scratch->failed ? 0 : strtold(scratch->data, NULL);
+    if (exact <= INT64_MIN || exact >= INT64_MAX)
+        return number;
+    whole = (int64_t)(exact < 0 ? exact - 0.5L : exact + 0.5L);
+    scratch->size = 0;
+    text_add_format(scratch, "%" PRId64, whole);
+    return column->is_key && (long double)whole != exact ? number : text_slice(scratch);
+}
+
 /* Returns the text of a value that is not null. */
 static struct slice value_spell(const struct database_table_column *column,
                                 const struct json_token *value, struct text *scratch)
@@ -71,6 +88,8 @@ static struct slice value_spell(const struct database_table_column *column,
     scratch->size = 0;
     if (column->form == DATABASE_TABLE_BYTES)
         return bytes_spell(value, scratch);
+    if (column->form == DATABASE_TABLE_INTEGER && value->kind == JSON_NUMBER)
+        return integer_spell(column, value->source, scratch);
     if (column->form != DATABASE_TABLE_JSON && blob_read(value, scratch))
         return text_slice(scratch); /* the server checks the encoding */
     if (column->form == DATABASE_TABLE_INTERVAL && value->kind == JSON_NUMBER) {
@@ -103,17 +122,32 @@ static void copy_add(struct text *out, struct slice text)
     text_add(out, slice_make(text.data + start, text.size - start));
 }
 
-/* The array has offsets until the values no longer move. */
-static void parameter_add(struct database_table_statement *statement, struct slice text)
+/* Adds an element to the text of an array, with the comma or the brace before it. */
+static void element_add(struct text *out, struct slice text)
 {
-    size_t offset = text.data ? statement->values.size : NO_VALUE;
-    text_add(&statement->parameters, slice_make(&offset, sizeof(offset)));
-    text_add(&statement->values, slice_or_empty(text));
-    text_add(&statement->values, slice_make("", 1));
-    text_add_format(&statement->sql, "$%zu", statement->parameters.size / sizeof(offset));
+    size_t start = 0;
+    text_add(out, slice_make(out->size > 0 ? ",\"" : "{\"", text.data ? 2 : 1));
+    if (!text.data) {
+        text_add_text(out, "NULL");
+        return;
+    }
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] != '\\' && text.data[i] != '"')
+            continue;
+        text_add(out, slice_make(text.data + start, i - start));
+        text_add(out, SLICE_LITERAL("\\"));
+        start = i;
+    }
+    text_add(out, slice_make(text.data + start, text.size - start));
+    text_add(out, SLICE_LITERAL("\""));
 }
 
-static enum err row_add(const struct database_table *table, enum database_action action,
+static bool is_sent(const struct database_table_column *column, enum database_table_verb verb)
+{
+    return column->is_key || verb == DATABASE_TABLE_WRITE;
+}
+
+static enum err row_add(const struct database_table *table, enum database_table_verb verb,
                         struct slice row, struct database_table_statement *statement)
 {
     struct json_reader reader;
@@ -121,11 +155,11 @@ static enum err row_add(const struct database_table *table, enum database_action
     json_reader_init(&reader, row);
     if (!json_next(&reader, &name) || name.kind != JSON_OBJECT)
         return ERR_CORRUPT;
-    for (size_t i = 0, count = 0; i < table->column_count; i++) {
+    for (size_t i = 0; i < table->column_count; i++) {
         const struct database_table_column *column = &table->columns[i];
         if (!json_next_member(&reader, &name, &value))
             return ERR_CORRUPT;
-        if (action == DATABASE_DELETE && !column->is_key)
+        if (!is_sent(column, verb))
             continue;
         struct slice text = value.kind == JSON_NULL
                                 ? SLICE_NULL
@@ -134,74 +168,143 @@ static enum err row_add(const struct database_table *table, enum database_action
             memchr(text.data, 0, text.size))
             return ERR_RECORD_INVALID;
         if (table->key_count > 0) {
-            text_add_text(&statement->sql, count++ > 0 ? "," : "");
-            parameter_add(statement, text);
+            element_add(&statement->arrays[i], text);
             continue;
         }
         if (text.data)
-            copy_add(&statement->values, text);
+            copy_add(&statement->copied, text);
         else
-            text_add_text(&statement->values, "\\N");
-        text_add(&statement->values, slice_make(i + 1 < table->column_count ? "\t" : "\n", 1));
+            text_add_text(&statement->copied, "\\N");
+        text_add(&statement->copied, slice_make(i + 1 < table->column_count ? "\t" : "\n", 1));
     }
     return ERR_OK;
 }
 
 /* --- statements ------------------------------------------------------------------------------- */
 
-static void names_add(const struct database_table *table, bool only_keys, struct text *sql)
+static void names_add(const struct database_table *table, struct text *sql)
 {
-    for (size_t i = 0, count = 0; i < table->column_count; i++)
-        if (!only_keys || table->columns[i].is_key)
-            text_add_format(sql, "%s%s", count++ > 0 ? "," : " (", table->columns[i].name);
+    for (size_t i = 0; i < table->column_count; i++)
+        text_add_format(sql, "%s%s", i > 0 ? ", " : " (", table->columns[i].name);
     text_add_text(sql, ")");
 }
 
-static void conflict_add(const struct database_table *table, struct text *sql)
+/* The relation u has the parameters as text, and v has them in their types. Column i of the sink is
+ * named ci in both, and n numbers the rows. The table is named t. */
+static void source_add(const struct database_table *table, enum database_table_verb verb,
+                       struct text *sql)
 {
-    size_t count = 0;
-    text_add_text(sql, " ON CONFLICT");
-    names_add(table, true, sql);
+    text_add_text(sql, "WITH u (");
     for (size_t i = 0; i < table->column_count; i++)
-        if (!table->columns[i].is_key)
-            text_add_format(sql, "%s%s = excluded.%s", count++ > 0 ? "," : " DO UPDATE SET ",
-                            table->columns[i].name, table->columns[i].name);
-    text_add_text(sql, count > 0 ? "" : " DO NOTHING");
-}
-
-static enum err keyed_build(const struct database_table *table,
-                            const struct database_table_rows *rows,
-                            struct database_table_statement *statement)
-{
-    struct text *sql = &statement->sql;
-    bool deletes = rows->action == DATABASE_DELETE;
-    enum err err = ERR_OK;
-    text_add_format(sql, deletes ? "DELETE FROM %s WHERE" : "INSERT INTO %s", table->name);
-    names_add(table, deletes, sql);
-    text_add_text(sql, deletes ? " IN (" : " OVERRIDING SYSTEM VALUE VALUES ");
-    for (size_t i = 0; i < rows->count && !err; i++) {
-        text_add_text(sql, i > 0 ? ",(" : "(");
-        err = row_add(table, rows->action, rows->list[i], statement);
-        text_add_text(sql, ")");
+        if (is_sent(&table->columns[i], verb))
+            text_add_format(sql, "c%zu, ", i);
+    text_add_text(sql, "n) AS (SELECT * FROM ROWS FROM (");
+    for (size_t i = 0, count = 0; i < table->column_count; i++) {
+        if (!is_sent(&table->columns[i], verb))
+            continue;
+        text_add_format(sql, "%sunnest($%zu::text[])", count > 0 ? ", " : "", count + 1);
+        count++;
     }
-    if (deletes)
-        text_add_text(sql, ")");
-    else
-        conflict_add(table, sql);
-    return err;
+    text_add_text(sql, ") WITH ORDINALITY), v AS (SELECT n");
+    for (size_t i = 0; i < table->column_count; i++)
+        if (is_sent(&table->columns[i], verb))
+            text_add_format(sql, ", c%zu::%s AS c%zu", i, table->columns[i].type, i);
+    text_add_text(sql, " FROM u)");
 }
 
-static enum err copy_build(const struct database_table *table,
-                           const struct database_table_rows *rows,
-                           struct database_table_statement *statement)
+static void match_add(const struct database_table *table, struct text *sql)
 {
-    enum err err = rows->action == DATABASE_WRITE ? ERR_OK : ERR_CORRUPT;
-    text_add_format(&statement->sql, "COPY %s", table->name);
-    names_add(table, false, &statement->sql);
-    text_add_text(&statement->sql, " FROM STDIN");
-    for (size_t i = 0; i < rows->count && !err; i++)
-        err = row_add(table, DATABASE_WRITE, rows->list[i], statement);
-    return err;
+    for (size_t i = 0, count = 0; i < table->column_count; i++)
+        if (table->columns[i].is_key)
+            text_add_format(sql, " %s t.%s = v.c%zu", count++ > 0 ? "AND" : "WHERE",
+                            table->columns[i].name, i);
+}
+
+static void update_add(const struct database_table *table, enum database_table_verb verb,
+                       struct text *sql)
+{
+    text_add_format(sql, " UPDATE %s t", table->only_name);
+    for (size_t i = 0, count = 0; i < table->column_count; i++) {
+        const struct database_table_column *column = &table->columns[i];
+        if (column->is_key || (verb == DATABASE_TABLE_RELEASE && column->is_required))
+            continue;
+        text_add_format(sql, "%s %s = ", count++ > 0 ? "," : " SET", column->name);
+        if (verb == DATABASE_TABLE_WRITE)
+            text_add_format(sql, "v.c%zu", i);
+        else
+            text_add_text(sql, column->is_required ? "DEFAULT" : "NULL");
+    }
+    text_add_text(sql, " FROM v");
+    match_add(table, sql);
+}
+
+/* A trigger may skip the update of a row, so the rows that remain are looked up again. */
+static void write_add(const struct database_table *table, struct text *sql)
+{
+    bool updates = table->column_count > table->key_count;
+    if (updates) {
+        text_add_text(sql, ", updated AS (");
+        update_add(table, DATABASE_TABLE_WRITE, sql);
+        text_add_text(sql, " RETURNING v.n)");
+    }
+    text_add_format(sql, " INSERT INTO %s", table->name);
+    names_add(table, sql);
+    for (size_t i = 0; i < table->column_count; i++)
+        text_add_format(sql, "%s c%zu", i > 0 ? "," : " OVERRIDING SYSTEM VALUE SELECT", i);
+    text_add_format(sql, " FROM v WHERE %sn NOT IN (SELECT v.n FROM v, %s t",
+                    updates ? "n NOT IN (SELECT n FROM updated) AND " : "", table->only_name);
+    match_add(table, sql);
+    text_add_text(sql, ")");
+}
+
+/* Selects the index of a key column that would change a value. */
+static void rounding_add(const struct database_table *table, struct text *sql)
+{
+    text_add_text(sql, " SELECT i FROM (SELECT CASE");
+    for (size_t i = 0; i < table->column_count; i++) {
+        const struct database_table_column *column = &table->columns[i];
+        if (column->rounded_type)
+            text_add_format(sql, " WHEN c%zu::%s <> c%zu::%s THEN %zu", i, column->exact_type, i,
+                            column->rounded_type, i);
+    }
+    text_add_text(sql, " END FROM u) r (i) WHERE i IS NOT NULL LIMIT 1");
+}
+
+static void sql_add(const struct database_table *table, enum database_table_verb verb,
+                    struct text *sql)
+{
+    if (table->key_count == 0) {
+        text_add_format(sql, "COPY %s", table->name);
+        names_add(table, sql);
+        text_add_text(sql, " FROM STDIN");
+        return;
+    }
+    source_add(table, verb, sql);
+    if (verb == DATABASE_TABLE_WRITE) {
+        write_add(table, sql);
+    } else if (verb == DATABASE_TABLE_FIND_ROUNDING) {
+        rounding_add(table, sql);
+    } else if (verb == DATABASE_TABLE_DELETE) {
+        text_add_format(sql, " DELETE FROM %s t USING v", table->only_name);
+        match_add(table, sql);
+    } else {
+        update_add(table, verb, sql);
+    }
+}
+
+static bool arrays_begin(struct database_table_statement *statement, size_t count)
+{
+    if (statement->array_count != count) {
+        database_table_statement_deinit(statement);
+        statement->arrays = calloc(count, sizeof(*statement->arrays));
+        statement->parameters = calloc(count, sizeof(*statement->parameters));
+        if (!statement->arrays || !statement->parameters)
+            return false;
+        statement->array_count = count;
+    }
+    for (size_t i = 0; i < count; i++)
+        statement->arrays[i].size = 0;
+    return true;
 }
 
 enum err database_table_build(const struct database_table *table,
@@ -209,23 +312,29 @@ enum err database_table_build(const struct database_table *table,
                               struct database_table_statement *statement,
                               struct database_link_request *out)
 {
-    _Static_assert(sizeof(size_t) == sizeof(const char *), "a pointer replaces its offset");
-    CHECK(rows->count > 0 && rows->count <= database_table_rows_max(table));
-    statement->sql.size = statement->values.size = statement->parameters.size = 0;
-    enum err err = table->key_count > 0 ? keyed_build(table, rows, statement)
-                                        : copy_build(table, rows, statement);
-    if (statement->sql.failed || statement->values.failed || statement->parameters.failed ||
-        statement->scratch.failed)
+    size_t parameter_count = 0;
+    enum err err = ERR_OK;
+    if (table->key_count == 0 && rows->verb != DATABASE_TABLE_WRITE)
+        return ERR_CORRUPT;
+    if (!arrays_begin(statement, table->column_count))
         return ERR_NO_MEMORY;
-    for (size_t at = 0, offset; at < statement->parameters.size; at += sizeof(offset)) {
-        memcpy(&offset, statement->parameters.data + at, sizeof(offset));
-        const char *value = offset == NO_VALUE ? NULL : statement->values.data + offset;
-        memcpy(statement->parameters.data + at, &value, sizeof(value));
+    statement->sql.size = statement->copied.size = 0;
+    sql_add(table, rows->verb, &statement->sql);
+    for (size_t i = 0; i < rows->count && !err; i++)
+        err = row_add(table, rows->verb, rows->list[i], statement);
+    for (size_t i = 0; i < table->column_count && table->key_count > 0; i++) {
+        struct text *array = &statement->arrays[i];
+        if (!is_sent(&table->columns[i], rows->verb))
+            continue;
+        text_add_text(array, array->size > 0 ? "}" : "{}");
+        err = array->failed ? ERR_NO_MEMORY : err;
+        statement->parameters[parameter_count++] = array->data;
     }
-    *out = (struct database_link_request){
-        .sql = statement->sql.data,
-        .parameters = (const char *const *)statement->parameters.data,
-        .parameter_count = statement->parameters.size / sizeof(const char *),
-        .copied = text_slice(&statement->values)};
+    if (statement->sql.failed || statement->copied.failed || statement->scratch.failed)
+        return ERR_NO_MEMORY;
+    *out = (struct database_link_request){.sql = statement->sql.data,
+                                          .parameters = statement->parameters,
+                                          .parameter_count = parameter_count,
+                                          .copied = text_slice(&statement->copied)};
     return err;
 }

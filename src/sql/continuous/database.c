@@ -12,6 +12,7 @@
 #include "lib/database/database.h"
 #include "lib/json/json.h"
 #include "sql/continuous/change.h"
+#include "sql/continuous/history.h"
 
 /* A batch that has this size or this many rows takes no further one. The second bounds the list of
  * refusals, which the database stores and which become dead letters in one turn. */
@@ -25,21 +26,58 @@ static const char *database_kind(const struct continuous_topic *target)
     return "postgres";
 }
 
-bool continuous_database_name(const struct continuous *continuous,
-                              const struct continuous_definition *definition, struct arena *arena,
-                              struct database_target *target)
+static struct database_type type_of(struct syntax_data_type type)
 {
+    switch (type.kind) {
+    case SYNTAX_INTEGER:
+    case SYNTAX_REAL:
+    case SYNTAX_DECIMAL:
+        return (struct database_type){DATABASE_NUMBER,
+                                      type.kind == SYNTAX_DECIMAL ? type.scale : 0};
+    case SYNTAX_TIMESTAMP:
+    case SYNTAX_DATE:
+        return (struct database_type){DATABASE_TIME, type.kind == SYNTAX_DATE ? 0 : type.precision};
+    default:
+        return (struct database_type){type.kind == SYNTAX_BOOLEAN ? DATABASE_BOOLEAN : DATABASE_ANY,
+                                      0};
+    }
+}
+
+bool continuous_database_target(const struct continuous *continuous,
+                                const struct continuous_definition *definition,
+                                const struct operator_plan *plan, struct arena *arena,
+                                struct database_target *out)
+{
+    const struct syntax_statement *statement = &definition->statement;
+    const struct query_fields *fields = operator_plan_fields(plan);
     char id[UUID_TEXT_SIZE + 1];
-    size_t size = definition->statement.name.size + 1 + sizeof(id);
+    size_t size = statement->name.size + 1 + sizeof(id);
     char *sink = arena_alloc(arena, size);
-    if (!sink)
+    struct slice *columns = arena_alloc_array(arena, fields->count, sizeof(*columns));
+    struct slice *keys = arena_alloc_array(arena, fields->count, sizeof(*keys));
+    struct database_type *types = arena_alloc_array(arena, fields->count, sizeof(*types));
+    if (!sink || !columns || !keys || !types)
         return false;
     uuid_to_text(&definition->state.id, id);
-    (void)snprintf(sink, size, "%s/%s", (const char *)definition->statement.name.data, id);
-    target->sink = sink;
-    target->table = (const char *)definition->statement.target.data;
-    target->endpoint = continuous_external_endpoint(continuous, definition);
-    CHECK(target->endpoint);
+    (void)snprintf(sink, size, "%s/%s", (const char *)statement->name.data, id);
+    *out = (struct database_target){
+        .endpoint = continuous_external_endpoint(continuous, definition),
+        .table = (const char *)statement->target.data,
+        .sink = sink,
+        .on_delete = !statement->options.has_on_delete ? DATABASE_ON_DELETE_SAFE
+                     : statement->options.deletes_rows ? DATABASE_ON_DELETE_DELETE
+                                                       : DATABASE_ON_DELETE_CLEAR,
+        .columns = columns,
+        .types = types,
+        .column_count = fields->count,
+        .keys = keys};
+    CHECK(out->endpoint);
+    for (size_t i = 0; i < fields->count; i++) {
+        columns[i] = slice_text(fields->list[i].name);
+        types[i] = type_of(fields->list[i].type);
+        if (operator_plan_summary(plan)->is_changing && fields->list[i].is_view_key)
+            keys[out->key_count++] = columns[i];
+    }
     return true;
 }
 
@@ -72,16 +110,25 @@ struct inspection {
     enum err err;
 };
 
-/* The transaction that is rolled back also proves the rights on the progress. */
+/* The transaction that is rolled back also proves the rights on the progress. Its statements have
+ * no rows, but PostgreSQL checks them as usual. Many queries never delete, so that right is needed
+ * only if an option asks for it. */
 static void inspection_run(struct continuous_courier_call *call, struct os *os)
 {
     struct inspection *inspection = CONTAINER_OF(call, struct inspection, call);
+    const struct database_target *target = &inspection->target;
     struct database_session *session = inspection->change->database;
+    struct diag *diag = &inspection->change->diag;
     struct database_progress progress;
-    inspection->err =
-        session->ops->begin(session, &inspection->target, &progress, &inspection->change->diag);
-    if (!inspection->err)
-        session->ops->rollback(session);
+    enum err err = session->ops->begin(session, target, &progress, diag);
+    if (!err)
+        err = session->ops->describe(session, diag);
+    if (!err)
+        err = session->ops->write(session, DATABASE_WRITE, NULL, 0, diag);
+    if (!err && target->key_count > 0 && target->on_delete != DATABASE_ON_DELETE_SAFE)
+        err = session->ops->write(session, DATABASE_DELETE, NULL, 0, diag);
+    session->ops->rollback(session);
+    inspection->err = database_is_refusal(err) || err == ERR_UNSUPPORTED ? ERR_INVALID : err;
 }
 
 static void inspection_end(struct continuous_change *change, enum err err)
@@ -107,24 +154,13 @@ static void inspection_done(struct continuous_courier_call *call)
 
 static struct inspection *inspection_new(struct continuous_change *change)
 {
-    const struct query_fields *fields = operator_plan_fields(change->plan);
-    bool has_keys = operator_plan_summary(change->plan)->is_changing;
     struct inspection *inspection = arena_alloc(&change->arena, sizeof(*inspection));
-    struct slice *columns = arena_alloc_array(&change->arena, fields->count, sizeof(*columns));
-    struct slice *keys = arena_alloc_array(&change->arena, fields->count, sizeof(*keys));
-    if (!inspection || !columns || !keys)
+    if (!inspection)
         return NULL;
-    *inspection = (struct inspection){
-        .call = {.run = inspection_run, .done = inspection_done},
-        .change = change,
-        .target = {.columns = columns, .column_count = fields->count, .keys = keys}};
-    for (size_t i = 0; i < fields->count; i++) {
-        columns[i] = slice_text(fields->list[i].name);
-        if (has_keys && fields->list[i].is_view_key)
-            keys[inspection->target.key_count++] = columns[i];
-    }
-    return continuous_database_name(change->continuous, &change->draft, &change->arena,
-                                    &inspection->target)
+    *inspection = (struct inspection){.call = {.run = inspection_run, .done = inspection_done},
+                                      .change = change};
+    return continuous_database_target(change->continuous, &change->draft, change->plan,
+                                      &change->arena, &inspection->target)
                ? inspection
                : NULL;
 }
@@ -231,9 +267,19 @@ static enum err database_write(struct continuous_task *task, enum err err,
     err = err ? err : keys_note(&packing);
     err = err ? err : rows_pack(&packing, true);
     err = err ? err : rows_pack(&packing, false);
+    if (!err && list_empty(&task->outbox) && continuous_database_needs_batch(task)) {
+        task->has_moved = true;
+        err = batch_begin(&packing, os->ops->wall_ms(os));
+    }
     map_deinit(&packing.latest);
     text_deinit(&packing.keys);
     return err ? err : continuous_step_end(task);
+}
+
+static enum err database_save(struct continuous_task *task, int64_t wall_ms)
+{
+    enum err err = continuous_output_save(task, wall_ms);
+    return err ? err : continuous_history_save(task, wall_ms);
 }
 
 const struct continuous_sink_ops continuous_database_ops = {
@@ -244,4 +290,5 @@ const struct continuous_sink_ops continuous_database_ops = {
     .create = database_create,
     .open = continuous_database_open,
     .write = database_write,
+    .save = database_save,
 };

@@ -36,6 +36,7 @@
 //    "batch":N, "revision":BASE64, "clocked":true, "topics":[UUID, ...]}
 #include "sql/continuous/definition.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/account.h"
@@ -366,6 +367,19 @@ static enum err followed_decode(struct continuous_definition *out)
     return rest.data && continuous_definition_follows(out) ? ERR_OK : ERR_CORRUPT;
 }
 
+static enum err history_name(struct continuous_definition *definition)
+{
+    struct slice state = definition->state.stored;
+    char name[BROKER_TOPIC_NAME_SIZE_MAX];
+    int size =
+        snprintf(name, sizeof(name), "%.*s.history", (int)state.size, (const char *)state.data);
+    if (size < 0 || (size_t)size >= sizeof(name))
+        return ERR_CORRUPT;
+    return continuous_definition_name(&definition->history, slice_text(name), &definition->arena)
+               ? ERR_OK
+               : ERR_NO_MEMORY;
+}
+
 static enum err query_decode(const struct json_node *root, struct continuous_definition *out)
 {
     struct arena *arena = &out->arena;
@@ -406,6 +420,8 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
         err = schema_decode(json_get(root, "schema"), out);
     if (!err && by_key)
         err = topic_decode(by_key, arena, &out->by_key);
+    if (!err && out->statement.options.connector == SYNTAX_CONNECTOR_POSTGRES)
+        err = history_name(out);
     for (const struct json_node *input = inputs->first; input && !err; input = input->next)
         err = topic_decode(input, arena, &out->inputs[out->input_count++]);
     return err ? err : followed_decode(out);

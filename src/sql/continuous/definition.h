@@ -63,7 +63,10 @@ struct continuous_definition {
     struct continuous_topic target;
     struct continuous_topic dead;
     struct continuous_topic state;
-    struct continuous_topic by_key;  /* only if the query has two stages */
+    struct continuous_topic by_key; /* only if the query has two stages */
+    /* Only of a sink into PostgreSQL. It is not stored, because its name follows from the state's.
+     */
+    struct continuous_topic history;
     struct continuous_topic *inputs; /* in the order of operator_summary.inputs */
     size_t input_count;
     /* The stored names of inputs that rebuilds have removed. Their dead letters remain. */

@@ -84,7 +84,7 @@ void continuous_delivery_answered(struct continuous_delivery *delivery, size_t s
 {
     delivery->failure_count = 0;
     delivery->done_size += size;
-    if (!err)
+    if (!err && delivery->task->waiting_count == 0)
         status_update(delivery->task, NULL);
     continuous_task_done(delivery->task, err);
 }
@@ -122,7 +122,9 @@ enum err continuous_delivery_admit(struct continuous_task *task)
 
 bool continuous_delivery_is_due(const struct continuous_task *task)
 {
-    return !list_empty(&task->outbox);
+    const struct continuous_delivery *delivery = task->delivery;
+    return !list_empty(&task->outbox) ||
+           (delivery->ops->is_idle_due && delivery->ops->is_idle_due(delivery));
 }
 
 enum err continuous_delivery_send(struct continuous_delivery *delivery,
@@ -166,11 +168,13 @@ void continuous_delivery_run(struct continuous_task *task)
 {
     struct continuous_delivery *delivery = task->delivery;
     uint64_t now_ns = core_now_ns(task->core);
-    bool is_waiting = now_ns < delivery->retry_ns;
-    if (delivery->done_size == 0 || delivery->failure_count > 0)
+    bool is_idle = list_empty(&task->outbox);
+    bool is_waiting = !is_idle && now_ns < delivery->retry_ns;
+    if (!is_idle && (delivery->done_size == 0 || delivery->failure_count > 0))
         lag_update(task);
     task->port.err = ERR_OK;
     enum err err = is_waiting                                     ? ERR_OK
+                   : is_idle                                      ? delivery->ops->idle(delivery)
                    : continuous_delivery_rest(delivery).size == 0 ? batch_end(task)
                                                                   : delivery->ops->send(delivery);
     if (!is_waiting && !err)

@@ -31,6 +31,10 @@ struct continuous_delivery_ops {
      * will not report its end. */
     bool (*cancel)(struct continuous_delivery *delivery);
     void (*deinit)(struct continuous_delivery *delivery);
+    /* Optional together: work at the receiver while the outbox is empty. idle begins it, and it
+     * ends with continuous_task_done(). Not after an error. */
+    bool (*is_idle_due)(const struct continuous_delivery *delivery);
+    enum err (*idle)(struct continuous_delivery *delivery);
 };
 
 /* The first member of a sink's state for one start of a task. */
@@ -81,5 +85,4 @@ void continuous_delivery_close(struct continuous_task *task);
     .admit = continuous_delivery_admit, .must_deliver = continuous_delivery_is_due,                \
     .deliver = continuous_delivery_run, .cancel = continuous_delivery_cancel,                      \
     .discard = continuous_delivery_discard, .close = continuous_delivery_close,                    \
-    .save = continuous_output_save, .saved_key = CONTINUOUS_TASK_KEY_OUTBOX,                       \
-    .restore = continuous_output_restore
+    .saved_key = CONTINUOUS_TASK_KEY_OUTBOX, .restore = continuous_output_restore

@@ -159,16 +159,14 @@ static void sender_deinit(struct continuous_delivery *delivery)
 
 static enum err devices_open(struct continuous_task *task)
 {
-    static const struct continuous_delivery_ops ops = {sender_send, sender_cancel, sender_deinit};
+    static const struct continuous_delivery_ops ops = {
+        .send = sender_send, .cancel = sender_cancel, .deinit = sender_deinit};
     return continuous_delivery_open(task, sizeof(struct sender), &ops) ? ERR_OK : ERR_NO_MEMORY;
 }
 
 const struct continuous_sink_ops continuous_mqtt_ops = {
-    CONTINUOUS_DELIVERY_SINK_OPS,
-    .kind = devices_kind,
-    .authorize = devices_authorize,
-    .check = devices_check,
-    .create = continuous_settle_store,
-    .open = devices_open,
-    .write = devices_write,
+    CONTINUOUS_DELIVERY_SINK_OPS, .save = continuous_output_save,
+    .kind = devices_kind,         .authorize = devices_authorize,
+    .check = devices_check,       .create = continuous_settle_store,
+    .open = devices_open,         .write = devices_write,
 };

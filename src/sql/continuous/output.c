@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "lib/base/shrinkable.h"
+#include "sql/continuous/retention.h"
 #include "sql/continuous/task.h"
 
 /* A batch of this size, or of 1/n of the memory budget, takes no further record. Its compaction
@@ -93,8 +94,14 @@ enum err continuous_output_dead_letter(struct continuous_task *task,
     if (task->dead.topic->stream_config)
         return continuous_task_fail(task, CONTINUOUS_HALT_ERROR,
                                     "The dead-letter topic must not be a stream.");
+    /* With the time of its input, the letter could expire before it is read. */
+    struct os *os = core_os(task->core);
+    struct build_record letter = *record;
+    int64_t wall_ms = os->ops->wall_ms(os);
+    if (continuous_retention_expires(task->dead.topic, "", wall_ms - letter.timestamp_ms, NULL))
+        letter.timestamp_ms = wall_ms;
     task->progress.counts.dead_letters++;
-    return continuous_output_add(task, &task->dead, 0, record);
+    return continuous_output_add(task, &task->dead, 0, &letter);
 }
 
 bool continuous_output_prepend(struct build_record *record, const struct record_header *first,
@@ -328,6 +335,7 @@ enum err continuous_output_build(struct continuous_task *task)
     destination_end(&task->dead);
     destination_end(&task->state);
     destination_end(&task->by_key);
+    destination_end(&task->history);
     size_t size = continuous_output_size(task);
     if (err || !budget_charge_passing(task->job.meter.memory->budget, size))
         return err ? err : ERR_NO_MEMORY;

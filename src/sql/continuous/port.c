@@ -132,6 +132,7 @@ static void end_done(struct continuous_transaction *transaction, enum err err)
         sequences_reset(&task->dead);
         sequences_reset(&task->state);
         sequences_reset(&task->by_key);
+        sequences_reset(&task->history);
     }
     if (err)
         transaction_fail(task, err);

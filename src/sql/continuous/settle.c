@@ -166,6 +166,9 @@ static const struct broker_topic *own_find(const struct continuous_change *chang
                                            const struct continuous_topic *topic)
 {
     struct core *core = change->continuous->core;
+    if (topic == &change->query->definition->history) /* no client can use its name */
+        return topic->stored.data ? broker_topic_find(core, BROKER_SCOPE_CLUSTER, topic->stored)
+                                  : NULL;
     const struct broker_topic *found = broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &topic->id);
     if (found || !change->continuous->shared || uuid_is_zero(&topic->id))
         return found;
@@ -189,7 +192,7 @@ static void phase_store(struct continuous_change *change, enum continuous_phase 
 
 /* --- creating --------------------------------------------------------------------------------- */
 
-enum own_topic { OWN_DEAD, OWN_TARGET, OWN_STATE, OWN_BY_KEY, OWN_COUNT };
+enum own_topic { OWN_DEAD, OWN_TARGET, OWN_STATE, OWN_BY_KEY, OWN_HISTORY, OWN_COUNT };
 
 static const struct continuous_topic *own_topic(const struct continuous_change *change)
 {
@@ -197,7 +200,15 @@ static const struct continuous_topic *own_topic(const struct continuous_change *
     return change->step == OWN_DEAD     ? &definition->dead
            : change->step == OWN_TARGET ? &definition->target
            : change->step == OWN_STATE  ? &definition->state
-                                        : &definition->by_key;
+           : change->step == OWN_BY_KEY ? &definition->by_key
+                                        : &definition->history;
+}
+
+/* A sink that an earlier release has created gets its history when it starts. */
+static bool lacks_history(const struct continuous_change *change)
+{
+    const struct continuous_topic *history = &change->query->definition->history;
+    return history->stored.data && !own_find(change, history);
 }
 
 /* The topics that clients read get as many replicas as the first source has. */
@@ -217,7 +228,7 @@ static int32_t replication_factor(struct continuous_change *change)
                : -1;
 }
 
-/* Records keep the time of their input, so no time may be refused or expire.
+/* Records keep the time of their input, so no time may be refused or expire, except in a history.
  * broker/mask_letters.c recognizes the dead letters of a dropped query by these settings. */
 static size_t settings_fill(struct continuous_change *change)
 {
@@ -234,13 +245,14 @@ static size_t settings_fill(struct continuous_change *change)
     *at++ = SETTING("message.timestamp.after.max.ms", NO_LIMIT_MS);
     *at++ = is_shared ? SETTING("unclean.leader.election.enable", "false")
                       : SETTING("leat.durability", "fsync");
-    if (change->step == OWN_STATE) /* a restore reads only plain batches */
+    if (change->step == OWN_STATE ||
+        change->step == OWN_HISTORY) /* they are read only as plain batches */
         *at++ = SETTING("compression.type", "producer");
     if (change->step != OWN_TARGET)
         *at++ = SETTING("max.message.bytes", "2147483647");
-    if (is_compacted || change->step == OWN_BY_KEY) /* the active segment cannot shrink */
+    if (is_compacted || change->step >= OWN_BY_KEY) /* the active segment cannot shrink */
         *at++ = SETTING("segment.bytes", "67108864");
-    if (!is_compacted)
+    if (!is_compacted && change->step != OWN_HISTORY)
         *at++ = SETTING("retention.ms", "-1");
     if (change->step == OWN_BY_KEY)
         *at++ = SETTING("retention.bytes", "-1");
@@ -257,9 +269,12 @@ static void create_done(struct broker_call *call)
                                       own_topic(change)->stored)
                         ? ERR_EXISTS
                         : ERR_TIMEOUT;
-    if (!call->err) {
+    bool is_history = change->step == OWN_HISTORY; /* any node may create it, and at any time */
+    bool is_final = call->err == ERR_EXISTS || call->err == ERR_INVALID || call->err == ERR_LIMIT;
+    if (!call->err || (is_history && !lacks_history(change))) {
         continuous_settle(change);
-    } else if (call->err != ERR_EXISTS && call->err != ERR_INVALID && call->err != ERR_LIMIT) {
+    } else if (!is_final ||
+               (is_history && (call->err == ERR_EXISTS || definition->phase == CONTINUOUS_READY))) {
         postpone(change, call->err, "A topic of the query cannot be created");
     } else {
         (void)continuous_change_fail(change, ERR_INVALID, "The topic %s cannot be created: %s.",
@@ -275,9 +290,13 @@ static void create_done(struct broker_call *call)
 static void create_next(struct continuous_change *change)
 {
     const struct continuous_definition *definition = change->query->definition;
-    size_t end = definition->phase == CONTINUOUS_CREATING ? OWN_COUNT : OWN_DEAD + 1;
+    size_t end = definition->phase == CONTINUOUS_REPAIRING ? OWN_DEAD + 1 : OWN_COUNT;
+    if (definition->phase == CONTINUOUS_READY)
+        change->step = OWN_HISTORY;
     while (change->step < end &&
-           (uuid_is_zero(&own_topic(change)->id) || own_find(change, own_topic(change))))
+           (change->step == OWN_HISTORY
+                ? !lacks_history(change)
+                : uuid_is_zero(&own_topic(change)->id) || own_find(change, own_topic(change))))
         change->step++;
     if (change->step == end) {
         phase_store(change, CONTINUOUS_READY);
@@ -286,10 +305,12 @@ static void create_next(struct continuous_change *change)
     const int32_t counts[] = {[OWN_DEAD] = 1,
                               [OWN_TARGET] = definition->partition_count,
                               [OWN_STATE] = (int32_t)continuous_task_count(definition),
-                              [OWN_BY_KEY] = (int32_t)definition->statement.options.parallelism};
+                              [OWN_BY_KEY] = (int32_t)definition->statement.options.parallelism,
+                              [OWN_HISTORY] = 1};
+    const struct uuid *id = &own_topic(change)->id;
     change->create = (struct broker_topic_create){.call.done = create_done,
                                                   .name = own_topic(change)->stored,
-                                                  .id = &own_topic(change)->id,
+                                                  .id = uuid_is_zero(id) ? NULL : id,
                                                   .partition_count = counts[change->step],
                                                   .scope = BROKER_SCOPE_CLUSTER,
                                                   .replication_factor = replication_factor(change),
@@ -440,7 +461,7 @@ void continuous_settle(struct continuous_change *change)
                  "Later records of " CONTINUOUS_TOPIC " are damaged, so the query may have been "
                  "paused, replaced or dropped. RESUME confirms this definition.");
         continuous_change_end(change);
-    } else if (phase != CONTINUOUS_READY) {
+    } else if (phase != CONTINUOUS_READY || lacks_history(change)) {
         create_next(change);
     } else if (continuous_task_start_all(query)) {
         postpone(change, ERR_NO_MEMORY, "The query cannot be started");

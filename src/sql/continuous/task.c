@@ -301,9 +301,10 @@ static uint64_t due_ns(const struct continuous_task *task)
     uint64_t commit_ns = (uint64_t)task->query->definition->statement.options.commit_ms * NS_PER_MS;
     if (task->look_ns != 0 && continuous_parallel_is_ahead(task))
         return core_now_ns(task->core) + NS_PER_S;
-    if (task->look_ns == 0 || result->has_more || (task->status.lag > 0 && task->has_moved))
+    bool has_input = task->status.lag > task->waiting_count;
+    if (task->look_ns == 0 || result->has_more || (has_input && task->has_moved))
         return 0;
-    if (task->status.lag > 0)
+    if (has_input)
         return task->look_ns + MAX(commit_ns, BACKOFF_NS);
     if (task->is_woken || task->awaits_view)
         return task->look_ns + commit_ns;

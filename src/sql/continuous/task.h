@@ -194,6 +194,9 @@ struct continuous_task {
     size_t window_size; /* limits the steps of a sink with an outbox */
     uint64_t outbox_ns; /* when the outbox of this step was committed, or 0 */
     size_t step_size_max;
+    /* Rows that the receiver has not taken yet, although they have left the outbox. */
+    int64_t waiting_count;
+    struct diag waiting_reason;
     struct continuous_follow_attempt attempt;
     struct core_timer timer;
     /* The rest belongs to the thread while a job runs. Every failure discards it. */
@@ -211,6 +214,7 @@ struct continuous_task {
     struct continuous_destination dead;
     struct continuous_destination state;
     struct continuous_destination by_key;
+    struct continuous_destination history;
     struct continuous_lake *lake;                /* private to lake.c, which has no target topic */
     struct continuous_delivery *delivery;        /* of a sink with is_external */
     enum continuous_doubt doubt;                 /* about its outbox; a failure keeps it */

@@ -5,7 +5,7 @@
 
 int64_t continuous_task_lag(const struct continuous_task *task)
 {
-    int64_t lag = 0;
+    int64_t lag = task->waiting_count;
     for (size_t i = 0; i < task->partition_count; i++) {
         const struct continuous_partition *partition = &task->partitions[i];
         int64_t position = MAX(partition->position, partition->log_start);
@@ -43,8 +43,10 @@ void continuous_task_note_step(struct continuous_task *task)
     status->is_behind = task->is_behind;
     continuous_task_note_progress(task);
     continuous_task_count_rate(task->core, &before, status);
-    status->state = CONTINUOUS_STATE_RUNNING;
+    status->state = task->waiting_count > 0 ? CONTINUOUS_STATE_RETRYING : CONTINUOUS_STATE_RUNNING;
     diag_set(&status->reason, "%s", result->warning ? result->warning : "");
+    if (task->waiting_count > 0)
+        status->reason = task->waiting_reason;
     status->lag = continuous_task_lag(task);
     bool has_idled = status->behind_partition >= 0 && result->behind_partition < 0;
     status->previous_watermark_ms = status->watermark_ms;

@@ -101,7 +101,8 @@ enum err continuous_topics_open(struct continuous_task *task)
     task->sink = continuous_sink_of(definition, destination_find(task->core, &definition->target));
     if (!inputs_open(task) || !destination_open(task->core, &definition->dead, &task->dead) ||
         !destination_open(task->core, &definition->state, &task->state) ||
-        !destination_open(task->core, &definition->by_key, &task->by_key))
+        !destination_open(task->core, &definition->by_key, &task->by_key) ||
+        !destination_open(task->core, &definition->history, &task->history))
         return ERR_NO_MEMORY;
     return task->sink->open(task);
 }
@@ -132,6 +133,7 @@ void continuous_topics_close(struct continuous_task *task)
     destination_close(&task->dead);
     destination_close(&task->state);
     destination_close(&task->by_key);
+    destination_close(&task->history);
     security_principal_unref(task->caller.principal);
     task->caller.principal = NULL;
 }

@@ -102,6 +102,7 @@ static enum err webhook_write(struct continuous_task *task, enum err err,
 
 const struct continuous_sink_ops continuous_webhook_ops = {
     CONTINUOUS_DELIVERY_SINK_OPS,
+    .save = continuous_output_save,
     .kind = webhook_kind,
     .authorize = continuous_external_authorize,
     .check = continuous_external_check_messages,

@@ -229,8 +229,8 @@ static void webhook_deinit(struct continuous_delivery *delivery)
 
 enum err continuous_webhook_open(struct continuous_task *task)
 {
-    static const struct continuous_delivery_ops ops = {webhook_send, webhook_cancel,
-                                                       webhook_deinit};
+    static const struct continuous_delivery_ops ops = {
+        .send = webhook_send, .cancel = webhook_cancel, .deinit = webhook_deinit};
     struct transport *transport = task->query->continuous->options.transport;
     struct webhook *webhook = continuous_delivery_open(task, sizeof(*webhook), &ops);
     if (!webhook)

@@ -72,7 +72,7 @@ static const char *option_set(struct syntax_options *options, const struct synta
         return "The options are start, idle, on_idle, on_error, parallelism, ttl, commit, "
                "typed_output, "
                "dialect, time_zone, format, subject, version, envelope, rebuild, keep_old_rows, "
-               "connector, endpoint, batch, snapshots, "
+               "connector, endpoint, on_delete, on_conflict, batch, snapshots, "
                "unencrypted, adopt, partition_by and retention.";
     return read_duration(value,
                          syntax_option_is(name, "ttl") ? &options->ttl_ms : &options->idle_ms) ||
@@ -157,6 +157,20 @@ static const char *connector_option_set(struct syntax_statement *statement,
     }
     if (syntax_option_is(name, "connector"))
         return connector_set(statement, value);
+    if (syntax_option_is(name, "on_delete")) {
+        statement->is_after_0_6 = options->has_on_delete = true;
+        options->deletes_rows = syntax_option_is(value, "delete");
+        return options->deletes_rows || syntax_option_is(value, "clear")
+                   ? NULL
+                   : "The option on_delete is 'delete' or 'clear'.";
+    }
+    if (syntax_option_is(name, "on_conflict")) {
+        statement->is_after_0_6 = options->has_on_conflict = true;
+        options->rejects_conflicts = syntax_option_is(value, "reject");
+        return options->rejects_conflicts || syntax_option_is(value, "wait")
+                   ? NULL
+                   : "The option on_conflict is 'wait' or 'reject'.";
+    }
     bool is_number = text_parse_i64(syntax_token_inner(value), &count);
     if (syntax_option_is(name, "batch")) {
         options->batch_count = (uint32_t)count;
@@ -231,7 +245,7 @@ const char *syntax_option_set(struct syntax_statement *statement, const struct s
                    ? string_set(&options->placeholder, value, arena)
                    : "The options of a source are time_zone, envelope, key_format, "
                      "unavailable_value and dialect.";
-    if (syntax_token_is(&word, "connector batch snapshots unencrypted adopt"))
+    if (syntax_token_is(&word, "connector on_delete on_conflict batch snapshots unencrypted adopt"))
         return connector_option_set(statement, name, value);
     if (syntax_option_is(name, "endpoint"))
         return string_set(&options->endpoint, value, arena);

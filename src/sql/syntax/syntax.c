@@ -409,6 +409,9 @@ static void check_connector(struct parser *parser, uint32_t first, uint32_t comm
         refuse(parser, first, "The option batch needs connector = 'http'.");
     if (options->endpoint.data && options->connector != SYNTAX_CONNECTOR_POSTGRES)
         refuse(parser, first, "The option endpoint needs connector = 'postgres'.");
+    if ((options->has_on_delete || options->has_on_conflict) &&
+        options->connector != SYNTAX_CONNECTOR_POSTGRES)
+        refuse(parser, first, "The options on_delete and on_conflict need connector = 'postgres'.");
     if (!is_table)
         return;
     if (options->encoding || options->envelope || options->rebuild || options->parallelism > 1)

@@ -132,7 +132,11 @@ struct syntax_options {
     bool rebuild;
     bool keeps_old_rows;
     enum syntax_connector connector;
-    struct slice endpoint;   /* of PostgreSQL; followed by a NUL */
+    struct slice endpoint; /* of PostgreSQL; followed by a NUL */
+    bool has_on_delete;
+    bool deletes_rows; /* on_delete is 'delete', and not 'clear' */
+    bool has_on_conflict;
+    bool rejects_conflicts;  /* on_conflict is 'reject', and not 'wait' */
     uint32_t batch_count;    /* the option batch: rows in a request; 0 sends each row alone */
     uint32_t snapshot_count; /* the option snapshots; 0 without an Iceberg table */
     bool is_unencrypted;

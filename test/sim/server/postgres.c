@@ -1,4 +1,4 @@
-// A sink writes to a database that fails, hangs, refuses statements and commits late.
+// A sink writes to a database that fails, hangs, makes rows wait, and delays or loses commits.
 // SPDX-License-Identifier: Apache-2.0
 //
 // The model has the transactions of lib/database/database.h, with the lock on the progress. The
@@ -19,11 +19,13 @@ enum trouble {
     TROUBLE_HANGS,
     TROUBLE_LATE,
     TROUBLE_LOST,
+    TROUBLE_WAITS,
     TROUBLE_COUNT
 };
 
 struct session {
     struct database_session base;
+    const struct database_target *target;
     struct thread *sleeper;
     bool is_cancelled;
     uint64_t transaction; /* its number, or 0 */
@@ -32,7 +34,8 @@ struct session {
 struct state {
     struct rows rows;
     int64_t batch;
-    struct text refused;
+    struct text entries;
+    uint64_t batch_count;
 };
 
 static struct sim *sim;
@@ -40,6 +43,9 @@ static struct pipeline sink;
 static uint64_t until_ns[TROUBLE_COUNT];
 static bool has_key;
 static struct state committed;
+static struct state standby;   /* an earlier state, to which the database may fail over */
+static uint64_t batch_count;   /* the most that the database has had */
+static struct rows unreleased; /* for undo */
 
 /* The transaction that has the lock. The database ends it when it has been idle until due_ns. */
 static struct {
@@ -66,8 +72,15 @@ static void state_copy(struct state *to, const struct state *from)
 {
     rows_copy(&to->rows, &from->rows);
     to->batch = from->batch;
-    text_clear(&to->refused);
-    text_add(&to->refused, text_slice(&from->refused));
+    to->batch_count = from->batch_count;
+    text_clear(&to->entries);
+    text_add(&to->entries, text_slice(&from->entries));
+}
+
+/* Otherwise rows wait, or lost commits have not been written again. */
+static bool is_whole(void)
+{
+    return committed.batch >= 0 && committed.batch_count == batch_count;
 }
 
 static void holder_end(bool commits)
@@ -76,6 +89,9 @@ static void holder_end(bool commits)
     if (!commits)
         return;
     state_copy(&committed, &holder.state);
+    batch_count = MAX(batch_count, committed.batch_count);
+    if (!is_whole())
+        return;
     rows_copy(&sink.output, &committed.rows);
     pipeline_verify(&sink);
 }
@@ -103,7 +119,9 @@ static void row_apply(enum database_action action, struct row row)
     for (size_t i = 0; has_key && i < rows->count; i++)
         if (rows->list[i].x == row.x)
             rows->list[i--] = rows->list[--rows->count];
-    if (action == DATABASE_WRITE)
+    if (action == DATABASE_RELEASE)
+        row.y = 0; /* the query has no such row */
+    if (action != DATABASE_DELETE)
         rows_add(rows, row);
 }
 
@@ -146,8 +164,7 @@ static enum err session_begin(struct database_session *base, const struct databa
 {
     static uint64_t transaction_count;
     struct session *session = CONTAINER_OF(base, struct session, base);
-    REQUIRE(&sim->site.world, target->column_count == 3 && target->key_count == has_key,
-            "the database is given other columns than the query has");
+    session->target = target;
     /* The task may be deposed meanwhile, and its request arrives before it notices. */
     bool is_stalled = strikes(TROUBLE_STALLS);
     if (is_stalled)
@@ -163,20 +180,44 @@ static enum err session_begin(struct database_session *base, const struct databa
     holder.due_ns = sim_now_ns(sim) + TIMEOUT_MS * MS;
     holder.commits_then = false;
     state_copy(&holder.state, &committed);
-    *out = (struct database_progress){committed.batch, text_slice(&committed.refused)};
+    *out = (struct database_progress){.batch = committed.batch,
+                                      .entries = text_slice(&committed.entries)};
     return ERR_OK;
 }
 
-/* The pipeline pauses at a dead letter, so only a statement of several rows is refused. */
+static enum err session_describe(struct database_session *base, struct diag *diag)
+{
+    struct session *session = CONTAINER_OF(base, struct session, base);
+    REQUIRE(&sim->site.world,
+            session->target->column_count == 3 && session->target->key_count == has_key,
+            "the database is given other columns than the query has");
+    return request_send(session, diag);
+}
+
+/* The pipeline pauses at a dead letter, so only a statement of several rows is refused for good. */
 static enum err session_write(struct database_session *base, enum database_action action,
                               const struct slice *rows, size_t count, struct diag *diag)
 {
     enum err err = request_send(CONTAINER_OF(base, struct session, base), diag);
     if (!err && count > 1 && sim_dice(sim, 8) == 0)
         return ERR_RECORD_INVALID;
+    if (!err && strikes(TROUBLE_WAITS)) {
+        diag_set(diag, "The row must wait.");
+        return has_key && action == DATABASE_WRITE ? ERR_EXISTS : ERR_NOT_FOUND;
+    }
+    if (!err && action == DATABASE_RELEASE)
+        rows_copy(&unreleased, &holder.state.rows);
     for (size_t i = 0; i < count && !err; i++)
         row_apply(action, row_read(rows[i]));
     SOMETIMES("postgres: a row is deleted", !err && action == DATABASE_DELETE);
+    return err;
+}
+
+static enum err session_undo(struct database_session *base, struct diag *diag)
+{
+    enum err err = request_send(CONTAINER_OF(base, struct session, base), diag);
+    if (!err)
+        rows_copy(&holder.state.rows, &unreleased);
     return err;
 }
 
@@ -188,9 +229,10 @@ static enum err session_commit(struct database_session *base,
     if (err)
         return err;
     TRACE(thread_host(), "postgres: commits the batch %lld", (long long)progress->batch);
+    holder.state.batch_count += llabs(progress->batch) != llabs(holder.state.batch);
     holder.state.batch = progress->batch;
-    text_clear(&holder.state.refused);
-    text_add(&holder.state.refused, progress->refused);
+    text_clear(&holder.state.entries);
+    text_add(&holder.state.entries, progress->entries);
     if (strikes(TROUBLE_LATE)) {
         holder.commits_then = true;
         return session_fail(session, ERR_OFFLINE, diag);
@@ -223,9 +265,9 @@ static void session_close(struct database_session *base)
 
 static struct database_session *session_open(struct database *unused)
 {
-    static const struct database_session_ops ops = {session_begin,  session_write,
-                                                    session_commit, session_rollback,
-                                                    session_cancel, session_close};
+    static const struct database_session_ops ops = {
+        session_begin,  session_describe, session_write,  session_undo,
+        session_commit, session_rollback, session_cancel, session_close};
     struct session *session = calloc(1, sizeof(*session));
     CHECK(session);
     session->base.ops = &ops;
@@ -264,6 +306,8 @@ static void start(struct sim *unused)
     sink.sink = "copied";
     sink.is_table = true;
     text_add_text(&sink.options, ", connector = 'postgres', endpoint = 'shop'");
+    text_add_text(&committed.entries, "[]");
+    state_copy(&standby, &committed);
     has_key = sim_dice(sim, 2);
     if (has_key) {
         sink.compute = sums_compute;
@@ -279,12 +323,21 @@ static void start(struct sim *unused)
 static void step(struct sim *unused)
 {
     until_ns[sim_dice(sim, TROUBLE_COUNT)] = later_ns(&sim->site, FAULT_MS_MAX);
+    if (sim_dice(sim, 8) == 0) {
+        state_copy(&standby, &committed);
+    } else if (sim_dice(sim, 8) == 0) {
+        holder_end(false);
+        state_copy(&committed, &standby);
+    }
     pipeline_step(&sink);
 }
 
 static const char *lack(struct sim *unused, uint64_t since)
 {
-    return pipeline_lack(&sink, since);
+    const char *lacking = pipeline_lack(&sink, since);
+    holder_expire();
+    return lacking || is_whole() ? lacking
+                                 : "the database lacks rows that wait or that it has lost";
 }
 
 static void check(struct sim *unused)
