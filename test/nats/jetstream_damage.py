@@ -281,6 +281,22 @@ class Messages(Case):
         self.assertEqual(numbers, [[seq + (seq > 100), seq] for seq in range(1, 201)])
         self.assertEqual(state(client, "S")["messages"], 10_100)
 
+    def test_a_damaged_range_displaces_no_intact_message(self):
+        """All but the last of the damaged messages had been replaced."""
+        client = self.client()
+        make_stream(client, "S", max_msgs=10, max_msgs_per_subject=1)
+        client.request("S.old", "kept")
+        client.send(b"PUB S.busy 6\r\nvictim\r\n" * 50)
+        client.request("S.busy", "victim")
+        client.request("S.new", "after")
+        self.assertEqual(self.server.stop(), 0)
+        path = self.segment_with(b"victim")
+        path.write_bytes(path.read_bytes().replace(b"victim", b"VICTIM"))
+        self.server.start()
+        client = self.client()
+        client.request("S.new", "later")
+        self.assertEqual(state(client, "S")["first_seq"], 1)
+
     def test_a_get_removes_a_lost_message_from_the_index(self):
         """Readers and conditional publishers then agree on the last message of its subject."""
         client = self.client()

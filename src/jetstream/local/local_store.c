@@ -541,6 +541,7 @@ static const struct jetstream_store_ops store_ops = {
     .consumer_schedule = jetstream_state_topic_schedule,
     .consumer_erase = jetstream_state_topic_erase,
     .records_holes = true,
+    .shares_damage = true,
     .moved_text = "the stream is moving into the cluster",
 };
 

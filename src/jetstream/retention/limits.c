@@ -6,6 +6,7 @@
 
 #include "jetstream/delivery/consumer_match.h"
 #include "jetstream/delivery/dispatcher.h"
+#include "jetstream/index/lost.h"
 #include "jetstream/retention/prune.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/schedules.h"
@@ -190,10 +191,16 @@ bool jetstream_limits_remove_first(struct jetstream_stream *stream)
 {
     const struct jetstream_stream_config *config = stream->config;
     struct jetstream_index_state state;
+    struct jetstream_subject lost;
     /* With discard: new, messages stay even if a limit was lowered after they were stored. */
     if (config->discard != JETSTREAM_DISCARD_OLD || jetstream_limits_are_deferred(stream))
         return false;
     jetstream_index_state(stream->index, &state);
+    /* A damaged range may have been empty, so its entries must not displace intact messages. */
+    if (jetstream_lost_find(stream->index, &lost)) {
+        state.messages -= lost.count;
+        state.bytes -= lost.count * jetstream_index_size(0, 0, 0);
+    }
     bool is_over = (config->max_msgs > 0 && state.messages > (uint64_t)config->max_msgs) ||
                    (config->max_bytes > 0 && state.bytes > (uint64_t)config->max_bytes);
     return is_over && state.messages > 0 &&

@@ -2,12 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/stream/damage.h"
 
+#include "jetstream/stream/store.h"
 #include "lib/base/endian.h"
 #include "lib/base/hash.h"
 
 static uint64_t fingerprint_of(const struct jetstream_stream *stream)
 {
-    return stream->js->damage ^ stream->damage;
+    return (stream->store->shares_damage ? stream->js->damage : 0) ^ stream->damage;
 }
 
 bool jetstream_damage_is_new(const struct jetstream_stream *stream)

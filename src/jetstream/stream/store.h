@@ -88,6 +88,7 @@ struct jetstream_store_ops {
     bool keeps_memory_storage; /* streams and consumers with memory storage survive a restart */
     bool has_ids; /* it has the message ids and source positions, so that checkpoints omit them */
     bool records_holes;  /* it records the holes of a flush for the next start: removals.h */
+    bool shares_damage;  /* its consumers are in __jetstream, whose damage concerns all streams */
     bool verifies_index; /* it detects a checkpoint that does not match the log */
 
     /* --- Consistency with other copies. A store that has the only copy needs none of these. --- */
