@@ -91,7 +91,9 @@ class SharedTest(TablesCase):
         self.await_status(state="retrying", lag=2)
         self.sql_run("UPDATE INPUT SET most = 20 WHERE id = 1")
         self.await_reason("retrying", "has no row with this key")
-        self.sql_run("INSERT INTO INPUT VALUES (3, 'Cy')")
+        self.sql_run("REVOKE UPDATE ON INPUT FROM leat")
+        self.await_reason("retrying", "permission denied")
+        self.sql_run("GRANT UPDATE ON INPUT TO leat; INSERT INTO INPUT VALUES (3, 'Cy')")
         self.await_table([(1, "Ann", "d", 11, 20), (2, "Bo", "e", 2, 10), (3, "Cy", "c", 1, 10)])
         self.await_rest()
 
@@ -111,6 +113,18 @@ class SharedTest(TablesCase):
         self.await_reason("retrying", "1 row waits")
         self.change((2, "a"))
         self.await_table([(1, "Ann", "b"), (2, "Bo", "a")])
+        self.sql_run("INSERT INTO INPUT SELECT n, '', n FROM generate_series(10, 309) n")
+        self.change(*((n, str(10 + (n - 9) % 300)) for n in range(10, 310)), (400, "new"))
+        self.await_reason("retrying", "1 row waits")
+        case.eventually_equal(lambda: self.table()[2:],
+                              [(n, "", str(10 + (n - 9) % 300)) for n in range(10, 310)], WAIT_S)
+
+    def test_a_null_for_a_required_domain_is_a_dead_letter(self):
+        self.sql_run("CREATE DOMAIN required AS text NOT NULL")
+        self.change((1, None, 0), (2, "b"))
+        self.create("id int PRIMARY KEY, t required, note text", "SELECT id, t FROM INPUT")
+        self.await_letters("id", [(1,)])
+        self.await_rest()
 
     def test_a_key_is_never_rounded_or_cut(self):
         self.change((1, "ab", 1), (2, "abc", 2), (3, "ab ", 3))
@@ -187,6 +201,16 @@ class WaitingTest(TablesCase):
         self.change((0, "good"))
         self.await_letters("count(*)", [(29,)])
         self.await_rest()
+
+    def test_a_corrected_query_ends_the_doubt_about_the_table(self):
+        numbers = self.make_topic(1, name="corrected")
+        self.send(numbers, [(0, {"n": n}) for n in range(20)])
+        self.create("n int CHECK (n >= 20), m int", f"SELECT n, n AS m FROM {numbers}")
+        self.await_reason("retrying", "20 rows wait")
+        self.create(None, f"SELECT n AS m, n FROM {numbers}", more=", keep_old_rows = true")
+        self.send(numbers, [(0, {"n": 20})])
+        self.await_table([(20, 20)])
+        self.await_letters("count(*)", [(20,)])
 
 
 class RandomTest(TablesCase):

@@ -75,7 +75,8 @@ static enum err state_write(struct round *round, enum database_entry_state state
 }
 
 /* Releases the values of the round's entries and writes them. Unless all succeed it takes that
- * back, and leaves only the successful entries in the round. */
+ * back, and leaves only the successful entries in the round. Without a release, only one
+ * statement for all of them can succeed. */
 static enum err exchange_try(struct round *round)
 {
     const struct database_attempt *attempt = round->attempt;
@@ -84,8 +85,14 @@ static enum err exchange_try(struct round *round)
     round->count = 0;
     enum err err =
         session->ops->write(session, DATABASE_RELEASE, round->values, count, attempt->diag);
-    if (err)
+    if (database_is_refusal(err)) {
+        err = session->ops->write(session, DATABASE_EXCHANGE, round->values, count, attempt->diag);
+        for (size_t i = 0; i < count && !err; i++)
+            round->entries[i]->state = DATABASE_ENTRY_GONE;
         return database_is_refusal(err) ? ERR_OK : err;
+    }
+    if (err)
+        return err;
     err = range_write(round, DATABASE_WRITE, 0, count);
     if (err || round->stored_count == stored_count + count)
         return err;

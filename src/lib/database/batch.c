@@ -92,8 +92,10 @@ static enum err entries_review(struct applying *applying)
     if (err || batch->count == 0)
         return err;
     err = columns_read(batch->rows[0].value, applying->arena, count ? &next : &applying->target);
-    applying->takes_batch = size < WAITING_SIZE_MAX && count < WAITING_COUNT_MAX &&
-                            (count == 0 || has_same_columns(&applying->target, &next));
+    bool is_alike = count == 0 || has_same_columns(&applying->target, &next);
+    if (!is_alike) /* no new row can show that the table works, so the old ones take the blame */
+        applying->entries.streak = 0;
+    applying->takes_batch = size < WAITING_SIZE_MAX && count < WAITING_COUNT_MAX && is_alike;
     return err;
 }
 

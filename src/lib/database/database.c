@@ -245,8 +245,8 @@ static enum err refusal_judge(struct session *session, enum database_table_verb 
         return session_fail(session, failure);
     if (table->key_count == 0) /* the other row stays, because this sink changes none */
         return err == ERR_EXISTS ? ERR_RECORD_INVALID : may_pass ? ERR_NOT_FOUND : err;
-    if (verb == DATABASE_TABLE_WRITE && strcmp(fault.state, "23502") == 0 &&
-        table->further_column && !has_column(table, fault.column)) {
+    if (verb == DATABASE_TABLE_WRITE && strcmp(fault.state, "23502") == 0 && table->has_unfilled &&
+        !has_column(table, fault.column)) {
         const struct diag cause = *diag;
         diag_set(diag, "The table %s has no row with this key, and the sink cannot insert one. %s",
                  session->target->table, cause.text);
@@ -307,11 +307,14 @@ static enum err session_write(struct database_session *base, enum database_actio
 {
     struct session *session = session_of(base);
     struct database_table_rows part = {.list = rows};
+    if (action == DATABASE_EXCHANGE && !session->table.has_deferrable)
+        return ERR_EXISTS;
     enum err err = write_begin(session, action, &part.verb, diag);
     if (err)
         return err;
     for (size_t first = 0;; part.list = &rows[first]) {
-        part.count = MIN(count - first, session->statement_rows);
+        part.count =
+            action == DATABASE_EXCHANGE ? count : MIN(count - first, session->statement_rows);
         err = statement_run(session, &part, diag);
         first += part.count;
         if (err || first == count)

@@ -48,6 +48,9 @@ enum database_action {
      * It is refused if a trigger or a foreign key would act on that. Each row must then be written,
      * or undo must follow. */
     DATABASE_RELEASE,
+    /* Writes in one statement, however many rows there are. It is refused unless the table has a
+     * deferrable unique constraint, which is checked only at the end of a statement. */
+    DATABASE_EXCHANGE,
 };
 
 /* The first member of an implementation's state for one connection. */

@@ -14,14 +14,25 @@
     " AND relpersistence <> 'p'),"                                                                 \
     " c.relhasrules OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = ANY (tree.list)"             \
     " AND NOT tgisinternal),"                                                                      \
-    " has_any_column_privilege(c.oid, 'SELECT') AND NOT c.relrowsecurity"                          \
+    " has_any_column_privilege(c.oid, 'SELECT') AND NOT c.relrowsecurity,"                         \
+    " EXISTS (SELECT FROM pg_index WHERE indrelid = ANY (tree.list) AND NOT indimmediate)"         \
     " FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace"                               \
     " LEFT JOIN pg_class p ON p.relnamespace = n.oid AND p.relname = $3::name,"                    \
     " LATERAL (SELECT c.oid || ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid))) tree "      \
     "(list)"                                                                                       \
     " WHERE c.relkind IN ('r', 'p')"                                                               \
     " AND c.oid = to_regclass(concat_ws('.', quote_ident($1), quote_ident($2)))"
-enum { TABLE, ONLY, PROGRESS, HAS_PROGRESS, IS_PROGRESS, UNLOGGED, HAS_TRIGGERS, SHOWS_ANY_ROW };
+enum {
+    TABLE,
+    ONLY,
+    PROGRESS,
+    HAS_PROGRESS,
+    IS_PROGRESS,
+    UNLOGGED,
+    HAS_TRIGGERS,
+    SHOWS_ANY_ROW,
+    HAS_DEFERRABLE
+};
 
 /* The recursion finds the type below all domains, which can add NOT NULL and a default. */
 #define COLUMNS_SQL                                                                                \
@@ -124,6 +135,7 @@ enum err database_table_find(struct database_table *table, struct database_link 
     table->progress = value_keep(table, link, 0, PROGRESS);
     table->has_progress = database_link_is_true(link, 0, HAS_PROGRESS);
     table->has_triggers = database_link_is_true(link, 0, HAS_TRIGGERS);
+    table->has_deferrable = database_link_is_true(link, 0, HAS_DEFERRABLE);
     table->shows_any_row = database_link_is_true(link, 0, SHOWS_ANY_ROW);
     return table->name && table->only_name && table->progress ? ERR_OK : ERR_NO_MEMORY;
 }
@@ -277,9 +289,9 @@ static enum err further_note(const struct describing *describing, size_t row)
         number_add(&table->own_numbers, link, row);
         return ERR_OK;
     }
-    if (table->key_count == 0 && !table->has_triggers &&
-        database_link_is_true(link, row, IS_REQUIRED) &&
-        !database_link_is_true(link, row, HAS_DEFAULT)) {
+    table->has_unfilled |= database_link_is_true(link, row, IS_REQUIRED) &&
+                           !database_link_is_true(link, row, HAS_DEFAULT);
+    if (table->key_count == 0 && !table->has_triggers && table->has_unfilled) {
         diag_set(describing->diag,
                  "The query only adds rows, but lacks the column %s of %s, which has NOT NULL and "
                  "no default. Select that column, or give it a default.",

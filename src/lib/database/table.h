@@ -31,8 +31,9 @@ struct database_table {
     const char *only_name; /* the same, without the tables that inherit from it */
     const char *progress;  /* the name of the table of the progress */
     bool has_progress;
-    bool has_triggers;  /* or rules, also on a partition */
-    bool shows_any_row; /* the endpoint's user can find out whether it is empty */
+    bool has_triggers;   /* or rules, also on a partition */
+    bool has_deferrable; /* a unique constraint */
+    bool shows_any_row;  /* the endpoint's user can find out whether it is empty */
     /* The rest is set by database_table_describe(). */
     struct database_table_column *columns; /* in the order of the target's */
     size_t column_count;
@@ -40,6 +41,7 @@ struct database_table {
     bool has_rounded_key;
     /* A column that the sink lacks and that is not generated, or NULL. */
     const char *further_column;
+    bool has_unfilled; /* such a column has NOT NULL and no default */
     /* Arrays of PostgreSQL with the numbers of the key's columns, and of all but the further ones.
      */
     struct text key_numbers;

@@ -45,6 +45,7 @@ struct writer {
     uint64_t check_ns; /* when the next check is due */
     unsigned check_count;
     bool needs_batch;
+    struct diag check_failure; /* empty if the last check has succeeded */
     /* The current attempt */
     bool is_check;
     struct arena arena;
@@ -146,7 +147,7 @@ static enum err search_run(struct continuous_task *task)
         " has the batch %" PRId64 " for this sink, and the sink's history does not continue there. "
         "The database was restored from a backup that is older than the history, or this server "
         "from an older one than the database. Repair the table %s, set that batch to %" PRId64
-        " and resume the sink, or create it again.",
+        " and refused to '[]', and resume the sink. Or create it again.",
         writer->search.previous_id, (const char *)definition->statement.target.data,
         writer->wanted_id);
 }
@@ -178,7 +179,10 @@ static void waiting_note(struct writer *writer)
 {
     const struct database_outcome *outcome = &writer->outcome;
     struct continuous_task *task = writer->delivery.task;
-    struct slice message = slice_or_empty(outcome->message);
+    if (writer->is_check || outcome->waiting_count == 0)
+        writer->check_failure.text[0] = 0;
+    struct slice message = writer->check_failure.text[0] ? slice_text(writer->check_failure.text)
+                                                         : slice_or_empty(outcome->message);
     if (task->waiting_count == 0 && outcome->waiting_count > 0)
         log_warn(core_logger(task->core), "continuous",
                  "query %s has rows that its table does not take yet; see sys.queries",
@@ -216,9 +220,13 @@ static enum err letters_add(struct writer *writer)
 static void check_end(struct writer *writer, enum err err)
 {
     struct continuous_task *task = writer->delivery.task;
+    if (err == ERR_SEQUENCE)
+        diag_set(&writer->reason, "The database has lost commits.");
     if (err) {
         writer->needs_batch = true;
-        writer->check_ns = core_now_ns(task->core) + WAITING_NS;
+        writer->check_failure = writer->reason;
+        writer->check_ns = core_now_ns(task->core) +
+                           backoff_delay(WAITING_NS, WAITING_NS_MAX, writer->check_count++);
     }
     task->is_woken |= writer->needs_batch;
     continuous_task_done(task, ERR_OK);
