@@ -138,7 +138,9 @@ static int owner_choose(const struct cli_backup_target *target, struct cli_archi
         fstat(target->fd, &owner) != 0)
         return errno;
     *out = (struct cli_archive_target){target->inner_fd, is_root, owner.st_uid, owner.st_gid};
-    return is_root && fchownat(target->fd, "lock", out->uid, out->gid, 0) != 0 ? errno : 0;
+    return is_root && fchownat(target->fd, "lock", out->uid, out->gid, AT_SYMLINK_NOFOLLOW) != 0
+               ? errno
+               : 0;
 }
 
 /* Returns 0 when the files are durable and all other nodes have theirs, or an errno value. */

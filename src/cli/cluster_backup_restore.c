@@ -153,6 +153,17 @@ static enum cli_exit result_print(const struct restore *restore)
     return cli_doc_print(cli, doc);
 }
 
+/* The file names the hosts and the directories, so the user must see them before root writes. */
+static bool places_confirm(const struct restore *restore)
+{
+    struct cli *cli = restore->cli;
+    const char *places = "";
+    for (size_t i = 0; i < restore->count; i++)
+        places = cli_words(cli, "%s%s%s", places, i ? ", " : "",
+                           cli_agent_where(cli, &restore->agents[i]));
+    return cli_confirm(cli, cli_words(cli, "restore the nodes into %s", places));
+}
+
 static enum cli_exit file_restore(struct restore *restore)
 {
     struct cli *cli = restore->cli;
@@ -162,6 +173,8 @@ static enum cli_exit file_restore(struct restore *restore)
         result = place_change(restore, cli->arguments[i]);
     if (result)
         return result;
+    if (!is_dry && !places_confirm(restore))
+        return CLI_USAGE;
     result = is_dry ? sections_read(restore, false) : nodes_fill(restore);
     cli_agent_stop(restore->agents, restore->count);
     if (!result)

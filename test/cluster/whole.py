@@ -57,6 +57,8 @@ class WholeTest(founding.QuorumCase):
             node.kill()
         for node in self.all[:3]:
             shutil.rmtree(node.data)
+        self.refuses(command.USAGE, "restore the nodes into", "restore", self.file, *via)
+        via = (*via, "--yes")
         self.refuses(command.FAILED, "is not empty", "restore", self.file, *via)
         self.assertEqual([node.data.exists() for node in self.all], [False, False, False, True])
 

@@ -25,7 +25,7 @@ class BackupTest(recovery.Case):
         self.acknowledges()
         first.run("leat topic create later -p 1")
         self.work.stop()
-        return move, first.localize(restore), promised
+        return move, f"{first.localize(restore)} --yes", promised
 
     def resume(self, promised):
         """No election and no end of a transaction is needed."""
