@@ -11,8 +11,8 @@
 
 void store_loss_passed(const struct store_log *log, int64_t *out_first, int64_t *out_next)
 {
-    *out_first = log->readers.passed_first;
-    *out_next = log->readers.passed_next;
+    *out_first = log->home->passed_first;
+    *out_next = log->home->passed_next;
 }
 
 uint64_t store_loss_of_journal(const struct store *store)

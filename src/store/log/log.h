@@ -75,11 +75,9 @@ struct segment_job;
 
 /* Reads of a log that are not answered yet. */
 struct log_readers {
-    struct list reads;    /* store_read that wait for the log to wake, or for a span */
-    struct list lookups;  /* find_job, likewise */
-    struct list jobs;     /* read_job, find_job and read_span */
-    int64_t passed_first; /* see store_loss_passed() */
-    int64_t passed_next;
+    struct list reads;   /* store_read that wait for the log to wake, or for a span */
+    struct list lookups; /* find_job, likewise */
+    struct list jobs;    /* read_job, find_job and read_span */
 };
 
 /* Hot fields first: with many logs, cache misses dominate. */
@@ -213,6 +211,8 @@ struct log_core {
     bool is_offline;         /* its journal is, and all logs know */
     bool is_filling;         /* the catalogue is: what is in the journal stays there */
     bool is_kept;            /* a backup has a cut, and no links yet: files stay */
+    int64_t passed_first;    /* only during the callback of a lookup; see store_loss_passed() */
+    int64_t passed_next;
 };
 
 /* Folders of deleted logs that are gone, until the catalogue forgets them; on core 0. */

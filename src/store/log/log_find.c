@@ -229,13 +229,14 @@ static void batch_run(struct core_work *work)
 static void finish(struct find_job *job, enum err err)
 {
     struct store_lookup *lookup = job->lookup;
+    struct log_core *home = job->log->home;
     if (job->log->tier.depth > 0 && job->log->start > job->start)
         err = ERR_LOADING; /* a local segment was removed during the search */
     lookup->result = err == ERR_NOT_FOUND ? ERR_OK : err;
     if (lookup->result == ERR_OK && job->passed_next > 0)
         lookup->result = ERR_CORRUPT;
-    job->log->readers.passed_first = job->passed_first;
-    job->log->readers.passed_next = job->passed_next;
+    home->passed_first = job->passed_first;
+    home->passed_next = job->passed_next;
     lookup->offset = err == ERR_OK ? job->offset : -1;
     lookup->found_timestamp_ms = err == ERR_OK ? job->found_ms : -1;
     lookup->leader_epoch = err == ERR_OK ? job->epoch : -1;
@@ -249,6 +250,7 @@ static void finish(struct find_job *job, enum err err)
     log_settle_check(job->log);
     free(job);
     lookup->done(lookup);
+    home->passed_first = home->passed_next = 0;
 }
 
 static void segment_done(struct core *core, struct core_work *work)
