@@ -216,7 +216,7 @@ class LeaderChangeTest(Case):
     def test_a_time_in_the_future_is_not_inherited_and_does_not_stop_expiry(self):
         self.cluster.create_topic("AHEAD", [[1, 2, 3]])
         self.assertEqual(self.produce(1, "AHEAD", [(b"AHEAD.k", b"x", ())], 1800)["error_code"], 0)
-        client = self.create("AHEAD", leader=2)
+        client = self.create("AHEAD", leader=2, metadata={"leat.adopt": "true"})
         client.store("AHEAD.k")
         state = self.state(client, "AHEAD")
         self.assertEqual(state["messages"], 2)

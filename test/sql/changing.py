@@ -168,13 +168,15 @@ class InputTest(ChangingCase):
 
         tick(0)
         for n in range(3):
-            self.sink("ticked", f"SELECT n, {n} AS version FROM ticks", "parallelism = 3")
+            self.sink("ticked", f"SELECT n, {n} AS version FROM ticks", "parallelism = 3",
+                      "keep_old_rows = true")
             if n > 0:
                 tick(n)
             self.until("ticked_sink", records_out=3 * n + 3)
         self.rows("ALTER SINK ticked_sink PAUSE")
         tick(3)
-        self.sink("ticked", "SELECT n, 3 AS version FROM ticks", "parallelism = 3")
+        self.sink("ticked", "SELECT n, 3 AS version FROM ticks", "parallelism = 3",
+                  "keep_old_rows = true")
         self.rows("ALTER SINK ticked_sink RESUME")
         self.until("ticked_sink", records_out=12)
         self.rows("DROP SINK ticked_sink")
