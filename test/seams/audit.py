@@ -52,7 +52,9 @@ EXEMPT_COMMANDS = (
     names("produce, consume, topic produce, topic consume, demo")
     # They change only the user's own files.
     | names("""profile create, profile set, profile use, profile delete, cert create, key create,
-        backup""")
+        backup, cluster backup, cluster restore""")
+    # It needs damaged records. It sends DeleteRecords, whose event is checked with topic trim.
+    | names("topic accept-loss")
     # They need a hanging transaction. kafka/audit.py checks the event of their WriteTxnMarkers.
     | names("txn resolve, txn abort, txn commit")
     # They need another region. cluster/regions_rights.py checks the event.
