@@ -58,7 +58,21 @@ class Site:
         self.assertEqual(leaves.api(far, "S", b"x")["stream"], "S")
 
 
+class Repeater(jetstream.Client):
+    """nats-server drops a request that arrives during an election, so this client repeats it."""
+
+    def request(self, subject, body=b"", headers=()):
+        def attempt():
+            with contextlib.suppress(jetstream.NoAnswer):
+                return jetstream.Client.request(self, subject, body, headers)
+        return until(attempt, f"{subject} gets no answer")
+
+
 class NatsServer(Site, leaves.Case):
+    def connect(self, port, user=None):
+        return self.enterContext(contextlib.closing(
+            Repeater(port, timeout_s=2 * case.SLOWER, **{"user": user, "pass": user})))
+
     def start(self):
         self.open_hub()
         nodes = [self.node(is_leat=False) for _ in range(3)]
