@@ -239,6 +239,7 @@ run_query_soak() {
     LEAT_KILLS="${1:-100}" "$python" "$root/test/sql/generated.py" -v
     LEAT_KILLS="${1:-100}" "$python" "$root/test/sql/postgres_sink.py" -v -k kills
     LEAT_LARGE=1 "$python" "$root/test/sql/large.py" -v
+    LEAT_LARGE=1 "$python" "$root/test/sql/postgres_tables.py" -v WaitingTest
 }
 
 run_cluster_idle() {

@@ -273,46 +273,6 @@ class FaultsTest(postgres_sinks.PostgresCase):
         self.create(None, "SELECT n FROM INPUT", endpoint="hasty")
         self.await_table((n,) for n in range(300))
 
-    def grow(self, count):
-        """Writes the numbers below count in a batch each, and returns the ids of the batches."""
-        batches = []
-        for n in range(count):
-            self.put([n])
-            self.await_table((n,) for n in range(n + 1))
-            batches += self.admin.execute(
-                f"SELECT batch FROM leat_progress WHERE sink LIKE '{self.name}/%'").fetchone()
-        return batches
-
-    def rewind(self, batch, count):
-        self.admin.execute(f"DELETE FROM {self.topic} WHERE n >= {count}; UPDATE leat_progress "
-                           f"SET batch = {batch} WHERE sink LIKE '{self.name}/%'")
-
-    def test_lost_commits_are_written_again(self):
-        """The sink is idle, so it must notice the loss by itself."""
-        self.create("n int", "SELECT n FROM INPUT")
-        batches = [0, *self.grow(12)]
-        for count in 11, 3, 0:
-            self.rewind(batches[count], count)
-            if count < 11:
-                self.server.kill()
-                self.server.start()
-            self.await_table((n,) for n in range(12))
-            self.await_status(state="running", lag=0, records_out=12)
-
-    def test_a_database_beyond_the_history_pauses_the_sink(self):
-        self.create("n int", "SELECT n FROM INPUT")
-        batches = self.grow(2)
-        self.rewind(5, 2)
-        self.put([2])
-        self.await_reason("paused", f"set that batch to {batches[1]}")
-        self.admin.execute(f"DELETE FROM leat_progress WHERE sink LIKE '{self.name}/%'")
-        self.rows(f"ALTER SINK {self.name} RESUME")
-        self.await_reason("paused", "has no row for the sink")
-        self.assertEqual(self.table(), [(0,), (1,)])
-        self.admin.execute(f"TRUNCATE {self.topic}")
-        self.rows(f"ALTER SINK {self.name} RESUME")
-        self.await_table([(0,), (1,), (2,)])
-
     def test_kills_and_lost_commits_leave_the_table_equal_to_the_view(self):
         """One sink only inserts, and has no index that would hide a repeated row."""
         dice = random.Random(int(os.environ.get("LEAT_SEED", "1")))

@@ -176,6 +176,19 @@ class WaitingTest(TablesCase):
         self.await_rest()
         self.assertEqual([n for n, _ in self.table()], list(range(220)))
 
+    @unittest.skipUnless(os.environ.get("LEAT_LARGE"), "runs only with LEAT_LARGE")
+    def test_ten_times_as_many_rows_as_may_wait(self):
+        numbers = self.make_topic(1, name="many")
+        self.sql_run("CREATE TABLE INPUT (n int) PARTITION BY RANGE (n)")
+        for first in range(0, 170000, 10000):
+            self.send(numbers, [(0, {"n": n}) for n in range(first, first + 10000)])
+        self.create(None, f"SELECT n FROM {numbers}")
+        self.await_reason("retrying", "no partition")
+        self.assertLessEqual(int(self.status()["reason"].split()[0]), 2 * 16384)
+        self.sql_run("CREATE TABLE all_rows PARTITION OF INPUT DEFAULT")
+        self.await_rest()
+        self.assertEqual(self.table(), [(n,) for n in range(170000)])
+
     def test_many_refusals_take_several_transactions(self):
         self.sql_run("CREATE TABLE INPUT_known (x int PRIMARY KEY); "
                      "INSERT INTO INPUT_known VALUES (0)")

@@ -43,7 +43,8 @@ struct continuous_change {
     struct text value;   /* the encoded draft */
     char transactional_id[CONTINUOUS_PORT_NAME_SIZE];
     struct broker_setting_pair settings[CONTINUOUS_CHANGE_SETTINGS_MAX];
-    char mark[24];           /* the value of a setting */
+    char mark[24]; /* the values of two settings */
+    char retention[24];
     int64_t offset;          /* in __queries, of the definition for which the answer waits */
     int64_t refreshed;       /* the frontier for which REFRESH waits instead */
     struct core_timer timer; /* ends that wait */

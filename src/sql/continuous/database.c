@@ -43,6 +43,12 @@ static struct database_type type_of(struct syntax_data_type type)
     }
 }
 
+static bool is_key(const struct operator_plan *plan, size_t field)
+{
+    return operator_plan_summary(plan)->is_changing &&
+           operator_plan_fields(plan)->list[field].is_view_key;
+}
+
 bool continuous_database_target(const struct continuous *continuous,
                                 const struct continuous_definition *definition,
                                 const struct operator_plan *plan, struct arena *arena,
@@ -53,10 +59,8 @@ bool continuous_database_target(const struct continuous *continuous,
     char id[UUID_TEXT_SIZE + 1];
     size_t size = statement->name.size + 1 + sizeof(id);
     char *sink = arena_alloc(arena, size);
-    struct slice *columns = arena_alloc_array(arena, fields->count, sizeof(*columns));
     struct slice *keys = arena_alloc_array(arena, fields->count, sizeof(*keys));
-    struct database_type *types = arena_alloc_array(arena, fields->count, sizeof(*types));
-    if (!sink || !columns || !keys || !types)
+    if (!sink || !keys)
         return false;
     uuid_to_text(&definition->state.id, id);
     (void)snprintf(sink, size, "%s/%s", (const char *)statement->name.data, id);
@@ -67,17 +71,11 @@ bool continuous_database_target(const struct continuous *continuous,
         .on_delete = !statement->options.has_on_delete ? DATABASE_ON_DELETE_SAFE
                      : statement->options.deletes_rows ? DATABASE_ON_DELETE_DELETE
                                                        : DATABASE_ON_DELETE_CLEAR,
-        .columns = columns,
-        .types = types,
-        .column_count = fields->count,
         .keys = keys};
     CHECK(out->endpoint);
-    for (size_t i = 0; i < fields->count; i++) {
-        columns[i] = slice_text(fields->list[i].name);
-        types[i] = type_of(fields->list[i].type);
-        if (operator_plan_summary(plan)->is_changing && fields->list[i].is_view_key)
-            keys[out->key_count++] = columns[i];
-    }
+    for (size_t i = 0; i < fields->count; i++)
+        if (is_key(plan, i))
+            keys[out->key_count++] = slice_text(fields->list[i].name);
     return true;
 }
 
@@ -154,15 +152,26 @@ static void inspection_done(struct continuous_courier_call *call)
 
 static struct inspection *inspection_new(struct continuous_change *change)
 {
+    const struct query_fields *fields = operator_plan_fields(change->plan);
     struct inspection *inspection = arena_alloc(&change->arena, sizeof(*inspection));
-    if (!inspection)
+    struct slice *columns = arena_alloc_array(&change->arena, fields->count, sizeof(*columns));
+    struct database_type *types = arena_alloc_array(&change->arena, fields->count, sizeof(*types));
+    struct database_target target;
+    if (!inspection || !columns || !types ||
+        !continuous_database_target(change->continuous, &change->draft, change->plan,
+                                    &change->arena, &target))
         return NULL;
+    for (size_t i = 0; i < fields->count; i++) {
+        columns[i] = slice_text(fields->list[i].name);
+        types[i] = type_of(fields->list[i].type);
+    }
+    target.columns = columns;
+    target.types = types;
+    target.column_count = fields->count;
     *inspection = (struct inspection){.call = {.run = inspection_run, .done = inspection_done},
-                                      .change = change};
-    return continuous_database_target(change->continuous, &change->draft, change->plan,
-                                      &change->arena, &inspection->target)
-               ? inspection
-               : NULL;
+                                      .change = change,
+                                      .target = target};
+    return inspection;
 }
 
 static void database_create(struct continuous_change *change)
@@ -243,8 +252,8 @@ static enum err keys_note(struct packing *packing)
     bool is_changing = operator_plan_summary(task->query->plan)->is_changing;
     struct json_writer *w = JSON_WRITER(&packing->keys, JSON_PLAIN);
     json_array(w, NULL);
-    for (size_t i = 0; is_changing && i < fields->count; i++)
-        if (fields->list[i].is_view_key)
+    for (size_t i = 0; i < fields->count; i++)
+        if (is_key(task->query->plan, i))
             json_text(w, NULL, fields->list[i].name);
     json_end(w);
     for (size_t i = 0; is_changing && i < task->result.output_count; i++) {

@@ -16,8 +16,8 @@ struct database_target;
 
 extern const struct continuous_sink_ops continuous_database_ops;
 
-/* Describes the table of a sink with this plan. Returns false if out of memory. The creator must
- * have the right to use the endpoint. */
+/* Describes the table of a sink with this plan, except for the columns. Returns false if out of
+ * memory. The creator must have the right to use the endpoint. */
 NODISCARD bool continuous_database_target(const struct continuous *continuous,
                                           const struct continuous_definition *definition,
                                           const struct operator_plan *plan, struct arena *arena,

@@ -145,8 +145,8 @@ static enum err search_run(struct continuous_task *task)
         task, CONTINUOUS_HALT_ERROR,
         DATABASE_PROGRESS_TABLE
         " has the batch %" PRId64 " for this sink, and the sink's history does not continue there. "
-        "The database was restored from a backup that is older than the history, or this server "
-        "from an older one than the database. Repair the table %s, set that batch to %" PRId64
+        "The database is older than the history, the history is damaged, or this server is older "
+        "than the database. Repair the table %s, set that batch to %" PRId64
         " and refused to '[]', and resume the sink. Or create it again.",
         writer->search.previous_id, (const char *)definition->statement.target.data,
         writer->wanted_id);
@@ -312,7 +312,6 @@ static enum err attempt_send(struct writer *writer, bool is_check)
     if (!continuous_database_target(query->continuous, query->definition, query->plan,
                                     &writer->arena, &writer->batch.target))
         return ERR_NO_MEMORY;
-    writer->batch.target.types = NULL; /* the rows may be those of an earlier statement */
     return continuous_delivery_send(&writer->delivery, &writer->call);
 }
 

@@ -3,13 +3,14 @@
 //
 // A promoted standby or a restored backup lacks transactions that the sink has completed. The query
 // cannot compute them again, because its state has moved on and its input may have been compacted.
-// Each batch is therefore also a record of a topic with the server's default retention. The key is
+// Each batch is therefore also a record of a topic with a retention time. The key is
 // that of the batch's first record, which has the ids, and the value is the batch.
 //
 // A database usually lacks only the last few batches, so a search reads ranges of growing size from
 // the end backwards. Its cost is proportional to what has to be written again.
 #include "sql/continuous/history.h"
 
+#include "broker/loss.h"
 #include "sql/continuous/database.h"
 #include "sql/query/skim.h"
 
@@ -83,6 +84,12 @@ enum err continuous_history_search(struct continuous_task *task,
     query_batches_deinit(&batches);
     if (err == ERR_OUT_OF_RANGE && fetch.offset < read->log_start) {
         search->offset = read->log_start;
+        return ERR_OK;
+    }
+    /* The ids show whether a damaged batch is needed, so the search continues after it. */
+    int64_t intact = MAX(broker_loss_refused_end(read), read->store.offset_next);
+    if (task->port.fetch.err == ERR_CORRUPT && intact > fetch.offset) {
+        search->offset = intact;
         return ERR_OK;
     }
     if (err || search->state)

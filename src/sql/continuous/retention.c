@@ -53,6 +53,23 @@ enum err continuous_retention_check_source(struct continuous_change *change,
         name, has_age ? " retention.ms=-1" : "", has_size ? " retention.bytes=-1" : "");
 }
 
+/* The state topic does not set retention.ms, so it shows the server's default. */
+int64_t continuous_retention_of_history(const struct continuous_change *change)
+{
+    struct core *core = change->continuous->core;
+    const struct continuous_definition *definition = change->query->definition;
+    const struct broker_topic *state =
+        broker_topic_find(core, BROKER_SCOPE_CLUSTER, definition->state.stored);
+    int64_t retention_ms = state ? state->config->retention_ms : -1;
+    for (size_t i = 0; i < definition->input_count && retention_ms >= 0; i++) {
+        const struct broker_topic *input =
+            broker_topic_find(core, BROKER_SCOPE_CLUSTER, definition->inputs[i].stored);
+        if (input && deletes(input))
+            retention_ms = MAX(retention_ms, input->config->retention_ms);
+    }
+    return retention_ms;
+}
+
 bool continuous_retention_needs_trial(struct continuous_change *change)
 {
     const struct syntax_statement *statement = &change->statement;

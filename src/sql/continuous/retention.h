@@ -15,3 +15,6 @@ NODISCARD enum err continuous_retention_check_source(struct continuous_change *c
                                                      const char *name);
 /* On core 0: returns true if the statement creates a sink into a topic whose records expire. */
 bool continuous_retention_needs_trial(struct continuous_change *change);
+/* Returns retention.ms for the history of the change's sink: the server's default, or the longest
+ * retention time of an input. An unlimited input does not count (ADR 34). */
+int64_t continuous_retention_of_history(const struct continuous_change *change);

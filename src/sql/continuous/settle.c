@@ -13,6 +13,7 @@
 #include "cluster/create.h"
 #include "sql/continuous/change.h"
 #include "sql/continuous/port.h"
+#include "sql/continuous/retention.h"
 #include "sql/continuous/shared.h"
 #include "sql/continuous/task.h"
 #include "sql/frozen/frozen.h"
@@ -204,11 +205,12 @@ static const struct continuous_topic *own_topic(const struct continuous_change *
                                         : &definition->history;
 }
 
-/* A sink that an earlier release has created gets its history when it starts. */
-static bool lacks_history(const struct continuous_change *change)
+/* Returns true if the query should have created this topic, but has not. */
+static bool is_lacking(const struct continuous_change *change, const struct continuous_topic *topic)
 {
-    const struct continuous_topic *history = &change->query->definition->history;
-    return history->stored.data && !own_find(change, history);
+    bool is_own = topic == &change->query->definition->history ? topic->stored.data != NULL
+                                                               : !uuid_is_zero(&topic->id);
+    return is_own && !own_find(change, topic);
 }
 
 /* The topics that clients read get as many replicas as the first source has. */
@@ -252,8 +254,11 @@ static size_t settings_fill(struct continuous_change *change)
         *at++ = SETTING("max.message.bytes", "2147483647");
     if (is_compacted || change->step >= OWN_BY_KEY) /* the active segment cannot shrink */
         *at++ = SETTING("segment.bytes", "67108864");
-    if (!is_compacted && change->step != OWN_HISTORY)
-        *at++ = SETTING("retention.ms", "-1");
+    (void)snprintf(change->retention, sizeof(change->retention), "%" PRId64,
+                   change->step == OWN_HISTORY ? continuous_retention_of_history(change) : -1);
+    if (!is_compacted)
+        *at++ = (struct broker_setting_pair){SLICE_LITERAL("retention.ms"),
+                                             slice_text(change->retention)};
     if (change->step == OWN_BY_KEY)
         *at++ = SETTING("retention.bytes", "-1");
     return (size_t)(at - change->settings);
@@ -271,7 +276,7 @@ static void create_done(struct broker_call *call)
                         : ERR_TIMEOUT;
     bool is_history = change->step == OWN_HISTORY; /* any node may create it, and at any time */
     bool is_final = call->err == ERR_EXISTS || call->err == ERR_INVALID || call->err == ERR_LIMIT;
-    if (!call->err || (is_history && !lacks_history(change))) {
+    if (!call->err || (is_history && own_find(change, own_topic(change)))) {
         continuous_settle(change);
     } else if (!is_final ||
                (is_history && (call->err == ERR_EXISTS || definition->phase == CONTINUOUS_READY))) {
@@ -291,12 +296,9 @@ static void create_next(struct continuous_change *change)
 {
     const struct continuous_definition *definition = change->query->definition;
     size_t end = definition->phase == CONTINUOUS_REPAIRING ? OWN_DEAD + 1 : OWN_COUNT;
-    if (definition->phase == CONTINUOUS_READY)
+    if (definition->phase == CONTINUOUS_READY) /* a sink of 0.6 was stored without a history */
         change->step = OWN_HISTORY;
-    while (change->step < end &&
-           (change->step == OWN_HISTORY
-                ? !lacks_history(change)
-                : uuid_is_zero(&own_topic(change)->id) || own_find(change, own_topic(change))))
+    while (change->step < end && !is_lacking(change, own_topic(change)))
         change->step++;
     if (change->step == end) {
         phase_store(change, CONTINUOUS_READY);
@@ -461,7 +463,7 @@ void continuous_settle(struct continuous_change *change)
                  "Later records of " CONTINUOUS_TOPIC " are damaged, so the query may have been "
                  "paused, replaced or dropped. RESUME confirms this definition.");
         continuous_change_end(change);
-    } else if (phase != CONTINUOUS_READY || lacks_history(change)) {
+    } else if (phase != CONTINUOUS_READY || is_lacking(change, &query->definition->history)) {
         create_next(change);
     } else if (continuous_task_start_all(query)) {
         postpone(change, ERR_NO_MEMORY, "The query cannot be started");
