@@ -246,7 +246,9 @@ void mqtt_connect_logged_in(struct nats_conn *client)
         open_session(conn, &packet.connect, text_slice(&run_as));
     else
         mqtt_conn_fail(conn, reason,
-                       "the will is not permitted, or its topic, QoS or size is invalid");
+                       reason == WIRE_MQTT_UNAVAILABLE
+                           ? "this node cannot check the will until it has reached its cluster"
+                           : "the will is not permitted, or its topic, QoS or size is invalid");
     text_deinit(&run_as);
     mqtt_connect_forget(conn);
 }

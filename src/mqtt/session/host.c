@@ -390,7 +390,8 @@ bool mqtt_host_update(struct mqtt_service *service, const struct broker_topic *t
         !(service->peers || service->options.is_wanted))
         return false;
     bool is_reading = host->tracker.is_busy || host->parts;
-    if (host->is_appending || is_reading || core_now_ns(service->core) < host->retry_ns)
+    if (host->is_appending || is_reading || core_now_ns(service->core) < host->retry_ns ||
+        !mqtt_service_knows_streams(service))
         return true;
     if (service->peers || topic->internal)
         load_start(service, topic);

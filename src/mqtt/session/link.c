@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #include "broker/query_names.h"
-#include "broker/registry/registry.h"
 #include "lib/base/units.h"
 #include "mqtt/session/state.h"
 
@@ -328,9 +327,7 @@ void mqtt_link_update(struct mqtt_service *service, const struct broker_topic *t
         beat(service);
     if (!service->is_used || service->is_linked)
         return;
-    /* Until it knows the cluster's streams and bindings, a node would acknowledge their messages
-     * without storing them. */
-    bool is_ready = !service->peers || broker_registry_is_loaded(broker_registry_of(service->core));
+    bool is_ready = mqtt_service_knows_streams(service);
     if (is_ready && leader != BUS_NODE_NONE)
         frame_send(service, leader,
                    &(struct frame){.type = TYPE_HELLO, .generation = link->generation});

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/query_names.h"
+#include "broker/registry/registry.h"
 #include "lib/base/units.h"
 #include "mqtt/session/state.h"
 
@@ -19,6 +20,11 @@ static const struct broker_topic *topic_of(const struct mqtt_service *service)
 bool mqtt_service_is_on(const struct mqtt_service *service)
 {
     return service && (service->options.is_wanted || (service->peers && topic_of(service)));
+}
+
+bool mqtt_service_knows_streams(const struct mqtt_service *service)
+{
+    return !service->peers || broker_registry_is_loaded(broker_registry_of(service->core));
 }
 
 static void timer_run(struct core *core, struct core_timer *timer)

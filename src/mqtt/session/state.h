@@ -118,6 +118,9 @@ struct mqtt_parcel {
 /* --- service.c --- */
 /* Checks the topic, its leader and the links in the next turn. */
 void mqtt_service_wake(struct mqtt_service *service);
+/* Until it knows the cluster's streams and bindings, a node would acknowledge their messages and
+ * publish wills without storing them, and its ACLs would deny every will. */
+bool mqtt_service_knows_streams(const struct mqtt_service *service);
 
 /* --- session.c --- */
 void mqtt_session_front_init(struct mqtt_session_front *front, struct mqtt_service *service,
