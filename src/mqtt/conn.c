@@ -184,7 +184,10 @@ void mqtt_conn_throttle(struct mqtt_conn *conn)
     bool is_leaving = conn->phase == MQTT_PHASE_LEAVING;
     if (is_leaving && list_empty(&conn->delayed))
         nats_conn_end(client, NATS_REASON_CLIENT_CLOSED);
-    else if (is_leaving || (conn->has_filter_next && !list_empty(&conn->delayed)) ||
+    else if (!is_leaving && conn->has_skipped && list_empty(&conn->pendings))
+        mqtt_conn_fail(conn, WIRE_MQTT_UNSPECIFIED, "a message was denied or cannot be stored");
+    else if (is_leaving || conn->has_skipped ||
+             (conn->has_filter_next && !list_empty(&conn->delayed)) ||
              conn->pending_count > MQTT_RECEIVE_MAX || conn->delayed_size >= MQTT_DELAYED_SIZE ||
              mqtt_session_is_full(conn->session) || mqtt_quota_is_exceeded(conn))
         nats_conn_wait(client, NATS_WAIT_PROTOCOL);

@@ -69,16 +69,23 @@ static void respond_to_filters(struct mqtt_conn *conn, const struct mqtt_pending
     }
 }
 
-/* 3.1.1 has no negative acknowledgement. A client would repeat a denied message forever. A QoS 2
- * message that may have been stored must be repeated too, because an error would free its
- * identifier. */
+/* 3.1.1 has no negative acknowledgement. A QoS 2 message that may have been stored must be repeated
+ * too, because an error would free its identifier. */
 static bool must_be_repeated(const struct mqtt_pending *pending)
 {
     bool is_in_doubt =
         pending->type == WIRE_MQTT_PUBREC && pending->reason == WIRE_MQTT_UNSPECIFIED;
     return pending->reason >= WIRE_MQTT_UNSPECIFIED &&
            (pending->conn->version == WIRE_MQTT_V3 || is_in_doubt) &&
-           pending->type != WIRE_MQTT_PUBCOMP && !pending->is_denied;
+           pending->type != WIRE_MQTT_PUBCOMP;
+}
+
+/* A client may repeat a hopeless message for days. The later messages that have arrived are still
+ * acknowledged, or they would be stored again with each connection. Those with QoS 2 must not
+ * overtake it in its stream or topic (invariant 8). */
+static bool is_skipped(const struct mqtt_pending *pending)
+{
+    return pending->is_hopeless && !pending->ticket;
 }
 
 /* A message counts against the receive maximum until its last packet. */
@@ -97,6 +104,10 @@ static void respond_to_message(struct mqtt_conn *conn, const struct mqtt_pending
     uint8_t bytes[WIRE_MQTT_ACK_SIZE_MAX];
     uint8_t reason = pending->reason;
     bool has_failed = reason >= WIRE_MQTT_UNSPECIFIED;
+    if (is_skipped(pending)) {
+        conn->has_skipped = true;
+        return;
+    }
     if (must_be_repeated(pending)) {
         mqtt_conn_fail(conn, WIRE_MQTT_UNSPECIFIED, "a message could not be stored");
         return;

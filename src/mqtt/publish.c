@@ -9,6 +9,7 @@
 // later ones succeeded, the client's repetition would be stored after them.
 #include <stdio.h>
 
+#include "lib/base/slice_prefix.h"
 #include "mqtt/state.h"
 #include "nats/client/store.h"
 #include "nats/delivery/account_interest.h"
@@ -225,7 +226,11 @@ static void route(struct publishing *publishing, const struct wire_mqtt_publish 
     bool is_passing =
         buf && client->home->is_guarded &&
         (nats_authorizer_is_stale(client) || nats_authorizer_is_waiting(client, request.subject));
+    bool is_old = conn->version == WIRE_MQTT_V3;
+    /* Mosquitto's bridges report their state there unasked, and could otherwise never connect. */
+    is_dropped |= is_old && !is_passing && slice_has_prefix_text(message->topic, "$SYS/");
     pending->is_denied = !is_passing;
+    pending->is_hopeless = is_old && !is_passing && !is_dropped;
     mqtt_pending_finish(pending, is_dropped   ? WIRE_MQTT_OK
                                  : is_passing ? WIRE_MQTT_UNSPECIFIED
                                               : WIRE_MQTT_NOT_AUTHORIZED);

@@ -42,10 +42,9 @@ static void finish(struct mqtt_pending *pending, enum wire_mqtt_reason reason, s
                  (int)MIN(id.size, (size_t)256), (const char *)id.data);
     pending->conn->has_logged_refusal |= reason != WIRE_MQTT_OK;
     mqtt_receipt_cancel(pending);
-    /* A 3.1.1 client would repeat this message forever, and send no later one. */
-    bool is_given_up = is_final && pending->conn->version == WIRE_MQTT_V3;
-    metric_add(&client->home->counters.dropped, is_given_up);
-    mqtt_pending_finish(pending, is_given_up ? WIRE_MQTT_OK : reason);
+    pending->is_hopeless = is_final && pending->conn->version == WIRE_MQTT_V3;
+    metric_add(&client->home->counters.dropped, pending->is_hopeless);
+    mqtt_pending_finish(pending, reason);
 }
 
 static void finish_refused(struct mqtt_pending *pending, struct slice answer)

@@ -107,6 +107,7 @@ struct mqtt_conn {
     bool has_assigned_keep_alive;
     bool has_session_expiry;
     bool has_logged_refusal;
+    bool has_skipped;     /* it has left a message unanswered, and ends after its other responses */
     bool has_filter_next; /* a SUBSCRIBE in the input waits for the delayed messages */
     bool is_congested;    /* the session waits for mqtt_session_drained() */
 };
@@ -131,6 +132,7 @@ struct mqtt_pending {
     bool is_wanted;   /* a subscriber, a stream or a topic has the message */
     bool has_ticket;  /* it has QoS 2, and goes to a topic */
     bool is_denied;   /* the message has gone nowhere */
+    bool is_hopeless; /* in 3.1.1: its repetition will be refused too, until an operator acts */
     bool is_released; /* it has failed with QoS 2, and its release was requested */
     bool is_delayed;  /* its result calls mqtt_live_release() */
     union {
@@ -169,7 +171,7 @@ void mqtt_conn_release(struct mqtt_conn *conn, size_t size);
 /* Assigns a copy of the topic to an alias from 1. Returns false if the connection has ended. */
 bool mqtt_conn_set_alias(struct mqtt_conn *conn, struct mqtt_aliases **aliases, unsigned alias,
                          struct slice topic);
-/* Pauses or resumes the input, by how much is in flight. Ends a leaving connection that is done. */
+/* Pauses or resumes the input, by how much is in flight. Ends a connection that is done. */
 void mqtt_conn_throttle(struct mqtt_conn *conn);
 
 /* connect.c */

@@ -10,6 +10,7 @@ from lib import command
 from lib import jetstream
 from lib import leatd
 from mqtt import client
+from mqtt import device
 
 
 class ClusterTest(unittest.TestCase):
@@ -58,6 +59,57 @@ class ClusterTest(unittest.TestCase):
         for name, payloads in acknowledged.items():
             stored = command.run(leader.address, "consume", name, "-e", "-f", "%v\\n").out.split()
             self.assertEqual([each for each in stored if each in payloads], payloads)
+
+    def test_an_old_device_gets_no_acknowledgement_of_an_oversized_message(self):
+        with jetstream.Client(self.cluster[1].nats_port) as nats:
+            nats.must("STREAM.UPDATE.S", {"name": "S", "subjects": ["S.>"], "num_replicas": 3,
+                                          "max_msg_size": 200})
+        self.cluster.barrier()
+        for node in self.cluster.running():
+            self.connect(node)
+            with contextlib.closing(device.Device(self.ports[node.id], "old", 4)) as old:
+                self.assertRaises(ConnectionError, old.publish, "S/a", bytes(300))
+
+
+class WillTest(unittest.TestCase):
+    def test_a_will_waits_until_its_node_knows_the_streams(self):
+        ports = {node: leatd.free_port() for node in (1, 2, 3)}
+        cluster = trio.start(self, config=lambda node: (
+            f"mqtt {{ listen: 127.0.0.1:{ports[node]}, stream_replicas: 1, js_api_timeout: 3s }}"))
+
+        def log_in(node, **options):
+            with contextlib.closing(device.Device(ports[node.id], "d", **options)) as one:
+                return one.connack.reason
+
+        def create_stream_on(node):
+            name = f"W{next(case.names)}"
+            with jetstream.Client(node.nats_port) as nats:
+                nats.must(f"STREAM.CREATE.{name}", {"name": name})
+            return cluster.leader(name) is node and name
+
+        def stored_count():
+            with contextlib.suppress(jetstream.NoAnswer, ValueError), \
+                    jetstream.Client(host.nats_port) as nats:
+                return nats.api(f"STREAM.INFO.{stream}").get("state", {}).get("messages")
+            return None
+
+        case.eventually(lambda: log_in(cluster[1]) == 0, trio.WAIT_S)
+        host = cluster.leader("__mqtt")
+        stream = case.eventually(lambda: create_stream_on(host), trio.WAIT_S)
+        cluster.wait_in_sync()
+        cluster.barrier()
+        self.assertEqual(log_in(host, will=(stream, b"gone", 2)), 0)
+        case.eventually(lambda: not any(each["connected"] for each in host.get(
+            "/api/v1/mqtt/sessions")["sessions"]), trio.WAIT_S)
+        others = cluster.others(host)
+        for node in host, *others:
+            cluster.kill(node)
+        cluster.start_node(host, wait=False)  # It leads the sessions, but not the directory.
+        case.eventually(lambda: trio.is_listening(ports[host.id]), trio.WAIT_S)
+        self.assertNotEqual(log_in(host), 0)
+        for node in others:
+            cluster.start_node(node, wait=False)
+        case.eventually_equal(stored_count, 1, trio.WAIT_S)
 
 
 class LocalTopicTest(unittest.TestCase):

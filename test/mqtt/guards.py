@@ -59,8 +59,13 @@ class AccountsTest(client.Case):
             guest = self.connect(version=version, user="guest")
             self.assertEqual(guest.ask_for("closed"), denied)
             for qos in 1, 2:
-                self.assertEqual(guest.publish("closed", qos=qos, retain=True),
+                self.assertEqual(guest.publish("$SYS/broker/connection/b/state", qos=qos),
                                  denied if version == 5 else 0)
+                if version == 5:
+                    self.assertEqual(guest.publish("closed", qos=qos, retain=True), denied)
+                else:
+                    old = self.connect(version=4, user="guest")
+                    self.assertRaises(ConnectionError, old.publish, "closed", qos=qos, retain=True)
             for qos in 0, 1:
                 guest.subscribe("open/#", qos)
                 owner.publish("open/secret")

@@ -104,17 +104,29 @@ class StorageTest(client.Case):
         self.expect_log("message not stored: maximum messages exceeded")
         self.assertEqual(sender.publish("small/a", qos=2), 0)
 
-    def test_a_message_that_can_never_be_stored_does_not_silence_an_old_device(self):
+    def test_an_old_device_keeps_a_message_until_it_can_be_stored(self):
+        def packet(topic, qos, packet_id, size):
+            body = device.string(topic) + bytes([0, packet_id]) + b"x" * size
+            return bytes([0x30 | qos << 1]) + device.varint(len(body)) + body
+
         self.bind("tiny", "-c", "max.message.bytes=200")
         nats = self.stream("TINY", max_msg_size=200)
-        old = self.connect("stubborn", version=4)
-        for topic in "tiny/a", "TINY/a":
-            for qos in 1, 2:
-                self.assertEqual([old.publish(topic, b"x" * size, qos) for size in (300, 1)],
-                                 [0, 0])
-        self.assertEqual(self.records("tiny"), ["tiny.a x"] * 2)
-        self.assertEqual(stream_state(nats, "TINY")["messages"], 2)
-        self.expect_log("client=stubborn")
+        cases = [(topic, qos) for topic in ("tiny/a", "TINY/a") for qos in (1, 2)]
+        for topic, qos in cases:
+            old = self.connect(f"{topic}{qos}", version=4, clean=False)
+            old.socket.sendall(packet(topic, qos, 1, 300) + packet(topic, qos, 2, 1))
+            if qos == 1:
+                self.assertEqual(old.receive()[:2], (device.PUBACK, 2))
+            self.assertRaises(ConnectionError, old.receive)
+        self.expect_log("client=TINY/a2")
+        self.leat("topic", "config", "tiny", "max.message.bytes=2000")
+        nats.must("STREAM.UPDATE.TINY", {"name": "TINY", "subjects": ["TINY.>"]})
+        leatd.settle()
+        for topic, qos in cases:
+            old = self.connect(f"{topic}{qos}", version=4, clean=False)
+            self.assertEqual(old.publish(topic, b"x" * 300, qos, packet_id=1), 0)
+        self.assertEqual([len(each) for each in self.records("tiny", "%v")], [1, 300, 300])
+        self.assertEqual(stream_state(nats, "TINY")["messages"], 3)
 
     def test_a_response_topic_gets_no_puback(self):
         self.stream("ASK")

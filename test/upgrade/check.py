@@ -163,7 +163,7 @@ class ServerTest(Case):
         }, of_04={
             "tiered topics or": "applies", "`bucket.key_file`": ("unchecked", "a bucket"),
             "push consumers that": ("unchecked", "push consumers (push)"),
-            "views over": ("unchecked", "views (n)"), "MQTT 3.1.1": ("unchecked", "MQTT"),
+            "views over": ("unchecked", "views (n)"), "shared MQTT": ("unchecked", "MQTT"),
             "ACLs, and push": None})
         results = [step["result"] for step in steps]
         self.assertEqual(results, sorted(results))
