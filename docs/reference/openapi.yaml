@@ -1326,6 +1326,10 @@ paths:
                   mqtt_error:
                     type: string
                     description: Why the MQTT state that cannot be moved was not counted.
+                  share_groups:
+                    type: array
+                    description: Their positions cannot be moved.
+                    items: {type: object, properties: {name: *string}}
                   topics:
                     type: array
                     items:
@@ -1336,6 +1340,7 @@ paths:
                       additionalProperties: true
                   offsets:
                     type: array
+                    description: Those in streams are omitted, because the node moves them itself.
                     items:
                       type: object
                       properties: {group: *string, topic: *string, partition: *integer,

@@ -6,7 +6,7 @@
 // 2. creates the topic through a controller, with its only replicas on that node;
 // 3. commits the groups' offsets in the cluster, and requests the other replicas;
 // 4. has the node copy the records.
-// The node does all that for a stream, except for the offsets.
+// The node does all that for a stream, and lists no offsets for it, unless it runs 0.6.
 // Each step is idempotent, so an interrupted command can be run again.
 #include "cli/join.h"
 
@@ -24,6 +24,7 @@
 
 #define BAD_REPLICAS      38
 #define POLL_MS           100
+#define NAMED_MAX         10
 #define REPLICAS_MAX      1000
 #define CREATE_TIMEOUT_MS 60000
 #define DISK_SPARE        (INT64_C(1) << 30)
@@ -439,6 +440,28 @@ static enum cli_exit mqtt_check(struct cli *cli, const struct cli_join_plan *pla
     return CLI_OK;
 }
 
+/* A share group without a position begins at the end of its topics by default. */
+static enum cli_exit share_groups_check(struct cli *cli, const struct cli_join_plan *plan)
+{
+    const char *names = "";
+    if (plan->share_group_count == 0 || plan->topic_count == 0)
+        return CLI_OK;
+    for (size_t i = 0; i < MIN(plan->share_group_count, (size_t)NAMED_MAX); i++)
+        names = cli_words(cli, "%s%s%s", names, i > 0 ? ", " : "",
+                          cli_string(cli, plan->share_groups[i].name));
+    if (plan->share_group_count > NAMED_MAX)
+        names = cli_words(cli, "%s and %zu more", names, plan->share_group_count - NAMED_MAX);
+    if (!cli_flags_has(&cli->flags, CLI_FLAG_WITHOUT_SHARE_GROUPS) &&
+        !cli_flags_has(&cli->flags, CLI_FLAG_DRY_RUN))
+        return cli_fail(cli, CLI_FAILED,
+                        "let them finish their records at the standalone server, or give those "
+                        "up; then add --without-share-groups",
+                        "the positions of these share groups cannot move into the cluster: %s",
+                        names);
+    cli_note(cli, "These share groups start over in the cluster: %s.", names);
+    return CLI_OK;
+}
+
 enum cli_exit cli_join_run(struct cli *cli)
 {
     struct joining joining = {.cli = cli};
@@ -450,6 +473,8 @@ enum cli_exit cli_join_run(struct cli *cli)
         result = plan_fetch(&joining);
     if (!result)
         result = mqtt_check(cli, &joining.plan);
+    if (!result)
+        result = share_groups_check(cli, &joining.plan);
     if (!result)
         result = node_find(&joining);
     if (!result)

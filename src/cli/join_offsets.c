@@ -97,14 +97,10 @@ static bool commit(struct cli *cli, struct cli_join_topic *topic,
     while (is_transient(code = send(cli, &request)) && cli_conn_now_ms() < until_ms)
         cli_pause(WAIT_MS);
     const char *group = cli_string(cli, offsets[0].group);
-    if (has_members(code)) {
-        cli_note(cli,
-                 "Group %s has members in the cluster, so its offsets in %s were not transferred.",
-                 group, cli_string(cli, topic->name));
-        return true;
-    }
     if (code)
-        topic->why = cli_words(cli, "offsets of group %s: %s", group, cli_error_of(code)->what);
+        topic->why = cli_words(cli, "the offsets of group %s cannot move: %s", group,
+                               has_members(code) ? "it has members in the cluster; stop them"
+                                                 : cli_error_of(code)->what);
     return code == 0;
 }
 

@@ -4,7 +4,7 @@
 
 #include "cli/join_plan.h"
 
-/* Call this when the topic exists in the cluster but is not served yet. A group with members in the
- * cluster is skipped, with a note. Returns false on failure and sets topic->why. */
+/* Call this when the topic exists in the cluster but is not served yet. Returns false and sets
+ * topic->why on failure, also if a group has members in the cluster. */
 NODISCARD bool cli_join_offsets(struct cli *cli, const struct cli_join_plan *plan,
                                 struct cli_join_topic *topic);

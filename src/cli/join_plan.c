@@ -64,6 +64,8 @@ static const struct member offset_members[] = {
     MEMBER(cli_join_offset, "offset", NUMBER, offset),
 };
 static const struct shape offset = SHAPE(cli_join_offset, offset_members);
+static const struct member group_members[] = {MEMBER(cli_join_group, "name", TEXT, name)};
+static const struct shape group = SHAPE(cli_join_group, group_members);
 static const struct member plan_members[] = {
     MEMBER(cli_join_plan, "node", NUMBER, node),
     MEMBER(cli_join_plan, "free_bytes", NUMBER, free_bytes),
@@ -71,6 +73,7 @@ static const struct member plan_members[] = {
     MEMBER(cli_join_plan, "mqtt_queued", NUMBER, mqtt_queued),
     MEMBER(cli_join_plan, "mqtt_subscriptions", NUMBER, mqtt_subscriptions),
     MEMBER(cli_join_plan, "mqtt_error", TEXT, mqtt_error),
+    LIST_OF(cli_join_plan, "share_groups", share_groups, share_group_count, &group),
     LIST_OF(cli_join_plan, "topics", topics, topic_count, &topic),
     LIST_OF(cli_join_plan, "offsets", offsets, offset_count, &offset),
 };

@@ -37,6 +37,10 @@ struct cli_join_offset {
     int64_t offset;
 };
 
+struct cli_join_group {
+    struct slice name;
+};
+
 struct cli_join_plan {
     int64_t node;
     int64_t free_bytes;
@@ -44,7 +48,9 @@ struct cli_join_plan {
     int64_t mqtt_retained;
     int64_t mqtt_queued;
     int64_t mqtt_subscriptions;
-    struct slice mqtt_error; /* why it was not counted; otherwise empty */
+    struct slice mqtt_error;             /* why it was not counted; otherwise empty */
+    struct cli_join_group *share_groups; /* their positions cannot move */
+    size_t share_group_count;
     struct cli_join_topic *topics;
     size_t topic_count;
     struct cli_join_offset *offsets; /* sorted by topic, group and partition */

@@ -37,7 +37,7 @@ void cluster_commits_send(struct cluster *cluster, struct cluster_commit *commit
         kafka_offset_commit_request_partition_init(&partitions[i]);
         partitions[i].partition_index = commit->places[i].partition;
         partitions[i].committed_offset = commit->places[i].offset;
-        partitions[i].committed_metadata = SLICE_LITERAL("");
+        partitions[i].committed_metadata = slice_or_empty(commit->places[i].metadata);
     }
     kafka_offset_commit_request_init(&request);
     request.group_id = commit->group;

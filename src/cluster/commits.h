@@ -9,6 +9,7 @@ struct cluster;
 struct cluster_commit_offset {
     int32_t partition;
     int64_t offset;
+    struct slice metadata; /* may be null */
 };
 
 /* The struct and the data it points to must stay valid until done. */

@@ -43,6 +43,8 @@ struct join {
     struct jetstream_join_progress progress;
     int64_t replicas;     /* 0 if the move began before this run */
     uint64_t deadline_ns; /* for the creation of the cluster's stream */
+    jetstream_join_prepare_fn prepare;
+    void *prepare_arg;
     struct text config;
     struct uuid target; /* the topic of the cluster's stream; zero until it is known */
     int32_t leader;     /* of that stream; -1 if this run has not begun a restore */
@@ -404,6 +406,16 @@ static bool take_response(struct join *join, struct slice json)
     return is_final;
 }
 
+static void prepare_poll(struct join *join)
+{
+    enum err err =
+        join->prepare(join->prepare_arg, join->topic, &join->target, &join->progress.failure);
+    if (err == ERR_BUSY)
+        later(join, POLL_NS, prepare_poll);
+    else
+        later(join, 0, err ? cancel : read_next);
+}
+
 static void created(struct jetstream_ask *asked, const struct jetstream_answer *answers,
                     size_t count)
 {
@@ -417,7 +429,7 @@ static void created(struct jetstream_ask *asked, const struct jetstream_answer *
         }
         note_failure(join, "the cluster has no meta leader, or too few nodes", answers[0].err);
     }
-    returned(join, 0, join->leader >= 0 ? read_next : stay);
+    returned(join, 0, join->leader >= 0 ? prepare_poll : stay);
 }
 
 static void create(struct join *join)
@@ -537,12 +549,15 @@ const char *jetstream_join_obstacle(struct jetstream *js, const struct broker_to
     return stream ? copy_obstacle(stream) : NULL;
 }
 
-bool jetstream_join_start(struct jetstream *js, const struct broker_topic *topic, int64_t replicas)
+bool jetstream_join_start(struct jetstream *js, const struct broker_topic *topic, int64_t replicas,
+                          jetstream_join_prepare_fn prepare, void *arg)
 {
     struct join *join = join_new(js, topic);
     if (!join)
         return false;
     join->replicas = replicas;
+    join->prepare = prepare;
+    join->prepare_arg = arg;
     join->deadline_ns = core_now_ns(js->core) + CREATE_NS;
     later(join, 0, create);
     return true;

@@ -19,6 +19,12 @@ struct jetstream_join_progress {
     struct diag failure; /* empty unless the stream has stayed local */
 };
 
+/* Moves what else belongs to the stream, when the cluster has the topic `target` for it and before
+ * any client can use that. It is called again for as long as it returns ERR_BUSY. After any other
+ * error, for which it sets `failure`, the stream stays local. */
+typedef enum err (*jetstream_join_prepare_fn)(void *arg, const struct broker_topic *from,
+                                              const struct uuid *target, struct diag *failure);
+
 /* All functions run on core 0. */
 
 /* Returns the reason why the stream of a local topic cannot join, or NULL. js may be NULL. */
@@ -26,7 +32,7 @@ const char *jetstream_join_obstacle(struct jetstream *js, const struct broker_to
 /* Starts to move the stream of a local topic that has no obstacle. Returns false if out of memory.
  */
 NODISCARD bool jetstream_join_start(struct jetstream *js, const struct broker_topic *topic,
-                                    int64_t replicas);
+                                    int64_t replicas, jetstream_join_prepare_fn prepare, void *arg);
 /* Returns false if no stream of this topic is moving. A final result is reported only once. js may
  * be NULL. */
 bool jetstream_join_progress(struct jetstream *js, struct slice topic,

@@ -11,6 +11,7 @@ import time
 import unittest
 
 import placed
+import tenants
 import trio
 
 from lib import api
@@ -124,6 +125,65 @@ class Joins(placed.Case):
         self.await_registry()
         self.assertEqual(self.join("--without-mqtt")["A"]["state"], "joined")
         self.assertIn("retained messages: 1, queued messages: 0", self.said)
+
+    def test_the_offsets_of_an_account_move_with_the_stream_or_it_stays(self):
+        def ask(port, name, version, **fields):
+            with contextlib.closing(api.Client(port, timeout_s=trio.WAIT_S)) as client:
+                self.assertEqual(client.login("shop", "shop")["error_code"], 0)
+                return client.ask(name, version, **fields)
+
+        def fill(single):
+            single.listens = False
+            single.args = ["--listen", f"SASL_PLAINTEXT://{single.address}",
+                           "--nats-listen", f"127.0.0.1:{single.nats_port}"]
+            for node in self.cluster:
+                node.client_port = leatd.free_port()
+                node.settings += tenants.LISTENERS.format(node=node)
+            with contextlib.closing(placed.Client(
+                    single.start().nats_port, **{"user": "shop", "pass": "shop"})) as client:
+                client.create("A")
+                client.store("A")
+            for group in "g", "busy":
+                ask(single.port, "OffsetCommit", 9, group_id=group,
+                    generation_id_or_member_epoch=-1, topics=[{"name": "A", "partitions": [
+                        {"partition_index": 0, "committed_offset": 1, "committed_metadata": "m"}]}])
+
+        def at_any_node(name, version, **fields):
+            return [ask(node.client_port, name, version, **fields) for node in self.cluster]
+
+        def has_members(epoch):
+            return any(not each["error_code"] for each in at_any_node(
+                "ConsumerGroupHeartbeat", 1, group_id="busy", member_id="m", member_epoch=epoch,
+                rebalance_timeout_ms=60000, subscribed_topic_names=["A"], topic_partitions=[]))
+
+        def committed(group):
+            return [(place["committed_offset"], place["metadata"])
+                    for each in at_any_node("OffsetFetch", 9, groups=[
+                        {"group_id": group, "topics": None}])
+                    for topic in each["groups"][0]["topics"] for place in topic["partitions"]]
+        self.grow(fill, ACCOUNTS)
+        self.cluster.barrier()
+        at_any_node("FindCoordinator", 4, key_type=0, coordinator_keys=["busy"])
+        trio.until(lambda: has_members(0))
+        (failed,) = self.join(code=1).values()
+        self.assertIn("group busy cannot move: it has members", failed["why"])
+        self.assertTrue(has_members(-1))
+        trio.until(lambda: failed["topic"] not in self.cluster.topics())
+        self.join()
+        self.assertEqual([committed("g"), committed("busy")], [[(1, "m")]] * 2)
+
+    def test_share_groups_are_not_given_up_without_consent(self):
+        def fill(single):
+            self.fill_orders(single)
+            with contextlib.closing(api.Client(single.port)) as client:
+                trio.until(lambda: not client.ask(
+                    "AlterShareGroupOffsets", group_id="workers", topics=[{
+                        "topic_name": "A",
+                        "partitions": [{"partition_index": 0, "start_offset": 1}]}])["error_code"])
+        self.grow(fill)
+        self.join(code=1)
+        self.assertIn("share groups cannot move into the cluster: workers", self.said)
+        self.assertEqual(self.join("--without-share-groups")["A"]["state"], "joined")
 
     def test_the_data_of_a_release_joins_whole(self):
         expected = json.loads((pathlib.Path(make.__file__).parent / f"{SAMPLE}.json").read_text())

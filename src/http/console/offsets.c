@@ -61,8 +61,8 @@ static void remote_commit(struct commit *commit)
         return;
     }
     for (size_t i = 0; i < count; i++)
-        places[i] =
-            (struct cluster_commit_offset){commit->offsets[i].partition, commit->offsets[i].offset};
+        places[i] = (struct cluster_commit_offset){.partition = commit->offsets[i].partition,
+                                                   .offset = commit->offsets[i].offset};
     commit->remote = (struct cluster_commit){.done = remote_done,
                                              .group = commit->commit.group_id,
                                              .topic = commit->topic,

@@ -204,7 +204,8 @@ static void move_stream(void *arg, struct slice query, struct admin_call *call)
         if (!topic)
             return;
         progress = (struct jetstream_join_progress){.is_over = false};
-        if (!jetstream_join_start(migrate->options.jetstream, topic, replicas)) {
+        if (!jetstream_join_start(migrate->options.jetstream, topic, replicas, migrate_commit_poll,
+                                  migrate)) {
             admin_refuse(call, 503, err_text(ERR_NO_MEMORY));
             return;
         }
@@ -300,6 +301,7 @@ enum err migrate_open(const struct migrate_options *options, struct migrate **ou
     migrate->homes = cluster_homes_of(options->cluster);
     migrate->joining = cluster_replicas_joining(cluster_homes_at(migrate->homes, 0)->replicas);
     list_init(&migrate->reports);
+    list_init(&migrate->commits);
     core_task_init(&migrate->task, task_run);
     pages_init(migrate);
     list_for_each (node, &migrate->joining->all) {
@@ -338,6 +340,7 @@ void migrate_close(struct migrate *migrate)
         return;
     migrate_topic_close(migrate);
     migrate_report_close(migrate);
+    migrate_commit_close(migrate);
     migrate_mqtt_close(migrate);
     migrate_survey_close(migrate);
     core_task_cancel(&migrate->task);

@@ -2,12 +2,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "lib/record/form.h"
 #include "ops/migrate/state.h"
 #include "state/group/offsets.h"
 
 #define READ_SIZE      ((size_t)1 << 20)
 #define BATCH_SIZE_MAX ((size_t)64 << 20)
-#define VERSION_SIZE   2 /* key version; 0 and 1 are equivalent */
+#define VERSION_SIZE   2  /* key version; 0 and 1 are equivalent */
+#define KEY_SHARED     15 /* the version for the partitions in which a share group has state */
 
 static void read_next(struct migrate_offsets *offsets);
 
@@ -25,17 +27,29 @@ static struct slice keep(uint8_t **at, struct slice bytes)
     return kept;
 }
 
+static bool share_key_read(struct slice bytes, struct offsets_key *out)
+{
+    struct form_in r = {.rest = bytes};
+    if (form_take_i16(&r) != KEY_SHARED)
+        return false;
+    *out = (struct offsets_key){.group = form_take_key_text(&r)};
+    return !r.err;
+}
+
 static enum err record_take(struct migrate_offsets *offsets, const struct record *record)
 {
     struct offsets_key key;
-    struct offsets_value value;
-    if (!record->key.data || record->key.size <= VERSION_SIZE ||
-        group_offsets_key_read(record->key, &key) != ERR_OK || key.is_group)
+    struct offsets_value value = {0};
+    if (!record->key.data || record->key.size <= VERSION_SIZE)
+        return ERR_OK;
+    bool is_share = share_key_read(record->key, &key);
+    if (!is_share && (group_offsets_key_read(record->key, &key) != ERR_OK || key.is_group))
         return ERR_OK;
     struct slice name =
         slice_make(record->key.data + VERSION_SIZE, record->key.size - VERSION_SIZE);
     forget(offsets, name);
-    if (!record->value.data || group_offsets_value_read(record->value, &value) != ERR_OK)
+    if (!record->value.data ||
+        (!is_share && group_offsets_value_read(record->value, &value) != ERR_OK))
         return ERR_OK;
     struct migrate_offset *offset =
         malloc(sizeof(*offset) + name.size + key.group.size + key.topic.size + value.metadata.size);

@@ -55,6 +55,22 @@ static void line_begin(struct json_writer *w)
 
 /* --- offsets ---------------------------------------------------------------------------------- */
 
+static void share_groups_add(struct json_writer *w, const struct migrate_offsets *offsets)
+{
+    const struct migrate_offset *offset;
+    size_t position = 0;
+    json_array(w, "share_groups");
+    while ((offset = map_next(&offsets->found, &position))) {
+        if (offset->topic.size > 0)
+            continue;
+        line_begin(w);
+        json_string(w, "name", broker_account_id_plain(offset->group));
+        json_end(w);
+    }
+    json_end(w);
+}
+
+/* The command commits the offsets in topics, which belong to $G, and commit.c those in streams. */
 static void offsets_read(struct migrate_offsets *offsets, enum err err)
 {
     struct report *report = CONTAINER_OF(offsets, struct report, offsets);
@@ -62,10 +78,13 @@ static void offsets_read(struct migrate_offsets *offsets, enum err err)
     size_t position = 0;
     struct json_writer *w = &report->writer;
     json_end(w); /* closes the array of topics */
+    share_groups_add(w, offsets);
     json_array(w, "offsets");
     while ((offset = map_next(&offsets->found, &position))) {
-        if (offset->group.size > 0 && offset->group.data[0] == BROKER_ACCOUNT_MARK)
-            continue; /* the group belongs to another account */
+        const struct broker_topic *topic =
+            broker_topic_find(offsets->core, BROKER_SCOPE_LOCAL, offset->topic);
+        if (!topic || topic->stream_config || broker_topic_name_is_hidden(topic->name))
+            continue;
         line_begin(w);
         json_string(w, "group", offset->group);
         json_string(w, "topic", offset->topic);

@@ -28,6 +28,7 @@ struct migrate {
     struct cluster_joining *joining;
     struct migrate_topic *topic; /* the topic being moved, or NULL */
     struct list reports;         /* ops/migrate/report.c: reports in progress */
+    struct list commits;         /* ops/migrate/commit.c: one for each joining stream */
     struct migrate_mqtt mqtt;
     struct broker_topic_delete retire;
     struct cluster_joining_topic *retiring; /* the local topic being deleted, or NULL */
@@ -92,6 +93,13 @@ void migrate_report_start(struct migrate *migrate, struct admin_call *call);
 void migrate_report_resume(struct migrate *migrate);
 void migrate_report_close(struct migrate *migrate);
 
+/* --- commit.c --- */
+
+/* A jetstream_join_prepare_fn whose arg is the struct migrate. */
+NODISCARD enum err migrate_commit_poll(void *arg, const struct broker_topic *from,
+                                       const struct uuid *target, struct diag *failure);
+void migrate_commit_close(struct migrate *migrate);
+
 /* --- mqtt.c --- */
 
 /* Warns if the node has MQTT state of its own that it no longer serves. */
@@ -117,7 +125,7 @@ struct migrate_offsets {
 struct migrate_offset {
     struct slice key; /* the bytes follow this struct */
     struct slice group;
-    struct slice topic;
+    struct slice topic; /* empty for a share group, which has only its name here */
     struct slice metadata;
     int32_t partition;
     int32_t leader_epoch;
