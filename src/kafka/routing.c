@@ -22,6 +22,7 @@
 #include "kafka/routing_cost.h"
 #include "kafka/routing_creation.h"
 #include "kafka/routing_deletion.h"
+#include "kafka/routing_minimum.h"
 #include "kafka/routing_settings.h"
 #include "kafka/routing_streams.h"
 #include "kafka/routing_subjects.h"
@@ -390,6 +391,12 @@ static void settings_forward(struct cluster_call *call)
         forward_unless_refused(route);
 }
 
+static void minimum_check(struct cluster_call *call)
+{
+    kafka_routing_minimum_check(CONTAINER_OF(call, struct route, call)->settings, call,
+                                settings_forward);
+}
+
 static void route_settings(struct kafka_request *request, int16_t code)
 {
     struct route *route = route_admit(request);
@@ -410,7 +417,7 @@ static void route_settings(struct kafka_request *request, int16_t code)
     if (request->refusal)
         forward_unless_refused(route);
     else
-        kafka_routing_streams_alter(settings, &route->call, settings_forward);
+        kafka_routing_streams_alter(settings, &route->call, minimum_check);
 }
 
 static void route_relay(struct kafka_request *request, int16_t code)

@@ -12,6 +12,7 @@
 #include "cluster/admin.h"
 #include "cluster/create.h"
 #include "cluster/metadata/image.h"
+#include "cluster/minimum.h"
 #include "cluster/verdict.h"
 #include "lib/base/crc32c.h"
 #include "lib/base/units.h"
@@ -232,8 +233,16 @@ static void topic_grow(struct server_cluster_topics *topics, const struct broker
 
 static void topic_configure(struct server_cluster_topics *topics)
 {
+    const struct cluster_image *image = cluster_ops.metadata(topics->options.cluster);
     size_t count = settings_list(topics);
-    if (count > 0)
+    bool may_change = true;
+    struct diag why;
+    for (size_t i = 0; i < count; i++)
+        if (slice_equal_text(topics->settings[i].name, CLUSTER_MINIMUM_NAME))
+            may_change = cluster_minimum_may_change(image, declared(topics)->name, &why);
+    if (!may_change)
+        topic_fail(topics, &why);
+    else if (count > 0)
         admin_send(topics, CLUSTER_ADMIN_CONFIGURE, count);
     else
         stage_end(topics, ERR_OK, NULL);

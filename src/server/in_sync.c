@@ -6,12 +6,13 @@
 
 #include "broker/cluster_settings.h"
 #include "cluster/metadata/image.h"
+#include "cluster/minimum.h"
 #include "cluster/verdict.h"
 #include "lib/conf/conf_file.h"
 #include "lib/conf/conf_properties.h"
 #include "server/setup/files.h"
 
-#define NAME    "min.insync.replicas"
+#define NAME    CLUSTER_MINIMUM_NAME
 #define COMMAND "leat config set broker default " NAME "="
 #define ABSENT  0
 #define INVALID (-1)
@@ -95,23 +96,11 @@ static void stored_replace(struct server_in_sync *in_sync, int value)
     cluster_alter(in_sync->cluster, &in_sync->alter);
 }
 
-/* With a new minimum, the controller forgets which replicas may lead, so a partition without a
- * leader would get none again. Before this node is unfenced, the image may show dead leaders. */
-static bool all_have_leaders(const struct cluster *cluster)
+/* Before this node is unfenced, the image may show dead leaders. */
+static bool may_change(const struct cluster *cluster)
 {
-    const struct cluster_image *image = cluster_ops.metadata(cluster);
-    bool is_led = cluster_verdict_is_unfenced(cluster);
-    struct arena arena;
-    arena_init(&arena, 0);
-    for (const struct cluster_entry *each = cluster_image_first(image, CLUSTER_RECORD_PARTITION);
-         each && is_led; each = cluster_image_next(each)) {
-        struct cluster_record record;
-        arena_reset(&arena);
-        is_led = cluster_record_decode(each->value, &arena, &record, NULL) == ERR_OK &&
-                 record.partition.leader >= 0;
-    }
-    arena_deinit(&arena);
-    return is_led;
+    return cluster_verdict_is_unfenced(cluster) &&
+           cluster_minimum_may_change(cluster_ops.metadata(cluster), SLICE_NULL, NULL);
 }
 
 /* A value that an administrator has set at run time is never replaced, unless it is invalid. */
@@ -131,7 +120,7 @@ static void stored_check(struct server_in_sync *in_sync, int32_t stored, int32_t
                   is_founded ? "" : ": run " COMMAND "NUMBER");
     if (!is_founded || stored == ABSENT || stored == wanted)
         return;
-    if (stored == in_sync->previous && !all_have_leaders(in_sync->cluster)) {
+    if (stored == in_sync->previous && !may_change(in_sync->cluster)) {
         in_sync->changes = 0;
         if (is_news)
             log_info(logger, "server",
