@@ -26,7 +26,8 @@ void cluster_create_for_client(struct cluster_call *call, struct slice name);
 /* Whether such a creation began within CLUSTER_CREATE_WAIT_NS and has not failed. Core 0 only. */
 bool cluster_create_is_expected(struct cluster *cluster, struct slice name);
 /* As a replication factor: the topic is placed on the brokers of cluster/query_nodes.h. Its
- * min.insync.replicas is 2 if it gets three replicas, and 1 otherwise. */
+ * min.insync.replicas is 2 if it gets three replicas, and otherwise 1, until
+ * server/own_topics.c has added them. */
 #define CLUSTER_CREATE_ON_QUERY_NODES INT16_MIN
 /* A topic that a local coordinator creates on behalf of a client, or this node for itself. The
  * struct, the name and the settings must stay valid until done. */

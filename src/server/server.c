@@ -14,7 +14,6 @@
 #include "nats/leaf/leaf.h"
 #include "nats/nats.h"
 #include "ops/monitor/system.h"
-#include "server/backup.h"
 #include "server/bucket.h"
 #include "server/certs/keystore.h"
 #include "server/certs/staple.h"
@@ -26,7 +25,6 @@
 #include "server/modules.h"
 #include "server/mqtt.h"
 #include "server/nats.h"
-#include "server/ready.h"
 #include "server/reload.h"
 #include "server/secure.h"
 #include "server/settings/sasl.h"
@@ -328,6 +326,7 @@ static enum err open_cluster(struct server *server, struct diag *diag)
     if (err || !server->cluster)
         return err;
     server_in_sync_open(&server->in_sync, &server->options, server->cluster);
+    server_own_topics_open(&server->own_topics, server->reactor, server->cluster);
     server_bucket_announce(server);
     server_stop_clients_on_halt(server);
     return ERR_OK;
@@ -685,6 +684,7 @@ bool server_close(struct server *server)
     server_routes_close(&server->routes);
     server_ready_close(&server->ready);
     server_in_sync_close(&server->in_sync);
+    server_own_topics_close(&server->own_topics);
     mqtt_close(server->mqtt);
     cluster_close(server->cluster);
     repair_close(server->repair);

@@ -13,6 +13,7 @@
 #include "server/certs/tls_reload.h"
 #include "server/http.h"
 #include "server/in_sync.h"
+#include "server/own_topics.h"
 #include "server/ready.h"
 #include "server/reload.h"
 #include "server/routes.h"
@@ -42,6 +43,7 @@ struct server {
     struct repair *repair;       /* NULL unless the node holds cluster partitions */
     struct server_setup *setup;  /* NULL unless Leat runs the controllers */
     struct server_in_sync in_sync;
+    struct server_own_topics own_topics;
     struct server_ready ready;
     struct nats *nats;
     struct jetstream *jetstream;    /* NULL: off */

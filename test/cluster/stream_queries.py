@@ -117,5 +117,30 @@ class StreamQueriesTest(unittest.TestCase):
         self.assertNotIn("is paused", "".join(line for node in self.cluster for line in node.lines))
 
 
+class GrowthTest(unittest.TestCase):
+    def test_the_topics_of_queries_gain_replicas_on_later_nodes(self):
+        def sql(query):
+            return StreamQueriesTest.sql(self, "gus", query)
+
+        def own():
+            return [each for (topic, _), each in cluster.partitions().items()
+                    if topic.startswith("__queries")]
+        cluster = self.cluster = trio.start(
+            self, count=1, routes=False, jetstream=False, cores=1, config=CONFIG,
+            settings=f"{SETTINGS}\ntransaction.state.log.replication.factor=1\n"
+                     "transaction.state.log.min.isr=1")
+        cluster.create_topic("orders", [[1]])
+        create = "CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM orders"
+        trio.until(lambda: sql(create)[0] == 200, lambda: sql(create))
+        self.assertEqual([each.replicas for each in own()], [[1], [1]])
+        for count in 2, 3:
+            cluster.add()
+            trio.until(lambda count=count: all(len(each.isr) == count for each in own()), own)
+        trio.until(lambda: all(cluster.controller.setting(each.topic, "min.insync.replicas") == "2"
+                               for each in own()))
+        cluster.wipe(1)
+        trio.until(lambda: b"total" in sql("SELECT name FROM sys.queries")[1])
+
+
 if __name__ == "__main__":
     unittest.main()
