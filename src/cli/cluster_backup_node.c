@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -11,13 +12,17 @@
 #include <unistd.h>
 
 #include "cli/agent.h"
+#include "cli/client/conn.h"
 #include "cli/cluster_backup.h"
+#include "cli/term/file.h"
+#include "lib/json/json.h"
 
 #define METADATA    "controller/metadata"
 #define FORMATTED   METADATA "/meta.properties"
 #define LOG         METADATA "/__cluster_metadata-0"
 #define VOTE        LOG "/quorum-state"
 #define WAKE_MS     1000
+#define PROBE_MS    2000
 #define FOLDERS_MAX 16 /* open at a time */
 
 /* Returns the data directory, or NULL. */
@@ -143,8 +148,38 @@ static int owner_choose(const struct cli_backup_target *target, struct cli_archi
                : 0;
 }
 
+/* A restored node first tries the voters' old addresses, and would take the place of its original
+ * there. Only the node's own machine can tell whether it reaches them. */
+static enum cli_exit original_check(struct cli *cli, const struct cli_backup_target *target)
+{
+    const char *path = cli_words(cli, "%s/" CLI_BACKUP_INCOMPLETE "/cluster.setup", target->path);
+    struct json_node *setup;
+    struct slice text;
+    enum cli_exit result = cli_file_load(cli, path, &text);
+    if (result || json_parse(text, JSON_TREE_UNIQUE, &cli->arena, &setup))
+        return result; /* The server refuses a damaged file. */
+    const struct json_node *voters = json_get(setup, "voters");
+    for (const struct json_node *each = voters ? voters->first : NULL; each; each = each->next) {
+        struct cli_ask_address address = {
+            .host = cli_string(cli, json_get_string(each, "host")),
+            .port = cli_words(cli, "%" PRId64, json_get_int(each, "port"))};
+        struct cli_conn conn;
+        struct diag ignored;
+        if (cli_conn_connect(&address, PROBE_MS, &conn, &ignored))
+            continue;
+        cli_conn_close(&conn);
+        return cli_fail(cli, CLI_FAILED,
+                        "stop the original nodes and their controllers; to rehearse a restore, "
+                        "use a network that does not reach them",
+                        "the original cluster seems to be running: its controller's address %s:%s "
+                        "accepts connections",
+                        address.host, address.port);
+    }
+    return CLI_OK;
+}
+
 /* Returns 0 when the files are durable and all other nodes have theirs, or an errno value. */
-static int sections_receive(const struct cli_backup_target *target,
+static int sections_receive(struct cli *cli, const struct cli_backup_target *target,
                             struct cli_archive_record *record)
 {
     struct cli_archive_target files = {.fd = -1};
@@ -159,7 +194,7 @@ static int sections_receive(const struct cli_backup_target *target,
     error = cli_archive_unpack(STDIN_FILENO, &files, record);
     if (!error && syncfs(target->inner_fd) != 0)
         error = errno;
-    if (!error && cli_agent_respond("written") != CLI_OK)
+    if (!error && (original_check(cli, target) || cli_agent_respond("written")))
         error = ENODATA;
     return error ? error : cli_archive_read(STDIN_FILENO, record);
 }
@@ -178,8 +213,8 @@ static enum cli_exit target_fill(struct cli *cli, struct cli_backup_target *targ
         return cli_fail(cli, CLI_FAILED, NULL, "cannot lock %s: %s", target->path, strerror(errno));
     enum cli_exit result = cli_backup_target_begin(cli, target);
     result = result ? result : cli_agent_respond("empty");
-    int error = result ? 0 : sections_receive(target, record);
-    if (error == ENODATA) /* the other side has printed the reason */
+    int error = result ? 0 : sections_receive(cli, target, record);
+    if (error == ENODATA) /* the reason has been printed */
         result = CLI_FAILED;
     else if (error)
         result = cli_fail(cli, CLI_FAILED, NULL, "cannot restore into %s: %s", target->path,

@@ -6,6 +6,7 @@ import os
 import shutil
 import socket
 import stat
+import threading
 import unittest
 from unittest import mock
 
@@ -41,6 +42,16 @@ class WholeTest(founding.QuorumCase):
     def refuses(self, code, message, *args):
         self.assertIn(message, self.leat("cluster", *args, code=code).err)
 
+    @contextlib.contextmanager
+    def without_controller(self):
+        self.quorum.shutdown()
+        self.quorum.socket.close()
+        try:
+            yield
+        finally:
+            self.quorum.socket = socket.create_server(("127.0.0.1", self.quorum.port))
+            threading.Thread(target=self.quorum.serve_forever, args=(0.05,), daemon=True).start()
+
     def test_a_round_trip_through_other_hosts(self):
         (self.home / "leat").symlink_to(command.BINARY)
         via = "--via", f"env HOST={{}} PATH={self.home}"
@@ -72,7 +83,12 @@ class WholeTest(founding.QuorumCase):
             self.assertFalse(any(node.data.exists() for node in self.all))
         self.refuses(command.USAGE, "are n1, n2, n3, n4", "restore", self.file, "n5=/a")
 
-        self.leat("cluster", "restore", self.file, f"n1={self.places[0]}", *via)
+        self.refuses(command.FAILED, "the original cluster seems to be running", "restore",
+                     self.file, *via)
+        self.assertFalse(any(node.data.exists() for node in self.all))
+
+        with self.without_controller():
+            self.leat("cluster", "restore", self.file, f"n1={self.places[0]}", *via)
         self.assertEqual([(node.data / "cluster.properties").read_text() for node in self.all],
                          identities)
         self.assertEqual([(node.data / LOG / "0.log").read_text() for node in self.all[:3]],
