@@ -140,6 +140,13 @@ class FilesTest(Case):
             with self.subTest(words), self.assertRaisesRegex(AssertionError, words):
                 declared.render(values() | change)
 
+    def test_passwords_are_not_replaced_without_consent(self):
+        default = "--set", "auth.newPasswords=false"
+        with self.assertRaisesRegex(AssertionError, "would replace all passwords"):
+            declared.render(values(), *default)
+        own = values() | {"auth": {"existingSecret": "own"}}
+        self.assertEqual(declared.render(own, *default), declared.render(own, *default))
+
     def test_only_a_change_of_the_settings_replaces_the_pods(self):
         def template(**change):
             return declared.Release(declared.render(values() | change), {}).set["spec"]["template"]

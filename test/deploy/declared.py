@@ -34,8 +34,8 @@ def compose(text):
 
 
 def render(values, *options, chart=CHART):
-    return run("helm", "template", "leat", chart, "--namespace", "shop", "--values", "-", *options,
-               input=yaml.safe_dump(values))
+    return run("helm", "template", "leat", chart, "--namespace", "shop", "--values", "-",
+               "--set", "auth.newPasswords=true", *options, input=yaml.safe_dump(values))
 
 
 class Release:

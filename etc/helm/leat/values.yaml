@@ -40,6 +40,8 @@ auth:
   # Without it, the chart generates the passwords and keeps them in upgrades. A password must not
   # contain a single quote.
   existingSecret: ""
+  # Lets `helm template` generate passwords, which differ in each run because it cannot read the secret.
+  newPasswords: false
 
 # Writes changes and refusals to the topic __audit_log, which takes up to 1 GiB on each of three nodes.
 auditLog: true
