@@ -9,7 +9,6 @@
 #include "cli/client/error.h"
 #include "cli/client/http.h"
 #include "cli/client/names.h"
-#include "cli/client/nats.h"
 #include "cli/client/profiles.h"
 #include "cli/client/property.h"
 #include "cli/client/topics.h"
@@ -30,14 +29,13 @@
 #include "lib/wire/kafka_error.h"
 #include "lib/wire/kafka_list_transactions.h"
 
-#define NATS_LINE_SIZE_MAX 65536
-#define AHEAD_MS           (INT64_C(5) * 60000)
-#define LONG_OPEN_MS       (INT64_C(15) * 60000)
-#define NAMED_MAX          5
-#define DAY_MS             (INT64_C(24) * 60 * 60000)
-#define CERTIFICATE_MS     (14 * DAY_MS) /* one that ends by then is worth a warning */
-#define ACL_ANY            1
-#define VOTERS_WANTED      3
+#define AHEAD_MS       (INT64_C(5) * 60000)
+#define LONG_OPEN_MS   (INT64_C(15) * 60000)
+#define NAMED_MAX      5
+#define DAY_MS         (INT64_C(24) * 60 * 60000)
+#define CERTIFICATE_MS (14 * DAY_MS) /* one that ends by then is worth a warning */
+#define ACL_ANY        1
+#define VOTERS_WANTED  3
 
 struct checkup {
     struct cli *cli;
@@ -395,40 +393,6 @@ static void check_transactions(struct checkup *c)
     text_deinit(&names);
 }
 
-/* A NATS server greets with INFO and its facts. */
-static void check_nats(struct checkup *c)
-{
-    struct cli *cli = c->cli;
-    struct cli_nats_address place;
-    struct diag diag = {""};
-    struct cli_conn conn;
-    char *line = cli_alloc(cli, NATS_LINE_SIZE_MAX, 1);
-    if (!cli_nats_address_parse(cli, &place)) {
-        report(c, CLI_ADVICE_PROBLEM,
-               cli_words(cli, "'%s' is not a NATS address",
-                         place.given && strchr(place.given, '@') ? strrchr(place.given, '@') + 1
-                                                                 : place.given),
-               "use the form HOST:PORT");
-        return;
-    }
-    if (!place.given)
-        place = (struct cli_nats_address){.host = c->dialled.host, .port = place.port};
-    enum err err = cli_nats_connect(cli, &place, &conn, &diag);
-    const char *where = cli_words(cli, "%s:%s", place.host, place.port);
-    if (!err) {
-        err = cli_conn_read_line(&conn, cli_conn_now_ms() + cli->timeout_ms, line,
-                                 NATS_LINE_SIZE_MAX);
-        cli_conn_close(&conn);
-        diag_set(&diag, "the response is not from a NATS server");
-    }
-    if (!err && strncmp(line, "INFO ", 5) == 0)
-        report(c, CLI_ADVICE_OK, cli_words(cli, "NATS clients are served at %s", where), NULL);
-    else
-        report(c, place.given ? CLI_ADVICE_PROBLEM : CLI_ADVICE_OK,
-               cli_words(cli, "NATS clients are not served at %s (%s)", where, diag.text),
-               place.given ? "leatd --nats-listen ADDRESS sets the NATS address" : NULL);
-}
-
 /* Masks need ACLs, and are listed on the HTTP port. The password goes only to a given address. */
 static void check_masks(struct checkup *c)
 {
@@ -701,7 +665,8 @@ enum cli_exit cli_doctor_run(struct cli *cli)
     check_bucket(&c);
     check_queries(&c);
     check_local_topics(&c);
-    check_nats(&c);
+    cli_doctor_nats(cli, !c.lacks_http && cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP"),
+                    report_problem, report_ok, &c);
     check_servers(&c);
     if (cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE)
         cli_doctor_print(cli, c.list, c.problems, c.warnings);

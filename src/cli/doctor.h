@@ -16,6 +16,10 @@ void cli_doctor_memory(struct cli *cli, cli_doctor_warn_fn warn, void *arg);
 void cli_doctor_servers(struct cli *cli, cli_doctor_warn_fn warn, cli_doctor_warn_fn confirm,
                         void *arg);
 
+/* Checks the NATS port. Without --nats, it asks the HTTP port for it if has_http is set. */
+void cli_doctor_nats(struct cli *cli, bool has_http, cli_doctor_warn_fn problem,
+                     cli_doctor_warn_fn confirm, void *arg);
+
 struct cli_doc;
 /* Prints the rows of the list, which have a result, a finding and a remedy, and then the counts. */
 void cli_doctor_print(struct cli *cli, const struct cli_doc *list, size_t problems,

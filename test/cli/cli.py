@@ -309,6 +309,7 @@ class RestTest(command.CommandCase):
     def test_doctor(self):
         text = self.leat("doctor", "--nats", f"127.0.0.1:{self.server.nats_port}")
         self.assertIn(f"NATS clients are served at 127.0.0.1:{self.server.nats_port}", text)
+        self.assertIn("the NATS port is not checked", self.leat("doctor"))
         self.assertIn("No problems found.", text)
         self.assertIn(f"advertises 127.0.0.1:{self.server.port}, which is reachable", text)
 

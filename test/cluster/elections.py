@@ -9,9 +9,11 @@ import trio
 
 from lib import api
 from lib import batch
+from lib import command
 from lib import raw
 
 NOT_LEADER, NOT_CONTROLLER, STALE_BROKER_EPOCH, DUPLICATE = 6, 41, 77, 101
+POLICY_VIOLATION = 44
 LOST_DIRECTORY = bytes(15) + b"\x02"
 
 
@@ -91,6 +93,29 @@ class ElectionsTest(unittest.TestCase):
                     topic_partitions=[{"topic": "t", "partitions": [0]}])
         self.assert_has_all(cluster[1])
 
+    def test_the_minimum_does_not_change_while_a_partition_waits_for_its_replicas(self):
+        def change(name, kind, resource, value):
+            configs = [{"name": "min.insync.replicas", "value": value}] if value else []
+            return ask(cluster[3], name, resources=[{
+                "resource_type": kind, "resource_name": resource, "configs": configs}]
+            )["responses"][0]["error_code"]
+        cluster = self.cluster
+        cluster.create_topic("other", [[3]])
+        self.write()
+        cluster.kill(3)
+        self.write()
+        for node in 2, 1:
+            cluster.kill(node)
+        cluster.start_node(3)
+        self.assertEqual([change("IncrementalAlterConfigs", 4, "", "1"),
+                          change("IncrementalAlterConfigs", 2, "t", "1"),
+                          change("AlterConfigs", 2, "t", None),
+                          change("IncrementalAlterConfigs", 2, "other", "2")],
+                         [POLICY_VIOLATION] * 3 + [0])
+        cluster.start()
+        self.assert_has_all(cluster[3])
+        self.assertEqual(change("IncrementalAlterConfigs", 2, "t", "1"), 0)
+
     def test_a_last_leader_that_had_given_up_its_directory_is_elected(self):
         cluster, controller = self.cluster, self.cluster.controller
         self.write()
@@ -154,6 +179,15 @@ class ElectionsTest(unittest.TestCase):
         cluster.start_node(3)
         cluster.wait_in_sync()
         self.assert_has_all(cluster[1])
+
+    def test_the_doctor_continues_after_a_request_that_no_controller_answers(self):
+        """The mock controller does not know DescribeAcls."""
+        def doctor():
+            return command.run(node.address, "doctor", "--http", f"127.0.0.1:{node.http_port}",
+                               "--timeout", "2s").out
+        node = self.cluster[1]
+        wanted = "every partition has a leader", f"are served at 127.0.0.1:{node.nats_port}"
+        trio.until(lambda: all(map(doctor().__contains__, wanted)), doctor)
 
     def test_a_replica_moves_to_a_new_node(self):
         cluster = self.cluster

@@ -134,14 +134,45 @@ void cli_cluster_close(struct cli *cli)
     cli->cluster = NULL;
 }
 
+/* A server responds in order, so a request that has timed out would hold up all later ones. */
+static void abandon(struct cli_cluster *cluster, const struct cli_ask *ask)
+{
+    cluster->is_blocked |= ask == cluster->bootstrap;
+    for (size_t i = 0; i < cluster->node_count; i++)
+        if (cluster->nodes[i].ask == ask) {
+            cli_ask_close(cluster->nodes[i].ask);
+            cluster->nodes[i].ask = NULL;
+        }
+}
+
+static enum cli_exit bootstrap_of(struct cli *cli, bool quiet, struct cli_ask **out)
+{
+    struct cli_cluster *cluster = cli->cluster;
+    struct cli_ask_address address;
+    struct diag diag = {""};
+    *out = cluster->bootstrap;
+    if (!cluster->is_blocked ||
+        !cli_ask_parse_address(slice_text(cluster->bootstrap_name), "9092", &cli->arena, &address))
+        return CLI_OK;
+    address.tls = cluster->tls;
+    address.sasl = cluster->sasl;
+    if (cli_ask_open(&address, cli->timeout_ms, out, &diag))
+        return quiet ? CLI_UNREACHABLE
+                     : cli_fail(cli, CLI_UNREACHABLE, "try again, or raise --timeout",
+                                "cannot reach %s: %s", cluster->bootstrap_name, diag.text);
+    cli_ask_close(cluster->bootstrap);
+    cluster->bootstrap = *out;
+    cluster->is_blocked = false;
+    return CLI_OK;
+}
+
 static enum cli_exit node_of(struct cli *cli, int32_t id, bool quiet, struct cli_ask **out)
 {
     struct cli_cluster *cluster = cli->cluster;
     if (id == CLI_CLUSTER_CONTROLLER)
         id = cluster->controller;
-    *out = cluster->bootstrap;
     if (id < 0 || cluster->node_count <= 1)
-        return CLI_OK;
+        return bootstrap_of(cli, quiet, out);
     for (size_t i = 0; i < cluster->node_count; i++) {
         struct cli_cluster_node *node = &cluster->nodes[i];
         if (node->id != id)
@@ -162,7 +193,7 @@ static enum cli_exit node_of(struct cli *cli, int32_t id, bool quiet, struct cli
         *out = node->ask;
         return CLI_OK;
     }
-    return CLI_OK;
+    return bootstrap_of(cli, quiet, out);
 }
 
 enum cli_exit cli_cluster_call(struct cli *cli, const struct cli_cluster_call *call)
@@ -182,6 +213,8 @@ enum cli_exit cli_cluster_call(struct cli *cli, const struct cli_cluster_call *c
     enum err err = cli_ask_call(ask, &question, &diag);
     if (!err)
         return CLI_OK;
+    if (err == ERR_TIMEOUT)
+        abandon(cli->cluster, ask);
     result = err == ERR_UNSUPPORTED ? CLI_FAILED : CLI_UNREACHABLE;
     if (call->quiet)
         return result;

@@ -23,6 +23,7 @@ struct cli_cluster {
     struct cli_sasl *sasl; /* NULL: without a login */
     struct cli_ask *bootstrap;
     const char *bootstrap_name; /* the one that answered */
+    bool is_blocked;            /* a request on `bootstrap` has timed out */
     struct slice id;
     int32_t controller;
     struct cli_cluster_node *nodes;
