@@ -260,9 +260,11 @@ static const char *begin_lasts(struct jetstream_request *request, struct jetstre
     jetstream_index_state(stream->index, &state);
     direct->up_to = params->up_to_seq > 0 ? params->up_to_seq : state.last_seq;
     if (params->has_up_to_time) {
-        /* Rounded up, so that no message from before that time is left out. */
+        /* Rounded up, so that no message from before that time is left out. A message's own time
+         * excludes it, as in nats-server. */
+        int64_t rest_ns = params->up_to_time_ns % NS_PER_MS_SIGNED;
         int64_t end_ms = params->up_to_time_ns / NS_PER_MS_SIGNED +
-                         (params->up_to_time_ns % NS_PER_MS_SIGNED > 0);
+                         (rest_ns > 0 && rest_ns != JETSTREAM_TIME_REST_NS);
         uint64_t seq = jetstream_index_at_time(stream->index, end_ms);
         direct->up_to = (seq > 0 ? seq : state.last_seq + 1) - 1;
         if (direct->up_to < state.first_seq)

@@ -25,7 +25,7 @@ static void send_message(struct jetstream_request *request, uint64_t seq,
         json_base64(w, "hdrs", found->parts.header);
     if (found->parts.payload.size > 0)
         json_base64(w, "data", found->parts.payload);
-    jetstream_json_time(w, "time", jetstream_time_ns(found->time_ms));
+    jetstream_json_time(w, "time", jetstream_time_reported_ns(found->time_ms));
     json_end(w);
     jetstream_api_send(request);
 }

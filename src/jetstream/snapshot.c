@@ -9,6 +9,7 @@
 #include "jetstream/config/request.h"
 #include "jetstream/consumer/consumer_import.h"
 #include "jetstream/delivery/dispatcher.h"
+#include "jetstream/gocompat/time.h"
 #include "jetstream/lifecycle/info.h"
 #include "jetstream/state.h"
 #include "jetstream/stream/creator.h"
@@ -168,7 +169,7 @@ static enum err add_next(struct snapshot *snapshot)
         return err == ERR_NOT_FOUND ? ERR_OK : err;
     return add(snapshot, &(struct jetstream_backup_item){
                              .seq = seq,
-                             .time_ns = found.time_ms * NS_PER_MS_SIGNED,
+                             .time_ns = jetstream_time_reported_ns(found.time_ms),
                              .name = found.parts.subject,
                              .header = found.parts.header,
                              .payload = found.parts.payload,

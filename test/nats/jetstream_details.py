@@ -121,13 +121,16 @@ class Details(jetstream.StreamCase):
         self.js.request("AFTER")
         stored = self.js.must("STREAM.INFO.AFTER")["state"]["last_ts"]
         seconds, _, fraction = stored.rstrip("Z").partition(".")
-        start = f"{seconds}.{int(fraction.ljust(9, '0')) + 1:09}Z"
+        exact = datetime.datetime.fromisoformat(stored)  # in microseconds
+        start = (exact + datetime.timedelta(microseconds=1)).isoformat()
+        next_ns = f"{seconds}.{int(fraction.ljust(9, '0')) + 1:09}Z"
         case.eventually(lambda: now()[:23] > start[:23], jetstream.TIMEOUT_S)
         self.js.request("AFTER")
-        for more in ({}, {"batch": 1}):
-            found = self.js.request("$JS.API.DIRECT.GET.AFTER",
-                                    json.dumps({"start_time": start, **more}))
-            self.assertEqual(found.header("Nats-Sequence"), "2", more)
+        for since, seq in (stored, "1"), (exact.isoformat(), "1"), (next_ns, "2"), (start, "2"):
+            for more in ({}, {"batch": 1}):
+                found = self.js.request("$JS.API.DIRECT.GET.AFTER",
+                                        json.dumps({"start_time": since, **more}))
+                self.assertEqual(found.header("Nats-Sequence"), seq, (since, more))
         info = self.consumer("AFTER", deliver_policy="by_start_time", opt_start_time=start)
         self.assertEqual(info["num_pending"], 1)
         self.assertIn("error", self.js.api("CONSUMER.RESET.AFTER.c", {"seq": 1}))

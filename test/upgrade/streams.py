@@ -1,6 +1,7 @@
 """Writes the sample directories with JetStream streams: LEATD=<a leatd> streams.py NAME."""
 # SPDX-License-Identifier: Apache-2.0
 import hashlib
+import re
 import sys
 
 from lib import jetstream
@@ -118,12 +119,18 @@ def go_on(server):
     client.close()
 
 
+def stored(time):
+    """Cuts a message's time to the millisecond that is stored, as releases up to 0.6 report it."""
+    return re.sub(r"\.(\d{3})\d+Z", lambda ms: f".{ms[1]}".rstrip("0").rstrip(".") + "Z", time)
+
+
 def digest(client, name, first, last):
     """Hashes each message's sequence, subject, time, headers and body; samples large streams."""
     seen = hashlib.sha256()
     for seq in range(first, last + 1, 1 + (last - first) // 1000):
         answer = client.api(f"STREAM.MSG.GET.{name}", {"seq": seq})
         if message := answer.get("message"):
+            message["time"] = stored(message["time"])
             seen.update(repr(sorted(message.items())).encode())
         else:  # a stream without a leader must not look like one without this message
             assert answer["error"]["err_code"] == 10037, answer
@@ -140,6 +147,7 @@ def see_by(client):
     for name in client.must("STREAM.NAMES")["streams"]:
         info = client.must(f"STREAM.INFO.{name}", {"subjects_filter": ">", "deleted_details": True})
         state = info["state"]
+        state.update({key: stored(state[key]) for key in ("first_ts", "last_ts")})
         consumers = client.must(f"CONSUMER.LIST.{name}")["consumers"]
         for consumer in consumers:
             consumer.pop("ts")

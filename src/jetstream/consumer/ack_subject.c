@@ -37,7 +37,7 @@ static void set_time(struct jetstream_ack_subject *ack, int64_t time_ms)
     char *end = ack->time + sizeof(ack->time);
     ack->time_ms = time_ms;
     ack->time_size =
-        (size_t)(end - digits_before(end, (uint64_t)jetstream_time_ns(MAX(time_ms, 0))));
+        (size_t)(end - digits_before(end, (uint64_t)jetstream_time_reported_ns(MAX(time_ms, 0))));
 }
 
 static char *prepend_number(char *at, uint64_t number)

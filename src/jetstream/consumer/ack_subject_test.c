@@ -16,7 +16,7 @@ static struct slice print(const struct jetstream_delivery *delivery, int64_t tim
 {
     int size = snprintf(
         memory, SUBJECT_SIZE,
-        "$JS.ACK.ORDERS.worker.%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".%" PRId64 "000000.%" PRIu64,
+        "$JS.ACK.ORDERS.worker.%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".%" PRId64 "999001.%" PRIu64,
         delivery->count, delivery->stream_seq, delivery->consumer_seq, time_ms, delivery->pending);
     return slice_make(memory, (size_t)size);
 }

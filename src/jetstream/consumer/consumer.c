@@ -253,7 +253,7 @@ static void complete(const struct jetstream_consumer *consumer, struct jetstream
 {
     if (!next->message.subject.data &&
         jetstream_index_get(consumer->index, next->message.seq, &next->message))
-        next->delivery.time_ns = jetstream_time_ns(next->message.time_ms);
+        next->delivery.time_ns = jetstream_time_reported_ns(next->message.time_ms);
 }
 
 int64_t jetstream_consumer_size(const struct jetstream_consumer *consumer,
@@ -357,7 +357,7 @@ static enum jetstream_hold find_next(struct jetstream_consumer *consumer, uint64
         .count = out->redelivery ? (uint64_t)out->redelivery->count + 1 : 1,
         .stream_seq = out->message.seq,
         .consumer_seq = consumer->delivered.consumer_seq + 1,
-        .time_ns = jetstream_time_ns(out->message.time_ms),
+        .time_ns = jetstream_time_reported_ns(out->message.time_ms),
         .pending = pending - (out->redelivery ? 0 : 1)};
     return JETSTREAM_HOLD_NONE;
 }

@@ -13,14 +13,16 @@ NODISCARD bool jetstream_time_read_duration(struct slice text, int64_t *out_ns);
 /* Appends a duration such as "1h30m0s". */
 void jetstream_time_write_duration(struct text *out, int64_t ns);
 
-/* Returns the first timestamp that a start time selects. Timestamps are whole milliseconds. A time
- * of at most one clock tick (100 ns) after one is a reported timestamp plus the smallest step, and
- * asks for the later messages. Any other is a reading of a clock, and is rounded down, because a
- * message that was stored after it can have the timestamp of the same millisecond. */
+/* Timestamps are whole milliseconds, and are reported as a time in their last microsecond.
+ * A client's clock before a publish is then never later than the message, and a start after the
+ * reported time excludes it. Libraries that round this value to microseconds keep both properties.
+ */
+#define JETSTREAM_TIME_REST_NS 999001
+
+/* Returns the first timestamp whose reported time is not before start_ns. */
 static inline int64_t jetstream_time_start_ms(int64_t start_ns)
 {
-    int64_t rest_ns = start_ns % 1000000;
-    return start_ns / 1000000 + (rest_ns > 0 && rest_ns <= 100);
+    return start_ns / 1000000 + (start_ns % 1000000 > JETSTREAM_TIME_REST_NS);
 }
 
 /* Converts a record timestamp to ns. Kafka producers can write any value, so it is clamped. */
@@ -30,4 +32,11 @@ static inline int64_t jetstream_time_ns(int64_t time_ms)
     if (__builtin_mul_overflow(time_ms, 1000000, &ns))
         return time_ms < 0 ? INT64_MIN : INT64_MAX;
     return ns;
+}
+
+/* Returns a message's time as clients see it. 0 still means that there is none. */
+static inline int64_t jetstream_time_reported_ns(int64_t time_ms)
+{
+    int64_t ns = jetstream_time_ns(time_ms);
+    return ns > 0 && ns <= INT64_MAX - JETSTREAM_TIME_REST_NS ? ns + JETSTREAM_TIME_REST_NS : ns;
 }

@@ -21,9 +21,10 @@ void jetstream_info_state(struct json_writer *w, const char *key,
     json_uint(w, "messages", state.messages);
     json_uint(w, "bytes", state.bytes);
     json_uint(w, "first_seq", is_new ? 0 : state.first_seq);
-    jetstream_json_time(w, "first_ts", jetstream_time_ns(state.first_ms));
+    jetstream_json_time(w, "first_ts", jetstream_time_reported_ns(state.first_ms));
     json_uint(w, "last_seq", state.last_seq);
-    jetstream_json_time(w, "last_ts", jetstream_time_ns(jetstream_last_time_ms(stream, &state)));
+    jetstream_json_time(w, "last_ts",
+                        jetstream_time_reported_ns(jetstream_last_time_ms(stream, &state)));
     json_uint_nonzero(w, "num_subjects", state.subject_count);
     if (params && params->subjects.size > 0) {
         json_object(w, "subjects");

@@ -48,7 +48,7 @@ void jetstream_republish_origin(const struct jetstream_stream *stream, uint64_t 
     text_add_text(out, "\r\nNats-Sequence: ");
     digits_add(out, seq);
     text_add_text(out, "\r\nNats-Time-Stamp: ");
-    jetstream_json_time_add(out, jetstream_time_ns(found->time_ms));
+    jetstream_json_time_add(out, jetstream_time_reported_ns(found->time_ms));
     text_add_text(out, "\r\n");
 }
 
