@@ -18,7 +18,7 @@ from lib import sinks
 
 WAIT_S = sinks.WAIT_S
 KEYS = (bytes(range(32)), bytes(range(24)))
-HANG = None
+HANG, CLOSE = None, 0
 OPTIONS = "connector = 'http', start = 'earliest'"
 
 
@@ -31,6 +31,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.server.requests.append((self.headers, body, status, self.path))
         if status is HANG:
             self.rfile.read()
+            return
+        if status == CLOSE:
+            self.close_connection = True
             return
         self.send_response(status)
         text = b"no\nsuch " * 500 if status >= 400 else b""
@@ -206,6 +209,16 @@ class DeliveryTest(WebhookCase):
         self.await_status(state="running", lag=0)
         self.await_letters("n", [(3,)])
         self.assertFalse(any(answers.values()), answers)
+
+    def test_a_conflict_confirms_a_request_whose_kept_connection_was_closed(self):
+        """libcurl itself repeats such a request on a new connection."""
+        answers = {1: [CLOSE, 409]}
+        self.receiver.decide = lambda body: (answers.get(numbers_of(body)[0]) or [200]).pop(0)
+        self.put(range(3))
+        self.create()
+        self.await_status(state="running", lag=0, records_out=3)
+        self.assertEqual([status for _, _, status, _ in self.receiver.requests],
+                         [200, CLOSE, 409, 200])
 
     def test_a_receiver_that_is_gone_or_refuses_everything_pauses_the_sink(self):
         self.receiver.decide = lambda _: 410

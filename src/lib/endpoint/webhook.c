@@ -116,7 +116,8 @@ void endpoint_webhook_send(struct transport_session *session,
                                           .response = &response};
     enum err err =
         headers.failed ? ERR_NO_MEMORY : session->ops->perform(session, &exchange, &diag);
-    *out = (struct endpoint_webhook_outcome){.verdict = ENDPOINT_WEBHOOK_UNKNOWN};
+    *out = (struct endpoint_webhook_outcome){.verdict = ENDPOINT_WEBHOOK_UNKNOWN,
+                                             .was_resent = exchange.was_resent};
     /* The details of libcurl vary with each attempt, and the log has a line for each new reason. */
     if (err == ERR_TIMEOUT || err == ERR_OFFLINE)
         diag_set(&out->reason, "The endpoint %.*s %s.", (int)endpoint->name.size,

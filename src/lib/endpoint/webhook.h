@@ -24,6 +24,7 @@ enum endpoint_webhook_verdict {
 
 struct endpoint_webhook_outcome {
     enum endpoint_webhook_verdict verdict;
+    bool was_resent;        /* an attempt without a response has preceded the verdict */
     int64_t retry_after_ms; /* from Retry-After, or 0 */
     struct diag reason;     /* a sentence, unless the request was accepted */
 };

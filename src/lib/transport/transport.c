@@ -77,6 +77,7 @@ static int on_seek(void *arg, curl_off_t offset, int origin)
 {
     struct session *session = arg;
     CHECK(origin == SEEK_SET && (uint64_t)offset <= session->exchange->body_size);
+    session->exchange->was_resent |= session->sent_size > 0;
     session->sent_size = (uint64_t)offset;
     return CURL_SEEKFUNC_OK;
 }
@@ -210,6 +211,7 @@ static enum err perform(struct transport_session *base, struct transport_exchang
     long status = 0;
     session->exchange = exchange;
     session->sent_size = 0;
+    exchange->was_resent = false;
     session->progress_ms = now_ms(session);
     session->err = ERR_OK;
     session->message[0] = diag->text[0] = exchange->content_range[0] = 0;

@@ -24,6 +24,7 @@ struct transport_exchange {
     /* The results */
     int status;
     struct text *response; /* appended to */
+    bool was_resent;       /* the server may have received the body twice */
     char content_range[80];
     int64_t retry_after_ms; /* the delay that the header Retry-After asks for, or 0 */
     int64_t date_ms;        /* of the header Date; 0 without one */

@@ -147,6 +147,7 @@ static void request_done(struct continuous_courier_call *call)
         continuous_task_done(delivery->task, ERR_CANCELLED);
         return;
     }
+    webhook->may_be_known |= outcome->was_resent;
     enum endpoint_webhook_verdict verdict = verdict_resolve(webhook);
     bool is_failed = verdict == ENDPOINT_WEBHOOK_UNKNOWN || verdict == ENDPOINT_WEBHOOK_DECLINED;
     SOMETIMES("continuous: a webhook is repeated", is_failed);
