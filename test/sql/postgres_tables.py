@@ -135,6 +135,40 @@ class SharedTest(TablesCase):
         self.await_letters("count(*), min(x)", [(4, 2)])
         self.assertEqual(self.table(), [("ab", 1)])
 
+    def test_no_type_makes_two_keys_equal(self):
+        for number, (kind, exact, rounded) in enumerate((
+                ("real", "16777216", "16777217"), ("float8", "0.1", "0.10000000000000000001"),
+                ("money", "1.25", "1.251"), ('"char"', "a", "ab"), ("name", "n" * 63, "n" * 64),
+                ("oid", "4294967295", "-1"), ("date", "2027-01-02", "2027-01-02T01:00Z"),
+                ("timestamptz", "2027-01-02T03:04:05.000006000Z", "2027-01-02T03:04:05.0000061Z"),
+                ("timestamp", "2027-01-02T03:04Z", "2027-01-02T03:04+01:00"),
+                ("time", "03:04", "03:04+01"))):
+            with self.subTest(kind):
+                self.topic = self.declare(f"keys{number}")
+                self.name = f"to_{self.topic}"
+                self.change((1, exact, 1), (2, rounded, 2))
+                self.create(f"t {kind} PRIMARY KEY, x int",
+                            "SELECT t, max(x) AS x FROM INPUT GROUP BY t")
+                self.await_letters("x", [(2,)])
+                self.assertEqual([x for _, x in self.table()], [1])
+
+    def test_a_row_waits_for_a_table_that_its_trigger_writes(self):
+        self.sql_run("""CREATE TABLE INPUT (id int PRIMARY KEY, t text);
+            CREATE TABLE INPUT_audit (id int, who text NOT NULL);
+            CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS
+                $$ BEGIN INSERT INTO INPUT_audit VALUES (NEW.id); RETURN NULL; END $$;
+            CREATE TRIGGER audit AFTER INSERT ON INPUT FOR EACH ROW EXECUTE FUNCTION audit()""")
+        self.change((1, "a"))
+        self.create(None, "SELECT id, t FROM INPUT")
+        self.await_reason("retrying", "1 row waits")
+        self.sql_run("ALTER TABLE INPUT_audit ALTER who DROP NOT NULL")
+        self.await_table([(1, "a")])
+
+    def test_rows_that_refer_to_each_other_pass_a_waiting_one(self):
+        self.change((1, "", 3), (2, "", 99), (3, "", 1))
+        self.create(f"id int PRIMARY KEY, x int REFERENCES {self.topic}", "SELECT id, x FROM INPUT")
+        self.await_table([(1, 3), (3, 1)])
+
 
 class WaitingTest(TablesCase):
     def test_two_sinks_that_wait_for_each_other_both_finish(self):

@@ -18,7 +18,8 @@
 #define BEGIN_SQL                                                                                  \
     "BEGIN ISOLATION LEVEL READ COMMITTED; SET CONSTRAINTS ALL IMMEDIATE;"                         \
     " SET LOCAL statement_timeout = %u; SET LOCAL idle_in_transaction_session_timeout = %u;"       \
-    " SET LOCAL TimeZone = 'UTC'; SELECT set_config('synchronous_commit', 'on', true)"             \
+    " SET LOCAL TimeZone = 'UTC'; SET LOCAL extra_float_digits = 1;"                               \
+    " SELECT set_config('synchronous_commit', 'on', true)"                                         \
     " WHERE current_setting('synchronous_commit') = 'off'"
 #define PROGRESS_CREATE_SQL                                                                        \
     "CREATE TABLE IF NOT EXISTS %s"                                                                \
@@ -229,14 +230,16 @@ static bool has_column(const struct database_table *table, const char *name)
 }
 
 /* Decides whether the row is really at fault. It is not if the constraint concerns columns that
- * someone else writes, or if only the sink's way to delete it has failed. */
+ * someone else writes, the statements of a trigger, or the effects of a deletion. */
 static enum err refusal_judge(struct session *session, enum database_table_verb verb, enum err err,
                               struct diag *diag)
 {
     const struct database_table *table = &session->table;
     const struct database_link_fault fault = session->link.fault;
     enum err failure = text_run(session, "ROLLBACK TO leat", diag);
-    bool may_pass = verb == DATABASE_TABLE_CLEAR && strncmp(fault.state, "23", 2) == 0;
+    bool may_pass = strncmp(fault.state, "23", 2) == 0 &&
+                    (verb == DATABASE_TABLE_CLEAR || verb == DATABASE_TABLE_DELETE ||
+                     (fault.is_indirect && table->has_triggers));
     if (!failure && table->further_column && fault.constraint[0] && !may_pass &&
         strcmp(fault.state, "23514") == 0)
         failure =
@@ -244,9 +247,9 @@ static enum err refusal_judge(struct session *session, enum database_table_verb 
     if (failure)
         return session_fail(session, failure);
     if (table->key_count == 0) /* the other row stays, because this sink changes none */
-        return err == ERR_EXISTS ? ERR_RECORD_INVALID : may_pass ? ERR_NOT_FOUND : err;
+        return may_pass ? ERR_NOT_FOUND : err == ERR_EXISTS ? ERR_RECORD_INVALID : err;
     if (verb == DATABASE_TABLE_WRITE && strcmp(fault.state, "23502") == 0 && table->has_unfilled &&
-        !has_column(table, fault.column)) {
+        !may_pass && !has_column(table, fault.column)) {
         const struct diag cause = *diag;
         diag_set(diag, "The table %s has no row with this key, and the sink cannot insert one. %s",
                  session->target->table, cause.text);

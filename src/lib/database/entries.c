@@ -86,19 +86,27 @@ static void entry_encode(const struct database_entry *entry, struct json_writer 
     json_end(w);
 }
 
-/* The rows that this transaction has tried come last, so that all get their turn. */
+/* The rows that this transaction has tried come last, so that all get their turn. They also rotate,
+ * so that halving does not always separate the same rows, which may be valid only together. */
 void database_entries_encode(const struct database_entries *entries, struct text *out)
 {
     struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    const struct database_entry *first = NULL;
     json_array(w, NULL);
     for (int is_last = 0; is_last < 2; is_last++) {
         for (size_t i = 0; i < entries->count; i++) {
             const struct database_entry *entry = &entries->list[i];
-            if (entry->state != DATABASE_ENTRY_GONE &&
-                (entry->state == DATABASE_ENTRY_WAITING && entry->refusal) == is_last)
+            if (entry->state == DATABASE_ENTRY_GONE ||
+                (entry->state == DATABASE_ENTRY_WAITING && entry->refusal) != is_last)
+                continue;
+            if (is_last && !first)
+                first = entry;
+            else
                 entry_encode(entry, w);
         }
     }
+    if (first)
+        entry_encode(first, w);
     if (entries->streak > 0) {
         json_object(w, NULL);
         json_int(w, "streak", entries->streak);

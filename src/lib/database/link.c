@@ -11,7 +11,8 @@
 #include "lib/base/units.h"
 #include "lib/os/os.h"
 
-#define LIBRARY "libpq.so.5"
+#define LIBRARY        "libpq.so.5"
+#define RAISE_FUNCTION "exec_stmt_raise" /* the server's source of the errors of RAISE */
 /* No file can have this path. libpq replaces an empty one by a file in the home directory. */
 #define NO_FILE "/dev/null/none"
 
@@ -257,7 +258,7 @@ static enum err state_classify(const struct database_link_fault *fault, const ch
                                           "54000", "P0", "XX000", NULL};
     static const char *const passing[] = {"08", "40", "53", "55", "57", "58", NULL};
     const char *state = fault->state;
-    bool is_raised = strcmp(function, "exec_stmt_raise") == 0;
+    bool is_raised = strcmp(function, RAISE_FUNCTION) == 0;
     if (is_among(state, taken))
         return ERR_EXISTS;
     if (is_among(state, lacking) || strcmp(function, "ExecFindPartition") == 0)
@@ -288,7 +289,11 @@ static enum err response_describe(struct database_link *link, const PGresult *re
                    field_of(link, result, PG_DIAG_CONSTRAINT_NAME));
     if (!fault->state[0])
         return ERR_OFFLINE;
-    enum err err = state_classify(fault, field_of(link, result, PG_DIAG_SOURCE_FUNCTION));
+    const char *function = field_of(link, result, PG_DIAG_SOURCE_FUNCTION);
+    /* Every translation of the context has the name of the language. */
+    fault->is_indirect = strstr(field_of(link, result, PG_DIAG_CONTEXT), "PL/") &&
+                         strcmp(function, RAISE_FUNCTION) != 0;
+    enum err err = state_classify(fault, function);
     diag_set(diag, "The endpoint %s has %s with SQLSTATE %s: %s.",
              (const char *)link->endpoint->name.data,
              database_is_refusal(err) ? "refused a row" : "responded", fault->state,

@@ -39,6 +39,7 @@ struct database_link {
     /* Of the last error that the server has reported. A name is empty if the error has none. */
     struct database_link_fault {
         char state[6];
+        bool is_indirect; /* it has occurred in a function that did not raise it */
         char column[DATABASE_LINK_NAME_SIZE];
         char constraint[DATABASE_LINK_NAME_SIZE];
     } fault;

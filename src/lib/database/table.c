@@ -229,19 +229,32 @@ static void number_add(struct text *numbers, const struct database_link *link, s
                     database_link_value(link, row, NUMBER));
 }
 
+/* Returns a type that keeps the values which this one may round or cut, or NULL. */
+static const char *exact_type_of(const char *type)
+{
+    return is_one_of(type, " float4 float8 money oid ")      ? "numeric"
+           : is_one_of(type, " char name ")                  ? "text"
+           : is_one_of(type, " date timestamp timestamptz ") ? "timestamptz"
+           : is_one_of(type, " time timetz ")                ? "timetz"
+           : strcmp(type, "interval") == 0                   ? "interval"
+                                                             : NULL;
+}
+
 static bool key_note(const struct describing *describing, size_t row, int64_t modifier)
 {
     struct database_table *table = describing->table;
     struct database_table_column *column = &table->columns[table->column_count - 1];
     const char *type = database_link_value(describing->link, row, TYPE_NAME);
-    bool is_date = strcmp(type, "date") == 0;
+    const char *exact_type = exact_type_of(type);
     column->is_key = true;
     table->key_count++;
     number_add(&table->key_numbers, describing->link, row);
-    if (modifier < 0 && !is_date)
+    if (modifier < 0 && !exact_type)
         return true;
     table->has_rounded_key = true;
-    column->exact_type = is_date ? "timestamp" : column->type;
+    column->exact_type = exact_type ? exact_type : column->type;
+    column->is_printed = is_one_of(type, " float4 float8 oid ");
+    column->has_microseconds = is_one_of(column->exact_type, " timestamptz timetz interval ");
     column->rounded_type = value_keep(table, describing->link, row, FULL_TYPE);
     return column->rounded_type != NULL;
 }

@@ -9,9 +9,11 @@ struct database_table_column {
     const char *name;       /* quoted */
     const char *plain_name; /* as errors report it */
     const char *type;       /* without its domain, length and precision */
-    /* Of a key whose type can change a value: that type, and one that keeps the value. Or NULL. */
+    /* Of a key whose type can change a value: that type, or else NULL. */
     const char *rounded_type;
-    const char *exact_type;
+    const char *exact_type; /* keeps the value */
+    bool is_printed;        /* a cast to exact_type would round again, unless it takes the text */
+    bool has_microseconds;  /* the input of exact_type rounds further digits too */
     enum database_table_form {
         DATABASE_TABLE_TEXT,
         DATABASE_TABLE_JSON,

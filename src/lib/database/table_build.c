@@ -264,8 +264,11 @@ static void rounding_add(const struct database_table *table, struct text *sql)
     for (size_t i = 0; i < table->column_count; i++) {
         const struct database_table_column *column = &table->columns[i];
         if (column->rounded_type)
-            text_add_format(sql, " WHEN c%zu::%s <> c%zu::%s THEN %zu", i, column->exact_type, i,
-                            column->rounded_type, i);
+            text_add_format(sql, " WHEN c%zu::%s <> c%zu::%s%s::%s THEN %zu", i, column->exact_type,
+                            i, column->rounded_type, column->is_printed ? "::text" : "",
+                            column->exact_type, i);
+        if (column->has_microseconds)
+            text_add_format(sql, " WHEN c%zu ~ '[.][0-9]{6}0*[1-9]' THEN %zu", i, i);
     }
     text_add_text(sql, " END FROM u) r (i) WHERE i IS NOT NULL LIMIT 1");
 }
