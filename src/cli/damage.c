@@ -4,8 +4,8 @@
 
 #include <inttypes.h>
 
+#include "cli/client/delete_records.h"
 #include "cli/client/error.h"
-#include "lib/wire/kafka_delete_records.h"
 #include "lib/wire/kafka_describe_log_dirs.h"
 #include "lib/wire/kafka_error.h"
 
@@ -86,26 +86,17 @@ struct losses {
 
 static enum cli_exit accept_send(struct cli *cli, const struct cli_damage *damage)
 {
-    struct kafka_delete_records_request_partition partition = {.partition_index = damage->partition,
-                                                               .offset = -2,
-                                                               .loss_first = damage->first,
-                                                               .loss_next = damage->next};
-    struct kafka_delete_records_request_topic topic = {
-        .name = damage->topic, .partitions = &partition, .partitions_count = 1};
-    struct kafka_delete_records_request request = {.topics = &topic, .topics_count = 1};
-    struct kafka_delete_records_response response;
-    struct cli_cluster_call call = {.node = CLI_CLUSTER_ANY,
-                                    .key = KAFKA_API_DELETE_RECORDS,
-                                    .request = &request,
-                                    .response = &response};
-    enum cli_exit result = cli_cluster_call(cli, &call);
+    struct cli_delete_records deletion = {.node = CLI_CLUSTER_ANY,
+                                          .topic = damage->topic,
+                                          .partition = {.partition_index = damage->partition,
+                                                        .offset = -2,
+                                                        .loss_first = damage->first,
+                                                        .loss_next = damage->next}};
+    enum cli_exit result = cli_delete_records_send(cli, &deletion);
     if (result)
         return result;
-    const char *name =
-        cli_words(cli, "%s partition %d", cli_string(cli, damage->topic), damage->partition);
-    int16_t code = response.topics_count > 0 && response.topics[0].partitions_count > 0
-                       ? response.topics[0].partitions[0].error_code
-                       : KAFKA_UNKNOWN_SERVER_ERROR;
+    const char *name = deletion.name;
+    int16_t code = deletion.code;
     if (code == KAFKA_INVALID_TOPIC_EXCEPTION)
         return cli_fail(cli, CLI_USAGE, "leat doctor names the remedy",
                         "%s holds the server's own state, whose damage stops no reader", name);

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
+#include "cli/client/delete_records.h"
 #include "cli/client/error.h"
 #include "cli/client/topics.h"
 #include "cli/config.h"
@@ -9,7 +10,6 @@
 #include "cli/topic.h"
 #include "lib/wire/kafka_create_partitions.h"
 #include "lib/wire/kafka_create_topics.h"
-#include "lib/wire/kafka_delete_records.h"
 #include "lib/wire/kafka_delete_topics.h"
 #include "lib/wire/kafka_error.h"
 
@@ -315,33 +315,21 @@ enum cli_exit cli_topic_alter_config(struct cli *cli)
 
 static enum cli_exit send_trim(struct cli *cli, const struct cli_place *place)
 {
-    struct kafka_delete_records_request_partition partition = {.partition_index = place->partition,
-                                                               .offset = place->offset};
-    struct kafka_delete_records_request_topic topic = {
-        .name = place->topic, .partitions = &partition, .partitions_count = 1};
-    struct kafka_delete_records_request request = {
-        .topics = &topic, .topics_count = 1, .timeout_ms = MIN(cli->timeout_ms, ASK_ALLOWED_MS)};
-    struct kafka_delete_records_response response;
-    struct cli_cluster_call call = {.node = place->leader,
-                                    .key = KAFKA_API_DELETE_RECORDS,
-                                    .request = &request,
-                                    .response = &response};
-    enum cli_exit result = cli_cluster_call(cli, &call);
+    struct cli_delete_records deletion = {
+        .node = place->leader,
+        .topic = place->topic,
+        .partition = {.partition_index = place->partition, .offset = place->offset},
+        .timeout_ms = MIN(cli->timeout_ms, ASK_ALLOWED_MS)};
+    enum cli_exit result = cli_delete_records_send(cli, &deletion);
     if (result)
         return result;
-    const char *name =
-        cli_words(cli, "%s partition %d", cli_string(cli, place->topic), place->partition);
-    int16_t code = response.topics_count > 0 && response.topics[0].partitions_count > 0
-                       ? response.topics[0].partitions[0].error_code
-                       : -1;
-    if (code == KAFKA_INVALID_TOPIC_EXCEPTION) /* the topic exists, so its name is valid */
+    if (deletion.code == KAFKA_INVALID_TOPIC_EXCEPTION) /* the topic exists, so its name is valid */
         return cli_fail(cli, CLI_USAGE, NULL,
                         "%s is an internal topic, whose records only the server deletes",
                         cli_string(cli, place->topic));
-    if (code)
-        return cli_error_say(cli, name, code, SLICE_NULL);
-    cli_note(cli, "%s now starts at offset %" PRId64 ".", name,
-             response.topics[0].partitions[0].low_watermark);
+    if (deletion.code)
+        return cli_error_say(cli, deletion.name, deletion.code, SLICE_NULL);
+    cli_note(cli, "%s now starts at offset %" PRId64 ".", deletion.name, deletion.start);
     return CLI_OK;
 }
 
