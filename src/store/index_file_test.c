@@ -22,7 +22,7 @@ struct files {
 
 static void files_open(struct files *t)
 {
-    t->fake = os_fake_new(1);
+    *t = (struct files){.fake = os_fake_new(1)};
     t->os = os_fake_os(t->fake);
     assert_int_equal(t->os->ops->mkdir(t->os, "/data"), 0);
     text_init(&t->entries.offsets);
@@ -56,7 +56,7 @@ static void entries_make(struct files *t, uint32_t from, uint32_t to, int64_t ti
 static enum err load(struct files *t, uint32_t size, struct index *out)
 {
     index_init(out);
-    enum err err = index_file_load(t->os, SEGMENT, size, out);
+    enum err err = index_file_load(t->os, SEGMENT, size, out, NULL);
     index_deinit(out);
     return err;
 }
@@ -66,7 +66,7 @@ static int64_t count_below(struct files *t, uint32_t size)
 {
     struct index index;
     index_init(&index);
-    enum err err = index_file_load(t->os, SEGMENT, size, &index);
+    enum err err = index_file_load(t->os, SEGMENT, size, &index, NULL);
     int64_t count = err == ERR_OK ? (int64_t)index.count : -1;
     for (uint32_t i = 0; i < index.count; i++)
         assert_int_equal(index.entries[i].position, 100 * (i + 1));
@@ -118,7 +118,9 @@ static void what_comes_again_is_taken_back(void **state)
         assert_true(index_file_append(t.os, SEGMENT, &t.entries, below));
         assert_int_equal(count_below(&t, 10000), 24);
         assert_int_equal(os_fake_size(t.fake, "/data/segment.index", false), 24 * 8);
-        assert_int_equal(os_fake_size(t.fake, "/data/segment.timeindex", false), 24 * 12);
+        bool has_trailer = below % 200 && below > 1900; /* nothing of the times was taken back */
+        assert_int_equal(os_fake_size(t.fake, "/data/segment.timeindex", false),
+                         24 * 12 + (has_trailer ? 8 : 0));
     }
     files_close(&t);
 }
@@ -280,6 +282,81 @@ static void saved_entries_include_the_times_before_a_restart(void **state)
     log_fixture_free(f);
 }
 
+#define LATE_MS 900000000
+
+/* Offset 5 of the first segment has a late time. Its index lacks that time, as one of 0.5 could.
+ * The log is then reopened, and gets further batches. */
+static struct log_fixture *log_with_wrong_times(bool is_sealed, bool keeps_trailer)
+{
+    struct log_fixture *f = log_open();
+    char path[LOG_PATH_SIZE];
+    uint8_t times[6 * INDEX_TIME_ENTRY_SIZE];
+    put(f, 5, BATCH_SIZE);
+    (void)log_fixture_put(
+        f, 0, &(struct log_fixture_batch){.count = 1, .size = BATCH_SIZE, .timestamp_ms = LATE_MS});
+    put(f, BATCHES, BATCH_SIZE);
+    segment_path(f->logs[0], 0, ".timeindex", path);
+    log_fixture_close(f);
+    int fd = f->os->ops->open(f->os, path, OS_OPEN_READ | OS_OPEN_WRITE);
+    size_t size = 5 * INDEX_TIME_ENTRY_SIZE;
+    assert_int_equal(fake_ops->pread(f->os, fd, times, sizeof(times), 0), size + 8);
+    be64_put(times + size - INDEX_TIME_ENTRY_SIZE, 2000);
+    assert_int_equal(f->os->ops->pwritev(f->os, fd, &(struct iovec){times, size}, 1, 0), size);
+    assert_int_equal(f->os->ops->truncate(f->os, fd, size + (keeps_trailer ? 8 : 0)), 0);
+    f->os->ops->close(f->os, fd);
+    f->config.segment_size_bytes = is_sealed ? BATCHES * BATCH_SIZE : 4 << 20;
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    put(f, 5, BATCH_SIZE);
+    return f;
+}
+
+static void a_lookup_verifies_times_without_a_checksum_once(void **state)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        struct log_fixture *f = log_with_wrong_times(i & 1, false);
+        if (i & 2) /* a read by offset uses the index as it is */
+            assert_true(first_reading(f, BATCHES) < BATCHES / 2);
+        assert_int_equal(offset_of(f, LATE_MS), 5);
+        assert_int_equal(offset_of(f, LATE_MS), 5);
+        log_fixture_close(f);
+        assert_int_equal(log_fixture_open(f), ERR_OK);
+        pread_count = 0;
+        assert_int_equal(offset_of(f, LATE_MS), 5);
+        assert_true(pread_count < BATCHES / 2);
+        log_fixture_free(f);
+    }
+}
+
+static void damaged_times_are_detected(void **state)
+{
+    struct log_fixture *f = log_with_wrong_times(true, true);
+    assert_int_equal(offset_of(f, LATE_MS), 5);
+    log_fixture_free(f);
+}
+
+static int64_t start_after_retention(struct log_fixture *f, int64_t now_ms)
+{
+    f->config.retention_ms = 1000;
+    os_fake_wall_set(f->fake, now_ms);
+    log_fixture_turns(f, 1);
+    log_retain_check(f->logs[0]);
+    log_fixture_turns(f, 20);
+    return store_log_start(f->logs[0]);
+}
+
+static void retention_verifies_only_what_it_would_delete(void **state)
+{
+    for (unsigned is_sealed = 0; is_sealed < 2; is_sealed++) {
+        struct log_fixture *f = log_with_wrong_times(is_sealed, false);
+        pread_count = 0;
+        assert_int_equal(start_after_retention(f, 2500), 0);
+        assert_true(pread_count < BATCHES / 2);
+        assert_int_equal(start_after_retention(f, LATE_MS), 0);
+        assert_int_equal(start_after_retention(f, LATE_MS + 2000), f->logs[0]->end);
+        log_fixture_free(f);
+    }
+}
+
 static void times_are_found_in_batches_that_leave_the_memory(void **state)
 {
     struct log_fixture *f = log_open();
@@ -423,6 +500,9 @@ int main(void)
         cmocka_unit_test(times_are_found_after_a_restart_without_a_walk),
         cmocka_unit_test(new_entries_include_the_times_before_a_restart),
         cmocka_unit_test(saved_entries_include_the_times_before_a_restart),
+        cmocka_unit_test(a_lookup_verifies_times_without_a_checksum_once),
+        cmocka_unit_test(damaged_times_are_detected),
+        cmocka_unit_test(retention_verifies_only_what_it_would_delete),
         cmocka_unit_test(times_are_found_in_batches_that_leave_the_memory),
         cmocka_unit_test(the_greatest_time_is_found_while_the_log_grows),
         cmocka_unit_test(retention_loads_an_index_that_lacks_only_trimmed_batches),

@@ -112,7 +112,11 @@ static enum err input_is_young(struct compact_run *run, bool *out)
         return ERR_OK;
     index_init(&index);
     enum err err = input_index_read(run, &index);
-    *out = err == ERR_OK && index.timestamp_max_ms > run->judge.now_ms - run->lag_min_ms;
+    const int64_t old_ms = run->judge.now_ms - run->lag_min_ms;
+    if (err == ERR_OK)
+        err =
+            read_file_index_verify(&run->window, &run->scope, old_ms, input_of(run)->size, &index);
+    *out = err == ERR_OK && index.timestamp_max_ms > old_ms;
     index_deinit(&index);
     return err;
 }

@@ -72,7 +72,7 @@ static int swap_end(const struct swap *swap, const int64_t *bases, uint32_t coun
 
 static void indexes_put(const struct swap *swap, struct index *index)
 {
-    struct index_file_entries entries;
+    struct index_file_entries entries = {.is_unverified = false};
     char path[LOG_PATH_SIZE];
     base_path(swap->dir, swap->base, ".log", path);
     text_init(&entries.offsets);

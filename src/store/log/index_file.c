@@ -1,13 +1,23 @@
 // Writes, continues and reads the index files of a segment.
 // SPDX-License-Identifier: Apache-2.0
+//
+// Both files have Kafka's entries (store/index/index.c). If all times are known to be right, the
+// .timeindex ends with a trailer, big-endian:
+//
+//    0 covered u32: the size of the .index whose times it has
+//    4 check u32: the CRC-32C of the time entries, XOR covered
+//
+// Releases before 0.7 wrote no trailer, and those before 0.6 could omit the time of a batch.
 #include "store/log/index_file.h"
 
 #include <stdio.h>
 
+#include "lib/base/crc32c.h"
 #include "lib/base/endian.h"
 #include "store/disk/write_all.h"
 
 #define FIND_ENTRY_COUNT 256u /* in one read */
+#define TRAILER_SIZE     8u
 
 static const char OFFSETS[] = ".index";
 static const char TIMES[] = ".timeindex";
@@ -34,18 +44,45 @@ void index_file_remove(struct os *os, const char *path)
     (void)os->ops->unlink(os, name);
 }
 
-static bool put(struct os *os, int fd, struct slice bytes, uint64_t offset)
+struct trailer {
+    uint32_t covered;
+    uint32_t crc;
+};
+
+static bool has_trailer(uint64_t times_size)
 {
-    struct iovec part = {(void *)(uintptr_t)bytes.data, bytes.size};
-    return write_all(os, fd, &part, 1, offset) == ERR_OK;
+    return times_size % INDEX_TIME_ENTRY_SIZE == TRAILER_SIZE;
 }
 
-static bool replace(struct os *os, const char *path, const char *suffix, struct slice bytes)
+static struct trailer trailer_decode(const uint8_t *bytes)
+{
+    return (struct trailer){be32_get(bytes), be32_get(bytes + 4) ^ be32_get(bytes)};
+}
+
+/* Adds entries to what the trailer describes, and encodes it. */
+static struct slice trailer_extend(struct trailer trailer, struct slice times, size_t offsets_size,
+                                   uint8_t out[TRAILER_SIZE])
+{
+    uint32_t covered = trailer.covered + (uint32_t)offsets_size;
+    be32_put(out, covered);
+    be32_put(out + 4, crc32c(trailer.crc, times.data, times.size) ^ covered);
+    return slice_make(out, TRAILER_SIZE);
+}
+
+static bool put(struct os *os, int fd, struct slice bytes, struct slice trailer, uint64_t offset)
+{
+    struct iovec parts[] = {{(void *)(uintptr_t)bytes.data, bytes.size},
+                            {(void *)(uintptr_t)trailer.data, trailer.size}};
+    return write_all(os, fd, parts, trailer.size > 0 ? 2 : 1, offset) == ERR_OK;
+}
+
+static bool replace(struct os *os, const char *path, const char *suffix, struct slice bytes,
+                    struct slice trailer)
 {
     int fd = file_open(os, path, suffix, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
     if (fd < 0)
         return false;
-    bool ok = put(os, fd, bytes, 0);
+    bool ok = put(os, fd, bytes, trailer, 0);
     os->ops->close(os, fd);
     return ok;
 }
@@ -54,8 +91,13 @@ static bool replace(struct os *os, const char *path, const char *suffix, struct 
  * are always written first. */
 bool index_file_replace(struct os *os, const char *path, const struct index_file_entries *entries)
 {
-    bool ok = replace(os, path, TIMES, text_slice(&entries->times)) &&
-              replace(os, path, OFFSETS, text_slice(&entries->offsets));
+    uint8_t bytes[TRAILER_SIZE];
+    struct slice times = text_slice(&entries->times), offsets = text_slice(&entries->offsets);
+    struct slice trailer = entries->is_unverified
+                               ? SLICE_NULL
+                               : trailer_extend((struct trailer){0}, times, offsets.size, bytes);
+    bool ok =
+        replace(os, path, TIMES, times, trailer) && replace(os, path, OFFSETS, offsets, SLICE_NULL);
     if (!ok)
         index_file_remove(os, path);
     return ok;
@@ -126,11 +168,26 @@ static struct slice times_after(struct slice times, const struct growing *file)
     return times;
 }
 
+static bool trailer_read(const struct growing *times, struct trailer *out)
+{
+    uint8_t bytes[TRAILER_SIZE];
+    if (!has_trailer(times->size) ||
+        times->os->ops->pread(times->os, times->fd, bytes, sizeof(bytes),
+                              times->size - sizeof(bytes)) != (ssize_t)sizeof(bytes))
+        return false;
+    *out = trailer_decode(bytes);
+    return true;
+}
+
 /* A crash may have come between the files' last entries and the checkpoint that they were for:
- * those are taken back, they come again. */
+ * those are taken back, they come again. The files then lose their trailer. */
 static bool append(struct growing *offsets, struct growing *times,
                    const struct index_file_entries *entries, uint32_t below)
 {
+    struct trailer before = {0};
+    uint8_t bytes[TRAILER_SIZE];
+    const uint64_t times_size = times->size;
+    bool is_verified = trailer_read(times, &before);
     if (!grow_cut(offsets, 4, below))
         return false;
     uint32_t delta_end = offsets->size > 0 ? be32_get(offsets->last) + 1 : 0;
@@ -138,8 +195,11 @@ static bool append(struct growing *offsets, struct growing *times,
     if (delta_end > be32_get(first) || !grow_cut(times, 8, delta_end))
         return false;
     struct slice new_times = times_after(text_slice(&entries->times), times);
-    return put(times->os, times->fd, new_times, times->size) &&
-           put(offsets->os, offsets->fd, text_slice(&entries->offsets), offsets->size);
+    struct slice new_offsets = text_slice(&entries->offsets), trailer = SLICE_NULL;
+    if (is_verified && before.covered == offsets->size && times->size + TRAILER_SIZE == times_size)
+        trailer = trailer_extend(before, new_times, new_offsets.size, bytes);
+    return put(times->os, times->fd, new_times, trailer, times->size) &&
+           put(offsets->os, offsets->fd, new_offsets, SLICE_NULL, offsets->size);
 }
 
 bool index_file_append(struct os *os, const char *path, const struct index_file_entries *entries,
@@ -206,7 +266,20 @@ struct index_entry index_file_find(struct os *os, const char *path, int64_t delt
     return found;
 }
 
-enum err index_file_load(struct os *os, const char *path, uint32_t size, struct index *out)
+/* The times are written first, so they may cover more offsets than there are. */
+static enum err decode(struct slice offsets, struct slice times, uint32_t size, struct index *out)
+{
+    if (has_trailer(times.size)) {
+        times.size -= TRAILER_SIZE;
+        struct trailer trailer = trailer_decode(times.data + times.size);
+        if (trailer.covered < offsets.size || trailer.crc != crc32c(0, times.data, times.size))
+            return ERR_CORRUPT;
+    }
+    return index_decode(out, size, offsets, times);
+}
+
+enum err index_file_load(struct os *os, const char *path, uint32_t size, struct index *out,
+                         bool *out_is_verified)
 {
     struct text offsets;
     struct text times;
@@ -215,7 +288,9 @@ enum err index_file_load(struct os *os, const char *path, uint32_t size, struct 
     enum err err = ERR_CORRUPT;
     if (file_read(os, path, OFFSETS, &offsets) && file_read(os, path, TIMES, &times) &&
         offsets.size > 0)
-        err = index_decode(out, size, text_slice(&offsets), text_slice(&times));
+        err = decode(text_slice(&offsets), text_slice(&times), size, out);
+    if (err == ERR_OK && out_is_verified)
+        *out_is_verified = has_trailer(times.size);
     text_deinit(&offsets);
     text_deinit(&times);
     return err;

@@ -14,6 +14,7 @@
 struct index_file_entries {
     struct text offsets; /* index_encode */
     struct text times;
+    bool is_unverified; /* some times are from files without a trailer */
 };
 
 /* In place of what was there. False: now there are no files. */
@@ -27,6 +28,6 @@ void index_file_remove(struct os *os, const char *path);
  * Its position is 0 if none is found. */
 struct index_entry index_file_find(struct os *os, const char *path, int64_t delta);
 /* What is there of the segment's first size bytes; out is empty before. ERR_CORRUPT: nothing that
- * could be believed. */
+ * could be believed. Unless *out_is_verified, which may be NULL, its times may be too early. */
 NODISCARD enum err index_file_load(struct os *os, const char *path, uint32_t size,
-                                   struct index *out);
+                                   struct index *out, bool *out_is_verified);

@@ -26,7 +26,9 @@ struct find_job {
     struct buf_range batch; /* in memory: one reference */
     struct index index;     /* out, when !has_index */
     bool has_index;
-    bool is_loading; /* only the index is wanted, and the damage that it omits */
+    bool is_loading;       /* only the index is wanted, and the damage that it omits */
+    bool is_only_loading;  /* no search follows */
+    int64_t verify_ms_max; /* unverified indexes without a later time are rebuilt */
     uint32_t index_to;
     struct read_step step;
     int64_t timestamp_ms;
@@ -209,6 +211,9 @@ static void segment_run(struct core_work *work)
         if (!job->has_index)
             err = read_file_index(&job->window, &job->scope, job->path, job->index_to, &job->index);
         if (err == ERR_OK && !job->has_index)
+            err = read_file_index_verify(&job->window, &job->scope, job->verify_ms_max,
+                                         job->index_to, &job->index);
+        if (err == ERR_OK && !job->has_index)
             job->step = step_loaded(job);
     }
     read_file_widen(&job->window, READ_SEEK_SIZE);
@@ -271,8 +276,7 @@ static void segment_done(struct core *core, struct core_work *work)
         job->file = NULL;
     }
     if (segment && !job->has_index && (job->err == ERR_OK || job->err == ERR_NOT_FOUND))
-        read_index_install(job->log, segment, &job->index, job->index_to,
-                           job->window.is_index_partial);
+        read_index_install(job->log, segment, &job->index, job->index_to, &job->window);
     index_deinit(&job->index);
     segment_file_unref(job->file);
     job->file = NULL;
@@ -293,6 +297,14 @@ static void batch_done(struct core *core, struct core_work *work)
         finish(job, job->err);
 }
 
+/* Returns the position up to which the job must load or verify the segment's index, or 0. */
+static uint32_t index_lacking_to(const struct find_job *job, const struct segment *segment)
+{
+    if (segment->index_from > 0)
+        return segment->index_from;
+    return segment->index.timestamp_max_ms <= job->verify_ms_max ? segment->unverified_to : 0;
+}
+
 static bool ask_segment(struct find_job *job, struct segment *segment)
 {
     struct store_log *log = job->log;
@@ -301,8 +313,8 @@ static bool ask_segment(struct find_job *job, struct segment *segment)
     if (!read_scope_fill(log, segment, &job->scope))
         return false;
     job->next = job->scope.offset_end;
-    job->has_index = segment->index_from == 0;
-    job->index_to = segment->index_from;
+    job->index_to = index_lacking_to(job, segment);
+    job->has_index = job->index_to == 0;
     job->window.at = job->window.size = 0;
     job->window.is_index_partial = false;
     job->step = step_of(job, &segment->index, segment->base, !segment->has_unknown_times);
@@ -337,7 +349,7 @@ static struct segment *segment_next(const struct find_job *job)
             continue;
         bool is_older =
             !segment->has_unknown_times && segment->index.timestamp_max_ms < job->timestamp_ms;
-        if (segment->index_from == 0 && (job->is_loading || is_older))
+        if (index_lacking_to(job, segment) == 0 && (job->is_loading || is_older))
             continue;
         return segment;
     }
@@ -395,7 +407,7 @@ static void go_on(struct find_job *job)
         job->next = 0;
         job->end = log_durable(job->log); /* the indexes cover the batches that came meanwhile */
         job->timestamp_ms = max_time(job->log, 0);
-        if (job->timestamp_ms < 0)
+        if (job->timestamp_ms < 0 || job->is_only_loading)
             finish(job, ERR_NOT_FOUND);
         else
             go_on(job);
@@ -432,7 +444,8 @@ void log_find_wake(struct store_log *log)
     }
 }
 
-void log_find_local(struct store_log *log, struct store_lookup *lookup, bool want_max)
+static void submit(struct store_log *log, struct store_lookup *lookup, bool want_max,
+                   bool is_only_loading)
 {
     log_decode(log);
     struct find_job *job = calloc(1, sizeof(*job));
@@ -447,6 +460,8 @@ void log_find_local(struct store_log *log, struct store_lookup *lookup, bool wan
     job->base = -1;
     job->timestamp_ms = lookup->timestamp_ms;
     job->is_loading = job->want_max = want_max;
+    job->is_only_loading = is_only_loading;
+    job->verify_ms_max = is_only_loading ? lookup->timestamp_ms : INT64_MAX;
     job->swept = -1;
     job->passed_first = INT64_MAX;
     job->start = MAX(log->start, lookup->offset_min);
@@ -461,6 +476,16 @@ void log_find_local(struct store_log *log, struct store_lookup *lookup, bool wan
         log_wake(log);
     else if (!log->compaction.is_swapping)
         log_find_wake(log);
+}
+
+void log_find_local(struct store_log *log, struct store_lookup *lookup, bool want_max)
+{
+    submit(log, lookup, want_max, false);
+}
+
+void log_find_indexes(struct store_log *log, struct store_lookup *lookup)
+{
+    submit(log, lookup, true, true);
 }
 
 static void start(struct store_log *log, struct store_lookup *lookup, bool want_max)

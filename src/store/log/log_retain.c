@@ -245,20 +245,25 @@ int64_t log_retain_oldest_ms(const struct store_log *log)
     return segment_ms(log->segments.items[0]);
 }
 
-static bool is_expired(const struct store_log *log, const struct limits *limits,
-                       const struct segment *segment, uint64_t total_bytes)
+static bool is_old(const struct store_log *log, const struct limits *limits,
+                   const struct segment *segment)
 {
     int64_t now_ms = core_wall_ms(log->home->core);
     int64_t ms = segment_ms(segment);
     if (limits->is_local && ms > now_ms) /* otherwise a future timestamp could fill the disk */
         ms = segment->modified_ms;
-    if (limits->ms >= 0 && ms > 0 && now_ms > limits->ms && now_ms - limits->ms > ms)
-        return true;
+    return limits->ms >= 0 && ms > 0 && now_ms > limits->ms && now_ms - limits->ms > ms;
+}
+
+static bool is_excess(const struct store_log *log, const struct limits *limits,
+                      const struct segment *segment, uint64_t total_bytes)
+{
     return limits->bytes >= 0 && segment->base != log->place.segment_base &&
            total_bytes - segment->size >= (uint64_t)limits->bytes;
 }
 
-/* Where the log may start; *out_is_blind: the index of the next segment must be loaded first. */
+/* Where the log may start; *out_is_blind: the index of the next segment must be loaded or verified
+ * first. */
 static int64_t start_allowed(const struct store_log *log, const struct limits *limits,
                              bool *out_is_blind)
 {
@@ -276,8 +281,12 @@ static int64_t start_allowed(const struct store_log *log, const struct limits *l
             total_bytes -= segment->size;
             continue;
         }
-        *out_is_blind = !is_indexed(segment) && limits->ms >= 0;
-        if (*out_is_blind || !is_expired(log, limits, segment, total_bytes))
+        bool is_over_size = is_excess(log, limits, segment, total_bytes);
+        bool is_over_age = is_old(log, limits, segment);
+        bool is_doubtful =
+            is_over_age && !is_over_size && !limits->is_local && segment->unverified_to > 0;
+        *out_is_blind = is_doubtful || (!is_indexed(segment) && limits->ms >= 0);
+        if (*out_is_blind || !(is_over_age || is_over_size))
             break;
         total_bytes -= segment->size;
         start = next;
@@ -314,7 +323,8 @@ static void indexed(struct store_lookup *lookup)
         log_wake_undo(log);
 }
 
-static void indexes_load(struct store_log *log)
+/* Only the segments that are about to be deleted are read to verify their times. */
+static void indexes_load(struct store_log *log, const struct limits *limits)
 {
     struct retain_look *look = calloc(1, sizeof(*look));
     if (!look)
@@ -322,7 +332,9 @@ static void indexes_load(struct store_log *log)
     log->retention.is_running = true;
     look->log = log;
     look->lookup.done = indexed;
-    log_find_local(log, &look->lookup, true);
+    look->lookup.timestamp_ms =
+        limits->is_local ? INT64_MIN : core_wall_ms(log->home->core) - limits->ms;
+    log_find_indexes(log, &look->lookup);
 }
 
 /* A journal that cannot grow refuses appends before the disk counts as full. */
@@ -345,7 +357,7 @@ int64_t log_retain_local_wanted(struct store_log *log, int64_t limit)
         limits = (struct limits){-1, 0, limits.end, true};
     int64_t start = start_allowed(log, &limits, &is_blind);
     if (is_blind && !log->retention.is_running)
-        indexes_load(log);
+        indexes_load(log, &limits);
     return start;
 }
 
@@ -373,7 +385,7 @@ static void check(struct store_log *log, bool may_index)
                  log_name(&log->key).text, (long long)start);
         store_log_start_set(log, start, retained, log);
     } else if (is_blind && may_index) {
-        indexes_load(log);
+        indexes_load(log, &limits);
     }
 }
 

@@ -71,3 +71,5 @@ void log_truncate_epoch_begin(struct store_log *log, int32_t epoch, int64_t clai
 /* --- log_find.c --- */
 /* Searches the records on this node's disk. */
 void log_find_local(struct store_log *log, struct store_lookup *lookup, bool want_max);
+/* Only loads the indexes, and verifies each that has no time after the lookup's. */
+void log_find_indexes(struct store_log *log, struct store_lookup *lookup);

@@ -458,41 +458,6 @@ static void segment_run(struct core_work *work)
 
 /* --- back on the core --- */
 
-void read_index_install(struct store_log *log, struct segment *segment, struct index *older,
-                        uint32_t to, bool has_unknown_times)
-{
-    if (segment->index_from != to)
-        return;
-    struct index *newer = &segment->index;
-    const int64_t older_ms = older->timestamp_max_ms; /* also of batches after the last entry */
-    if (newer->timestamp_max_ms > older->timestamp_max_ms) {
-        older->timestamp_max_ms = newer->timestamp_max_ms;
-        older->timestamp_max_offset = newer->timestamp_max_offset;
-    }
-    if (newer->thinned > 0 && older->saved > 0) /* new files would have fewer entries */
-        older->saved = older->count + newer->saved;
-    else if (older->saved != older->count + newer->saved)
-        older->saved = 0; /* the files are to be made anew */
-    size_t count = (size_t)older->count + newer->count;
-    struct index_entry *all = realloc(older->entries, (count + 1) * sizeof(*all));
-    if (!all)
-        return;
-    for (uint32_t i = 0; i < newer->count; i++) {
-        all[older->count + i] = newer->entries[i];
-        all[older->count + i].timestamp_ms = MAX(older_ms, newer->entries[i].timestamp_ms);
-    }
-    older->entries = all;
-    older->count = older->capacity = (uint32_t)count;
-    older->bytes_since = newer->bytes_since;
-    older->thinned = newer->thinned;
-    segment_index_clear(log, segment);
-    *newer = *older;
-    index_init(older);
-    segment->index_from = 0;
-    segment->has_unknown_times = has_unknown_times;
-    segment_index_limit(log, segment);
-}
-
 static void job_results(struct read_job *job)
 {
     struct store_log *log = job->log;
@@ -507,7 +472,7 @@ static void job_results(struct read_job *job)
     atomic_fetch_add(&job->file->file.refs, 1);
     segment_file_set(log, segment, job->file);
     if (job->is_indexed)
-        read_index_install(log, segment, &job->index, job->index_to, job->window.is_index_partial);
+        read_index_install(log, segment, &job->index, job->index_to, &job->window);
 }
 
 static enum err chunk_take(struct read_job *job)

@@ -9,11 +9,13 @@ uint32_t read_segment_limit(const struct store_log *log, const struct segment *s
 /* What may be read of a segment now. False: out of memory. */
 NODISCARD bool read_scope_fill(struct store_log *log, const struct segment *segment,
                                struct read_scope *out);
-/* The older part of a segment's index, [0, to), goes in front of what was added since. */
-void read_index_install(struct store_log *log, struct segment *segment, struct index *older,
-                        uint32_t to, bool has_unknown_times);
 /* On a helper: a file for the path, with one reference. */
 NODISCARD enum err read_segment_open(struct os *os, const char *path, struct segment_file **out);
+/* --- read_index.c --- */
+/* The older part of a segment's index, [0, to), goes in front of what was added since, or replaces
+ * an unverified one. window is the one through which it was read. */
+void read_index_install(struct store_log *log, struct segment *segment, struct index *older,
+                        uint32_t to, const struct read_window *window);
 /* --- read_tail.c --- */
 /* One more piece of what was read; its reference becomes the read's. False: out of memory. */
 NODISCARD bool read_chunk_add(struct store_read *read, const struct store_chunk *take_chunk);

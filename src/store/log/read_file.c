@@ -251,11 +251,25 @@ void read_file_approach(struct read_window *window, const struct read_scope *sco
 enum err read_file_index(struct read_window *window, const struct read_scope *scope,
                          const char *path, uint32_t to, struct index *out)
 {
-    enum err err = index_file_load(window->os, path, to, out);
+    bool is_verified = false;
+    enum err err = index_file_load(window->os, path, to, out, &is_verified);
     struct read_step step = {0, scope->base};
     if (err != ERR_OK || !is_indexed_right(window, scope, out))
         index_deinit(out);
     else if (out->count > 0) /* from there on nobody has said what there is */
         step = (struct read_step){out->entries[out->count - 1].position, -1};
+    window->is_index_unverified = out->count > 0 && !is_verified;
+    window->is_index_rebuilt = false;
     return walk(window, scope, step, to, out);
+}
+
+enum err read_file_index_verify(struct read_window *window, const struct read_scope *scope,
+                                int64_t verify_ms_max, uint32_t to, struct index *index)
+{
+    if (!window->is_index_unverified || index->timestamp_max_ms > verify_ms_max)
+        return ERR_OK;
+    window->is_index_unverified = window->is_index_partial = false;
+    window->is_index_rebuilt = true;
+    index_deinit(index);
+    return walk(window, scope, (struct read_step){0, scope->base}, to, index);
 }

@@ -14,8 +14,10 @@ struct read_window {
     uint32_t capacity;
     uint64_t at;
     uint32_t size;
-    int error;             /* of the first failed read, with which all later ones fail too */
-    bool is_index_partial; /* read_file_index() has passed a batch whose times are uncertain */
+    int error;                /* of the first failed read, with which all later ones fail too */
+    bool is_index_partial;    /* read_file_index() has passed a batch whose times are uncertain */
+    bool is_index_unverified; /* it has taken times from files, and they may be too early */
+    bool is_index_rebuilt;    /* read_file_index_verify() has replaced those */
 };
 
 /* What is known of a segment, for the walk. */
@@ -57,6 +59,10 @@ void read_file_approach(struct read_window *window, const struct read_scope *sco
 /* The index of [0, to): from its files when they fit, else by a walk. */
 NODISCARD enum err read_file_index(struct read_window *window, const struct read_scope *scope,
                                    const char *path, uint32_t to, struct index *out);
+/* Replaces that index by a walk, if it is unverified and has no time after verify_ms_max. */
+NODISCARD enum err read_file_index_verify(struct read_window *window,
+                                          const struct read_scope *scope, int64_t verify_ms_max,
+                                          uint32_t to, struct index *index);
 /* Whether the batch can be read and is good. A failed read does not affect later ones. */
 bool read_file_is_intact(struct read_window *window, const struct read_scope *scope,
                          uint32_t position, uint32_t size);

@@ -113,7 +113,7 @@ void segment_index_limit(struct store_log *log, struct segment *segment)
     if (index_recount(log->store, index, index->capacity) * sizeof(*index->entries) <= size_max)
         return;
     /* Entries stay while a write may still save them. */
-    bool is_final = segment->is_cut && !segment->is_dirty;
+    bool is_final = segment->is_cut && !segment->is_dirty && !segment->is_index_due;
     index_thin(index, is_final ? index->count : index->saved, INDEX_THIN_DISTANCE);
     (void)index_recount(log->store, index, index->capacity);
 }
@@ -122,7 +122,8 @@ void segment_index_clear(struct store_log *log, struct segment *segment)
 {
     (void)index_recount(log->store, &segment->index, 0);
     index_deinit(&segment->index);
-    segment->has_unknown_times = false;
+    segment->has_unknown_times = segment->is_index_due = false;
+    segment->unverified_to = 0;
 }
 
 void segment_remove(struct store_log *log, struct segment *segment)

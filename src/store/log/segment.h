@@ -41,8 +41,10 @@ struct segment {
     struct segment_file *file;     /* NULL if not open */
     struct list open_node;         /* in the core's LRU while open */
     uint32_t index_from;           /* 0 if the index is complete */
-    bool is_named;                 /* its directory entry is durable */
-    bool is_dirty;                 /* written since the last sync */
+    uint32_t unverified_to; /* the index may lack the times of batches before this position */
+    bool is_index_due;      /* the verified index replaces its files with the next write */
+    bool is_named;          /* its directory entry is durable */
+    bool is_dirty;          /* written since the last sync */
     bool has_unknown_times; /* its index was built past damage, and is neither saved nor used by
                                time */
     bool is_sealed;

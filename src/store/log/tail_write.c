@@ -150,7 +150,7 @@ static bool gap_time_find(struct os *os, const struct job_segment *segment, cons
 {
     struct index saved;
     index_init(&saved);
-    enum err err = index_file_load(os, path, segment->index_from, &saved);
+    enum err err = index_file_load(os, path, segment->index_from, &saved, NULL);
     struct read_step step = {saved.count > 0 ? saved.entries[saved.count - 1].position : 0, -1};
     index_deinit(&saved);
     if (err != ERR_OK || segment->index_from - step.position > INDEX_WALK_MAX)
@@ -255,7 +255,8 @@ static void work_run(struct core_work *work)
  * when they are lost, too; but only who has all entries can do that. */
 static void index_saved(const struct job_segment *from, struct segment *segment)
 {
-    bool is_unknown = from->index_from != segment->index_from;
+    bool is_unknown = from->index_from != segment->index_from ||
+                      from->entries.is_unverified != (segment->unverified_to > 0);
     bool is_lost = from->index_outcome == INDEX_LOST && segment->index_from == 0;
     if (is_unknown || is_lost)
         segment->index.saved = 0;
@@ -389,6 +390,7 @@ static void index_take(struct job_segment *into, const struct segment *segment, 
         index_encode(index, index->saved, &into->entries.offsets, &into->entries.times) != ERR_OK)
         return;
     into->entry_count = count;
+    into->entries.is_unverified = segment->unverified_to > 0;
     into->index_from = segment->index_from;
     into->index_below =
         index->saved > 0 ? index->entries[index->saved].position : segment->index_from;
@@ -399,12 +401,14 @@ static void segments_add(struct tail_write *write)
 {
     struct store_log *log = write->job.log;
     unsigned wanted = log->store->options.index_save_min;
+    uint32_t count_min =
+        wanted ? wanted : SHRINKABLE("store: unsaved index entries", INDEX_SAVE_MIN, 1);
     for (uint32_t i = 0; i < log->segments.count; i++) {
         struct segment *segment = log->segments.items[i];
         bool cut = segment->is_sealed && !segment->is_cut;
         bool sync = write->is_checkpoint && (segment->is_dirty || cut);
         bool open = log->is_direct_wanted && segment->base == log->next.segment_base;
-        if (!sync && !cut && !open)
+        if (!sync && !cut && !open && !segment->is_index_due)
             continue;
         struct job_segment *into = segment_job_add(&write->job, segment);
         into->want_sync = sync;
@@ -412,8 +416,8 @@ static void segments_add(struct tail_write *write)
         write->want_name =
             write->want_name || ((write->is_checkpoint || open) && !segment->is_named);
         segment->is_dirty = segment->is_dirty || cut;
-        index_take(into, segment,
-                   wanted ? wanted : SHRINKABLE("store: unsaved index entries", INDEX_SAVE_MIN, 1));
+        index_take(into, segment, segment->is_index_due ? 1 : count_min);
+        segment->is_index_due = false;
     }
     log->is_direct_wanted = false;
 }
