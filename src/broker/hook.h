@@ -16,6 +16,7 @@
 struct broker_hook {
     const struct broker_hook_ops *ops;
     int64_t time_min_ms; /* the least LogAppendTime, unless it is beyond BROKER_HOOK_SKEW_MS */
+    bool is_withheld;    /* clients' reads fail with ERR_OFFLINE */
 };
 
 struct broker_hook_ops {

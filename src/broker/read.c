@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/cluster.h"
+#include "broker/hook.h"
 #include "broker/leader_state.h"
 #include "broker/loss.h"
 #include "broker/mask.h"
@@ -198,6 +199,8 @@ static void read_serve_settled(struct core *core, struct broker_call *call)
     if (partition->is_stream && !partition->hook && !read->replica &&
         !broker_partition_is_gone(partition))
         read_finish(core, read, ERR_MOVED);
+    else if (partition->hook && partition->hook->is_withheld)
+        read_finish(core, read, ERR_OFFLINE);
     else
         read_serve(core, call);
 }

@@ -1,7 +1,8 @@
-// Serves STREAM.CONFIRM, with which an operator resumes retention after damage.
+// Serves STREAM.CONFIRM, with which an operator resumes a stream or its retention after damage.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/api.h"
 #include "jetstream/replica/replica.h"
+#include "jetstream/restore_mark.h"
 #include "jetstream/retention/retention_scan.h"
 #include "jetstream/stream/damage.h"
 #include "jetstream/stream/stream.h"
@@ -23,6 +24,11 @@ static void confirmed(void *arg, enum err err)
 void jetstream_api_confirm(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
+    if (stream && jetstream_restore_mark_is_doubtful(stream)) {
+        jetstream_restore_mark_confirm(stream); /* its consumers need their own confirmation */
+        jetstream_api_succeed(request);
+        return;
+    }
     if (stream && stream->replica)
         jetstream_replica_confirm(stream);
     stream = jetstream_api_stream(request, &rest);

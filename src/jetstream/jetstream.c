@@ -25,6 +25,7 @@
 #include "jetstream/region_mode.h"
 #include "jetstream/replica/replica.h"
 #include "jetstream/restore.h"
+#include "jetstream/restore_mark.h"
 #include "jetstream/snapshot.h"
 #include "jetstream/source/source_position.h"
 #include "jetstream/spread/spread.h"
@@ -113,36 +114,16 @@ static void delete_topic(struct jetstream *js, const struct broker_topic *topic)
     broker_topic_delete(js->core, &deletion->delete);
 }
 
-static void unmarked(void *arg, enum err err)
-{
-}
-
-/* Keeps a stream that is marked as being restored: the record that ended the restore may be
- * damaged. */
-static void keep_restored(struct jetstream_stream *stream)
-{
-    struct jetstream_state_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK)};
-    log_warn(core_logger(stream->js->core), "jetstream",
-             "internal state is damaged and does not show that the stream's restore ended; the "
-             "stream is kept but may be incomplete stream=%.*s",
-             (int)stream->name.size, (const char *)stream->name.data);
-    jetstream_state_store_put(stream, &mark, unmarked, NULL);
-}
-
 /* Deletes the previous run's memory streams and unfinished restores. */
 static void delete_leftovers(struct jetstream *js)
 {
     struct jetstream_account *account = jetstream_account_after(js, NULL);
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
-        for (; stream; stream = jetstream_stream_after(account, stream->name)) {
-            bool is_interrupted = jetstream_restore_is_interrupted(stream);
+        for (; stream; stream = jetstream_stream_after(account, stream->name))
             if (stream->config->storage == JETSTREAM_STORAGE_MEMORY ||
-                (is_interrupted && !js->damage))
+                jetstream_restore_mark_review(stream))
                 delete_topic(js, stream->topic);
-            else if (is_interrupted)
-                keep_restored(stream);
-        }
     }
 }
 

@@ -11,6 +11,7 @@
 #include "jetstream/lifecycle/info.h"
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/meta/group.h"
+#include "jetstream/restore_mark.h"
 #include "jetstream/spread/spread.h"
 #include "jetstream/state.h"
 #include "jetstream/stream/account.h"
@@ -395,9 +396,11 @@ static int health_of_streams(const struct jetstream *js,
         return health_not_found(out, name, stream_name, SLICE_NULL);
     if (stream->lifecycle->failures > 0)
         return health_offline(stream, out);
-    if (stream->is_suspended) {
+    if (stream->is_suspended || jetstream_restore_mark_is_doubtful(stream)) {
         add_quoted(out, "JetStream stream ", stream_name);
-        add_quoted(out, " may have lost consumers and awaits STREAM.CONFIRM on account ", name);
+        text_add_text(out,
+                      stream->is_suspended ? " may have lost consumers" : " may be incomplete");
+        add_quoted(out, " and awaits STREAM.CONFIRM on account ", name);
         return 503;
     }
     if (consumer.size && is_open(stream) && !jetstream_dispatcher_find(stream, consumer))

@@ -11,6 +11,7 @@
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/meta/home.h"
 #include "jetstream/replica/replica_state.h"
+#include "jetstream/restore_mark.h"
 #include "jetstream/restore_state.h"
 #include "jetstream/retention/retention_scan.h"
 #include "jetstream/state.h"
@@ -365,9 +366,8 @@ static void finish(struct jetstream_restore *restore)
         jetstream_retention_scan_hold(restore->stream, restore->next_seq - 1, consumer_is_kept,
                                       restore);
     } else {
-        struct jetstream_state_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK)};
         jetstream_restore_call_started(restore);
-        jetstream_state_store_put(restore->stream, &mark, mark_erased, restore);
+        jetstream_restore_mark_erase(restore->stream, mark_erased, restore);
     }
 }
 
@@ -494,11 +494,6 @@ int64_t jetstream_restore_first_offset(const struct jetstream_stream *stream)
     return restore ? (int64_t)restore->first_seq - 1 : 0;
 }
 
-bool jetstream_restore_is_interrupted(const struct jetstream_stream *stream)
-{
-    return jetstream_state_store_has(stream, SLICE_LITERAL(JETSTREAM_RESTORE_MARK));
-}
-
 /* Sends the client the subject to upload to. */
 static void begin(struct jetstream_restore *restore)
 {
@@ -543,13 +538,10 @@ bool jetstream_restore_attach(struct jetstream_stream *stream)
     if (stream->replica)
         return jetstream_restore_cluster_attach(stream);
     if (!restore || restore->stream)
-        return jetstream_join_hold(stream);
+        return jetstream_restore_mark_hold(stream) || jetstream_join_hold(stream);
     restore->stream = jetstream_stream_ref(stream);
-    struct jetstream_state_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK),
-                                          .config = SLICE_LITERAL("{}"),
-                                          .state = SLICE_LITERAL("")};
     jetstream_restore_call_started(restore);
-    jetstream_state_store_put(stream, &mark, mark_written, restore);
+    jetstream_restore_mark_put(stream, mark_written, restore);
     return true;
 }
 

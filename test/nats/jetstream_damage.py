@@ -21,6 +21,7 @@ from lib import case
 from lib import command
 from lib import jetstream
 from lib import leatd
+from lib import raw
 
 
 class Case(jetstream.StreamCase):
@@ -250,14 +251,45 @@ class ConsumerRecords(Case):
         client = self.client()
         self.assertTrue(case.eventually(lambda: state(client, "I")["messages"] == 0, WAIT_S))
 
-    def test_restored_stream_is_not_taken_for_an_unfinished_one(self):
+    def restore(self, is_whole):
         client = self.client()
         about, packed = jetstream_backup.Backup.recorded("2.15")
         subject = client.must("STREAM.RESTORE.ORDERS", about)["deliver_subject"]
         client.request(subject, packed)
-        self.assertNotIn("error", client.request(subject).json())
-        client = self.flip(b".restoring", last=True)
-        self.assertEqual(state(client, "ORDERS")["messages"], about["state"]["messages"])
+        if is_whole:
+            self.assertNotIn("error", client.request(subject).json())
+        return about["state"]["messages"]
+
+    def test_a_doubtful_restore_is_kept_but_not_served(self):
+        count = self.restore(is_whole=True)
+        self.flip(b".restoring", last=True)
+        for _ in range(2):
+            self.assertEqual(self.client().api("STREAM.INFO.ORDERS")["error"]["err_code"], 10118)
+            self.assertEqual((self.health(), self.health("?account=$G&stream=ORDERS")), (200, 503))
+            with raw.Client(self.server.port) as kafka:
+                self.assertNotEqual(kafka.fetch("ORDERS", 0, 0)[0], 0)
+            self.server.restart()
+        self.assertTrue(self.client().must("STREAM.CONFIRM.ORDERS")["success"])
+        for _ in range(2):
+            self.assertEqual(state(self.client(), "ORDERS")["messages"], count)
+            self.server.restart()
+
+    def test_a_doubtful_restore_can_be_repeated(self):
+        self.restore(is_whole=True)
+        self.assertTrue(self.flip(b".restoring", last=True).must("STREAM.DELETE.ORDERS")["success"])
+        count = self.restore(is_whole=True)
+        self.assertEqual(state(self.client(), "ORDERS")["messages"], count)
+
+    def test_earlier_damage_does_not_keep_an_interrupted_restore(self):
+        make_stream(self.client(), "S")
+        make_consumer(self.client(), "S", "second", durable_name="second")
+        self.server.kill()
+        for path in self.server.data.glob("journal/*.jnl"):
+            path.write_bytes(path.read_bytes().replace(b'"second"', b'"recond"'))
+        self.server.start()
+        self.restore(is_whole=False)
+        self.server.restart(kill=True)
+        self.assertEqual(self.client().must("STREAM.NAMES")["streams"], ["S"])
 
 
 @unittest.skipUnless(command.BINARY, "needs the leat binary")

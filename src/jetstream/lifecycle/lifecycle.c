@@ -109,6 +109,16 @@ void jetstream_lifecycle_opened(struct jetstream_stream *stream, enum err err)
     jetstream_ttl_scan_start(stream);
 }
 
+void jetstream_lifecycle_withhold(struct jetstream_stream *stream, enum err err)
+{
+    stream->stage = JETSTREAM_STAGE_BROKEN;
+    stream->failure = err;
+    jetstream_publish_resume(stream);
+    jetstream_dispatcher_resume(stream);
+    jetstream_stream_requeue(stream);
+    jetstream_lifecycle_load_next(stream->js);
+}
+
 void jetstream_lifecycle_read(struct jetstream_stream *stream)
 {
     struct jetstream_index_options options = {

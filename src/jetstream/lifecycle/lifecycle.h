@@ -62,3 +62,5 @@ void jetstream_lifecycle_load_index(struct jetstream_stream *stream, bool ignore
 void jetstream_lifecycle_read(struct jetstream_stream *stream);
 /* Restores the consumers and begins to serve. After an error, the stream is reopened later. */
 void jetstream_lifecycle_opened(struct jetstream_stream *stream, enum err err);
+/* Takes a loading stream offline until the caller restarts it. */
+void jetstream_lifecycle_withhold(struct jetstream_stream *stream, enum err err);

@@ -195,7 +195,8 @@ static enum err obstacle(const struct jetstream_stream *stream)
     if (!stream || stream->stage == JETSTREAM_STAGE_CLOSED)
         return ERR_BUSY;
     /* A guest has a pin only for a backup that it serves because it could not move. */
-    if (stream->lifecycle->failures > 0 || jetstream_stream_is_offline(stream) || stream->pins > 0)
+    if (stream->lifecycle->failures > 0 || stream->stage == JETSTREAM_STAGE_BROKEN ||
+        jetstream_stream_is_offline(stream) || stream->pins > 0)
         return ERR_OFFLINE;
     return stream->stage == JETSTREAM_STAGE_OPEN && stream->lifecycle->has_hook &&
                    jetstream_transit_is_possible(stream)
