@@ -171,7 +171,10 @@ class PartitionsTest(tables.TableCase):
             self.commit(self.records(["2001-01-01T00:00:00Z", "2201-01-01T00:00:00Z", None]))
         self.until_files(3)
         self.assert_table(self.select)
-        self.partition_by("day(day)", ", snapshots = 2, retention = '30d'")
+        options = ", snapshots = 2, retention = '30d'"
+        self.refused(self.statement(self.select, f", partition_by = 'day(day)'{options}",
+                                    "CREATE OR REPLACE"), 400, "would never remove")
+        self.partition_by("day(day)", options + tables.KEEP)
         self.until_files(2)
         self.assertEqual(len(self.table().rows(self.table().snapshots[-2])), 48)
         for at in ("2002-01-01T00:00:00Z", "2202-01-01T00:00:00Z", "2203-01-01T00:00:00Z"):
@@ -183,6 +186,14 @@ class PartitionsTest(tables.TableCase):
         self.assert_rows(tuple(map(tables.typed, row.values(), kinds))
                          for row in self.rows(self.select)
                          if not (row["day"] or "").startswith("200"))
+
+    def test_retention_leaves_no_row_unasked(self):
+        self.partition_by("day(day)", ", retention = '30d'")
+        self.send(self.records([None, "2201-01-01T00:00:00Z"]))
+        self.until(records_out=1, dead_letters=1)
+        self.partition_by("month(day)", ", retention = '60d'")
+        self.refused(self.statement(self.select, """, partition_by = 'day("the time")', """
+                                    "retention = '30d'", "CREATE OR REPLACE"), 400, "never remove")
 
     def test_rows_of_many_partitions_are_added_once_after_failures(self):
         self.send(self.records(f"{1400 + i}-01-01T00:00:00Z" for i in range(810)))

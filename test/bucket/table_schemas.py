@@ -147,16 +147,15 @@ class TypesTest(SchemaCase):
     def test_nan_and_infinities_are_stored_and_merged(self):
         values = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf, 2.0**62: 2.0**62}
         self.write(avro(d="double", f="float", o=["null", "double"]), {"d": 0, "f": 0, "o": None})
-        self.create("SELECT *, d + 1 AS sum, CAST(d AS INTEGER) IS NULL AS none FROM orders")
-        rows = [(0, 0, None, 1, False)]
+        self.create("SELECT * FROM orders")
+        rows = [(0, 0, None)]
         schemas = (avro(d="double", f="float", o=["null", "double"]),
                    protobuf(["double d", "float f", "google.protobuf.DoubleValue o"]))
         for schema, (given, value) in [*itertools.product(schemas * 2, values.items())][:15]:
             self.until(records_out=len(rows))
             single = given if isinstance(given, str) else 0.5
             self.write(schema, {"d": given, "f": single, "o": given})
-            rows.append((value, values.get(single, single), value,
-                         None if value is math.nan else value + 1, value is math.nan))
+            rows.append((value, values.get(single, single), value))
         self.expect(*rows)
         self.until_files(1)
         self.assert_rows(rows)
@@ -169,8 +168,21 @@ class TypesTest(SchemaCase):
         self.rows("CREATE SOURCE names (n INTEGER, x REAL)")
         (record,) = self.encode(avro(n="int", u=["double", "boolean"]), {"n": 1, "u": 0.5})
         self.send([record[:-8] + struct.pack("<d", math.nan)])
-        self.create("SELECT u, x, x + 1 AS y FROM orders JOIN LATEST(names) USING (n)")
-        self.expect(("NaN", math.nan, None))
+        self.create("SELECT u, x, n + 1 AS y FROM orders JOIN LATEST(names) USING (n)")
+        self.expect(("NaN", math.nan, 2))
+
+    def test_a_nan_in_an_expression_is_a_dead_letter(self):
+        plain = {"a": 1, "b": 1, "c": 1, "d": 1}
+        self.write(avro(**dict.fromkeys(plain, "double")), plain,
+                   *(plain | {name: "NaN"} for name in plain))
+        self.create("SELECT a, b + 1 AS sum, CAST(c AS INTEGER) AS n FROM orders WHERE d > 0")
+        self.until(state="running", records_out=2, dead_letters=3)
+        self.assert_rows([(1.0, 2.0, 1), (math.nan, 2.0, 1)])
+
+    def test_a_nan_in_a_simple_condition_is_a_dead_letter(self):
+        self.write(avro(a="double"), {"a": 1}, {"a": "NaN"}, {"a": -1})
+        self.create("SELECT a FROM orders WHERE a > 0")
+        self.until(state="running", records_out=1, dead_letters=1)
 
     def test_timestamps_that_lose_nanoseconds_are_counted(self):
         def metric():
@@ -386,7 +398,7 @@ class MergedCase(DaysCase, tables.SampleCase):
         self.encode(avro(**self.fields), {"n": 0, "day": 0})
         self.create(ALL)
         self.fill(1, "2001-01-01")
-        self.create(ALL, self.options + ", retention = '30d'", "CREATE OR REPLACE")
+        self.create(ALL, self.options + tables.KEEP + ", retention = '30d'", "CREATE OR REPLACE")
         self.fill(16, *self.days)
         self.until_files(1 + 2)
         self.fill(2, *self.days, added=1)

@@ -146,6 +146,9 @@ int64_t iceberg_partition(const struct iceberg_writer *writer, const struct parq
  * The writer's columns have their ids. */
 NODISCARD enum err iceberg_assign_spec(struct iceberg_table *table,
                                        const struct iceberg_writer *writer, int64_t *out_id);
+/* Sets whether the loaded version has rows that the writer's retention would never remove. */
+NODISCARD enum err iceberg_partition_find_permanent(struct iceberg_table *table,
+                                                    const struct iceberg_writer *writer, bool *out);
 /* Creates the table if necessary, appends the last files if the table lacks them, applies the
  * writer's columns and partitioning, sets the columns' ids, and deletes expired metadata. It is
  * idempotent. */

@@ -97,6 +97,25 @@ int64_t iceberg_partition_expiry_ms(const struct iceberg_change *change,
     return first_ms;
 }
 
+enum err iceberg_partition_find_permanent(struct iceberg_table *table,
+                                          const struct iceberg_writer *writer, bool *out)
+{
+    struct iceberg_change change;
+    bool is_found = false;
+    enum err err = iceberg_change_open(&change, table);
+    for (size_t i = 0; !err && !is_found && i < change.count; i++) {
+        struct iceberg_manifest *manifest = &change.manifests[i];
+        const struct iceberg_spec spec = change.next.specs[manifest->spec_id];
+        err = iceberg_change_read(&change, manifest);
+        for (size_t j = 0; !err && j < manifest->count; j++)
+            is_found |= expiry_ms(writer, spec, manifest->entries[j].partition) == ICEBERG_NEVER;
+    }
+    iceberg_change_close(&change);
+    if (!err)
+        *out = is_found;
+    return err;
+}
+
 enum err iceberg_partition_expire(struct iceberg_change *change,
                                   const struct iceberg_writer *writer, bool *out_is_due)
 {

@@ -208,6 +208,7 @@ static enum err table_check(struct continuous_change *change, struct iceberg_tab
     const char *refusal =
         columns ? continuous_lake_partition(&change->statement.options, &writer) : NULL;
     int64_t spec_id;
+    bool has_permanent = false;
     if (refusal) {
         diag_set(&change->diag, "%s", refusal);
         return ERR_INVALID;
@@ -220,6 +221,9 @@ static enum err table_check(struct continuous_change *change, struct iceberg_tab
         err = iceberg_assign(table, columns, writer.column_count);
     if (!err)
         err = iceberg_assign_spec(table, &writer, &spec_id);
+    if (!err && writer.retention_ms > 0 && table->metadata.row_count > 0 &&
+        !change->statement.options.keeps_old_rows && !change->request.addition)
+        err = iceberg_partition_find_permanent(table, &writer, &has_permanent);
     if (err) {
         diag_set(&change->diag, "The table %s cannot be written: %s.", table->name,
                  table->diag.text);
@@ -230,6 +234,15 @@ static enum err table_check(struct continuous_change *change, struct iceberg_tab
                  "The table %s has rows, which a new sink could add again. To append to it, set "
                  "the option start.",
                  table->name);
+        return ERR_INVALID;
+    }
+    if (has_permanent) {
+        diag_set(
+            &change->diag,
+            "The table %s has rows that retention would never remove, because they are not "
+            "partitioned by this column, or have NULL there. Use a new table, or keep them for "
+            "good: use CREATE OR REPLACE with keep_old_rows = true.",
+            table->name);
         return ERR_INVALID;
     }
     change->draft.serial = MAX(change->draft.serial, table->metadata.serial + 1);

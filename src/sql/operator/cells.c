@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "sql/operator/state.h"
+#include "sql/syntax/token.h"
 
 #define US_PER_MS 1000
 
@@ -77,15 +78,33 @@ static bool fit(struct operator_task *task, struct syntax_data_type type, struct
     }
 }
 
-/* SQLite has no NaN, so it arrives as a marked NULL. A cast to another type leaves it NULL. */
-static void nan_restore(struct syntax_data_type type, struct query_value *value)
+bool operator_cells_is_nan(const struct query_value *value)
 {
-    if (value->type != SQLITE_NULL || value->mark != QUERY_VALUE_INEXACT)
-        return;
+    return value->type == SQLITE_NULL && value->mark == QUERY_VALUE_INEXACT;
+}
+
+void operator_cells_reject_nan(struct operator_task *task, const struct operator_row *row)
+{
+    operator_output_reject(task, row, "bad_value",
+                           "An expression or a condition uses a NaN, which a query can only copy.");
+}
+
+/* Returns false if a cast to another type has kept the mark. */
+static bool nan_restore(struct syntax_data_type type, struct query_value *value)
+{
     if (type.kind == SYNTAX_REAL)
         *value = (struct query_value){.type = SQLITE_FLOAT, .real = NAN};
     else if (type.kind == SYNTAX_TEXT)
         *value = query_value_bytes(SLICE_LITERAL("NaN"));
+    return value->type != SQLITE_NULL;
+}
+
+static bool never_expires(const struct operator_plan *plan, const struct operator_column *column,
+                          const struct query_value *value)
+{
+    const struct syntax_options *options = &plan->statement.options;
+    return value->type == SQLITE_NULL && options->retention_ms > 0 &&
+           syntax_token_alike(slice_text(column->name), options->partition_column);
 }
 
 bool operator_cells_add(struct operator_task *task, const struct query_value *results,
@@ -101,7 +120,16 @@ bool operator_cells_add(struct operator_task *task, const struct query_value *re
         if (column->role != OPERATOR_MEMBER)
             continue;
         *cell = results[i];
-        nan_restore(column->type, cell);
+        if (operator_cells_is_nan(cell) && !nan_restore(column->type, cell)) {
+            operator_cells_reject_nan(task, row);
+            return false;
+        }
+        if (never_expires(plan, column, cell)) {
+            diag_set(&task->diag, "The column %s is NULL, so retention would never remove the row.",
+                     column->name);
+            operator_output_reject(task, row, "bad_value", task->diag.text);
+            return false;
+        }
         rounded_count += cell->type == SQLITE_INTEGER && cell->mark == QUERY_VALUE_INEXACT;
         if (cell->type != SQLITE_NULL && !fit(task, column->type, cell)) {
             diag_set(&task->diag, "The value of the column %s does not fit its type in the table.",

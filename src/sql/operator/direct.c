@@ -136,7 +136,7 @@ bool operator_direct_run(struct operator_task *task)
          test++) {
         struct query_value value = operator_scan_column(task, test->column);
         if (value.type == SQLITE_NULL)
-            return true;
+            return !operator_cells_is_nan(&value);
         if (query_values_has_bytes(&value) != query_values_has_bytes(&test->literal))
             return false;
         int order = query_values_compare(&value, &test->literal);

@@ -286,6 +286,11 @@ int operator_scan_step(struct operator_task *task, sqlite3_stmt *statement, stru
 
 bool operator_scan_advance(struct operator_task *task)
 {
+    if (task->nan_count > 0 && !task->err) {
+        operator_cells_reject_nan(task, &task->row);
+        text_clear(&task->rows);
+    }
+    task->nan_count = 0;
     if (task->rows.size > 0 || task->rows.failed) {
         struct slice rows = operator_file_bytes(task, &task->rows);
         if (rows.size > OPERATOR_ROWS_SIZE_MAX)
@@ -332,6 +337,8 @@ static void run_once(struct operator_task *task, sqlite3_stmt *statement)
     int result = SQLITE_DONE;
     while (task->rows.size <= OPERATOR_ROWS_SIZE_MAX && !task->rows.failed &&
            (result = operator_scan_step(task, statement, values)) == SQLITE_ROW) {
+        for (size_t i = 0; task->nan_count > 0 && i < plan->scan_count; i++)
+            task->nan_count -= operator_cells_is_nan(&values[i]);
         convert_summands(task, values + plan->key_count + plan->extra_count);
         query_values_put(&task->rows, values, plan->scan_count);
     }
@@ -339,6 +346,7 @@ static void run_once(struct operator_task *task, sqlite3_stmt *statement)
     if (result != SQLITE_ERROR || task->err)
         return;
     text_clear(&task->rows);
+    task->nan_count = 0;
     if (task->has_row)
         operator_output_reject(task, &task->row, "sql_error", task->diag.text);
     else
@@ -352,6 +360,7 @@ void operator_scan_run(struct operator_task *task, sqlite3_stmt *statement, oper
     task->is_first_row = true;
     task->next = next;
     task->consume = consume;
+    task->nan_count = 0;
     text_clear(&task->rows);
     while (operator_scan_advance(task)) {
         if (statement && task->plan->direct && operator_direct_run(task))

@@ -269,6 +269,7 @@ struct operator_task {
     /* A column that the schema of its latest record lacked, or NULL. */
     const struct query_field *absent;
     struct diag warning; /* about that column */
+    int nan_count; /* the NaNs that SQLite has read for this record, less those in its results */
     bool has_tombstones; /* the file's table of that name may have rows */
     /* The step */
     const struct operator_step *step;
@@ -508,6 +509,10 @@ void operator_output_pass(struct operator_task *task, struct slice rows);
 /* In cells.c. Like operator_output_add(), for a sink into a table. */
 bool operator_cells_add(struct operator_task *task, const struct query_value *results,
                         const struct operator_row *row);
+/* SQLite has no NaN, so that of an Iceberg sink is a marked NULL. */
+bool operator_cells_is_nan(const struct query_value *value);
+/* Makes the record a dead letter, because SQL has taken a NaN for NULL. */
+void operator_cells_reject_nan(struct operator_task *task, const struct operator_row *row);
 void operator_output_append(struct operator_task *task, const struct operator_output *output);
 void operator_output_reject(struct operator_task *task, const struct operator_row *row,
                             const char *reason, const char *message);

@@ -329,6 +329,7 @@ static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, in
         value = operator_scan_column(task, column);
     else if (source->slots[column] >= 0)
         value = cursor->values[source->slots[column]];
+    task->nan_count += operator_cells_is_nan(&value);
     result_set(context, &value);
     return task->err ? SQLITE_ERROR : SQLITE_OK;
 }
