@@ -165,6 +165,16 @@ bool broker_loss_is_accepted(const struct core *core, const struct broker_loss *
     return accepted_end(core, loss) >= loss->span.next;
 }
 
+void broker_loss_list(const struct core *core, const struct store_log_key *key, struct text *out)
+{
+    const struct broker_loss loss = {.topic_id = key->topic, .partition = (int32_t)key->partition};
+    uint8_t bytes[KEY_SIZE];
+    const struct accepted *accepted =
+        broker_table_find(core, BROKER_TABLE_LOSS, key_of(&loss, bytes));
+    if (accepted)
+        text_add(out, slice_make(accepted->spans, accepted->count * sizeof(*accepted->spans)));
+}
+
 bool broker_loss_is_open(struct core *core, struct slice topic, int32_t partition,
                          struct broker_span span)
 {

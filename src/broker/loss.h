@@ -25,6 +25,8 @@ extern const struct broker_table_kind broker_loss_table;
 bool broker_loss_is_exempt(struct slice topic);
 /* Whether an operator has accepted the loss of the whole span. */
 bool broker_loss_is_accepted(const struct core *core, const struct broker_loss *loss);
+/* Appends the first and the next offset, as int64_t, of each accepted span of a partition. */
+void broker_loss_list(const struct core *core, const struct store_log_key *key, struct text *out);
 /* For reports: whether the span is not empty, and its loss is not accepted. */
 bool broker_loss_is_open(struct core *core, struct slice topic, int32_t partition,
                          struct broker_span span);

@@ -25,6 +25,8 @@ static enum err damage_confirm(const struct broker_read *read)
 {
     const struct broker_partition *partition = read->call.partition;
     struct broker_replication *replication = partition->replication;
+    if (read->offset < store_remote_local_start(partition->log))
+        return ERR_CORRUPT; /* all replicas share the bucket */
     if (replication)
         return replication->ops->damaged(replication, read);
     return partition->leader || partition->followed ? ERR_MOVED : ERR_CORRUPT;

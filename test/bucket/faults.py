@@ -50,6 +50,13 @@ class Case(unittest.TestCase):
             self.assertEqual(client.create_topic(name, partitions, tiered.SETTINGS)[0], 0)
         return tiered.Log(name, server.port)
 
+    def start_blind(self, server):
+        """Starts the copy of a stopped server while it cannot see that the bucket is ahead."""
+        self.bucket.fault = lambda *_: 403
+        self.wait_warning(server.start(), "the bucket fails")
+        self.bucket.fault = lambda *_: None
+        return server
+
     def objects(self):
         return sorted(key for key in list(self.bucket.objects) if key.endswith(".v2"))
 
@@ -292,14 +299,16 @@ class RestoreTest(Case):
         log.wait_tiered()
         done = command.run(old.address, "backup", f"{self.folder}/data", "--data", str(old.data))
         self.assertEqual(done.code, 0, done.err)
-        shutil.copytree(self.folder / "data", self.folder / "other/data")
+        self.assertEqual(old.stop(), 0)
+        shutil.copytree(old.data, self.folder / "other/data")
+        old.start()
         log.fill(3)
         end = log.wait_tiered()
         old.kill()
         before = self.objects()
 
-        # Without the option it takes other records at the same offsets, and must keep them.
-        other = self.node(folder=self.folder / "other").start()
+        # During an outage, a copy takes other records at the same offsets, and must keep them.
+        other = self.start_blind(self.node(folder=self.folder / "other"))
         fork = tiered.Log(log.name, other.port)
         fork.sent = {offset: log.sent[offset] for offset in range(12)}
         for _ in range(20):
@@ -335,7 +344,7 @@ class RestoreTest(Case):
             f"start-{12:020}" in key for key in list(self.bucket.objects)), tiered.WAIT_S)
         old.kill()
 
-        new = self.node(folder=self.folder).start()
+        new = self.start_blind(self.node(folder=self.folder))
         fork = tiered.Log(log.name, new.port)
         fork.append(tiered.filler(4))
         new.restart()

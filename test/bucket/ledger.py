@@ -43,11 +43,24 @@ class LedgerTest(faults.Case):
         new, fork = self.copy(old, log)
         log.fill(3)
         log.wait_tiered()
-        new.start()
+        self.start_blind(new)
         for _ in range(20):
             fork.append(tiered.filler(7))
         self.wait_warning(new, OVERTAKEN)
         return old, log, new, fork
+
+    def test_an_earlier_copy_accepts_no_writes_until_the_release(self):
+        old = self.node()
+        log = self.begin(old)
+        new, fork = self.copy(old, log)
+        log.fill(2)
+        log.wait_tiered()
+        new.start()
+        with fork.client() as client:
+            self.assertEqual(client.produce(log.name, 0, tiered.filler(7))[0], faults.STORAGE_ERROR)
+        self.assertIn(OVERTAKEN, tiered.warning(new.http_port))
+        tiered.release(new.http_port)
+        self.assertEqual(fork.append(tiered.filler(7)), 0)
 
     def test_two_histories_keep_their_own_records(self):
         old, log, new, fork = self.part()
@@ -108,7 +121,7 @@ class LedgerTest(faults.Case):
         case.eventually(lambda: "abandoned" in self.described(), tiered.WAIT_S)
         restored.kill()
 
-        self.wait_warning(new.start(), OVERTAKEN)
+        self.wait_warning(self.start_blind(new), OVERTAKEN)
         later = self.create(new, "later")
         tiered.release(new.http_port)
         fork.fill(2)

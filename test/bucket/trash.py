@@ -147,20 +147,6 @@ class TrashTest(Case):
         self.assertIn("the deleted topic orders stays in the trash", server.tail())
         self.assertEqual(len(self.keys("/trash/")), 1)
 
-    def test_a_query_of_a_replaced_topic_warns_of_repeated_rows(self):
-        server, log, _ = self.tiered_log(2)
-        done = self.leat(server, "sql", "CREATE MATERIALIZED VIEW seen AS SELECT _offset AS n "
-                         "FROM orders")
-        self.assertEqual(done.code, command.OK, done.err)
-        case.eventually(lambda: "11" in self.leat(server, "sql", "SELECT max(n) FROM seen").out,
-                        tiered.WAIT_S, 0.1)
-        self.delete(log)
-        with log.client() as client:
-            self.assertEqual(client.create_topic(log.name, 1, tiered.SETTINGS)[0], 0)
-        case.eventually(lambda: "that repeats its rows" in self.leat(
-            server, "sql", "SELECT reason FROM sys.queries", "--format", "json").out,
-            tiered.WAIT_S, 0.1)
-
     def test_any_server_purges_a_deleted_topic_unless_the_bucket_is_held(self):
         server, log, _ = self.tiered_log(2)
         self.delete(log)

@@ -9,6 +9,7 @@ import unittest
 import urllib.error
 import urllib.request
 
+from bucket import faults
 from bucket import trash
 from lib import batch
 from lib import case
@@ -46,6 +47,11 @@ class Case(trash.Case):
         done = self.leat(server, "bucket", "trash", "--format", "json")
         self.assertEqual(done.code, command.OK, done.err)
         return json.loads(done.out)
+
+    def accept(self, server, lost):
+        done = command.run(server.address, "topic", "accept-loss", "orders",
+                           f"{lost[0]}-{lost[-1]}", "-p", "0", "--yes")
+        self.assertEqual(done.code, command.OK, done.err)
 
     def check_works(self, server, log, end, lost=()):
         """The topic must have the records below `end`, and tier new ones after the release."""
@@ -150,7 +156,7 @@ class DeletionTest(Case):
 
 
 class TrimTest(Case):
-    def test_readers_pass_the_trimmed_records_that_had_no_copy(self):
+    def test_readers_stop_at_the_trimmed_records_that_had_no_copy(self):
         self.more += f'\nkey_file: "{self.folder}/key"'
         (self.folder / "key").write_text("k" * 44)
         server, log, copied = self.tiered_log(2)
@@ -169,6 +175,9 @@ class TrimTest(Case):
         self.bucket.fault = lambda *_: None
         self.assertIn(f"the trimmed offsets {lost[0]} to {lost[-1]} have no copy",
                       server.start().tail())
+        self.assertIn(f"accept-loss orders {lost[0]}-{lost[-1]} -p 0",
+                      self.leat(server, "sql", "SELECT sum(_size) FROM orders").err)
+        self.accept(server, lost)
         self.check_works(server, log, end, lost)
         done = self.leat(server, "sql", "SELECT _offset AS n FROM orders", "--format", "csv")
         self.assertEqual(done.out.split()[1:], [str(offset) for offset in log.sent])
@@ -178,7 +187,7 @@ class TrimTest(Case):
             self.assertEqual(client.alter_topic(log.name, "retention.ms", "1800000")[0], 0)
         case.eventually(lambda: log.offset(tiered.EARLIEST) >= end, tiered.WAIT_S)
 
-    def test_a_missing_object_is_skipped_only_after_a_trim_to_its_end(self):
+    def test_a_missing_object_is_covered_only_after_a_trim_to_its_end(self):
         server, log, end = self.tiered_log(5)
         _, first, following, later, *_ = self.first_offsets()
         del self.bucket.objects[self.objects()[1]]
@@ -188,7 +197,34 @@ class TrimTest(Case):
             self.delete(log)
             self.restart(server, *UNDO)
             self.assertEqual(re.findall(r"with (\d+) missing range", server.tail())[-1], str(count))
+        self.accept(server, range(first, following))
         self.check_works(server, log, end, range(first, following))
+
+
+class LossTest(Case):
+    def check_accepted(self, spoil):
+        server, log, _ = self.tiered_log(4)
+        _, first, following, *_ = self.first_offsets()
+        lost, key = range(first, following), self.objects()[1]
+        spoil(key)
+        with log.client() as client:
+            self.assertFalse(log.fetch(first, client)["records"])
+        self.wait_warning(server, f"leat topic accept-loss TOPIC {first}-{following - 1} ")
+        self.accept(server, lost)
+        case.eventually_equal(lambda: log.offset(tiered.BEGAN_MS + first + 1),
+                              following + following % 2, tiered.WAIT_S)
+        self.check_works(server, log, len(log.sent), lost)
+        with log.client() as client:
+            self.assertEqual(client.alter_topic(log.name, "retention.bytes", "1000")[0], 0)
+        case.eventually(lambda: log.offset(tiered.EARLIEST) > following, tiered.WAIT_S)
+
+    def test_accepting_a_missing_object_keeps_the_older_records(self):
+        self.check_accepted(self.bucket.objects.pop)
+
+    def test_accepting_a_damaged_object_keeps_the_older_records(self):
+        def spoil(key):
+            self.bucket.objects[key] = self.bucket.objects[key].replace(b"easy", b"hard")
+        self.check_accepted(spoil)
 
 
 class BackupTest(Case):
@@ -207,6 +243,20 @@ class BackupTest(Case):
         server = self.node(*args, folder=self.folder)
         self.log.port = server.port
         return server
+
+    def test_writes_wait_until_a_history_is_chosen(self):
+        server = self.replace()
+        for status, text in ((503, "until the bucket shows"), (503, "until the bucket shows"),
+                             (None, "a later history")):
+            self.bucket.fault = lambda *_, status=status: status
+            server.start()
+            with self.log.client() as client:
+                code = client.produce("orders", 0, tiered.filler(7))[0]
+            self.assertEqual(code, faults.STORAGE_ERROR)
+            self.wait_warning(server, text)
+            self.assertEqual(server.stop(), 0)
+        server.args = list(RECOVER)
+        self.check_works(server.start(), self.log, self.end)
 
     def test_a_topic_that_was_deleted_later_continues_after_the_bucket(self):
         self.delete(self.log)
@@ -230,7 +280,7 @@ class BackupTest(Case):
         with self.log.client() as client:
             self.log.fetch(0, client)
         tiered.release(server.http_port)
-        self.wait_warning(server, f"which discards all records before offset {self.copied}")
+        self.wait_warning(server, f"accept-loss TOPIC 0-{self.copied - 1} ")
         self.trim(self.log, self.copied)
         self.check_works(server, self.log, 12, range(self.copied))
 
@@ -247,8 +297,10 @@ class BackupTest(Case):
         self.check_works(server, second, 3)
 
     def test_the_advice_for_other_records_at_the_same_offsets_works(self):
-        server = self.replace().start()
-        tiered.Log("orders", server.port).append(tiered.filler(7))
+        server = self.replace()
+        config, server.config = server.config, ""  # Only without its bucket does it accept writes.
+        tiered.Log("orders", server.start().port).append(tiered.filler(7))
+        server.config = config
         with self.assertRaisesRegex(leatd.ServerError, "delete the topic") as caught:
             self.restart(server, *RECOVER)
         server.args = []

@@ -486,6 +486,46 @@ class TrashTest(Case):
         self.assertGreater(row["retained_start"], 0)
         self.until(lambda: self.log.offset(tiered.EARLIEST) >= row["retained_start"])
 
+    def leat(self, *args):
+        node = self.members[2]
+        return command.run(f"127.0.0.1:{node.port}", *args, "--http", f"127.0.0.1:{node.http_port}")
+
+    def count(self, topic):
+        return self.leat("sql", f"SELECT count(n) FROM {topic}", "--format", "csv").out.split()[1:]
+
+    def test_a_sink_continues_after_an_undone_deletion(self):
+        self.quorum.place = lambda count, _: [[1, 2]] * count
+        self.create("orders", tiered.SETTINGS | {"min.insync.replicas": "1"})
+        self.create("seen", {"retention.ms": "-1"})
+        self.log.fill(2)
+        end, total = self.log.wait_tiered(), len(self.log.sent)
+        done = self.leat("sql", "CREATE SINK copy INTO seen AS SELECT _offset AS n FROM orders")
+        self.assertEqual(done.code, command.OK, done.err)
+        self.until(lambda: self.count("seen") == [str(total)], lambda: self.count("seen"))
+        with self.log.client() as client:
+            self.assertEqual(client.delete_topic("orders"), 0)
+        self.until(lambda: any("/trash/" in key for key in list(self.bucket.objects)))
+        self.recover("1 topic from the bucket", "--before", "2020-01-01T00:00:00Z")
+        self.lead(1)
+        self.assertEqual(self.log.append(tiered.filler(0)), end)
+        self.until(lambda: self.leat("query", "resume", "copy") and
+                   self.count("seen") != [str(total)])
+        self.assertEqual(self.count("seen"), [str(total + 1)])
+
+    def test_the_loss_of_an_object_is_accepted_through_any_node(self):
+        self.create("orders", tiered.SETTINGS | {"min.insync.replicas": "1"})
+        self.log.fill(3)
+        self.log.wait_tiered()
+        key = sorted(key for key in list(self.bucket.objects) if key.endswith((".v1", ".v2")))[1]
+        following, first = (int(each) for each in key.split("/")[-1].split("-")[:2])
+        del self.bucket.objects[key]
+        done = command.run(f"127.0.0.1:{self.members[3].port}", "topic", "accept-loss", "orders",
+                           f"{first}-{following - 1}", "-p", "0", "--yes")
+        self.assertEqual(done.code, command.OK, done.err)
+        wanted = [str(offset) for offset in self.log.sent if not first <= offset < following]
+        done = self.leat("sql", "SELECT _offset FROM orders", "--format", "csv")
+        self.assertEqual(done.out.split()[1:], wanted, done.err)
+
 
 class OtherControllersTest(unittest.TestCase):
 

@@ -68,7 +68,8 @@ class BucketTest(recovery.Case):
         self.wait_logged(second, "restored 1 topic from the bucket, with 0 missing")
         self.release(HELD)
         self.ends_at(end)
-        rows = json.loads(first.run('leat sql "SELECT _offset FROM archive" --format json' + HTTP))
+        third.run(f"leat topic accept-loss archive {lost[0]}-{lost[-1]} -p 0 --yes")
+        rows = json.loads(third.run('leat sql "SELECT _offset FROM archive" --format json' + HTTP))
         self.assertEqual([row["_offset"] for row in rows],
                          [offset for offset in range(end) if offset not in lost])
         # The final check of the archive expects no gap.

@@ -159,9 +159,8 @@ class StandaloneTest(Case):
     def test_a_backup_is_released_and_its_history_is_restored_later(self):
         saved, _ = self.return_to_a_backup()
         self.log.sent = {offset: self.log.sent[offset] for offset in range(saved)}
-        self.log.write(1)
         self.release(OVERTAKEN)
-        self.continues(self.log, saved + 6)
+        self.continues(self.log, saved)
         self.finish()
         self.test_an_empty_machine()
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/loss.h"
 #include "broker/tier.h"
 #include "cluster/metadata/buckets.h"
 #include "lib/base/crc32c.h"
@@ -20,6 +21,7 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
         bucket->options.s3.os = core_os(bucket->core);
         bucket_routes_init(bucket);
         bucket_trash_init(bucket);
+        bucket_gate_init(bucket);
         bucket_key_load(bucket);
         err = bucket_topics_open(bucket);
         enum err ledger_err = bucket_ledger_open(bucket);
@@ -49,7 +51,8 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
                                                .before_ms = options->before_ms,
                                                .key_used = bucket_key_record,
                                                .arg = bucket,
-                                               .is_halted = broker_tier_is_halted},
+                                               .is_halted = broker_tier_is_halted,
+                                               .losses = broker_loss_list},
                         &bucket->tier);
     if (!err)
         err = bucket_key_check(bucket, diag);
@@ -88,6 +91,7 @@ void bucket_start(struct bucket *bucket)
         bucket_key_record(bucket);
     bucket_ledger_start(bucket);
     bucket_topics_start(bucket);
+    bucket_gate_start(bucket);
     bucket_trash_wake(bucket);
 }
 
@@ -105,6 +109,7 @@ void bucket_stop(struct bucket *bucket)
     bucket_routes_stop(bucket);
     bucket_ledger_stop(bucket);
     core_timer_cancel(bucket->core, &bucket->trash.timer);
+    core_timer_cancel(bucket->core, &bucket->gate.timer);
     bucket_restore_stop(bucket);
     bucket_topics_stop(bucket);
 }
@@ -119,6 +124,7 @@ void bucket_close(struct bucket *bucket)
     bucket_ledger_close(bucket);
     bucket_topics_close(bucket);
     bucket_restore_close(bucket);
+    text_deinit(&bucket->routes.losses);
     text_deinit(&bucket->routes.deleted.description);
     transport_unload(bucket->libcurl);
     free(bucket);
@@ -167,8 +173,9 @@ void bucket_report_warning(const struct bucket *bucket, struct text *out)
         text_add_format(out, "%s%s", separator, bucket->restore_problem.text);
         return;
     }
-    if (bucket->ledger.is_overtaken) {
-        text_add_format(out, "%s%s", separator, BUCKET_OVERTAKEN);
+    const char *refusal = bucket_gate_warning(bucket);
+    if (refusal || bucket->ledger.is_overtaken) {
+        text_add_format(out, "%s%s", separator, refusal ? refusal : BUCKET_OVERTAKEN);
         return;
     }
     if (bucket_trash_is_held(bucket)) {

@@ -174,7 +174,8 @@ static bool decide(struct bucket *bucket)
         tier_ledger_add(&ledger->names, ledger->stamp, false);
         ledger->must_share = true;
     }
-    if (ledger->is_overtaken && !was_overtaken)
+    bucket_gate_decide(bucket);
+    if (ledger->is_overtaken && !was_overtaken && !bucket->gate.is_waiting)
         log_warn(core_logger(bucket->core), "bucket", "%s", BUCKET_OVERTAKEN);
     return false;
 }
@@ -266,7 +267,8 @@ static void job_forward(struct bucket *bucket, struct tier_job *job, enum err er
     bool is_refused = job->writes && ledger->is_overtaken;
     /* Only lib/s3's errors reach a job, whose owner gives others a meaning. */
     job->err = is_refused ? ERR_FENCED : err ? ERR_OFFLINE : ERR_OK;
-    diag_set(&job->diag, "%s", is_refused ? BUCKET_OVERTAKEN : ledger->diag.text);
+    const char *refusal = bucket->gate.is_closed ? bucket_gate_warning(bucket) : BUCKET_OVERTAKEN;
+    diag_set(&job->diag, "%s", is_refused ? refusal : ledger->diag.text);
     job->stamp = ledger->is_numbered ? ledger->stamp : (struct tier_stamp){0};
     /* Invariant 4 */
     DCHECK(job->err || !job->writes || ledger->published == job->stamp.number);
@@ -302,6 +304,7 @@ static void round_end(struct bucket *bucket)
     /* A cluster's registry is often unavailable for some seconds after a start. */
     diag_set(&ledger->problem, "%s", ledger->failures > 2 ? ledger->diag.text : "");
     ledger->is_busy = false;
+    bucket_gate_end_wait(bucket);
     if (ledger->err || ledger->is_due || !list_empty(&ledger->waiting))
         core_timer_set(bucket->core, &ledger->timer,
                        now_ns +

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/registry/restored.h"
 #include "broker/tier.h"
 #include "lib/base/backoff.h"
 #include "lib/base/slice_prefix.h"
@@ -25,8 +26,9 @@ struct slot {
     struct broker_tier_restore restore;
     struct bucket_restore *all;
     uint32_t index;
-    struct tier_job job; /* job and map are used only in a cluster */
+    struct tier_job job; /* this and the rest are used only in a cluster */
     struct tier_map map;
+    struct broker_registry_call recorded;
 };
 
 struct bucket_restore {
@@ -151,7 +153,7 @@ static void partition_report(struct bucket_restore *restore, const struct slot *
     if (result->store.gap_count > 0)
         log_error(logger, "bucket",
                   "the bucket lacks %" PRIu64 " range%s of %s: offsets %s; readers wait there "
-                  "until the objects are back, or you give them up "
+                  "until the objects are back, or you accept their loss "
                   "(docs/object-storage.md#missing-objects)",
                   result->store.gap_count, result->store.gap_count == 1 ? "" : "s", subject.text,
                   result->store.gaps.text);
@@ -167,6 +169,13 @@ static enum err map_run(struct tier_job *job, struct s3_client *client)
     return tier_map(slot->all->bucket->tier, client, &slot->map, &job->diag);
 }
 
+static void map_recorded(struct broker_registry_call *call)
+{
+    struct slot *slot = CONTAINER_OF(call, struct slot, recorded);
+    slot->restore.call.err = call->err;
+    partition_done(&slot->restore.call);
+}
+
 static void map_done(struct tier_job *job)
 {
     struct slot *slot = CONTAINER_OF(job, struct slot, job);
@@ -176,7 +185,13 @@ static void map_done(struct tier_job *job)
         .store = {.is_changed = map->is_new, .gap_count = map->gap_count, .gaps = map->gaps},
         .start = map->first,
         .end = map->end};
-    partition_done(&slot->restore.call);
+    const struct broker_registry_restored restored = {map->key.topic, slot->index, map->stored,
+                                                      map->end};
+    slot->recorded.done = map_recorded;
+    if (job->err || is_stopped(slot->all))
+        partition_done(&slot->restore.call);
+    else
+        broker_registry_restored_write(slot->all->bucket->core, &restored, &slot->recorded);
 }
 
 /* Partition 0 follows all others, because its mapping shows that the topic is complete. */
@@ -551,6 +566,7 @@ static void ledger_stored(struct tier_job *job)
         return;
     }
     bucket->options.restores = false;
+    bucket_gate_decide(bucket);
     summary_report(restore);
     tier_pause(bucket->tier, false);
     core_timer_set(bucket->core, &bucket->topics.timer, core_now_ns(bucket->core));

@@ -1,6 +1,7 @@
 // The routes with which an operator tests the bucket, examines its objects and ends its hold.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/authorizer.h"
+#include "broker/loss.h"
 #include "broker/tenant.h"
 #include "lib/json/json.h"
 #include "lib/s3/trash.h"
@@ -186,6 +187,9 @@ static void check_page(void *arg, struct slice query, struct admin_call *call)
         review->expired_ms =
             retention_ms < 0 ? INT64_MIN : core_wall_ms(bucket->core) - retention_ms;
         review->retention_bytes = topic->config->retention_bytes;
+        text_clear(&bucket->routes.losses);
+        broker_loss_list(bucket->core, &review->key, &bucket->routes.losses);
+        review->losses = text_slice(&bucket->routes.losses);
     }
     submit(bucket, call, (struct tier_job){.run = check_run, .done = check_done},
            name.data && topic ? 0 : BUCKET_CHECK);

@@ -25,6 +25,7 @@ struct bucket_routes {
     struct admin_call *call; /* NULL if none runs */
     struct s3_probe probe;
     struct tier_review review;
+    struct text losses; /* the review borrows them */
     struct bucket_deleted deleted;
     struct admin_page page[4];
     struct admin_pages pages;
@@ -111,6 +112,14 @@ struct bucket_ledger {
     uint64_t sweep_ns;
 };
 
+struct bucket_gate {
+    bool is_closed; /* tiered topics refuse writes */
+    bool is_stored; /* the catalogue has the entry */
+    bool is_backup;
+    bool is_waiting; /* for the first round of the ledger */
+    struct core_timer timer;
+};
+
 /* One job for a topic runs at a time. */
 struct bucket_topics {
     struct map by_id; /* of the topics that have, or may have, objects */
@@ -142,6 +151,7 @@ struct bucket {
     int64_t recorded_key_id; /* by an earlier run; -1: none is recorded */
     struct bucket_routes routes;
     struct bucket_ledger ledger;
+    struct bucket_gate gate;
     struct bucket_trash trash;
     struct bucket_topics topics;
     struct bucket_restore *restore; /* NULL unless the server was started to restore */
@@ -196,6 +206,17 @@ void bucket_ledger_submit(struct bucket *bucket, struct tier_job *job, unsigned 
 void bucket_ledger_stamp(void *arg, struct tier_job *job);
 /* Call every few seconds. Returns false while the bucket may have a later history. */
 bool bucket_ledger_tick(struct bucket *bucket);
+
+/* --- gate.c --- */
+void bucket_gate_init(struct bucket *bucket);
+/* Call after bucket_topics_start(). */
+void bucket_gate_start(struct bucket *bucket);
+/* The ledgers have been compared, or a restore has ended. */
+void bucket_gate_decide(struct bucket *bucket);
+/* A round of the ledger has ended, with any result. */
+void bucket_gate_end_wait(struct bucket *bucket);
+/* Returns why tiered topics refuse writes, or NULL. */
+const char *bucket_gate_warning(const struct bucket *bucket);
 
 /* --- branch.c --- */
 /* Both change the ledger according to the branches that the current round has found. The second

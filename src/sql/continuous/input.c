@@ -25,10 +25,14 @@ bool continuous_input_keeps_latest(const struct broker_topic *topic, const char 
                                 : strcmp(topic->config->cleanup_policy, "compact") == 0;
 }
 
-/* A cluster gives a topic a new id when it restores it. */
-#define RESTORED_HINT                                                                              \
-    " If it was restored from the bucket, that repeats its rows; create the query again with a "   \
-    "WHERE on _offset instead."
+/* A cluster gives a topic a new id when it restores it from the bucket. */
+static bool continues(const struct continuous_input *input, const struct uuid *earlier)
+{
+    for (size_t at = 0; at < input->earlier_ids.size; at += sizeof(*earlier))
+        if (memcmp(input->earlier_ids.data + at, earlier, sizeof(*earlier)) == 0)
+            return true;
+    return false;
+}
 
 /* In these topics old records are removed because newer ones replace them, so that is no loss. */
 static bool keeps_latest(const struct continuous_input *input)
@@ -41,14 +45,20 @@ static bool keeps_latest(const struct continuous_input *input)
 static enum err position_check(struct continuous_task *task, struct continuous_partition *partition)
 {
     struct continuous_input *input = partition->input;
-    bool is_new = !uuid_equal(&task->progress.topic_ids[input->index], &input->source.topic->id);
+    const struct uuid *known = &task->progress.topic_ids[input->index];
+    bool is_new = !uuid_equal(known, &input->source.topic->id);
+    if (is_new && input->earlier_ids.failed)
+        return ERR_NO_MEMORY;
+    if (is_new && continues(input, known)) {
+        is_new = false;
+        /* New records have taken the offsets of those without a copy. */
+        partition->position = MIN(partition->position, partition->restored_end);
+    }
     if (is_new && !continuous_input_may_skip(task))
-        return continuous_task_fail(
-            task, CONTINUOUS_HALT_LOSS,
-            "The source %s was deleted and created again. RESUME reads the "
-            "new topic from its beginning.%s",
-            input->stored->name,
-            input->source.topic->config->remote_storage_enable ? RESTORED_HINT : "");
+        return continuous_task_fail(task, CONTINUOUS_HALT_LOSS,
+                                    "The source %s was deleted and created again. RESUME reads the "
+                                    "new topic from its beginning.",
+                                    input->stored->name);
     if (is_new && input->planned->is_changing)
         continuous_reread_begin(input);
     if (partition->position >= 0 && partition->position < partition->log_start &&

@@ -88,6 +88,7 @@ struct continuous_input {
     const struct continuous_topic *stored;
     const struct operator_input *planned;
     struct query_source source; /* its topic is NULL if there is none of this name */
+    struct text earlier_ids;    /* of struct uuid, if a cluster has restored the topic */
     struct query_decode decode;
     uint64_t mask; /* the creator's, as of the last look; 0 if none */
     struct continuous_follow_checked checked;
@@ -118,8 +119,9 @@ struct continuous_partition {
     struct broker_watch watch; /* core 0 owns it at all times */
     struct continuous_input *input;
     uint32_t index;
-    bool is_read;     /* by this task */
-    int64_t position; /* committed; -1 if the partition is to be read from its beginning */
+    bool is_read;         /* by this task */
+    int64_t position;     /* committed; -1 if the partition is to be read from its beginning */
+    int64_t restored_end; /* of the records that it had under an earlier id, or -1 */
     /* the results of the last look */
     int64_t log_start;
     int64_t stable; /* a step that replays history lowers it meanwhile */

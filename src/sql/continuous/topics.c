@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/registry/restored.h"
 #include "broker/stream_config.h"
 #include "lib/json/json.h"
 #include "sql/continuous/task.h"
@@ -50,6 +51,8 @@ static size_t input_open(struct continuous_task *task, size_t index)
     const struct broker_topic *topic =
         broker_topic_find(task->core, BROKER_SCOPE_CLUSTER, input->stored->stored);
     input->source.topic = topic ? broker_topic_ref(topic) : NULL;
+    if (topic)
+        broker_registry_restored_ids(task->core, &topic->id, &input->earlier_ids);
     input->source.caller = &task->caller;
     input->source.name_size = strlen(input->stored->name);
     memcpy(input->source.name, input->stored->name, input->source.name_size);
@@ -83,13 +86,14 @@ static bool inputs_open(struct continuous_task *task)
             end = MIN(end, first + 1);
         }
         for (uint32_t j = first; j < end; j++)
-            task->partitions[task->partition_count++] =
-                (struct continuous_partition){.input = &task->inputs[i],
-                                              .index = j,
-                                              .position = -1,
-                                              .leader = -1,
-                                              .watermark = {OPERATOR_NO_TIME, OPERATOR_NO_TIME, 0},
-                                              .candidate_ms = OPERATOR_NO_TIME};
+            task->partitions[task->partition_count++] = (struct continuous_partition){
+                .input = &task->inputs[i],
+                .index = j,
+                .position = -1,
+                .restored_end = broker_registry_restored_end(task->core, &topic->id, j),
+                .leader = -1,
+                .watermark = {OPERATOR_NO_TIME, OPERATOR_NO_TIME, 0},
+                .candidate_ms = OPERATOR_NO_TIME};
     }
     budget_charge_always(reactor_budget(core_reactor(task->core)), inputs_size(task));
     return task->partitions != NULL;
@@ -119,6 +123,7 @@ void continuous_topics_close(struct continuous_task *task)
     for (size_t i = 0; i < task->input_count; i++) {
         broker_topic_unref(task->inputs[i].source.topic);
         query_decode_deinit(&task->inputs[i].decode);
+        text_deinit(&task->inputs[i].earlier_ids);
     }
     free(task->inputs);
     free(task->partitions);

@@ -262,6 +262,7 @@ struct store {
     bool is_claimed;
     _Atomic bool is_draining;
     _Atomic bool is_behind_bucket;
+    _Atomic enum err tier_refusal; /* see store_remote_refusal_set() */
     bool is_closing;
     unsigned drain_pending;
     void (*drain_done)(void *arg);

@@ -21,6 +21,9 @@ static enum err admit(const struct store_log *log, const struct store_append *ap
         return log->refuses;
     if (log->store->is_draining)
         return ERR_CLOSED;
+    enum err refusal = log->tier.state ? atomic_load(&log->store->tier_refusal) : ERR_OK;
+    if (refusal)
+        return refusal;
     /* one that was accepted elsewhere may be larger: it gets a segment of its own */
     uint32_t size_max = append->is_placed ? LOG_SEGMENT_SIZE_MAX : log->config->segment_size_bytes;
     if (append->batch.size > size_max || append->batch.size > LOG_BATCH_SIZE_MAX ||

@@ -33,6 +33,11 @@ bool store_remote_is_behind(const struct store_log *log)
     return atomic_load(&log->store->is_behind_bucket);
 }
 
+void store_remote_refusal_set(struct store *store, enum err err)
+{
+    atomic_store(&store->tier_refusal, err);
+}
+
 enum err store_remote_prepare(struct store_log *log, const struct store_remote_range *range)
 {
     return log->tier.state ? log->store->tier_ops->prepare(log, range) : ERR_UNSUPPORTED;

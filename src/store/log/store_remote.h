@@ -18,6 +18,9 @@ void store_remote_lead_set(struct store_log *log, bool is_leader);
 void store_remote_behind_set(struct store *store, bool is_behind);
 bool store_remote_is_behind(const struct store_log *log);
 
+/* Unless err is ERR_OK, appends to tiered logs fail with it. */
+void store_remote_refusal_set(struct store *store, enum err err);
+
 /* The records [start, end) that a leader reports to be in the bucket. */
 struct store_remote_range {
     int64_t start;

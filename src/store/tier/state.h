@@ -44,6 +44,7 @@ struct tier {
     void (*key_used)(void *arg);
     void *arg;
     bool (*is_halted)(struct core *core, struct diag *out_why);
+    void (*losses)(const struct core *core, const struct store_log_key *key, struct text *out);
     size_t cache_size_max;
     _Atomic size_t cache_size; /* of the blocks of all cores */
     unsigned core_count;
@@ -118,6 +119,7 @@ struct tier_work {
     struct tier_scope scope;
     const struct tier_work_ops *ops;
     size_t charged;
+    struct text losses; /* the scope borrows them */
     struct store_log_key key;
     bool must_map;               /* the scope does not use the mapping yet */
     bool is_patient;             /* see tier_mapping_load() */

@@ -97,8 +97,12 @@ void *tier_work_new(struct tier_log *state, const struct tier_work_ops *ops, siz
         .must_map = tier_state_is_replica(log),
         .has_records = log->end > log->start};
     tier_mapping_dir(&work->scope, &log->key.topic, log->key.partition);
-    bool is_fine = !log_is_offline(log) &&
-                   tier_work_charge(work, size + log->epochs.count * sizeof(*log->epochs.entries));
+    if (work->tier->losses)
+        work->tier->losses(state->home->core, &log->key, &work->losses);
+    work->scope.losses = text_slice(&work->losses);
+    bool is_fine = !log_is_offline(log) && !work->losses.failed &&
+                   tier_work_charge(work, size + work->losses.size +
+                                              log->epochs.count * sizeof(*log->epochs.entries));
     for (uint32_t i = 0; i < log->epochs.count && is_fine; i++)
         is_fine = !epochs_add(&work->scope.epochs, log->epochs.entries[i].epoch,
                               log->epochs.entries[i].start_offset);
@@ -147,6 +151,7 @@ void tier_work_free(struct tier_work *work)
     budget_release(budget_of(work->tier), work->charged);
     epochs_deinit(&work->scope.epochs);
     epochs_deinit(&work->own);
+    text_deinit(&work->losses);
     mapping_free(work->loaded);
     tier_log_unref(work->owner);
     free(work);
@@ -351,6 +356,7 @@ enum err tier_open(const struct tier_options *options, struct tier **out)
     tier->store = store;
     tier->pool = options->pool;
     tier->is_halted = options->is_halted;
+    tier->losses = options->losses;
     tier->is_held = options->is_held;
     tier->trash_ms = options->trash_ms;
     tier->before_ms = options->before_ms;

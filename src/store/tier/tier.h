@@ -28,6 +28,8 @@ struct tier_options {
     void *arg;
     /* Whether replicas must not change the bucket or remove segments now. Any core. May be NULL. */
     bool (*is_halted)(struct core *core, struct diag *out_why);
+    /* Appends the log's accepted losses, as in struct tier_scope. Any core. May be NULL. */
+    void (*losses)(const struct core *core, const struct store_log_key *key, struct text *out);
 };
 
 /* Call before the store has its first log. It makes no request. */
@@ -112,6 +114,7 @@ struct tier_review {
     bool may_be_mapped;
     int64_t expired_ms;      /* retention removes the objects that are older */
     int64_t retention_bytes; /* -1: no limit */
+    struct slice losses;     /* as in struct tier_scope */
     /* out */
     int64_t first;
     int64_t end;

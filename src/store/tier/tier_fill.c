@@ -1,7 +1,7 @@
-// Writes an object with one empty batch for the offsets that were trimmed before they had a copy.
+// Writes an object without records for the offsets that were trimmed before they had a copy.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Readers pass such a batch as they do after a compaction. The object has the stamp of the start,
+// Readers stop there as at damage, but retention passes. The object has the stamp of the start,
 // so exactly the histories that have given up these records name it.
 //
 // A gap can also be an object that is only missing, at which readers must wait. A log is copied in
@@ -10,41 +10,20 @@
 
 #include <inttypes.h>
 
-#include "lib/record/build.h"
 #include "store/tier/state.h"
 
-/* With 0, retention would wait here as if the records had been written during the restore. */
-#define EXPIRED_MS 1
-
-/* Appends the three parts, and sets their sizes. */
+/* Appends the index and the state, and sets their sizes. */
 static bool parts_write(struct tier_object *object, const struct epochs *epochs, struct text *out)
 {
-    const struct batch_header header = {.base_offset = object->base,
-                                        .last_offset_delta =
-                                            (int32_t)(object->end - object->base - 1),
-                                        .leader_epoch = object->epoch};
-    const struct tier_block block = {
-        .base = object->base, .end = object->end, .max_ms = -1, .size = BATCH_HEADER_SIZE};
-    struct text index = {0}, state = {0};
-    struct codec_output batch;
-    codec_output_init(&batch, BATCH_HEADER_SIZE);
-    tier_object_index_add(&index, &block);
-    tier_object_index_end(&index, NULL, 0);
+    struct text state = {0};
+    tier_object_index_end(out, NULL, 0);
     tier_object_state_write(&state, epochs, SLICE_NULL);
-    bool is_built = build_empty(&header, &batch) == ERR_OK && !index.failed && !state.failed;
-    if (is_built) {
-        DCHECK(tier_object_block_check(&block, slice_make(batch.data, batch.size)));
-        text_add(out, slice_make(batch.data, batch.size));
-        text_add(out, text_slice(&index));
-        text_add(out, text_slice(&state));
-    }
-    object->data_size = block.size;
-    object->index_size = (uint32_t)index.size;
+    object->index_size = (uint32_t)out->size;
     object->state_size = (uint32_t)state.size;
-    codec_output_deinit(&batch);
-    text_deinit(&index);
+    text_add(out, text_slice(&state));
+    bool is_built = !state.failed && !out->failed;
     text_deinit(&state);
-    return is_built && !out->failed;
+    return is_built;
 }
 
 static bool frames_write(const struct tier_key *master, const char *name, struct slice plain,
@@ -83,7 +62,7 @@ static enum err object_put(const struct tier *tier, const struct tier_scope *sco
     if (!err)
         log_warn(tier->store->logger, "bucket",
                  "the trimmed offsets %" PRId64 " to %" PRId64 " have no copy, so their records "
-                 "are lost; readers skip them because of the object %s",
+                 "are lost; readers stop at the object %s until leat topic accept-loss skips them",
                  object.base, object.end - 1, name.text);
     text_deinit(&plain);
     text_deinit(&sealed);
@@ -124,7 +103,7 @@ static enum err gap_fill(const struct tier *tier, const struct tier_walk *gap,
     lost_end = MIN(lost_end, MIN(gap->gap_end, cancelled.offset));
     for (int64_t base = gap->cursor; !err && base < lost_end;) {
         struct tier_object object = {.base = base,
-                                     .max_ms = EXPIRED_MS,
+                                     .max_ms = TIER_WALK_EXPIRED_MS,
                                      .stamp = cancelled.stamp,
                                      .epoch = epochs_at(&scope->epochs, base),
                                      .key_id = scope->keys->key.id};

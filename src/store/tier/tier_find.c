@@ -55,6 +55,11 @@ static enum err batch_search(struct search *search, const struct tier_piece *pie
     return err == ERR_NO_MEMORY ? err : ERR_OK; /* as on the disk, other batches are skipped */
 }
 
+static bool is_lost(const struct search *search, enum err err, int64_t first, int64_t next)
+{
+    return err == ERR_CORRUPT && tier_walk_loss_end(search->scope, first) >= next;
+}
+
 static enum err block_search(struct search *search, const struct tier_piece *piece,
                              const struct tier_block *block)
 {
@@ -62,6 +67,8 @@ static enum err block_search(struct search *search, const struct tier_piece *pie
     if (block->max_ms < search->min_ms || block->end <= piece->first || block->base >= piece->next)
         return ERR_OK;
     enum err err = tier_walk_block(search->scope, &piece->object, block, &search->block);
+    if (is_lost(search, err, MAX(block->base, piece->first), MIN(block->end, piece->next)))
+        return ERR_OK;
     struct slice rest = text_slice(&search->block);
     while (!err && !is_over(search) && batch_header_read(rest, &header) == ERR_OK) {
         err = batch_search(search, piece, slice_make(rest.data, header.size), &header);
@@ -78,9 +85,12 @@ static enum err piece_search(void *arg, const struct tier_piece *piece)
     if (piece->object.max_ms < search->min_ms || piece->object.data_size == 0)
         return ERR_OK;
     enum err err = tier_walk_index(search->scope, &piece->object, &search->index, &index);
+    if (is_lost(search, err, piece->first, piece->next))
+        return ERR_OK;
     for (uint32_t i = 0; !err && search->find->want_max && i < index.block_count; i++) {
         struct tier_block block = tier_object_block_at(&index, i);
-        if (block.base >= piece->first && block.end <= piece->next)
+        if (block.base >= piece->first && block.end <= piece->next &&
+            tier_walk_loss_end(search->scope, block.base) == block.base)
             search->min_ms = MAX(search->min_ms, block.max_ms);
     }
     for (uint32_t i = 0; !err && !is_over(search) && i < index.block_count; i++) {
@@ -90,11 +100,12 @@ static enum err piece_search(void *arg, const struct tier_piece *piece)
     return !err && is_over(search) ? TIER_WALK_STOP : err;
 }
 
-/* The timestamp in a name counts only if the whole object belongs to the log. */
+/* The timestamp in a name counts only if the whole object belongs to the log, and can be read. */
 static enum err piece_bound(void *arg, const struct tier_piece *piece)
 {
     struct search *search = arg;
-    if (piece->first == piece->object.base && piece->next == piece->object.end)
+    if (piece->first == piece->object.base && piece->next == piece->object.end &&
+        search->scope->losses.size == 0)
         search->min_ms = MAX(search->min_ms, piece->object.max_ms);
     return ERR_OK;
 }
@@ -106,7 +117,8 @@ enum err tier_find(const struct tier_scope *scope, struct tier_find *find)
                              .cursor = MAX(scope->first, find->offset_min),
                              .to = scope->start,
                              .each = piece_search,
-                             .arg = &search};
+                             .arg = &search,
+                             .passes_losses = true};
     struct tier_walk bound = walk;
     bound.each = piece_bound;
     find->offset = find->seen_ms = -1;
@@ -131,7 +143,7 @@ void tier_find_note(struct tier_log *state, int64_t start)
         return;
     for (uint32_t i = 0; i < log->segments.count && log->segments.items[i]->base < start; i++) {
         const struct segment *segment = log->segments.items[i];
-        if (segment->index_from != 0)
+        if (segment->index_from != 0 || segment->unverified_to > 0)
             return;
         state->newest.ms = MAX(state->newest.ms, segment->index.timestamp_max_ms);
     }

@@ -85,7 +85,8 @@ static enum err entry_run(struct tier_work *work)
                                  .cursor = entry->first,
                                  .to = scope->start,
                                  .each = piece_add,
-                                 .arg = &entry->bytes};
+                                 .arg = &entry->bytes,
+                                 .passes_losses = true};
         enum err err = tier_walk(&walk);
         return err || entry->bytes.size > 0 ? err : tier_walk_gap(&walk);
     }
@@ -121,6 +122,14 @@ static const struct tier_piece *pieces_of(const struct entry *window)
     return (const void *)window->bytes.data;
 }
 
+/* Whether the entry's part of an object is damaged, and its loss is accepted. */
+static bool is_lost(const struct entry *entry)
+{
+    return entry->work.job.err == ERR_CORRUPT &&
+           (entry->kind == KIND_INDEX || entry->kind == KIND_BLOCK) &&
+           tier_walk_loss_end(&entry->work.scope, entry->first) >= entry->next;
+}
+
 static void entry_end(struct tier_work *work)
 {
     struct entry *entry = CONTAINER_OF(work, struct entry, work);
@@ -138,7 +147,7 @@ static void entry_end(struct tier_work *work)
     entry->used_ns = tier_state_now_ns(state);
     budget_release(log_budget(state->log), entry->scratch_size);
     work->charged -= entry->scratch_size;
-    if (work->job.err && !is_deleted) {
+    if (work->job.err && !is_deleted && !is_lost(entry)) {
         tier_log_report(state, TIER_DUTY_READ, work->job.diag.text);
         state->read_failed = entry->first;
     } else if (!work->job.err && entry->kind == KIND_WINDOW) {
@@ -195,12 +204,13 @@ static bool is_expired(const struct entry *entry, uint64_t now_ns)
     return now_ns - entry->used_ns > life_ns;
 }
 
-/* Returns ERR_OK, ERR_AGAIN while the entry is loading, or ERR_LOADING if it has failed. */
+/* Returns ERR_OK, ERR_AGAIN while the entry is loading, or ERR_LOADING if it has failed.
+ * ERR_CORRUPT means that its records are given up. */
 static enum err entry_use(struct entry *entry)
 {
     struct tier_core *home = entry->work.owner->home;
     if (entry->is_loading || entry->work.job.err)
-        return entry->is_loading ? ERR_AGAIN : ERR_LOADING;
+        return entry->is_loading ? ERR_AGAIN : is_lost(entry) ? ERR_CORRUPT : ERR_LOADING;
     entry->used_ns = core_now_ns(home->core);
     list_remove(&entry->use_node);
     list_push_back(&home->entries, &entry->use_node);
@@ -280,7 +290,7 @@ static enum err block_load(struct entry *index, int64_t offset, bool is_ahead, i
 }
 
 /* Starts to load the index of the object with the offset, or the window that names it. Returns
- * ERR_CORRUPT if the records were lost before they were copied. */
+ * ERR_CORRUPT if the records are lost. */
 static enum err index_load(struct tier_log *state, int64_t offset, int64_t *out_next)
 {
     struct entry *window = entry_find(state, KIND_WINDOW, offset);
@@ -320,9 +330,9 @@ static enum err resolve(struct tier_log *state, int64_t offset, bool is_ahead,
     struct entry *index = entry_find(state, KIND_INDEX, offset);
     if (!index)
         return index_load(state, offset, out_next);
-    if (index->object.data_size <= TIER_BLOCK_SIZE)
-        *out_next = index->next;
     enum err err = entry_use(index);
+    if (index->object.data_size <= TIER_BLOCK_SIZE || err == ERR_CORRUPT)
+        *out_next = index->next;
     return err ? err : block_load(index, offset, is_ahead, out_next);
 }
 
@@ -417,6 +427,8 @@ static enum err read_try(struct tier_log *state, struct store_read *read)
     enum err err = resolve(state, read->offset, false, &block, &next);
     if (err == ERR_CORRUPT)
         read->offset_next = next;
+    if (err == ERR_CORRUPT && read->offset <= state->read_failed && state->read_failed < next)
+        tier_log_report(state, TIER_DUTY_READ, NULL);
     const struct tier_reader *reader = reader_find(state, read->offset);
     bool is_sequential = reader || continues_in(block, read->offset);
     if (!err) {

@@ -216,6 +216,8 @@ static enum err last_compare(void *arg, const struct tier_piece *piece)
 {
     struct restore *restore = arg;
     struct batch_header header;
+    if (piece->object.data_size == 0)
+        return ERR_OK;
     enum err err = tier_walk_batch(&restore->work.scope, &piece->object, piece->first, &header);
     restore->is_match =
         !err && header.base_offset == restore->last.base_offset && header.crc == restore->last.crc;

@@ -80,7 +80,8 @@ static enum err piece_expire(void *arg, const struct tier_piece *piece)
 static enum err pieces_review(struct reviewing *r)
 {
     struct tier_review *review = r->review;
-    const struct tier_walk whole = {&r->scope, review->first, review->end, .arg = review};
+    const struct tier_walk whole = {&r->scope, review->first, review->end, .arg = review,
+                                    .passes_losses = true};
     struct tier_walk walk = whole;
     enum err err;
     walk.each = piece_count;
@@ -104,6 +105,7 @@ enum err tier_review(const struct tier *tier, struct s3_client *client, struct t
     if (!err && review->may_be_mapped)
         err = tier_mapping_load(&r.scope, &review->key, false, &mapping);
     r.scope.mapping = &mapping;
+    r.scope.losses = review->losses;
     tier_mapping_dir(&r.scope, &mapping.stored, review->key.partition);
     if (!err)
         err = tier_history_find(&r.scope, &history);

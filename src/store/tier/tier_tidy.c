@@ -99,8 +99,11 @@ static enum err tidy_run(struct tier_work *work)
 {
     struct tidy *tidy = CONTAINER_OF(work, struct tidy, work);
     const struct tier_scope *scope = &work->scope;
-    const struct tier_walk whole = {
-        .scope = scope, .cursor = scope->first, .to = scope->start, .arg = tidy};
+    const struct tier_walk whole = {.scope = scope,
+                                    .cursor = scope->first,
+                                    .to = scope->start,
+                                    .arg = tidy,
+                                    .passes_losses = true};
     struct tier_walk walk = whole;
     enum err err = ERR_OK;
     if (tidy->must_mark)

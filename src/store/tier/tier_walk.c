@@ -8,7 +8,8 @@
 
 #include "store/tier/tier_mapping.h"
 
-#define START_PREFIX "start-"
+#define START_PREFIX  "start-"
+#define ACCEPT_FORMAT "leat topic accept-loss TOPIC %" PRId64 "-%" PRId64 " -p PARTITION"
 
 /* --- listings --------------------------------------------------------------------------------- */
 
@@ -106,6 +107,7 @@ static enum err piece_take(void *arg, const struct tier_piece *whole)
         return ERR_OK;
     }
     enum err err = walk->each ? walk->each(walk->arg, &piece) : ERR_OK;
+    walk->is_stopped = err != ERR_OK;
     if (err)
         return err;
     walk->cursor = piece.next;
@@ -116,14 +118,44 @@ static enum err piece_take(void *arg, const struct tier_piece *whole)
     return walk->is_repeated || walk->cursor == walk->to ? TIER_WALK_STOP : ERR_OK;
 }
 
+int64_t tier_walk_loss_end(const struct tier_scope *scope, int64_t offset)
+{
+    int64_t span[2];
+    for (size_t at = 0; at < scope->losses.size; at += sizeof(span)) {
+        memcpy(span, scope->losses.data + at, sizeof(span));
+        if (span[0] <= offset && offset < span[1])
+            return span[1];
+    }
+    return offset;
+}
+
+/* An object that is put back is read again, because only the offsets without one are passed. */
+static enum err gap_pass(struct tier_walk *walk)
+{
+    int64_t next = MIN(tier_walk_loss_end(walk->scope, walk->cursor), walk->gap_end);
+    const struct tier_piece piece = {
+        .object = {.base = walk->cursor, .end = next, .max_ms = TIER_WALK_EXPIRED_MS},
+        .first = walk->cursor,
+        .next = next};
+    if (next <= walk->cursor)
+        return ERR_OK;
+    enum err err = walk->each ? walk->each(walk->arg, &piece) : ERR_OK;
+    if (!err)
+        walk->cursor = next;
+    walk->is_repeated = !err;
+    return err == TIER_WALK_STOP ? ERR_OK : err;
+}
+
 enum err tier_walk(struct tier_walk *walk)
 {
     enum err err = ERR_OK;
     walk->is_repeated = true;
     while (!err && walk->is_repeated && walk->cursor < walk->to) {
-        walk->is_repeated = walk->has_other_key = false;
+        walk->is_repeated = walk->is_stopped = walk->has_other_key = false;
         walk->gap_end = walk->to;
         err = tier_walk_objects(walk->scope, walk->cursor, piece_take, walk);
+        if (!err && walk->passes_losses && !walk->is_repeated && !walk->is_stopped)
+            err = gap_pass(walk);
     }
     return err;
 }
@@ -142,9 +174,8 @@ enum err tier_walk_gap(const struct tier_walk *walk)
     else
         diag_set(walk->scope->diag,
                  "the bucket has no complete object for the offsets %" PRId64 " to %" PRId64
-                 "; put it back, or trim the partition, which discards all records before offset "
-                 "%" PRId64,
-                 walk->cursor, walk->gap_end - 1, walk->gap_end);
+                 "; put it back, or skip them with: " ACCEPT_FORMAT,
+                 walk->cursor, walk->gap_end - 1, walk->cursor, walk->gap_end - 1);
     return ERR_NOT_FOUND;
 }
 
@@ -191,18 +222,24 @@ static enum err part_read(const struct tier_scope *scope, const struct tier_obje
 
 /* Returns whether to read a part again, because it may have been damaged in transit. */
 static bool is_repeated(const struct tier_scope *scope, const struct tier_object *object,
-                        enum err err, unsigned *attempts)
+                        const struct tier_block *block, enum err err, unsigned *attempts)
 {
     if (err != ERR_CORRUPT)
         return false;
     if (++*attempts < 2)
         return true;
-    /* A log that is about to continue after the bucket is not served, so it cannot be trimmed. */
-    diag_set(scope->diag, "the object %s is damaged; replace it, or %s",
-             tier_object_name(scope->dir, object).text,
-             scope->needs_all
-                 ? "move it out of the bucket, which gives up its records"
-                 : "trim the partition, which discards its records and all older ones");
+    const struct tier_name name = tier_object_name(scope->dir, object);
+    /* A log that is about to continue after the bucket needs the object's state. */
+    if (scope->needs_all)
+        diag_set(scope->diag,
+                 "the object %s is damaged; replace it, or move it out of the bucket, which gives "
+                 "up its records",
+                 name.text);
+    else
+        diag_set(scope->diag,
+                 "the object %s is damaged; replace it, or skip the damage with: " ACCEPT_FORMAT,
+                 name.text, block ? block->base : object->base,
+                 (block ? block->end : object->end) - 1);
     return false;
 }
 
@@ -215,7 +252,7 @@ enum err tier_walk_index(const struct tier_scope *scope, const struct tier_objec
         err = part_read(scope, object, object->data_size, object->index_size, out);
         if (!err && !tier_object_index_parse(object, text_slice(out), out_index))
             err = ERR_CORRUPT;
-    } while (is_repeated(scope, object, err, &attempts));
+    } while (is_repeated(scope, object, NULL, err, &attempts));
     return err;
 }
 
@@ -239,7 +276,7 @@ enum err tier_walk_block(const struct tier_scope *scope, const struct tier_objec
         err = part_read(scope, object, block->position, block->size, out);
         if (!err && !tier_object_block_check(block, text_slice(out)))
             err = ERR_CORRUPT;
-    } while (is_repeated(scope, object, err, &attempts));
+    } while (is_repeated(scope, object, block, err, &attempts));
     if (!err && object->epoch >= 0)
         epoch_stamp(out, MAX(object->epoch - tier_mapping_shift(scope), 0));
     return err;
@@ -275,7 +312,7 @@ enum err tier_walk_state(const struct tier_scope *scope, const struct tier_objec
                         object->state_size, &bytes);
         if (!err)
             err = tier_object_state_parse(text_slice(&bytes), out_epochs, &producers);
-    } while (is_repeated(scope, object, err, &attempts));
+    } while (is_repeated(scope, object, NULL, err, &attempts));
     if (!err && out_producers) {
         text_add(out_producers, producers);
         err = out_producers->failed ? ERR_NO_MEMORY : ERR_OK;

@@ -10,6 +10,9 @@
 /* Returned by a callback to end a listing without an error. */
 #define TIER_WALK_STOP ERR_CLOSED
 
+/* The time of offsets without records. With 0, retention would take them for new. */
+#define TIER_WALK_EXPIRED_MS 1
+
 struct tier_mapping;
 
 /* A copy of a log's state, for one job. */
@@ -20,6 +23,7 @@ struct tier_scope {
     int64_t first;                      /* the start of the whole log */
     int64_t start;                      /* the local start */
     int64_t end;                        /* of the committed records */
+    struct slice losses; /* the first and the next offset, as int64_t, of each accepted loss */
     struct tier_keys *keys;
     struct tier_ledger *ledger; /* listings omit the objects that it does not name */
     bool needs_all;             /* they fail at an unknown object instead */
@@ -47,16 +51,20 @@ struct tier_walk {
     int64_t to;
     enum err (*each)(void *arg, const struct tier_piece *piece); /* may be NULL */
     void *arg;
+    bool passes_losses; /* a gap whose loss is accepted counts as a piece without data */
     /* out, if the walk has ended at a gap */
     int64_t gap_end;
     bool has_other_key; /* an object has the cursor's offset, but cannot be decrypted */
     /* private */
     bool is_repeated;
+    bool is_stopped;
 };
 /* Calls each for adjacent pieces until `to` or a gap. It returns ERR_OK at a gap too. */
 NODISCARD enum err tier_walk(struct tier_walk *walk);
 /* Describes the gap at which the walk has ended, and returns ERR_NOT_FOUND. */
 NODISCARD enum err tier_walk_gap(const struct tier_walk *walk);
+/* Returns the end of the accepted loss that has the offset, or the offset if there is none. */
+int64_t tier_walk_loss_end(const struct tier_scope *scope, int64_t offset);
 /* Sets the offsets that the log has in the epoch; both are equal if there are none. */
 void tier_walk_epoch(const struct epochs *epochs, int32_t epoch, int64_t *out_first,
                      int64_t *out_next);

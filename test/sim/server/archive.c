@@ -146,11 +146,16 @@ static void accepted(void *arg, const void *message, const char *why)
 static void loss_accept(struct archive *archive, int64_t next)
 {
     struct site *site = &archive->client.sim->site;
-    REQUIRE(&site->world, archive->log.sole_id && site->fault_counts[FAULT_FLIP] > 0,
-            "%s stops at damage before offset %" PRId64, archive->client.name, next);
+    bool is_flipped = archive->log.sole_id && site->fault_counts[FAULT_FLIP] > 0;
+    bool is_uncopied = archive->has_undone_trim;
+    for (int64_t offset = archive->cursor; offset < next; offset++)
+        is_uncopied &= !archive->log.ids[offset];
+    REQUIRE(&site->world, is_flipped || is_uncopied, "%s stops at damage before offset %" PRId64,
+            archive->client.name, next);
     TRACE(&archive->client.sim->clients, "%s accepts a loss up to %" PRId64, archive->client.name,
           next);
-    archive->accepted_next = MAX(archive->accepted_next, next);
+    if (is_flipped)
+        archive->accepted_next = MAX(archive->accepted_next, next);
     struct kafka_delete_records_request_topic *topic =
         NEW(struct kafka_delete_records_request_topic, slice_text(archive->log.name),
             NEW(struct kafka_delete_records_request_partition, 0, -2, archive->cursor, next), 1);

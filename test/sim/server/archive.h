@@ -12,6 +12,7 @@ struct archive {
     int64_t accepted_next; /* the end of the last loss whose acceptance was requested */
     int64_t trimmed;       /* the highest start that was ever requested */
     int64_t trusted_end;   /* nothing is demanded of the records from here on */
+    bool has_undone_trim;  /* readers stop at the records that had no copy */
     bool may_trim;
     bool may_delete;
     bool is_doomed; /* its deletion was requested */

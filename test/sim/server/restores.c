@@ -230,6 +230,7 @@ static void deletion_undo(struct sim *sim)
             archive.log.ids[offset] = 0;
             lost_count++;
         }
+    archive.has_undone_trim = true;
     SOMETIMES("bucket: an undone trim has lost records without a copy", lost_count > 0);
     SOMETIMES("bucket: a cluster undoes a deletion", sim->hub_count > 1);
     restore(sim, sim_hub(sim));

@@ -133,11 +133,13 @@ static void copy_run(struct sim *sim, struct archive *archive)
     cluster_start(sim);
     for (unsigned ms = 0; ms < START_MS && sim_whole_lack(sim, NULL); ms += 100)
         sim_run_for(sim, 100);
-    /* A leader without records on its disk waits for the release. */
-    if (sim->hub_count == 1 || !sim_whole_lack(sim, NULL)) {
+    /* A standalone server, and a leader without records on its disk, wait for the release. */
+    if (sim->hub_count == 1) {
+        sim_run_for(sim, TIERING_MS);
+    } else if (!sim_whole_lack(sim, NULL)) {
         archive_write(sim, archive);
         archive_read(sim, archive);
-        SOMETIMES("bucket: an overtaken cluster accepts records", sim->hub_count > 1);
+        SOMETIMES("bucket: an overtaken cluster accepts records", true);
     }
     REQUIRE(&sim->site.world, bucket_ledger_count() == count, "%s",
             "an overtaken server writes to the bucket");
