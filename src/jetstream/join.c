@@ -594,11 +594,7 @@ bool jetstream_join_hold(struct jetstream_stream *stream)
         memcpy(&join->target, target.data, target.size);
         later(join, 0, resolve);
     }
-    stream->stage = JETSTREAM_STAGE_BROKEN;
-    stream->failure = ERR_MOVED;
-    jetstream_publish_resume(stream);
-    jetstream_dispatcher_resume(stream);
-    jetstream_lifecycle_load_next(js);
+    jetstream_lifecycle_withhold(stream, ERR_MOVED);
     return true;
 }
 
