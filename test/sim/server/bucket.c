@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "lib/base/slice_prefix.h"
+#include "ops/bucket/bucket.h"
 #include "sim/server/archive.h"
 #include "sim/server/s3_model.h"
 #include "sim/server/sql_client.h"
@@ -18,6 +19,7 @@
 #define IDLE_MS            3000
 #define IDLE_REQUEST_COUNT 6
 #define MARKERS_MAX        4096
+#define BLIND_MS           2500
 #define TWIN_FIRST_ID      5000000
 
 static struct sim *sim;
@@ -212,11 +214,22 @@ static void restore_notice(void)
     restored_start();
 }
 
+/* A server that starts overtaken accepts no records until it is released. */
+static void refusal_notice(void)
+{
+    static struct text warning;
+    text_clear(&warning);
+    if (twin && twin->server && twin->server->bucket)
+        bucket_report_warning(twin->server->bucket, &warning);
+    must_release |= warning.size > 0 && strstr(warning.data, "accept no writes");
+}
+
 /* No node returns from a loss within this period. */
 static void watch(struct core *core, struct core_timer *unused)
 {
     losses_notice();
     restore_notice();
+    refusal_notice();
     sim_wake_in(sim, &timer, 50);
 }
 
@@ -254,11 +267,20 @@ static void tiering_configure(struct log *log)
         text_add_text(&log->extra, "local.retention.bytes=1\n");
 }
 
+/* The original must keep writing beside the twin, and does so only if its start misses the bucket.
+ */
+static void start_blind(struct server_settings *unused)
+{
+    uint64_t until_ns = sim->site.world.now_ns + BLIND_MS * MS;
+    s3_model_fault(&s3, S3_OUTAGE, MAX(until_ns, s3.until_ns[S3_OUTAGE]));
+}
+
 /* The twin has the original's node id, as a server from a backup must. */
 static void twin_add(void)
 {
     struct site *site = &sim->site;
     twin = &site->members[++site->count];
+    site->members[1].settings_adjust = start_blind;
     member_init(twin, &site->world, site->count, 0);
     os_fake_os(twin->host.fake)->ops = os_fake_os(sim->clients.fake)->ops;
     text_add_text(&twin->properties, "node.id=1\n");
