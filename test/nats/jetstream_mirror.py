@@ -410,6 +410,7 @@ class Sources(CopyCase):
                 (10144, {"sources": [{**source, "filter_subject": "a",
                                       "subject_transforms": [transform]}]}),
                 (10145, {"sources": [{**source, "subject_transforms": [{"src": "a..b"}]}]}),
+                (10145, {"sources": [{**source, "filter_subject": "a..b"}]}),
                 (10146, {"sources": [{**source, "subject_transforms": [
                     {"src": "a.*", "dest": "$2"}]}]}),
                 (10147, {"sources": [{**source, "subject_transforms": [transform, transform]}]}),

@@ -133,6 +133,9 @@ static bool are_disjoint(const struct jetstream_source_config *origin, const str
 static bool check_mappings(const struct jetstream_source_config *origin,
                            const struct errors *errors, struct jetstream_api_error *api_error)
 {
+    const struct jetstream_transform filter = {.source = origin->filter};
+    if (!jetstream_stream_config_check_mapping(&filter, errors->filter, errors->target, api_error))
+        return false;
     for (size_t i = 0; i < origin->mapping_count; i++) {
         const struct jetstream_transform *mapping = &origin->mappings[i];
         if (!jetstream_stream_config_check_mapping(mapping, errors->filter, errors->target,

@@ -140,6 +140,8 @@ static const struct {
      "10150 mirror with multiple subject transforms cannot also have a single subject filter"},
     {"{\"name\":\"S\",\"mirror\":{\"name\":\"O\",\"subject_transforms\":[{\"src\":\"a..b\"}]}}",
      "10151 mirror transform source: invalid subject a..b"},
+    {"{\"name\":\"S\",\"mirror\":{\"name\":\"O\",\"filter_subject\":\"a..b\"}}",
+     "10151 mirror transform source: invalid subject a..b"},
     {"{\"name\":\"S\",\"mirror\":{\"name\":\"O\",\"subject_transforms\":[{\"src\":\"a.*\",\"dest\":"
      "\"$2\"}]}}",
      "10154 mirror transform: invalid mapping destination: wildcard index out of range in $2: [2]"},
