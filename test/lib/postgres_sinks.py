@@ -47,6 +47,9 @@ class Relay(socketserver.BaseRequestHandler):
             if fate == "passes":
                 if not proxy.hangs:
                     database.sendall(data)
+                if b"FROM STDIN" in data and proxy.loses_copy:
+                    proxy.loses_copy = False
+                    proxy.has_ended.wait()
                 continue
             proxy.fates.append(fate)
             self.is_muted = True
@@ -71,11 +74,13 @@ class Proxy(socketserver.ThreadingTCPServer):
     def __init__(self, target):
         super().__init__(("127.0.0.1", leatd.free_port()), Relay)
         self.target, self.has_successor = target, threading.Event()
+        self.has_ended = threading.Event()
         self.reset()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def reset(self):
         self.fate, self.fates, self.hangs = lambda: "passes", [], False
+        self.loses_copy = False  # The next COPY gets no data, and its connection stays open.
 
 
 def secure(admin, folder):
@@ -108,6 +113,7 @@ class PostgresCase(sinks.SinkCase):
         cls.proxy = Proxy(port)
         cls.addClassCleanup(cls.proxy.server_close)
         cls.addClassCleanup(cls.proxy.shutdown)
+        cls.addClassCleanup(cls.proxy.has_ended.set)
         (folder / "password").write_text(f"{PASSWORD}\n")
         (folder / "pgpass").write_text(f"*:*:*:*:{PASSWORD}\n")
         (folder / "pgpass").chmod(0o600)

@@ -248,6 +248,13 @@ class FaultsTest(postgres_sinks.PostgresCase):
         self.await_table((n,) for n in range(9))
         self.await_status(state="running", lag=0, reason=None)
 
+    def test_a_connection_that_breaks_silently_in_a_copy_keeps_no_lock(self):
+        self.create("n int", "SELECT n FROM INPUT", endpoint="hasty")
+        self.proxy.loses_copy = True
+        self.put([0])
+        self.await_table([(0,)])
+        self.assertFalse(self.proxy.loses_copy)
+
     def test_a_blocked_transaction_delays_no_pause(self):
         self.put([0])
         self.create("n int", "SELECT n FROM INPUT")

@@ -24,10 +24,19 @@
 #define PROGRESS_CREATE_SQL                                                                        \
     "CREATE TABLE IF NOT EXISTS %s"                                                                \
     " (sink text PRIMARY KEY, batch bigint NOT NULL, refused json NOT NULL)"
-/* A row that the statement has inserted has no xmax. */
+/* A row that the statement has inserted has no xmax. The end of the sink's name, its id, marks the
+ * backend for the rest of the transaction. */
+#define MARK_SQL "'leat ' || right($1, 22)"
 #define PROGRESS_LOCK_SQL                                                                          \
     "INSERT INTO %s AS p (sink, batch, refused) VALUES ($1, 0, '[]') ON CONFLICT (sink)"           \
-    " DO UPDATE SET batch = p.batch RETURNING batch, refused, xmax = 0"
+    " DO UPDATE SET batch = p.batch RETURNING batch, refused, xmax = 0,"                           \
+    " set_config('application_name', " MARK_SQL ", true)"
+/* No time limit interrupts a backend that waits for its client within a statement, as in a COPY. If
+ * the connection has silently broken there, that backend would keep the lock for hours. */
+#define STALE_END_SQL                                                                              \
+    "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = " MARK_SQL    \
+    " AND usename = current_user AND wait_event_type = 'Client'"                                   \
+    " AND query_start < now() - interval '%u milliseconds'"
 #define PROGRESS_STORE_SQL "UPDATE %s SET batch = $2, refused = $3 WHERE sink = $1"
 #define COPY_PIECE_ROWS    512
 /* A statement takes more rows while it needs less than a small part of the time limit. */
@@ -43,6 +52,7 @@ struct session {
     struct database_table_statement statement;
     struct text entries; /* of the progress */
     size_t statement_rows;
+    bool has_timed_out; /* the last transaction */
     bool is_in_transaction;
     bool has_savepoint;
 };
@@ -75,6 +85,7 @@ static enum err text_run(struct session *session, const char *sql, struct diag *
 /* Ends the transaction after any error. Only a write may blame a row. */
 static enum err session_fail(struct session *session, enum err err)
 {
+    session->has_timed_out = err == ERR_TIMEOUT;
     database_link_disconnect(&session->link);
     database_table_statement_deinit(&session->statement);
     return database_is_refusal(err) ? ERR_AGAIN : err;
@@ -85,6 +96,12 @@ static enum err transaction_begin(struct session *session, struct diag *diag)
     const struct endpoint *endpoint = session->target->endpoint;
     enum err err =
         session->link.conn ? ERR_OK : database_link_connect(&session->link, endpoint, diag);
+    if (!err && session->has_timed_out) {
+        session->has_timed_out = false;
+        text_add_format(sql_begin(session), STALE_END_SQL, endpoint->timeout_ms);
+        err = sql_run(session, &session->target->sink, 1, diag);
+        err = session->link.conn ? ERR_OK : err; /* the user may lack the right */
+    }
     text_add_format(sql_begin(session), BEGIN_SQL, endpoint->timeout_ms, endpoint->timeout_ms);
     return err ? err : sql_run(session, NULL, 0, diag);
 }
