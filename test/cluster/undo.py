@@ -54,6 +54,14 @@ class UndoTest(tiering.Case):
         self.quorum.place = lambda count, _: [[1, 2]] * count
         self.recover("1 topic from the bucket, with 0 missing", "--before", LONG_AGO)
         self.assertIn(f"--topic {successor}", "".join(self.members[3].lines))
+        self.lead(1)
+        address = f"127.0.0.1:{self.members[1].port}"
+        advice = f"accept-loss orders {copied}-{trimmed - 1} -p 0"
+        self.until(lambda: advice in command.run(
+            address, "sql", "SELECT _offset FROM orders", "--http",
+            f"127.0.0.1:{self.members[1].http_port}").err)
+        done = command.run(address, "topic", *advice.split(), "--yes")
+        self.assertEqual(done.code, command.OK, done.err)
         for number in 1, 2:
             self.lead(number)
             rows = self.leat(number, "sql", "SELECT _offset AS n FROM orders")
