@@ -180,13 +180,18 @@ void jetstream_unanswered_add(struct jetstream_address *address,
     const struct bus_message *message = &item->message;
     uint64_t now_ns = core_now_ns(address->core);
     struct request *request = map_get(&unanswered->by_reply, message->reply);
-    if (request && request->leader != item->to)
-        request->is_lost = request->is_pull; /* the client still counts on its earlier pulls */
+    /* The earlier requests with this reply subject need a response too. Pulls are reported as lost
+     * at once, and others when their node has had its time to respond. */
+    bool is_moved = request && request->leader != item->to;
+    bool awaits_former =
+        is_moved && !request->is_pull && uuid_equal(&request->topic_id, &item->frame.topic_id);
+    if (is_moved)
+        request->is_lost |= request->is_pull;
     request = request ? request : request_new(address, message);
     if (!request || request->account != message->account)
         return;
     request->topic_id = item->frame.topic_id;
-    request->leader = item->to;
+    request->leader = awaits_former ? request->leader : item->to;
     request->kind = item->frame.kind;
     request->is_pull = is_pull(item);
     request->count++;

@@ -7,6 +7,7 @@
 #define WINDOW    4
 #define REPEAT_MS 2000
 #define PULL_MS   1000
+#define OUTAGE_MS 6000
 
 struct publisher {
     struct nats_peer client;
@@ -16,6 +17,9 @@ struct publisher {
         uint32_t id; /* 0: free */
         uint64_t due_ns;
     } pending[WINDOW];
+    struct publisher *next;
+    uint64_t counted_connection; /* whose publishes and responses are counted; 0: none */
+    int64_t unanswered_count;
 };
 
 struct puller {
@@ -25,6 +29,9 @@ struct puller {
     uint64_t pull_ns;
 };
 
+static struct publisher *publishers;
+static bool are_resting;
+
 /* --- publishers ------------------------------------------------------------------------------- */
 
 static bool publisher_act(struct peer *peer)
@@ -32,7 +39,7 @@ static bool publisher_act(struct peer *peer)
     struct publisher *publisher = CONTAINER_OF(peer, struct publisher, client.peer);
     struct writer *writer = &publisher->writer;
     struct sim *sim = peer->sim;
-    for (unsigned i = 0; i < WINDOW; i++) {
+    for (unsigned i = 0; i < WINDOW && !are_resting; i++) {
         uint32_t *id = &publisher->pending[i].id;
         if (*id && publisher->pending[i].due_ns > sim_now_ns(sim))
             continue;
@@ -46,6 +53,7 @@ static bool publisher_act(struct peer *peer)
         if (!*id)
             *id = ledger_new(&sim->ledger, writer);
         publisher->pending[i].due_ns = sim_now_ns(sim) + REPEAT_MS * MS;
+        publisher->unanswered_count++;
         nats_peer_send(
             &publisher->client,
             (struct nats_outgoing){FORMAT("%s.%s", writer->log->name, writer->name), *id,
@@ -60,10 +68,11 @@ static void publisher_receive(struct nats_peer *client, const struct nats_receiv
     struct publisher *publisher = CONTAINER_OF(client, struct publisher, client);
     struct sim *sim = client->peer.sim;
     int64_t seq = (int64_t)number_in(json_member(message->data, "seq"));
+    publisher->unanswered_count--;
     if (seq == 0 || json_member(message->data, "error").size > 0) {
         TRACE(&sim->clients, "%s gets %d %.*s for #%u", client->peer.name, message->status,
               (int)message->data.size, (const char *)message->data.data, (unsigned)message->token);
-        if (peer_gives_up(&client->peer, 8))
+        if (!client->peer.stays && peer_gives_up(&client->peer, 8))
             peer_leave(&client->peer, false);
         return;
     }
@@ -89,6 +98,59 @@ void jetstream_publisher_start(struct sim *sim, struct log *log, struct member *
     publisher->client = (struct nats_peer){.peer = {.act = publisher_act, .only = only},
                                            .receive = publisher_receive};
     nats_peer_start(&publisher->client, sim, publisher->writer.name);
+    if (only || !log->is_stream)
+        return;
+    publisher->next = publishers;
+    publishers = publisher;
+}
+
+/* --- responses after the failure of a leader -------------------------------------------------- */
+
+static const char *response_lack(struct sim *sim, void *failed)
+{
+    static char text[512];
+    for (const struct publisher *each = publishers; each; each = each->next)
+        if (each->client.peer.member != failed && each->client.peer.conn &&
+            each->client.connection_count == each->counted_connection && each->unanswered_count > 0)
+            return format_into(text, "%s never gets a response to a publish", each->writer.name);
+    return NULL;
+}
+
+/* Each publish through another node gets a PubAck, an error or status 503. A node with little
+ * memory may fail to remember it. */
+static void interlude(struct sim *sim)
+{
+    static const enum fault kinds[] = {FAULT_KILL, FAULT_KILL,   FAULT_POWER,
+                                       FAULT_STOP, FAULT_FREEZE, FAULT_ISOLATE};
+    if (!publishers || sim->site.cluster_count == 0 || sim->is_short_of_memory ||
+        sizes_is_reduced("jetstream/address: tracked requests") || sim_dice(sim, 2))
+        return;
+    const struct controller *c = &sim->site.controller;
+    int32_t at = partition_named(c, slice_text(publishers->writer.log->name), 0);
+    for (struct publisher *each = publishers; each; each = each->next) {
+        peer_leave(&each->client.peer, true);
+        each->client.peer.stays = true;
+        each->client.peer.more_patience_ms = UINT64_C(2) * PATIENCE_MS;
+        each->counted_connection = each->client.connection_count + 1;
+        each->unanswered_count = 0;
+    }
+    sim->awaited_since = UINT64_MAX;
+    sim->hurry_until_ns = sim_now_ns(sim) + UINT64_C(4) * HURRY_MS * MS;
+    sim_run_for(sim, UINT64_C(3) * HURRY_MS);
+    int32_t leader = at < 0 ? 0 : c->partitions[at].leader;
+    struct member *failed = leader > 0 ? &sim->site.members[leader] : sim_hub(sim);
+    enum fault kind = kinds[sim_dice(sim, COUNT_OF(kinds))];
+    TRACE(&failed->host, "fault while responses are counted: %s", fault_names[kind]);
+    CHECK(fault_begin(&sim->site, failed->id, kind, UINT64_MAX));
+    sim_run_for(sim, OUTAGE_MS);
+    are_resting = true;
+    sim_await(sim, response_lack, failed);
+    are_resting = false;
+    for (struct publisher *each = publishers; each; each = each->next) {
+        peer_leave(&each->client.peer, true);
+        each->client.peer.stays = false;
+        each->client.peer.more_patience_ms = 0;
+    }
 }
 
 /* --- consumers -------------------------------------------------------------------------------- */
@@ -175,4 +237,5 @@ static void start(struct sim *sim)
         nats_peer_start(&listener, sim, "listener");
 }
 
-const struct workload jetstream_workload = {"jetstream", 100, .start = start};
+const struct workload jetstream_workload = {"jetstream", 100, .start = start,
+                                            .interlude = interlude};
