@@ -317,13 +317,15 @@ static unsigned open_files_raise(void)
 }
 
 /* malloc() gives each thread its own heap, which keeps about as much as the thread has ever used at
- * once. A small server cannot afford the sum of these. Its one heap keeps the memory for the next
- * step of a query, but not a rare large block such as the keys of a compaction. */
+ * once. A small server cannot afford the sum of these. The heap of a very small one keeps the
+ * memory for the next step of a query, but not a rare large block such as the keys of a compaction.
+ */
 static void heaps_limit(const struct server_settings *settings)
 {
+    if (settings->memory_bytes < 2 * SERVER_SMALL_MEMORY_SIZE)
+        (void)mallopt(M_ARENA_MAX, 1);
     if (settings->memory_bytes >= SERVER_SMALL_MEMORY_SIZE)
         return;
-    (void)mallopt(M_ARENA_MAX, 1);
     (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_SIZE_MAX);
     (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_SIZE_MAX);
 }

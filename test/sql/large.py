@@ -1,14 +1,18 @@
 """Continuous queries whose state, history or tables exceed memory. LEAT_LARGE=1: the full size."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
 import hashlib
 import operator
 import os
+import socket
+import threading
 import unittest
 
 import confluent_kafka
 import continuous
 
 from lib import case
+from lib import nats
 
 IS_LARGE = bool(os.environ.get("LEAT_LARGE"))
 MEMORY_BYTES = 64 << 20
@@ -27,7 +31,7 @@ class LargeCase(continuous.ContinuousCase):
                 producer.flush(continuous.TIMEOUT_S)
         self.assertEqual(producer.flush(continuous.TIMEOUT_S), 0)
 
-    def finish(self, name, records_out):
+    def finish(self, name, records_out, memory_factor=1):
         """Waits for as long as the query makes progress, and returns its row."""
         progress = operator.itemgetter("records_out", "lag")
         row = self.status(name)
@@ -36,8 +40,13 @@ class LargeCase(continuous.ContinuousCase):
                             continuous.TIMEOUT_S, 0.1, what=row)
             row = self.status(name)
         if case.SLOWER == 1:  # Sanitizers need memory of their own.
-            self.assertLess(self.server.rss_peak_bytes(), MEMORY_BYTES)
+            self.assertLess(self.server.rss_peak_bytes(), MEMORY_BYTES * memory_factor)
         return row
+
+
+def many_select(number):
+    return ("ts FROM tiny WHERE ts > 0" if number % 8 else
+            "window_start, count(*) AS n FROM TUMBLE(tiny, ts, 1) GROUP BY 1")
 
 
 class ManyTest(LargeCase):
@@ -47,10 +56,57 @@ class ManyTest(LargeCase):
         self.rows("CREATE SOURCE tiny (ts INTEGER, WATERMARK FOR ts AS ts - 0)")
         self.load("tiny", ((0, None, f'{{"ts":{ts}}}') for ts in range(count + 1)))
         for number in range(views):
-            select = ("ts FROM tiny WHERE ts > 0" if number % 8 else
-                      "window_start, count(*) AS n FROM TUMBLE(tiny, ts, 1) GROUP BY 1")
-            self.rows(f"CREATE MATERIALIZED VIEW v{number} AS SELECT {select}")
+            self.rows(f"CREATE MATERIALIZED VIEW v{number} AS SELECT {many_select(number)}")
             self.finish(f"v{number}", count)
+
+
+class CrowdTest(LargeCase):
+    nats = True
+
+    def subscriber(self, number):
+        """Returns the socket of a subscriber, of which the caller reads a little at a time."""
+        client = self.enterContext(nats.Client(self.server.nats_port, continuous.TIMEOUT_S))
+        client.send(b"SUB crowd.%d 1\r\n" % number)
+        client.flush()
+        client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        client.socket.setblocking(False)
+        return client.socket
+
+    def crowd(self, is_over, closed):
+        """Floods ten slow subscribers, and replaces each that the server disconnects."""
+        block = b"".join(b"PUB crowd.%d 1000\r\n%s\r\n" % (number, bytes(1000))
+                         for number in range(10)) * 50
+        subscribers = [self.subscriber(number) for number in range(10)]
+        with nats.Client(self.server.nats_port, continuous.TIMEOUT_S) as publisher:
+            while not is_over.wait(0.01):
+                publisher.send(block)
+                for number, subscriber in enumerate(subscribers):
+                    with contextlib.suppress(BlockingIOError):
+                        with contextlib.suppress(ConnectionError):
+                            if subscriber.recv(8192):
+                                continue
+                        closed.append(number)
+                        subscribers[number] = self.subscriber(number)
+
+    def test_two_hundred_views_beside_ten_slow_subscribers(self):
+        count, is_over, closed = 12000 if IS_LARGE else 1000, threading.Event(), []
+        self.make_topic(name="tiny")
+        self.rows("CREATE SOURCE tiny (ts INTEGER, WATERMARK FOR ts AS ts - 0)")
+        for number in range(200):
+            self.rows(f"CREATE MATERIALIZED VIEW v{number} AS SELECT {many_select(number)}")
+        thread = threading.Thread(target=self.crowd, args=(is_over, closed))
+        thread.start()
+        try:
+            case.eventually(lambda: closed, continuous.TIMEOUT_S)
+            self.load("tiny", ((0, None, f'{{"ts":{ts}}}') for ts in range(count + 1)))
+            for number in range(200):
+                self.finish(f"v{number}", count, 1.25)
+            self.assertTrue(thread.is_alive())
+        finally:
+            is_over.set()
+            thread.join()
+        print(f"peak {self.server.rss_peak_bytes() / MEMORY_BYTES:.2f} of memory, "
+              f"{len(closed)} subscribers closed")
 
 
 class LargeTest(LargeCase):

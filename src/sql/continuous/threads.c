@@ -13,8 +13,11 @@
 #define SLOW_NS      UINT64_C(1000000000)
 #define SLICE_NS     (SLOW_NS / 4)
 #define TRIM_NS      (2 * SLOW_NS)
-#define HELD_SHARE   32 /* held output may use 1/n of the memory budget */
-#define JOB_NS       (QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000))
+#define TRIM_SOON_NS UINT64_C(100000000)
+/* The program's code, and the free space that the heaps of busy threads gather. */
+#define UNCHARGED_SIZE ((size_t)40 << 20)
+#define HELD_SHARE     32 /* held output may use 1/n of the memory budget */
+#define JOB_NS         (QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000))
 
 static void job_run(void *context, struct os_work *work)
 {
@@ -168,7 +171,13 @@ void continuous_threads_submit(struct continuous_threads *threads, struct contin
 
 void continuous_threads_trim_later(struct continuous_threads *threads)
 {
-    core_timer_set(threads->core, &threads->trim_timer, core_now_ns(threads->core) + TRIM_NS);
+    const struct budget *budget = threads->host.memory->budget;
+    uint64_t now_ns = core_now_ns(threads->core);
+    /* A process may have 1.25 times `memory`. Near that, the trim cannot wait for a pause. */
+    if (budget_total(budget) + UNCHARGED_SIZE <= budget->size_max + budget->size_max / 4)
+        core_timer_set(threads->core, &threads->trim_timer, now_ns + TRIM_NS);
+    else if (!core_timer_is_set(&threads->trim_timer))
+        core_timer_set(threads->core, &threads->trim_timer, now_ns + TRIM_SOON_NS);
 }
 
 void continuous_threads_hold(struct continuous_threads *threads, size_t size)
