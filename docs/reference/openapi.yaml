@@ -903,7 +903,7 @@ paths:
         '200':
           description: >-
             The schema describes the data of each event. The stream ends with an event of the type
-            `error` if the client is 8 MiB behind. With `Accept: text/event-stream`, a temporary
+            `error` if the client is too far behind. With `Accept: text/event-stream`, a temporary
             failure at the start is also such an event.
           content:
             text/event-stream:

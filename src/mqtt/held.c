@@ -9,7 +9,8 @@
 #include "lib/reactor/conn_reserve.h"
 #include "mqtt/state.h"
 
-#define FILL_SIZE_MAX ((size_t)64 << 10)
+/* All subscribers of a message may need a new buffer at once, before any is measured again. */
+#define FILL_SIZE_MAX ((size_t)16 << 10)
 
 struct part {
     struct list node;

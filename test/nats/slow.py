@@ -9,9 +9,12 @@ import threading
 import unittest
 
 from lib import case
+from lib import gateways
 from lib import jetstream
 from lib import leatd
+from lib import leaves
 from lib import nats
+from lib import routes
 from lib import websocket
 from mqtt import device
 
@@ -217,6 +220,55 @@ class Crowd(Case):
 
     def test_a_hundred_slow_subscribers_hold_up_only_themselves(self):
         self.check(100, 5000)
+
+
+class Links(gateways.Case):
+    """Other servers that do not read, with the default max_pending."""
+
+    CONFIG = "write_deadline: 600"
+
+    def start(self, server):
+        server.memory = "40m"
+        return server.start()
+
+    def check(self, server, kind):
+        user = self.client(server)
+
+        def is_closed():
+            for _ in range(10):
+                user.publish("flood", bytes(20000))
+            user.flush()
+            self.assertNotIn("memory limit", server.log())
+            return server.get("/varz")["slow_consumer_stats"][kind] == 1
+        case.eventually(is_closed, 120 * SLOWER, 0)
+
+    def test_a_route(self):
+        server = self.start(self.node().write(config=self.CONFIG, cluster=("K",)))
+        route = self.enterContext(routes.Client(server.route_port, 30 * SLOWER, connect=False))
+        route.send(b'CONNECT {"cluster":"K"}\r\nINFO {"server_id":"N","server_name":"n"}\r\n'
+                   b"RS+ $G flood\r\n")
+        self.check(server, "routes")
+
+    def test_a_gateway(self):
+        other = gateways.Cluster(self, "W")
+        server = self.start(self.server("E").join([other.entry], self.CONFIG))
+        other.greet().send(b"RS+ $G flood\r\n")
+        self.check(server, "gateways")
+
+    def test_publishers_stop_waiting_for_a_leaf(self):
+        server = self.node().write(config=self.CONFIG, listens=True).start()
+        leaf = self.enterContext(leaves.Leaf(server.leaf_port, name="box"))
+        leaf.send(b"LS+ flood\r\n")
+        server.wait_interest("flood")
+        user = self.client(server)
+
+        def stall_count():
+            user.publish("flood", bytes(100_000))
+            user.flush()
+            return server.get("/varz")["stalled_clients"]
+        case.eventually(lambda: stall_count() > 0, 30 * SLOWER, 0)
+        case.eventually(lambda: stall_count() == stall_count(), 30 * SLOWER, 0.1)
+        self.assertEqual(len(server.links()), 1)
 
 
 if __name__ == "__main__":

@@ -170,6 +170,7 @@ class Full(client.Case):
         stalled.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1000)  # for a small send buffer
         stalled.connect(("127.0.0.1", port))
         stalled.sendall(request)
+        return stalled
 
     def drain(self, connection):
         def read():
@@ -320,21 +321,17 @@ class Full(client.Case):
             self.stall(self.port, b"\x10\x0c\0\4MQTT\4\2\0\0\0\0"  # CONNECT and SUBSCRIBE
                                   b"\x82\6\0\1\0\1#" + bytes([number % 2]))
 
-        def connect():
-            """The subscribers can exhaust the reserve until the server has closed some of them."""
-            with contextlib.suppress(AssertionError, ConnectionError):
-                return self.nats()
-            return None
         sizes = itertools.cycle((50_000, 1000))
 
         def are_closed():
             size = next(sizes)
-            with case.eventually(connect, TIMEOUT_S, 0.1) as sender:
+            with self.nats() as sender:
                 sender.send(sender.encode("live", bytes(size)) * (200_000 // size))
                 sender.settle()
             return self.page("/connz?limit=0")["total"] < 10
         case.eventually(are_closed, TIMEOUT_S, 0)
         self.assertGreater(self.closed_count(), 0)
+        self.assertFalse(self.is_full())
         self.operate("first")
 
     @kind()
@@ -354,12 +351,30 @@ class Full(client.Case):
         self.assertFalse(self.is_full())
         self.operate("first")
 
-    @kind()
+    def test_readers_of_rows_that_do_not_read(self):
+        self.prepare()
+        body = (b'{"sql":"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) '
+                b"SELECT i, '%s' AS pad FROM n\"}" % LONG.encode())
+        for _ in range(4):
+            self.stall(self.http_port, b"POST /api/v1/sql HTTP/1.1\r\nHost: localhost\r\n"
+                                       b"Content-Type: application/json\r\n"
+                                       b"Content-Length: %d\r\n\r\n%s" % (len(body), body)).recv(1)
+        case.eventually(lambda: self.is_full() or "parked" in self.leat(
+            "sql", "SELECT 'parked' AS s FROM sys.workload WHERE running = 5 AND threads = 1"),
+                        TIMEOUT_S, 0.1)
+        self.assertFalse(self.is_full())
+
     def test_readers_of_events_that_do_not_read(self):
+        self.prepare()
         for number in range(20):
             self.stall(self.http_port, b"GET /api/v1/events/nats?subject=to.%d HTTP/1.1\r\n"
                                        b"Host: localhost\r\n\r\n" % number)
-        return flood(self, [f"to.{number}" for number in range(20)])
+        case.eventually(lambda: self.page("/connz?limit=0")["total"] == 20, TIMEOUT_S)
+        steps = flood(self, [f"to.{number}" for number in range(20)])
+        case.eventually(lambda: not next(steps) or not self.page("/connz?limit=0")["total"],
+                        TIMEOUT_S, 0)
+        self.assertFalse(self.is_full())
+        self.operate("first")
 
     @kind(delete_stream)
     def test_pending_acknowledgements(self):

@@ -8,7 +8,12 @@
 #include "http/admin/state.h"
 #include "lib/http/head.h"
 #include "lib/json/json.h"
+#include "lib/reactor/conn_backlog.h"
+#include "lib/reactor/conn_sent.h"
 #include "lib/security/certificate.h"
+
+#define OUTPUT_SHARE      16                 /* all unsent output has this fraction of `memory` */
+#define OUTPUT_SMALL_SIZE ((size_t)64 << 10) /* a smaller queue is not counted */
 
 const struct admin_http_request *admin_request(const struct admin_call *call)
 {
@@ -284,9 +289,37 @@ bool admin_write(struct admin_call *call, struct slice piece)
            conn_write(conn, SLICE_LITERAL("\r\n"));
 }
 
+bool admin_call_exceeds_share(const struct admin_call *call)
+{
+    size_t own_size = admin_output_size(call), total_size = 0, count = 0;
+    if (own_size <= OUTPUT_SMALL_SIZE || !conn_backlog_is_blocked(call->conn->conn))
+        return false;
+    const struct admin *admin = call->conn->admin;
+    size_t share_size = reactor_budget(admin->options.reactor)->size_max / OUTPUT_SHARE;
+    list_for_each (node, &admin->conns) {
+        size_t size = conn_output_size(LIST_ENTRY(node, struct admin_conn, node)->conn);
+        total_size += size > OUTPUT_SMALL_SIZE ? size : 0;
+        count += size > OUTPUT_SMALL_SIZE;
+    }
+    return total_size > share_size && own_size * count > share_size;
+}
+
+static void output_sent(struct conn *conn)
+{
+    struct admin_conn *state = conn_state(conn);
+    state->is_over_share = false;
+    if (state->call && state->call->watch.drained)
+        state->call->watch.drained(state->call->watch.arg);
+}
+
 bool admin_is_full(const struct admin_call *call)
 {
-    return call->conn && conn_output_full(call->conn->conn);
+    struct admin_conn *state = call->conn;
+    if (state && !state->is_over_share && admin_call_exceeds_share(call)) {
+        state->is_over_share = true;
+        conn_sent_await(state->conn, output_sent);
+    }
+    return state && (state->is_over_share || conn_output_full(state->conn));
 }
 
 size_t admin_output_size(const struct admin_call *call)

@@ -33,6 +33,7 @@ struct admin_conn {
     size_t refused_size;        /* rest of a refused large request; it is discarded */
     bool is_sender_known;       /* the probe for the request being received has succeeded */
     bool is_leaving;
+    bool is_over_share; /* the call waits until the queued output has been sent */
     bool sent_continue; /* "100 Continue" was sent */
 };
 

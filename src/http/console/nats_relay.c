@@ -64,7 +64,8 @@ static bool stream_write(struct console_relay *relay, struct json_writer *w)
 /* A slow browser loses messages. It never delays a publisher. */
 static void stream_message(struct nats_relay *nats, const struct console_nats_message *message)
 {
-    if (nats->sent >= RATE_MAX || admin_output_size(nats->relay.call) > BACKLOG_SIZE_MAX) {
+    if (nats->sent >= RATE_MAX || admin_output_size(nats->relay.call) > BACKLOG_SIZE_MAX ||
+        admin_call_exceeds_share(nats->relay.call)) {
         nats->skipped++;
         return;
     }
@@ -104,7 +105,8 @@ static void events_message(struct console_relay *relay, const struct console_nat
         console_nats_event_add(&event, message);
     if (event.size == 0 || event.size > EVENTS_BACKLOG_SIZE_MAX)
         console_relay_fail(relay, 503, "A message is too large for an event.");
-    else if (admin_output_size(relay->call) + event.size > EVENTS_BACKLOG_SIZE_MAX)
+    else if (admin_output_size(relay->call) + event.size > EVENTS_BACKLOG_SIZE_MAX ||
+             admin_call_exceeds_share(relay->call))
         console_relay_fail(relay, 503, "The client reads too slowly.");
     else if (event.failed || !admin_write(relay->call, text_slice(&event)))
         console_relay_fail(relay, 503, err_text(ERR_NO_MEMORY));

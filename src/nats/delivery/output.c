@@ -8,7 +8,11 @@
 //   1  Stored messages wait for them.
 //   2  A slow one is closed if its queue grows further.
 //   3  Publishers wait for them. Slow clients alone do not reach this mark.
-//   4  They are closed if the rest of the server needs the memory.
+//   4  They are closed if the rest of the server needs the memory, or at twice this mark.
+//
+// Closing a link loses the messages of many clients, so a slow link is closed only at the fourth
+// mark. The part of a route or a gateway is at least a quarter of each mark. For the others, the
+// marks are halved while three quarters of `memory` are in use.
 //
 // The marks apply to memory, not to the sizes of queues, because a thousand queues may share one
 // buffer, and a small range may hold a large one.
@@ -25,6 +29,8 @@
 #include "nats/delivery/pace.h"
 
 enum mark { MARK_BUSY = 1, MARK_SLOW, MARK_FULL, MARK_CLOSED, MARK_NEEDED = 12, MARK_COUNT = 16 };
+
+#define ROUTE_PARTS_MAX 4
 
 _Static_assert(MARK_COUNT / MARK_CLOSED == NATS_OUTPUT_SHARE, "the last mark is the share");
 
@@ -47,6 +53,11 @@ static const struct budget *budget_of(const struct nats *nats)
 static size_t mark_size(const struct nats *nats, enum mark mark)
 {
     return budget_of(nats)->size_max / MARK_COUNT * mark;
+}
+
+static bool is_memory_short(const struct nats *nats)
+{
+    return budget_total(budget_of(nats)) > mark_size(nats, MARK_NEEDED);
 }
 
 static size_t usual_full_size(const struct nats_conn *conn)
@@ -96,8 +107,13 @@ void nats_output_forget(struct nats_conn *conn)
 static size_t allowed_size(const struct nats_output *output, enum mark mark)
 {
     const struct nats *nats = output->conn->home->nats;
-    size_t part = MAX(mark_size(nats, mark) / nats->output_count, SMALL_SIZE);
-    if (nats->output_size <= mark_size(nats, mark) || output->memory_size <= part ||
+    size_t count = nats->output_count, size = mark_size(nats, mark);
+    if (output->conn->is_route)
+        count = MIN(count, (size_t)ROUTE_PARTS_MAX);
+    else if (is_memory_short(nats))
+        size /= 2;
+    size_t part = MAX(size / count, SMALL_SIZE);
+    if (nats->output_size <= size || output->memory_size <= part ||
         output->measured_size <= SMALL_SIZE)
         return SIZE_MAX;
     return MAX((size_t)((double)output->measured_size * (double)part / (double)output->memory_size),
@@ -105,11 +121,17 @@ static size_t allowed_size(const struct nats_output *output, enum mark mark)
 }
 
 /* The queue is measured again after it has grown by an eighth, so each range is visited a few
- * times.
- */
+ * times. Held messages are mostly copies, which take far more memory than a shared queue of their
+ * size, so their own size counts instead. */
 static size_t stale_size(const struct nats_output *output)
 {
-    return output->measured_size + output->measured_size / 8 + SMALL_SIZE;
+    size_t held_size = output->conn->held_size, size = output->measured_size;
+    return size + (held_size > 0 ? MIN(held_size, size) : size) / 8 + SMALL_SIZE;
+}
+
+static bool is_memory_needed(const struct nats *nats)
+{
+    return is_memory_short(nats) || nats->output_size > 2 * mark_size(nats, MARK_CLOSED);
 }
 
 static void measure(struct nats_output *output)
@@ -121,18 +143,19 @@ static void measure(struct nats_output *output)
     set_memory(output, conn_backlog_memory(conn->conn) + held);
     output->busy_size = MIN(usual_busy_size(conn), allowed_size(output, MARK_BUSY));
     output->full_size = MIN(usual_full_size(conn), allowed_size(output, MARK_FULL));
-    if (output->is_slow && allowed_size(output, MARK_SLOW) < SIZE_MAX)
+    enum mark slow_mark = conn->leaf || conn->is_route ? MARK_CLOSED : MARK_SLOW;
+    if (output->is_slow && allowed_size(output, slow_mark) < SIZE_MAX)
         output->closed_size = MIN(output->closed_size, stale_size(output));
     else
         output->closed_size = SIZE_MAX;
-    if ((held > 0 || conn_backlog_is_blocked(conn->conn)) &&
-        budget_total(budget_of(nats)) > mark_size(nats, MARK_NEEDED) &&
+    if ((held > 0 || conn_backlog_is_blocked(conn->conn)) && is_memory_needed(nats) &&
         allowed_size(output, MARK_CLOSED) < SIZE_MAX)
         output->closed_size = 0;
     conn->quiet_size = MIN(MIN(stale_size(output), output->busy_size), output->closed_size);
 }
 
-/* Returns true if it has closed the connection. */
+/* Returns true if it has closed the connection. Its memory is freed in a later task, and counts
+ * until then, or the others would grow into it. */
 static bool close_if_over(struct nats_output *output)
 {
     struct nats_conn *conn = output->conn;
@@ -141,6 +164,10 @@ static bool close_if_over(struct nats_output *output)
     if (nats_output_size(conn) <= output->closed_size)
         return false;
     SOMETIMES("nats: a connection exceeds its share of the output", true);
+    if (conn->is_route) { /* the room above logs it */
+        conn_abort(conn->conn, CONN_CLOSED_SLOW);
+        return true;
+    }
     nats_describe_conn(conn, &facts);
     log_warn(nats->options.logger, "nats",
              "closing a connection whose unsent output exceeds its share of 'memory' cid=%llu "
@@ -149,7 +176,6 @@ static bool close_if_over(struct nats_output *output)
              (const char *)slice_or_empty(facts.name).data, (int)facts.user.size,
              (const char *)slice_or_empty(facts.user).data, output->memory_size,
              (size_t)nats->output_size, (size_t)nats->output_count);
-    nats_output_forget(conn);
     nats_conn_cut(conn, NATS_REASON_SLOW_CONSUMER_PENDING);
     return true;
 }
@@ -160,13 +186,19 @@ static bool begin_counting(struct nats_conn *conn)
     struct nats_output *output = conn->output = malloc(sizeof(*output));
     if (!output)
         return false;
-    *output = (struct nats_output){
-        .conn = conn, .closed_size = SIZE_MAX, .sent_size = conn_backlog_sent(conn->conn)};
+    *output = (struct nats_output){.conn = conn,
+                                   .closed_size = SIZE_MAX,
+                                   .sent_size = conn_backlog_sent(conn->conn),
+                                   .tick_ns = core_now_ns(home->core) + TICK_NS};
     list_push_back(&home->outputs, &output->node);
     home->nats->output_count++;
     if (!core_timer_is_set(&home->output_timer))
-        core_timer_set(home->core, &home->output_timer, core_now_ns(home->core) + TICK_NS);
+        core_timer_set(home->core, &home->output_timer, output->tick_ns);
     measure(output);
+    /* Many clients that get one large message each would fill the memory within a tick. */
+    if (home->nats->output_size > mark_size(home->nats, MARK_CLOSED) &&
+        is_memory_needed(home->nats))
+        core_timer_set(home->core, &home->output_timer, 0);
     return true;
 }
 
@@ -193,14 +225,12 @@ enum nats_output_level nats_output_check(struct nats_conn *conn, size_t size)
 
 /* --- time ------------------------------------------------------------------------------------- */
 
-/* Publishers always wait for a leaf connection, because all clients behind it would lose messages.
- */
 static void end_period(struct nats_output *output)
 {
     const struct nats_conn *conn = output->conn;
     uint64_t sent_size = conn_backlog_sent(conn->conn);
-    set_slow(output, !conn->leaf && sent_size - output->sent_size <
-                                        MIN(conn->config->pending_size_max / 8, SLOW_SIZE_MAX));
+    set_slow(output, sent_size - output->sent_size <
+                         MIN(conn->config->pending_size_max / 8, SLOW_SIZE_MAX));
     output->sent_size = sent_size;
 }
 
@@ -214,8 +244,11 @@ static void tick(struct core *core, struct core_timer *timer)
             nats_output_forget(output->conn);
             continue;
         }
-        if (++output->tick_count % PERIOD_TICKS == 0)
-            end_period(output);
+        if (core_now_ns(core) >= output->tick_ns) {
+            output->tick_ns = core_now_ns(core) + TICK_NS;
+            if (++output->tick_count % PERIOD_TICKS == 0)
+                end_period(output);
+        }
         if (output->tick_count % RESCAN_TICKS == 0 || queued > stale_size(output) ||
             queued < output->measured_size / 8 * 7 ||
             home->nats->output_size > mark_size(home->nats, MARK_CLOSED)) {
@@ -241,10 +274,11 @@ void nats_output_deinit(struct nats_core *home)
 
 void nats_output_metrics(const struct nats *nats, struct text *out)
 {
-    exposition_gauge(out, "leat_nats_output_bytes",
-                     "Memory of the unsent output of NATS and MQTT clients and leaf connections.",
-                     nats->output_size);
+    exposition_gauge(
+        out, "leat_nats_output_bytes",
+        "Memory of the unsent output of NATS and MQTT clients and of links to servers.",
+        nats->output_size);
     exposition_gauge(out, "leat_nats_slow_subscribers",
-                     "Clients that read so slowly that publishers do not wait for them.",
+                     "Clients and links that have unsent output and read it too slowly.",
                      nats->slow_count);
 }

@@ -26,6 +26,7 @@ struct nats_output {
     size_t full_size;
     size_t closed_size;
     uint64_t sent_size; /* at the beginning of the period */
+    uint64_t tick_ns;   /* an earlier run of the timer does not count as a tick */
     unsigned tick_count;
     bool is_slow; /* in the previous period */
 };

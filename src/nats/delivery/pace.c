@@ -49,11 +49,18 @@ struct queue {
     uint64_t sent_size;
 };
 
+static struct budget *budget_of(const struct nats_core *home)
+{
+    return reactor_budget(home->nats->options.reactor);
+}
+
 static struct queue queue_of(const struct nats_core *home, const struct nats_conn *conn,
                              uint32_t place)
 {
-    struct queue queue = {.busy_size =
-                              MIN(NATS_PACE_LINK_SIZE, home->config->pending_size_max / 4)};
+    /* This is half of the part of the memory above which a slow route or gateway is closed. */
+    size_t part_size = budget_of(home)->size_max / 32;
+    struct queue queue = {
+        .busy_size = MIN(MIN(NATS_PACE_LINK_SIZE, part_size), home->config->pending_size_max / 4)};
     if (conn && conn->output)
         return (struct queue){nats_output_size(conn), conn->output->busy_size,
                               conn_backlog_sent(conn->conn)};
@@ -67,11 +74,6 @@ static struct queue queue_of(const struct nats_core *home, const struct nats_con
         queue.sent_size = written - MIN(written, (uint64_t)pending);
     }
     return queue;
-}
-
-static struct budget *budget_of(const struct nats_core *home)
-{
-    return reactor_budget(home->nats->options.reactor);
 }
 
 static void pause_free(struct nats_core *home, struct pause *pause)

@@ -102,7 +102,8 @@ struct nats_backlog {
 /* The output of a route to a peer. It belongs to the core of the connection. */
 struct nats_egress {
     struct conn *conn;
-    uint64_t route_id; /* does not change, like place */
+    struct nats_conn *client; /* has the connection's share of the memory (output.h) */
+    uint64_t route_id;        /* does not change, like place */
     uint32_t place;
     struct list node; /* in waiting_egresses while frames wait */
     struct nats_backlog waiting;

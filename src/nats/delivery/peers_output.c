@@ -8,6 +8,7 @@
 // core 0 is not involved.
 #include <stdlib.h>
 
+#include "nats/delivery/output.h"
 #include "nats/delivery/peers.h"
 
 #define BACKLOG_CAPACITY_MIN 16
@@ -107,6 +108,13 @@ bool nats_peers_output_measure(struct nats_peers *peers, struct nats_egress *egr
     return is_full;
 }
 
+/* Publishers wait even for a slow route, because it carries the requests to the streams. */
+static bool exceeds_share(const struct nats_egress *egress)
+{
+    const struct nats_output *output = egress->client->output;
+    return !egress->is_gateway && output && conn_output_size(egress->conn) > output->full_size;
+}
+
 static void put(const struct nats_peers *peers, struct nats_egress *egress,
                 const struct nats_frames *frames)
 {
@@ -115,6 +123,8 @@ static void put(const struct nats_peers *peers, struct nats_egress *egress,
         conn_abort(egress->conn, CONN_CLOSED_SLOW);
         return;
     }
+    if (nats_output_admit(egress->client, frames->range.size) == NATS_OUTPUT_CLOSED)
+        return;
     (void)conn_write_shared(egress->conn, frames->range);
     struct metric_counter *pending = &peers->output->pending[egress->place];
     metric_add(pending, conn_output_size(egress->conn) - metric_get(pending));
@@ -167,7 +177,7 @@ bool nats_peers_output_write(struct nats_peers *peers, const struct nats_frames 
     struct nats_egress *egress = peers->egresses[frames->place];
     if (egress && egress->route_id == frames->route_id) {
         write_here(peers, egress, frames);
-        return nats_peers_output_measure(peers, egress);
+        return nats_peers_output_measure(peers, egress) || exceeds_share(egress);
     }
     egress = peers->expected[frames->place];
     if (!egress || egress->route_id != frames->route_id)
@@ -210,6 +220,7 @@ void nats_peers_output_leave(struct nats_peers *peers, struct nats_egress *egres
 {
     CHECK(peers->egresses[egress->place] == egress);
     peers->egresses[egress->place] = NULL;
+    nats_output_forget(egress->client);
     list_remove(&egress->node);
 }
 

@@ -459,7 +459,7 @@ struct nats_route *nats_route_new(struct nats_routes *routes, struct conn *conn,
     route->limits.line_size_max = NATS_ROUTE_GREETING_SIZE_MAX;
     route->limits.is_gateway = nats_route_is_gateway(route);
     client_init(route);
-    route->io.egress = (struct nats_egress){.conn = conn, .route_id = route->id};
+    route->io.egress = (struct nats_egress){.conn = conn, .client = client, .route_id = route->id};
     list_init(&route->io.egress.node);
     arena_init(&route->info.arena, 0);
     map_init(&route->interest, core_random(home->core));
