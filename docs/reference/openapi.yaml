@@ -1326,6 +1326,7 @@ paths:
                   mqtt_error:
                     type: string
                     description: Why the MQTT state that cannot be moved was not counted.
+                  has_queries: *boolean
                   share_groups:
                     type: array
                     description: Their positions cannot be moved.

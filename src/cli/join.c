@@ -462,6 +462,21 @@ static enum cli_exit share_groups_check(struct cli *cli, const struct cli_join_p
     return CLI_OK;
 }
 
+/* Once their topics have moved, the queries cannot continue on a standalone server either. */
+static enum cli_exit queries_check(struct cli *cli, const struct cli_join_plan *plan)
+{
+    if (!plan->has_queries || plan->topic_count == 0)
+        return CLI_OK;
+    if (!cli_flags_has(&cli->flags, CLI_FLAG_WITHOUT_QUERIES) &&
+        !cli_flags_has(&cli->flags, CLI_FLAG_DRY_RUN))
+        return cli_fail(cli, CLI_FAILED,
+                        "save the statements in sys.queries and sys.sources at the standalone "
+                        "server, to run them in the cluster; then add --without-queries",
+                        "the node's views, sinks and sources cannot move into the cluster");
+    cli_note(cli, "The node's views, sinks and sources do not move into the cluster.");
+    return CLI_OK;
+}
+
 enum cli_exit cli_join_run(struct cli *cli)
 {
     struct joining joining = {.cli = cli};
@@ -475,6 +490,8 @@ enum cli_exit cli_join_run(struct cli *cli)
         result = mqtt_check(cli, &joining.plan);
     if (!result)
         result = share_groups_check(cli, &joining.plan);
+    if (!result)
+        result = queries_check(cli, &joining.plan);
     if (!result)
         result = node_find(&joining);
     if (!result)

@@ -73,6 +73,7 @@ static const struct member plan_members[] = {
     MEMBER(cli_join_plan, "mqtt_queued", NUMBER, mqtt_queued),
     MEMBER(cli_join_plan, "mqtt_subscriptions", NUMBER, mqtt_subscriptions),
     MEMBER(cli_join_plan, "mqtt_error", TEXT, mqtt_error),
+    MEMBER(cli_join_plan, "has_queries", FLAG, has_queries),
     LIST_OF(cli_join_plan, "share_groups", share_groups, share_group_count, &group),
     LIST_OF(cli_join_plan, "topics", topics, topic_count, &topic),
     LIST_OF(cli_join_plan, "offsets", offsets, offset_count, &offset),

@@ -51,6 +51,7 @@ struct cli_join_plan {
     struct slice mqtt_error;             /* why it was not counted; otherwise empty */
     struct cli_join_group *share_groups; /* their positions cannot move */
     size_t share_group_count;
+    bool has_queries; /* it has stored SQL definitions, which cannot move */
     struct cli_join_topic *topics;
     size_t topic_count;
     struct cli_join_offset *offsets; /* sorted by topic, group and partition */

@@ -16,6 +16,7 @@ import trio
 
 from lib import api
 from lib import batch
+from lib import command
 from lib import leatd
 from lib import raw
 from lib import transactional
@@ -102,8 +103,8 @@ class Joins(placed.Case):
             connect("valve").subscribe("command", 1).leave()
             sender = connect("sender")
             sender.publish("config", b"open", retain=True)
-            for command in b"one", b"two":
-                sender.publish("command", command)
+            for payload in b"one", b"two":
+                sender.publish("command", payload)
         self.grow(fill)
         self.assertIn("retained messages of the standalone server", "".join(self.cluster[1].lines))
         for args, code in ((), 1), (("--dry-run",), 0):
@@ -184,6 +185,19 @@ class Joins(placed.Case):
         self.join(code=1)
         self.assertIn("share groups cannot move into the cluster: workers", self.said)
         self.assertEqual(self.join("--without-share-groups")["A"]["state"], "joined")
+
+    def test_queries_are_not_given_up_without_consent(self):
+        def fill(single):
+            port = leatd.free_port()
+            single.config += f"http: 127.0.0.1:{port}"
+            self.fill_orders(single)
+            done = command.run(single.address, "sql", "--http", f"127.0.0.1:{port}",
+                               "CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM A")
+            self.assertEqual(done.code, 0, done)
+        self.grow(fill)
+        self.join("A", code=1)
+        self.assertIn("views, sinks and sources cannot move", self.said)
+        self.assertEqual(self.join("A", "--without-queries")["A"]["state"], "joined")
 
     def test_the_data_of_a_release_joins_whole(self):
         expected = json.loads((pathlib.Path(make.__file__).parent / f"{SAMPLE}.json").read_text())

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/account.h"
+#include "broker/query_names.h"
 #include "lib/json/json.h"
 #include "ops/migrate/state.h"
 
@@ -219,6 +220,9 @@ void migrate_report_start(struct migrate *migrate, struct admin_call *call)
     json_object(&report->writer, NULL);
     json_int(&report->writer, "node", broker_node_id(migrate->options.broker));
     json_uint(&report->writer, "free_bytes", free_bytes);
+    const struct broker_topic *queries = broker_topic_find(migrate->core, BROKER_SCOPE_LOCAL,
+                                                           SLICE_LITERAL(BROKER_QUERY_NAMES_TOPIC));
+    json_bool(&report->writer, "has_queries", queries && queries->internal);
     report->awaits_mqtt = true;
     migrate_mqtt_count(migrate);
 }
