@@ -77,11 +77,15 @@ static void check_serve(struct cluster_call *call)
 {
     struct cluster_minimum_check *check = CONTAINER_OF(call, struct cluster_minimum_check, call);
     const struct cluster_image *image = cluster_state_image(call->cluster);
-    for (size_t i = 0; image && i < check->count; i++)
-        if (has_effect(image, &check->changes[i]))
-            (void)cluster_minimum_may_change(image, check->changes[i].topic,
-                                             &check->changes[i].refusal);
-    cluster_call_finish(call, image ? ERR_OK : ERR_LOADING);
+    for (size_t i = 0; i < check->count; i++) {
+        struct cluster_minimum_change *change = &check->changes[i];
+        if (!image)
+            diag_set(&change->refusal, CLUSTER_MINIMUM_NAME
+                     " cannot change until this node has loaded the cluster's metadata");
+        else if (has_effect(image, change))
+            (void)cluster_minimum_may_change(image, change->topic, &change->refusal);
+    }
+    cluster_call_finish(call, ERR_OK);
 }
 
 void cluster_minimum_check(struct cluster *cluster, struct core *core,

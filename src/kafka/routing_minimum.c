@@ -14,7 +14,8 @@ struct checking {
     void (*done)(struct cluster_call *call);
 };
 
-/* Returns false if the resource leaves the setting alone. AlterConfigs deletes it by omission. */
+/* Returns false if the resource leaves the setting alone, or has a value that the later validation
+ * refuses. AlterConfigs deletes the setting by omission. */
 static bool value_find(const struct kafka_settings_resource *one, struct slice *out)
 {
     bool is_changed = one->alter.replace_all;
@@ -26,7 +27,10 @@ static bool value_find(const struct kafka_settings_resource *one, struct slice *
         is_changed = true;
         *out = change->op == BROKER_SETTING_DELETE ? SLICE_NULL : change->value;
     }
-    return is_changed && !one->code &&
+    int64_t count;
+    bool is_valid =
+        !out->data || (text_parse_i64(*out, &count) && count >= 1 && count <= INT32_MAX);
+    return is_changed && is_valid && !one->code &&
            one->type == (one->name.size > 0 ? KAFKA_RESOURCE_TOPIC : KAFKA_RESOURCE_BROKER);
 }
 
@@ -37,7 +41,7 @@ static void checked(struct cluster_call *call)
     const struct cluster_minimum_change *change = checking->check.changes;
     struct slice value;
     if (call->err) {
-        kafka_request_reject(settings->request, call->err, "the cluster metadata is not loaded");
+        kafka_request_reject(settings->request, call->err, "the cluster is not available");
         return;
     }
     for (size_t i = 0; i < settings->count; i++) {
