@@ -132,7 +132,7 @@ class Peer(case.ServerCase):
             mine = exchange(self.server.nats_port, script)
             theirs = exchange(self.peer_port, script)
             with self.subTest(name):
-                if name in ALLOWED:
+                if name in ALLOWED and mine != theirs:
                     self.assertEqual((theirs, mine), ALLOWED[name][:2])
                 else:
                     self.assertEqual(mine, theirs)
