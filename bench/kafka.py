@@ -9,7 +9,6 @@ from typing import Any
 import warm
 
 VERSION = "4.4.0"
-CONTROLLER_VERSION = "4.3.0"  # of the controllers that Leat's own clusters run
 HEAP = "1g"
 # What bin/kafka-server-start.sh gives to java, but for the heap.
 JAVA_OPTIONS = ["-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
@@ -34,8 +33,13 @@ SIDES = {"kafka": "", "kafka+flush": "log.flush.interval.messages=1\n"}
 KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
 
 
-def jars_path(build, version=VERSION):
-    return build.parent / "compat" / f"kafka-{version}"
+def jars_path(build):
+    return build.parent / "compat" / f"kafka-{VERSION}"
+
+
+def controller_jars_path(build):
+    """The jars of the controllers that Leat's own clusters run."""
+    return build.parent / "controller-jars"
 
 
 def fetch_peer(build):
@@ -43,12 +47,12 @@ def fetch_peer(build):
     if not shutil.which("java") or not shutil.which("mvn"):
         print("bench: the kafka rows need java and mvn (default-jre-headless, maven)")
         return False
-    tool = pathlib.Path(__file__).resolve().parent.parent / "tools/kafka_jars"
+    tools = pathlib.Path(__file__).resolve().parent.parent / "tools"
     folder = jars_path(build).parent
     folder.mkdir(parents=True, exist_ok=True)
-    return all(subprocess.run([tool, folder, version], stdout=subprocess.DEVNULL,
-                              check=False).returncode == 0
-               for version in (VERSION, CONTROLLER_VERSION))
+    return all(subprocess.run(command, stdout=subprocess.DEVNULL, check=False).returncode == 0
+               for command in ([tools / "kafka_jars", folder, VERSION],
+                               [tools / "controller_jars", controller_jars_path(build).parent]))
 
 
 def kafka(bench, settings, fresh=True, pinned=False, **ready):

@@ -87,7 +87,7 @@ class Trio(cluster.Cluster):
             self.servers[node] = bench.launch([nats.peer_path(bench.arguments.build), "-c", file],
                                               False)
             return
-        jars = kafka.jars_path(bench.arguments.build, kafka.CONTROLLER_VERSION)
+        jars = kafka.controller_jars_path(bench.arguments.build)
         variables = {"LEAT_KAFKA_JARS": str(jars), "LEAT_CONTROLLER": "external"}
         leatd = bench.leatd_path if self.side == "leatd" else bench.arguments.baseline
         self.servers[node] = bench.launch(

@@ -371,7 +371,9 @@ run_docs_test() {
     provide lint
     install_nats_tools; install_stores
     KAFKA_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.3.0)
-    export KAFKA_JARS LEAT_NATS_TOOLS="$root/build/nats-server-2.15" LEAT_STORES="$stores"
+    LEAT_KAFKA_JARS=$(controller_jars)
+    export KAFKA_JARS LEAT_KAFKA_JARS
+    export LEAT_NATS_TOOLS="$root/build/nats-server-2.15" LEAT_STORES="$stores"
     docs_python pages.py -v "$@"
     [ $# -gt 0 ] || docs_python ../compat/masked_clients.py -v
 }

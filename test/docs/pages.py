@@ -14,9 +14,10 @@ from lib import case
 from lib import leatd
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-# ./dev docs-test sets both: the directory with nats and nats-server, and that of Kafka's jars.
+# ./dev docs-test sets these: the directories of nats and nats-server, and of the two sets of jars.
 NATS_TOOLS = os.environ.get("LEAT_NATS_TOOLS")
 KAFKA_JARS = os.environ.get("KAFKA_JARS")
+CONTROLLER_JARS = os.environ.get("LEAT_KAFKA_JARS")
 KAFKA_SCRIPTS = {"kafka-server-start.sh": "kafka.Kafka",
                  "kafka-storage.sh": "kafka.tools.StorageTool",
                  "connect-mirror-maker.sh": "org.apache.kafka.connect.mirror.MirrorMaker",
@@ -233,7 +234,8 @@ class MigrationTest(Case):
 
     @mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # three JVMs must start
     def test_from_a_jetstream_cluster_and_losing_a_node(self):
-        self.follow("migrate-nats-cluster.md", "cluster-monitoring.md", LEAT_KAFKA_JARS=KAFKA_JARS)
+        self.follow("migrate-nats-cluster.md", "cluster-monitoring.md",
+                    LEAT_KAFKA_JARS=CONTROLLER_JARS)
 
 
 @mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # several JVMs must start
@@ -256,7 +258,7 @@ class MirrorMakerTest(Case):
 
     def test_to_a_cluster_and_back(self):
         running = self.edited("secure-cluster.md", "kill $(jobs -p); wait", "true")
-        self.follow(running, self.migration(), LEAT_KAFKA_JARS=KAFKA_JARS)
+        self.follow(running, self.migration(), LEAT_KAFKA_JARS=CONTROLLER_JARS)
 
 
 class ToolsTest(Case):
@@ -267,7 +269,7 @@ class ToolsTest(Case):
 
     @mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # three JVMs must start
     def test_secure_cluster(self):
-        self.follow("secure-cluster.md", LEAT_KAFKA_JARS=KAFKA_JARS)
+        self.follow("secure-cluster.md", LEAT_KAFKA_JARS=CONTROLLER_JARS)
 
 
 class ConnectorsTest(Case):
