@@ -42,6 +42,8 @@ NODISCARD enum err jetstream_index_add_always(struct jetstream_index *index,
                                               const struct jetstream_message *message);
 /* Skips sequences, so that the next message has at least `seq`. */
 void jetstream_index_skip_to(struct jetstream_index *index, uint64_t seq);
+/* Advances the time of the last message if the index is empty. The deltas do not record this. */
+void jetstream_index_skip_time(struct jetstream_index *index, int64_t time_ms);
 /* Returns false if the message was removed or never existed. */
 bool jetstream_index_get(const struct jetstream_index *index, uint64_t seq,
                          struct jetstream_message *out);

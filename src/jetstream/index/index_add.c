@@ -1,4 +1,4 @@
-// Adds a message to the index beyond the budget.
+// Adds a message to the index beyond the budget, or only its time.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/index/index_state.h"
 
@@ -20,4 +20,11 @@ enum err jetstream_index_add_always(struct jetstream_index *index,
     else if (budget)
         budget_release(budget, before - after);
     return err;
+}
+
+/* The deltas stay valid, because that of an empty index's next message has its whole time. */
+void jetstream_index_skip_time(struct jetstream_index *index, int64_t time_ms)
+{
+    if (index->messages == 0)
+        index->last_ms = MAX(index->last_ms, time_ms);
 }

@@ -132,6 +132,9 @@ static enum err add_last_time(struct jetstream_stream *stream,
         .seq = head->last_seq, .time_ms = head->last_ms, .subject = SLICE_LITERAL("_")};
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
+    /* The index of a log without messages begins after that sequence. */
+    if (state.last_seq == head->last_seq)
+        jetstream_index_skip_time(stream->index, head->last_ms);
     if (state.last_seq >= head->last_seq || state.last_ms == head->last_ms)
         return ERR_OK;
     enum err err = jetstream_index_add_always(stream->index, &message);
