@@ -140,6 +140,13 @@ class QueueTest(PanelsCase, postgres.PostgresCase):
         self.assertEqual({client.getresponse().read() for client in requests}, {b'{"n":7}\n'})
         self.assertEqual([self.statuses(client) for client in boards], [[200] * 100] * 2)
 
+    def test_idle_cursors_without_a_login_leave_room_for_other_clients(self):
+        for client in [self.client() for _ in range(QUERIES_MAX)]:
+            self.assertIn("C:FETCH 1", client.ask(postgres.query(
+                f"BEGIN; DECLARE c CURSOR FOR {ENDLESS}; FETCH c")))
+        busy = self.rows(f"SELECT client FROM sys.workload WHERE running = {QUERIES_MAX}")
+        self.assertEqual(busy, [{"client": "127.0.0.1 postgres"}])
+
     def test_sorts_wait_for_the_memory_of_unread_results(self):
         boards = [self.panels([SORTED] * 15) for _ in range(4)]
         with concurrent.futures.ThreadPoolExecutor(len(boards)) as pool:

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/security/acl_host.h"
 
+#include <arpa/inet.h>
+
 static const uint8_t MAPPED[12] = {[10] = 0xff, [11] = 0xff};
 
 static bool is_ipv4(const uint8_t *address)
@@ -91,4 +93,14 @@ bool security_acl_host_matches(const struct security_acl_host *host,
     default:
         return host->kind == SECURITY_ACL_HOST_ANY;
     }
+}
+
+const char *security_acl_host_text(const uint8_t address[SECURITY_ACL_ADDRESS_SIZE],
+                                   char memory[SECURITY_ACL_HOST_TEXT_SIZE])
+{
+    struct in6_addr v6;
+    memcpy(&v6, address, sizeof(v6));
+    return IN6_IS_ADDR_V4MAPPED(&v6)
+               ? inet_ntop(AF_INET, address + 12, memory, SECURITY_ACL_HOST_TEXT_SIZE)
+               : inet_ntop(AF_INET6, address, memory, SECURITY_ACL_HOST_TEXT_SIZE);
 }

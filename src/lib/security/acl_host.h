@@ -21,6 +21,10 @@ struct security_acl_host {
 /* As in Kafka, the address of a network may have bits after the prefix, and must not be an
  * IPv4-mapped IPv6 address. */
 struct security_acl_host security_acl_host_parse(struct slice text);
+/* Returns a client's address as text, which is in memory. */
+#define SECURITY_ACL_HOST_TEXT_SIZE 46
+const char *security_acl_host_text(const uint8_t address[SECURITY_ACL_ADDRESS_SIZE],
+                                   char memory[SECURITY_ACL_HOST_TEXT_SIZE]);
 /* Returns whether an ACL with this host and permission applies to a client. An IPv4 client is only
  * in IPv4 networks, also on an IPv6 socket. A client whose address is unknown, which NULL or the
  * address "::" stands for, is in no network. */

@@ -6,9 +6,8 @@
 // so version.c orders the writes to it.
 #include "schema/mask/change.h"
 
-#include <arpa/inet.h>
-
 #include "broker/query_names.h"
+#include "lib/security/acl_host.h"
 #include "state/audit/audit.h"
 
 #define LOCK_PREFIX "masks/" /* precedes the prefix of the account */
@@ -164,19 +163,12 @@ static void change_audit(const struct mask_change *change, enum err err)
 {
     const struct mask_request *request = change->request;
     const struct security_principal *principal = request->caller.principal;
-    const uint8_t *bytes = request->caller.address;
-    struct in6_addr v6;
-    char address[INET6_ADDRSTRLEN] = "";
-    memcpy(&v6, bytes, sizeof(v6));
-    if (IN6_IS_ADDR_V4MAPPED(&v6))
-        (void)inet_ntop(AF_INET, bytes + 12, address, sizeof(address));
-    else
-        (void)inet_ntop(AF_INET6, bytes, address, sizeof(address));
+    char address[SECURITY_ACL_HOST_TEXT_SIZE];
     struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
     audit_begin(w, "change", "HTTP", principal->name);
     if (request->account.data)
         json_string(w, "account", principal->account);
-    json_text(w, "address", address);
+    json_text(w, "address", security_acl_host_text(request->caller.address, address));
     json_text(w, "operation", change->operation);
     json_text(w, "resource", "mask");
     json_string(w, "name", request->name);

@@ -181,8 +181,8 @@ struct query_call *query_start(struct query *query, const struct query_request *
     bool is_copied = copy(&call->request.sql);
     is_copied &= copy(&call->request.parameters);
     is_copied &= copy(&call->request.time_zone);
-    if (!is_copied || !query_schedule_admit(&call->turn, call->caller.principal,
-                                            query_is_subscription(request->sql))) {
+    if (!is_copied ||
+        !query_schedule_admit(&call->turn, request, query_is_subscription(request->sql))) {
         call_free(call);
         return NULL;
     }

@@ -316,12 +316,12 @@ static void places_serve(struct query_schedule *schedule)
 }
 
 /* A subscription does not end by itself, so no other one waits for its place. */
-bool query_schedule_admit(struct query_turn *turn, const struct security_principal *principal,
+bool query_schedule_admit(struct query_turn *turn, const struct query_request *request,
                           bool is_tail)
 {
     turn->place = is_tail ? QUERY_POOL_SUBSCRIPTIONS : QUERY_POOL_QUEUE;
     turn->running = turn->awaited = QUERY_POOL_COUNT;
-    turn->user = query_users_ref(&turn->schedule->users, principal);
+    turn->user = query_users_ref(&turn->schedule->users, request);
     if (!turn->user)
         return false;
     if (!may_take(turn, turn->place) ||

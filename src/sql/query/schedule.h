@@ -80,8 +80,8 @@ void query_schedule_close(struct query_schedule *schedule);
 
 /* Counts the query for its user, and queues its first turn. Returns false, and changes nothing, if
  * the user's share of the queue or of the subscriptions is full, or without memory or a thread. */
-NODISCARD bool query_schedule_admit(struct query_turn *turn,
-                                    const struct security_principal *principal, bool is_tail);
+NODISCARD bool query_schedule_admit(struct query_turn *turn, const struct query_request *request,
+                                    bool is_tail);
 /* Gives the place of a query that has ended to the next one. */
 void query_schedule_dismiss(struct query_turn *turn);
 /* Moves the query to a lane. Returns false, and changes nothing, if that can get no thread. */

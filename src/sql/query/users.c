@@ -2,15 +2,27 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sql/query/users.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/tenant.h"
+#include "lib/security/acl_host.h"
 
-struct query_user *query_users_ref(struct list *users, const struct security_principal *principal)
+static bool has_login(const struct query_user *user)
 {
+    return user->principal->login != SECURITY_LOGIN_NONE;
+}
+
+struct query_user *query_users_ref(struct list *users, const struct query_request *request)
+{
+    const struct broker_caller *caller = request->caller;
+    bool is_postgres = request->postgres != NULL;
     list_for_each (node, users) {
         struct query_user *user = LIST_ENTRY(node, struct query_user, node);
-        if (query_users_is_same(user->principal, principal)) {
+        if (query_users_is_same(user->principal, caller->principal) &&
+            (has_login(user) ||
+             (user->is_postgres == is_postgres &&
+              memcmp(user->address, caller->address, sizeof(user->address)) == 0))) {
             user->query_count++;
             return user;
         }
@@ -18,8 +30,10 @@ struct query_user *query_users_ref(struct list *users, const struct security_pri
     struct query_user *user = calloc(1, sizeof(*user));
     if (!user)
         return NULL;
-    security_principal_ref(principal);
-    user->principal = principal;
+    security_principal_ref(caller->principal);
+    user->principal = caller->principal;
+    memcpy(user->address, caller->address, sizeof(user->address));
+    user->is_postgres = is_postgres;
     user->query_count = 1;
     for (size_t kind = 0; kind < QUERY_POOL_COUNT; kind++)
         list_init(&user->shares[kind].waiters);
@@ -76,6 +90,11 @@ static void user_report(struct query_user *user, struct query_rows *rows)
     query_rows_add_integer(rows, (int64_t)user->shares[QUERY_POOL_SUBSCRIPTIONS].count);
     query_rows_add_integer(rows, thread_count);
     query_rows_add_integer(rows, (int64_t)atomic_load(&user->unread_size));
+    char address[SECURITY_ACL_HOST_TEXT_SIZE],
+        client[SECURITY_ACL_HOST_TEXT_SIZE + sizeof(" postgres")];
+    (void)snprintf(client, sizeof(client), "%s %s", security_acl_host_text(user->address, address),
+                   user->is_postgres ? "postgres" : "http");
+    query_rows_add_text(rows, has_login(user) ? SLICE_NULL : slice_text(client));
 }
 
 void query_users_report(struct list *users, struct core *core, struct query_rows *rows)

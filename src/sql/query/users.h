@@ -37,10 +37,13 @@ struct query_share {
     struct list node; /* in query_pool.shares */
 };
 
-/* It exists while the user has a query. */
+/* It exists while the user has a query. Clients without a login have nothing else in common, so
+ * they are one user only if they have the same address and use the same protocol. */
 struct query_user {
     struct list node;
     const struct security_principal *principal; /* holds a reference */
+    uint8_t address[SECURITY_ACL_ADDRESS_SIZE]; /* of its first query */
+    bool is_postgres;                           /* likewise */
     size_t query_count;
     struct query_share shares[QUERY_POOL_COUNT];
     _Atomic size_t unread_size; /* the heap that queries keep for their clients; threads read it */
@@ -67,7 +70,7 @@ static inline bool query_users_is_same(const struct security_principal *a,
 }
 
 /* Finds or adds the user, and counts a query for it. Returns NULL if out of memory. */
-struct query_user *query_users_ref(struct list *users, const struct security_principal *principal);
+struct query_user *query_users_ref(struct list *users, const struct query_request *request);
 void query_users_unref(struct query_user *user);
 
 /* Adds a waiter behind the others of its user, or before them. */
@@ -79,6 +82,6 @@ void query_users_leave(struct query_pool *pool, struct query_share *share, struc
 #define QUERY_USERS_COLUMNS                                                                        \
     "user TEXT, account TEXT, queued INTEGER, running INTEGER, waiting INTEGER, subscriptions "    \
     "INTEGER, "                                                                                    \
-    "threads INTEGER, unread_size INTEGER"
+    "threads INTEGER, unread_size INTEGER, client TEXT"
 /* Fills sys.workload, which has these columns. */
 void query_users_report(struct list *users, struct core *core, struct query_rows *rows);
