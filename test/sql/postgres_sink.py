@@ -7,6 +7,7 @@ import pathlib
 import random
 import subprocess
 import tempfile
+import threading
 import unittest
 import unittest.mock
 
@@ -210,6 +211,27 @@ class CreateTest(postgres_sinks.PostgresCase):
                 self.admin.execute(f"DROP TABLE IF EXISTS {self.topic}; CREATE "
                                    + table.format(self.topic))
                 self.assertIn(words, self.refusal(select, more="".join(options)))
+
+    def test_two_first_sinks_both_find_the_table_of_the_progress(self):
+        """The first creates it, and its commit is held until the second waits."""
+        self.admin.execute("CREATE SCHEMA fresh; GRANT ALL ON SCHEMA fresh TO leat; "
+                           "CREATE TABLE fresh.t (n int)")
+        is_held = threading.Event()
+
+        def fate():
+            if not is_held.is_set():
+                is_held.set()
+                case.eventually(lambda: self.admin.execute(
+                    "SELECT FROM pg_locks WHERE NOT granted").rowcount, WAIT_S)
+            return "passes"
+
+        self.proxy.fate = fate
+        self.put([1])
+        self.create(None, "SELECT n FROM INPUT", table='"fresh.t"')
+        self.assertTrue(is_held.wait(WAIT_S))
+        self.name += "_too"
+        self.create(None, "SELECT n FROM INPUT", table='"fresh.t"')
+        self.await_table([(1,), (1,)], "fresh.t")
 
     def test_only_the_endpoint_decides_the_login_and_the_certificates(self):
         self.put([1])

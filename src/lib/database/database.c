@@ -21,8 +21,10 @@
     " SET LOCAL TimeZone = 'UTC'; SET LOCAL extra_float_digits = 1;"                               \
     " SELECT set_config('synchronous_commit', 'on', true)"                                         \
     " WHERE current_setting('synchronous_commit') = 'off'"
+/* IF NOT EXISTS fails beside a creation that is not committed yet, so sinks take turns. */
 #define PROGRESS_CREATE_SQL                                                                        \
-    "CREATE TABLE IF NOT EXISTS %s"                                                                \
+    "SELECT pg_advisory_xact_lock(hashtext('" DATABASE_PROGRESS_TABLE "'));"                       \
+    " CREATE TABLE IF NOT EXISTS %s"                                                               \
     " (sink text PRIMARY KEY, batch bigint NOT NULL, refused json NOT NULL)"
 /* A row that the statement has inserted has no xmax. The end of the sink's name, its id, marks the
  * backend for the rest of the transaction. */
