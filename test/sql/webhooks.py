@@ -195,6 +195,16 @@ class DeliveryTest(WebhookCase):
         self.assertEqual(len({headers["webhook-id"] for headers, body, *_ in self.receiver.requests
                               if numbers_of(body) == [10, 11, 12, 13, 14]}), 1)
 
+    def test_a_restart_beside_a_hanging_receiver_shows_no_false_lag(self):
+        self.receiver.decide = lambda _: HANG
+        self.put([0])
+        self.create()
+        case.eventually(lambda: self.receiver.requests, WAIT_S)
+        self.put(range(1, 10))
+        self.server.restart()
+        case.eventually(lambda: len(self.receiver.requests) > 1, WAIT_S)
+        self.assertIn(self.status()["lag"], (None, 10))
+
     def test_a_conflict_confirms_only_a_repeated_request(self):
         answers = {1: [500, 409], 2: [409, 200], 3: [409] * 4, 4: [HANG, 409]}
         self.receiver.decide = lambda body: answers.get(numbers_of(body)[0], [200]).pop(0)

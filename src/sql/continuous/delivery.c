@@ -47,13 +47,14 @@ static void status_update(struct continuous_task *task, const struct diag *reaso
     status->state = reason ? CONTINUOUS_STATE_RETRYING : CONTINUOUS_STATE_RUNNING;
 }
 
-/* The rows that wait in the outbox count as lag, so that an outage never shows a lag of 0. */
+/* The rows that wait in the outbox count as lag, so that an outage never shows a lag of 0. Before
+ * the task's first look, the lag is unknown. */
 static void lag_update(struct continuous_task *task)
 {
-    int64_t lag = task->look_ns ? MAX(continuous_task_lag(task), (int64_t)0) : 0;
+    int64_t lag = MAX(continuous_task_lag(task), (int64_t)0);
     list_for_each (node, &task->outbox)
         lag += LIST_ENTRY(node, struct continuous_batch, node)->build.header.record_count;
-    task->status.lag = lag;
+    task->status.lag = task->look_ns ? lag : -1;
     continuous_status_publish(task->query->continuous->shared);
 }
 
