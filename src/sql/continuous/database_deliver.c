@@ -146,8 +146,9 @@ static enum err search_run(struct continuous_task *task)
         DATABASE_PROGRESS_TABLE
         " has the batch %" PRId64 " for this sink, and the sink's history does not continue there. "
         "The database is older than the history, the history is damaged, or this server is older "
-        "than the database. Repair the table %s, set that batch to %" PRId64
-        " and refused to '[]', and resume the sink. Or create it again.",
+        "than the database. Remove the sink's rows from %s, and create it again. If it updates "
+        "rows by key, you can instead repair the table, set that batch to %" PRId64
+        " and refused to '[]', and resume it.",
         writer->search.previous_id, (const char *)definition->statement.target.data,
         writer->wanted_id);
 }
