@@ -198,7 +198,7 @@ static const char *find_obstacle(const struct jetstream_call *call,
     if (members->is_moving)
         return "is being reassigned";
     if ((int64_t)members->count > call->config->replicas)
-        return "has more replicas than num_replicas";
+        return "has more replicas than num_replicas, which must cover them to adopt it";
     for (size_t i = 0; i < members->count; i++)
         if (!jetstream_directory_node(call->meta->directory, members->items[i].id))
             return "has a replica on a broker without JetStream";
@@ -218,7 +218,8 @@ static bool take_topic(struct jetstream_call *call, const struct broker_topic *t
     free(members);
     if (obstacle)
         jetstream_api_error_format(&call->error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                                   "a topic with this name exists and %s", obstacle);
+                                   "a topic with this name exists and %s; choose another name",
+                                   obstacle);
     return !obstacle;
 }
 
