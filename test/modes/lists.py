@@ -10,6 +10,8 @@ TESTS = HERE.parent
 sys.path.append(str(TESTS.parent / "tools"))
 import suites
 
+sys.path.pop()  # tools/cluster.py would hide the directory test/cluster
+
 LISTS = ("exceptions.txt", "differences.txt", "sample.txt")
 # `./dev compare` runs these, and ctest does not.
 COMPARISONS = ("nats/jetstream_compare.py", "nats/tool.py")
