@@ -3,6 +3,7 @@
 #include "server/secure.h"
 
 #include "nats/leaf/leaf.h"
+#include "server/settings/settings_setup.h"
 #include "server/setup/setup.h"
 
 /* A node that runs its controller has its replication listener last. */
@@ -13,6 +14,23 @@ static void secure_kafka(struct server *server, const struct listener *listener,
     if (server->setup && count > 0 && listener == server->listeners[count - 1])
         server_setup_restrict(server->setup, tls);
     kafka_secure(server->kafka, listener, tls);
+}
+
+void server_secure_subject_of(void *arg, const struct bus_peer *peer, struct text *out)
+{
+    const struct server *server = arg;
+    nats_routes_subject(server->nats, peer->id, out);
+}
+
+enum err server_secure_secret_set(void *arg, struct slice secret)
+{
+    const struct server *server = arg;
+    const struct kafka_sasl_user user = {.name = SLICE_LITERAL(SERVER_SETTINGS_SETUP_USER),
+                                         .password = secret,
+                                         .is_plaintext = true};
+    size_t count = server->listener_count;
+    return count > 0 ? kafka_users_change(server->kafka, server->listeners[count - 1], &user, 1)
+                     : ERR_NOT_FOUND;
 }
 
 static void review_pins(struct server *server, const void *owner, struct security_tls *tls)

@@ -280,12 +280,6 @@ static uint64_t voter_dead_ms(void *arg)
     return repair_dead_ms(((const struct server *)arg)->repair);
 }
 
-static void subject_of(void *arg, const struct bus_peer *peer, struct text *out)
-{
-    const struct server *server = arg;
-    nats_routes_subject(server->nats, peer->id, out);
-}
-
 static enum err open_setup(struct server *server, struct diag *diag)
 {
     const struct server_options *options = &server->options;
@@ -295,7 +289,8 @@ static enum err open_setup(struct server *server, struct diag *diag)
         .data_dir = options->data_dir,
         .pid = options->pid,
         .runs_controller = options->runs_controller,
-        .subject_of = subject_of,
+        .subject_of = server_secure_subject_of,
+        .secret_set = server_secure_secret_set,
         .dead_ms = voter_dead_ms,
         .arg = server,
     };

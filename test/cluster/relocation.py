@@ -1,5 +1,6 @@
-"""Tests how nodes repair controllers that have moved or that fail, with a script as Java."""
+"""Tests how nodes repair controllers that move, fail or lack the secret, with a script as Java."""
 # SPDX-License-Identifier: Apache-2.0
+import re
 import struct
 import unittest
 
@@ -124,6 +125,46 @@ class RefreshTest(founding.FakeJavaCase):
         self.until(lambda: "in two minutes" in command.run(
             nodes[2].address, "cluster", "unregister", "4", "--yes").err)
         self.check_refresh(quorum, nodes[0])
+
+
+class SecretTest(founding.FakeJavaCase):
+
+    def test_a_cluster_with_logins_generates_a_secret(self):
+        def secret_of(node):
+            found = properties(node)
+            self.assertEqual(found["listener.security.protocol.map"], "CONTROLLER:SASL_PLAINTEXT")
+            return re.search(r'password="(\S+)"', str(found))[1]
+
+        def admits(node, password):
+            return founding.VotersTest.admits(node.route_port + 2, "__leat_node", password)
+
+        first, stale, encrypted = nodes = self.nodes()
+        self.found(nodes)
+        for node in nodes:
+            node.config += "\nauthorization { token: t }\n"
+        first.restart()
+        self.until(lambda: "n2 uses none: stop all nodes" in first.tail())
+        for node in nodes:
+            node.stop()
+            (node.folder / "java.log").unlink()
+        encrypted.encryption = f"key: {'k' * 32}"
+        self.found(nodes)
+        secret = secret_of(first)
+        self.assertEqual(secret_of(stale), secret)
+        self.assertIn(secret, (encrypted.folder / "java.secrets").read_text())
+        self.assertEqual([path for path in encrypted.data.rglob("*")
+                          if path.is_file() and secret.encode() in path.read_bytes()], [])
+        self.assertNotIn(secret, str((calls(first, ""), first.lines, first.stored())))
+        for node in nodes:
+            self.assertEqual([admits(node, each) for each in (secret, "t", "")],
+                             [True, False, False])
+
+        stale.stop()
+        (stale.controller / "secret").write_text("A" * 21 + "Q")
+        stale.start()
+        self.until(lambda: "restarts to use the secret of the other nodes" in stale.tail())
+        self.assertEqual((secret_of(stale), secret_of(first)), (secret, secret))
+        self.assertEqual([admits(stale, secret), admits(stale, "A" * 21 + "Q")], [True, False])
 
 
 if __name__ == "__main__":

@@ -21,6 +21,10 @@ TOPIC, PARTITIONS = "orders", 3
 STREAM = {"name": "EVENTS", "subjects": ["events"], "num_replicas": 3}
 # Three JVMs that start at once on a small machine can delay a heartbeat for seconds.
 KAFKA = 'listen: "KAFKA_ADDRESS"\nbroker.session.timeout.ms: 6000\n'
+LOGINS = """
+authorization { users: [ { user: guest, password: g }, { user: ann, password: a } ] }
+no_auth_user: guest
+"""
 
 
 def attempt(node, action):
@@ -155,6 +159,31 @@ class ProceduresTest(FoundedCase):
         self.load_stop()
         self.nodes[1].start()
         self.wait_whole()
+        self.judge()
+
+    def test_logins_close_the_controller_and_replication_ports(self):
+        def is_served(port):
+            with contextlib.suppress(OSError, AssertionError), \
+                    contextlib.closing(api.Client(port)) as client:
+                return bool(client.ask("DescribeAcls", 1))
+            return False
+
+        self.found()
+        ports = [node.route_port + step for node in self.nodes for step in (1, 2)]
+        self.assertEqual([is_served(port) for port in ports], [True] * 6)
+        self.load_start()
+        for node in self.nodes:
+            node.stop()
+        for node in self.nodes:
+            node.config = node.config.replace(KAFKA, KAFKA + "anonymous: true\n") + LOGINS
+            node.start()
+        self.wait_whole()
+        self.load_goes_on()
+        self.nodes[0].wipe()
+        self.nodes[0].start()
+        self.wait_whole()
+        self.assertEqual([is_served(port) for port in ports], [False] * 6)
+        self.load_stop()
         self.judge()
 
     def test_two_lost_disks_are_restored_from_the_survivor(self):

@@ -15,7 +15,8 @@ struct cluster_sasl_exchange {
     unsigned step;
     uint8_t nonce[NONCE_SIZE];
     size_t nonce_size;
-    uint8_t *plain; /* buffer for the PLAIN message */
+    uint8_t *plain; /* NUL, name, NUL, password (RFC 4616) */
+    size_t plain_size;
     struct security_scram_client scram;
 };
 
@@ -30,11 +31,15 @@ struct cluster_sasl_exchange *cluster_login_new(struct core *core,
     os->ops->random(os, random, sizeof(random));
     sasl->login = login;
     sasl->nonce_size = base64_write(slice_make(random, sizeof(random)), BASE64_PADDED, sasl->nonce);
-    sasl->plain = calloc(1, login->name.size + login->password.size + 2);
-    if (sasl->plain)
-        return sasl;
-    free(sasl);
-    return NULL;
+    struct slice password = login->password_of ? login->password_of(core) : login->password;
+    sasl->plain_size = login->name.size + password.size + 2;
+    sasl->plain = calloc(1, sasl->plain_size);
+    if (!sasl->plain) {
+        free(sasl);
+        return NULL;
+    }
+    (void)slice_put(slice_put(sasl->plain + 1, login->name) + 1, password);
+    return sasl;
 }
 
 void cluster_login_free(struct cluster_sasl_exchange *sasl)
@@ -43,17 +48,6 @@ void cluster_login_free(struct cluster_sasl_exchange *sasl)
         return;
     free(sasl->plain);
     free(sasl);
-}
-
-/* NUL, name, NUL, password (RFC 4616). */
-static struct slice plain_message(struct cluster_sasl_exchange *sasl)
-{
-    const struct cluster_login *login = sasl->login;
-    if (login->name.size > 0)
-        memcpy(sasl->plain + 1, login->name.data, login->name.size);
-    if (login->password.size > 0)
-        memcpy(sasl->plain + login->name.size + 2, login->password.data, login->password.size);
-    return slice_make(sasl->plain, login->name.size + login->password.size + 2);
 }
 
 static struct slice scram_first(struct cluster_sasl_exchange *sasl)
@@ -77,7 +71,7 @@ enum err cluster_login_next(struct cluster_sasl_exchange *sasl, struct slice cha
     if (is_plain && step > 0)
         return ERR_OK;
     if (is_plain)
-        *out_message = plain_message(sasl);
+        *out_message = slice_make(sasl->plain, sasl->plain_size);
     else if (step == 0)
         *out_message = scram_first(sasl);
     else if (step == 1)

@@ -9,6 +9,9 @@ struct cluster_login {
     const char *mechanism; /* PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 */
     struct slice name;
     struct slice password;
+    /* For a PLAIN password that is not configured: returns the core's copy of it, which is valid
+     * for this turn. NULL otherwise. */
+    struct slice (*password_of)(const struct core *core);
 };
 
 struct cluster_sasl_exchange; /* one SASL exchange */

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // With routes on port p, the controller listens on p + 1 and replication on p + 2. Both use the
-// TLS and the authorization of the routes. Nodes of one machine often have adjacent route ports,
-// and then use ports that are further away.
+// TLS and the authorization of the routes, or else a generated secret if clients must log in. Nodes
+// of one machine often have adjacent route ports, and then use ports that are further away.
 #include "server/settings/settings_setup.h"
 
 #include <netinet/in.h>
@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "cluster/voters.h"
+#include "kafka/kafka.h"
 #include "lib/base/base64.h"
 #include "lib/base/hash.h"
 #include "lib/conf/conf_properties.h"
@@ -144,6 +145,46 @@ static struct slice password_of(const struct nats_config_cluster *cluster)
     return SLICE_NULL;
 }
 
+static struct slice secret_of(const struct core *core)
+{
+    struct security_credential credential;
+    kafka_password_find(core, SLICE_LITERAL(SERVER_SETTINGS_SETUP_USER), &credential);
+    return credential.password;
+}
+
+bool server_settings_setup_needs_secret(const struct server_settings *settings)
+{
+    return settings->cluster.controller_login && settings->cluster.controller_login->password_of;
+}
+
+/* With a null password, every login fails until the listener has got the generated secret. */
+static enum err login_add(struct server_settings *settings, struct server_kafka_listener *listener,
+                          struct slice password)
+{
+    struct login {
+        struct cluster_login outgoing;
+        struct server_sasl incoming;
+        struct kafka_sasl_user user;
+    } *login = arena_alloc_array(&settings->arena, 1, sizeof(*login));
+    if (!login)
+        return ERR_NO_MEMORY;
+    login->user = (struct kafka_sasl_user){.name = SLICE_LITERAL(SERVER_SETTINGS_SETUP_USER),
+                                           .password = password,
+                                           .is_plaintext = true};
+    login->outgoing = (struct cluster_login){"PLAIN", login->user.name, password,
+                                             password.data ? NULL : secret_of};
+    login->incoming = (struct server_sasl){.mechanisms = {SECURITY_SASL_PLAIN},
+                                           .mechanism_count = 1,
+                                           .users = &login->user,
+                                           .user_count = 1,
+                                           .frame_size_max = FRAME_SIZE_MAX,
+                                           .failure_delay_ms = SERVER_SASL_FAILURE_DELAY_MS,
+                                           .is_for_nodes = true};
+    listener->sasl = &login->incoming;
+    settings->cluster.controller_login = settings->cluster.between_login = &login->outgoing;
+    return ERR_OK;
+}
+
 /* The SASL password is a digest, so that it needs no quoting, and the controller's file does not
  * contain the password of the routes. */
 static enum err login_share(struct server_settings *settings,
@@ -161,29 +202,23 @@ static enum err login_share(struct server_settings *settings,
         return conf_complain(diag, &settings->cluster.place,
                              "the password in cluster.authorization is a hash, so a route must "
                              "have it in plain text: nats://user:password@host:port");
-    struct login {
-        struct cluster_login outgoing;
-        struct server_sasl incoming;
-        struct kafka_sasl_user user;
-        uint8_t secret[2 * SHA256_DIGEST_LENGTH];
-    } *login = arena_alloc_array(&settings->arena, 1, sizeof(*login));
-    if (!login || !SHA256(password.data, password.size, digest))
+    uint8_t *text = arena_alloc_array(&settings->arena, 2, SHA256_DIGEST_LENGTH);
+    if (!text || !SHA256(password.data, password.size, digest))
         return ERR_NO_MEMORY;
-    size_t size = base64_write(slice_make(digest, sizeof(digest)), BASE64_URL, login->secret);
-    login->user = (struct kafka_sasl_user){.name = SLICE_LITERAL(SERVER_SETTINGS_SETUP_USER),
-                                           .password = slice_make(login->secret, size),
-                                           .is_plaintext = true};
-    login->outgoing = (struct cluster_login){"PLAIN", login->user.name, login->user.password};
-    login->incoming = (struct server_sasl){.mechanisms = {SECURITY_SASL_PLAIN},
-                                           .mechanism_count = 1,
-                                           .users = &login->user,
-                                           .user_count = 1,
-                                           .frame_size_max = FRAME_SIZE_MAX,
-                                           .failure_delay_ms = SERVER_SASL_FAILURE_DELAY_MS,
-                                           .is_for_nodes = true};
-    listener->sasl = &login->incoming;
-    settings->cluster.controller_login = settings->cluster.between_login = &login->outgoing;
-    return ERR_OK;
+    size_t size = base64_write(slice_make(digest, sizeof(digest)), BASE64_URL, text);
+    return login_add(settings, listener, slice_make(text, size));
+}
+
+static bool has_logins(const struct server_settings *settings)
+{
+    bool is_found = (nats_config_needs_login(settings->nats) && !settings->nats->is_open) ||
+                    settings->nats->tls.verifies;
+    for (size_t i = 0; i < settings->kafka_listener_count; i++) {
+        const struct server_kafka_listener *each = &settings->kafka_listeners[i];
+        is_found |=
+            each->sasl || (each->tls && each->tls->clients == SECURITY_TLS_CLIENTS_REQUIRED);
+    }
+    return is_found;
 }
 
 static enum err super_user_add(struct server_settings *settings,
@@ -297,5 +332,7 @@ enum err server_settings_setup_finish(struct server_settings *settings,
     err = err ? err : tls_share(settings, &listener);
     err = err ? err : login_share(settings, &listener, diag);
     err = err ? err : super_user_add(settings, &listener, diag);
+    if (!err && !listener.tls && !listener.sasl && has_logins(settings))
+        err = login_add(settings, &listener, SLICE_NULL);
     return err ? err : listener_add(settings, &listener, diag);
 }

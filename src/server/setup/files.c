@@ -10,6 +10,7 @@
 #include "lib/base/data_format.h"
 #include "lib/conf/conf_file.h"
 #include "lib/os/entry.h"
+#include "server/settings/settings_setup.h"
 #include "server/setup/properties.h"
 #include "server/setup/relocate.h"
 #include "server/setup/secrets.h"
@@ -142,19 +143,20 @@ static enum err stores_write(const struct server_files *files, bool writes, stru
     return err;
 }
 
-static enum err subjects_write(const struct server_files *files, struct diag *diag)
+static enum err private_write(const struct server_files *files, const char *name,
+                              struct slice content, struct diag *diag)
 {
     struct text text;
     enum err err = directory_make(files, diag);
     if (err)
         return err;
     text_init(&text);
-    text_add(&text, text_slice(&files->subjects->lines));
-    return file_replace(files, IN_CONTROLLER(SERVER_FILES_SUBJECTS), &text, diag);
+    text_add(&text, content);
+    return file_replace(files, name, &text, diag);
 }
 
-/* The routes supply the subjects again if the file is missing or damaged. */
-static void subjects_read(const struct server_files *files)
+/* The routes supply the subjects and the secret again if their file is missing or damaged. */
+static void learned_read(const struct server_files *files, struct server_node *node)
 {
     char path[PATH_SIZE];
     struct conf_file file = {.os = files->os};
@@ -164,17 +166,24 @@ static void subjects_read(const struct server_files *files)
     struct diag ignored;
     arena_init(&arena, 0);
     path_of(files, IN_CONTROLLER(SERVER_FILES_SUBJECTS), path);
-    if (source.read(source.arg, path, &arena, &lines, &ignored) == ERR_OK)
+    if (server_subjects_apply(files->settings) &&
+        source.read(source.arg, path, &arena, &lines, &ignored) == ERR_OK)
         server_subjects_load(files->subjects, lines);
+    path_of(files, IN_CONTROLLER(SERVER_FILES_SECRET), path);
+    node->needs_secret = server_settings_setup_needs_secret(files->settings);
+    if (!node->needs_secret || source.read(source.arg, path, &arena, &lines, &ignored) != ERR_OK ||
+        !uuid_from_text(lines, &node->secret))
+        node->secret = (struct uuid){0};
     arena_deinit(&arena);
 }
 
 /* An interrupted replacement may have left a second copy of a file. */
 static enum err secrets_remove(const struct server_files *files, struct diag *diag)
 {
-    static const char *const names[] = {IN_CONTROLLER(SERVER_PROPERTIES_KEYS),
-                                        IN_CONTROLLER(SERVER_PROPERTIES_KEYS ".new"),
-                                        IN_CONTROLLER(SERVER_FILES_PROPERTIES ".new")};
+    static const char *const names[] = {
+        IN_CONTROLLER(SERVER_PROPERTIES_KEYS), IN_CONTROLLER(SERVER_PROPERTIES_KEYS ".new"),
+        IN_CONTROLLER(SERVER_FILES_SECRET), IN_CONTROLLER(SERVER_FILES_SECRET ".new"),
+        IN_CONTROLLER(SERVER_FILES_PROPERTIES ".new")};
     enum err err = ERR_OK;
     for (size_t i = 0; !err && i < COUNT_OF(names); i++)
         err = file_remove(files, names[i], diag);
@@ -185,13 +194,8 @@ static enum err secrets_remove(const struct server_files *files, struct diag *di
 static enum err flag_store(const struct server_files *files, const char *name, bool value,
                            struct diag *diag)
 {
-    struct text text;
-    enum err err = value ? directory_make(files, diag) : file_remove(files, name, diag);
-    if (err || !value)
-        return err;
-    text_init(&text);
-    text_add_text(&text, "\n");
-    return file_replace(files, name, &text, diag);
+    return value ? private_write(files, name, SLICE_LITERAL("\n"), diag)
+                 : file_remove(files, name, diag);
 }
 
 enum err server_files_restart(const struct server_files *files, struct diag *diag)
@@ -231,13 +235,18 @@ enum err server_files_configure(const struct server_files *files, const struct s
                                 bool is_voter, struct diag *diag)
 {
     const struct server_tls *tls = files->settings->cluster.controller_tls;
+    char secret[UUID_TEXT_SIZE + 1];
     struct text text;
     enum err err = ERR_OK;
+    uuid_to_text(&node->secret, secret);
     if (files->settings->encryption.key.kind != SERVER_KEY_NONE)
         err = secrets_remove(files, diag);
+    else if (!uuid_is_zero(&node->secret))
+        err = private_write(files, IN_CONTROLLER(SERVER_FILES_SECRET), slice_text(secret), diag);
     if (!err && server_subjects_apply(files->settings))
-        err = subjects_write(files, diag);
-    if (err || !is_voter)
+        err = private_write(files, IN_CONTROLLER(SERVER_FILES_SUBJECTS),
+                            text_slice(&files->subjects->lines), diag);
+    if (err || !is_voter || server_node_lacks_secret(node))
         return err ? err : file_remove(files, IN_CONTROLLER(SERVER_FILES_PROPERTIES), diag);
     err = directory_make(files, diag);
     if (!err && tls)
@@ -359,12 +368,11 @@ enum err server_files_open(struct server_files *files, const char *required,
     uint8_t random[sizeof(node.directory.bytes)];
     bool is_new = !exists(files, SERVER_FILES_NODE);
     enum err err = settings->cluster.controller_tls ? stores_write(files, false, diag) : ERR_OK;
-    if (server_subjects_apply(settings))
-        subjects_read(files);
     files->has_moved = exists(files, IN_CONTROLLER(SERVER_FILES_MOVED));
     files->takes_snapshots = exists(files, IN_CONTROLLER(SERVER_FILES_REFRESH));
     if (!err && !is_new)
         err = node_read(files, &node, diag);
+    learned_read(files, &node);
     if (is_new) {
         files->os->ops->random(files->os, random, sizeof(random));
         node.directory = uuid_from_random(random);

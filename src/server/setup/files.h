@@ -13,6 +13,7 @@
 #define SERVER_FILES_FOUNDERS   "founders" /* the first voters; removed before the first start */
 #define SERVER_FILES_METADATA   "metadata" /* Kafka's log directory */
 #define SERVER_FILES_SUBJECTS   "subjects" /* see subjects.h */
+#define SERVER_FILES_SECRET     "secret"   /* the generated one, unless the node is encrypted */
 #define SERVER_FILES_RESTART    "restart"  /* makes the running controller stop */
 #define SERVER_FILES_MOVED      "moved"    /* exists while has_moved is true */
 #define SERVER_FILES_REFRESH    "refresh"  /* likewise for takes_snapshots */
@@ -34,9 +35,9 @@ struct server_files {
 /* All functions block, may run on any thread, and describe a failure in diag. Their writes are
  * durable when they return. */
 
-/* Reads the subjects, the flags and the node, or creates it. `required` is the cluster id that the
- * data directory or the settings demand, or NULL. With --recover controller, it takes over the
- * files of another node. */
+/* Reads the subjects, the secret, the flags and the node, or creates it. `required` is the cluster
+ * id that the data directory or the settings demand, or NULL. With --recover controller, it takes
+ * over the files of another node. */
 NODISCARD enum err server_files_open(struct server_files *files, const char *required,
                                      struct server_node *out, struct diag *diag);
 NODISCARD enum err server_files_store(const struct server_files *files,
@@ -47,7 +48,8 @@ bool server_files_has_controller(const struct server_files *files);
  * formatted as one of the first voters, if it is one. */
 NODISCARD enum err server_files_confirm(const struct server_files *files,
                                         const struct server_node *node, struct diag *diag);
-/* Writes the configuration of the node's controller, or removes it if !is_voter. */
+/* Writes the configuration of the node's controller, or removes it if !is_voter or the node lacks
+ * its secret. */
 NODISCARD enum err server_files_configure(const struct server_files *files,
                                           const struct server_node *node, bool is_voter,
                                           struct diag *diag);

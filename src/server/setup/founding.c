@@ -170,3 +170,33 @@ enum server_founding_step server_founding_next(const struct server_founding_view
     memcpy(next->voters, source->voters, sizeof(next->voters));
     return SERVER_FOUNDING_ADOPT;
 }
+
+static bool shares_secret(const struct server_founding_view *view, const struct server_node *node)
+{
+    return node->needs_secret && uuid_equal(&node->cluster, &view->self->cluster);
+}
+
+struct uuid server_founding_secret(const struct server_founding_view *view)
+{
+    struct uuid best = {0};
+    size_t best_count = 0;
+    bool is_first = true;
+    if (!view->is_settled && !uuid_is_zero(&view->self->secret))
+        return view->self->secret;
+    for (size_t i = 0; i <= view->peer_count; i++) {
+        const struct server_node *node = node_at(view, i);
+        size_t count = 0;
+        if (!shares_secret(view, node))
+            continue;
+        is_first &= node->id >= view->self->id;
+        for (size_t k = i; !uuid_is_zero(&node->secret) && k <= view->peer_count; k++)
+            count += shares_secret(view, node_at(view, k)) &&
+                     uuid_equal(&node_at(view, k)->secret, &node->secret);
+        if (count > best_count ||
+            (count == best_count && memcmp(&node->secret, &best, sizeof(best)) < 0)) {
+            best = node->secret;
+            best_count = count;
+        }
+    }
+    return best_count == 0 && is_first && view->is_settled ? view->fresh : best;
+}

@@ -20,7 +20,7 @@ struct server_founding_view {
     struct diag missing;  /* their addresses, for the message */
     bool is_settled;      /* no peer has come or gone for a while */
     const char *required; /* the only cluster id that the node may have; NULL: any */
-    struct uuid fresh;    /* a random id for a new cluster */
+    struct uuid fresh;    /* a random id for a new cluster, or a new secret */
 };
 
 enum server_founding_step {
@@ -36,3 +36,7 @@ int32_t server_founding_choice(const struct server_founding_view *view, struct d
  * has its reason in why. */
 enum server_founding_step server_founding_next(const struct server_founding_view *view,
                                                struct server_node *next, struct diag *why);
+/* Returns the secret that a confirmed node should use on the controller and replication ports, or
+ * zero if it must wait for one. A node generates it when no connected node has one. Nodes that have
+ * done so apart converge on the secret that most of them have. */
+struct uuid server_founding_secret(const struct server_founding_view *view);

@@ -264,6 +264,38 @@ static void test_the_seed_decides_between_two_proposals(void **state)
     assert_int_equal(confirmed_count(&world), 5);
 }
 
+/* Each node starts with no secret or with one of three, and reads announcements that may be old. */
+static void test_the_nodes_converge_on_one_secret(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct world world = {.random = seed};
+        struct uuid secrets[] = {{{0}}, draw_uuid(&world), draw_uuid(&world), draw_uuid(&world)};
+        struct server_node *nodes = world.disks;
+        size_t kinds = 1 + seed % COUNT_OF(secrets), count = 3 + seed % 3;
+        for (size_t i = 0; i < count; i++)
+            nodes[i] = (struct server_node){
+                .id = (int32_t)i + 1, .needs_secret = true, .secret = secrets[draw(&world, kinds)]};
+        size_t generated = 0;
+        for (size_t turn = 0; turn < CALM_ROUNDS * count; turn++) {
+            struct server_node *self = &nodes[turn % count], *peers = world.seen[turn % count];
+            for (size_t k = 0; k + 1 < count; k++)
+                if (turn < count || turn > 3 * count || draw(&world, 2))
+                    peers[k] = nodes[(turn + 1 + k) % count];
+            struct server_founding_view view = {.self = self,
+                                                .peers = peers,
+                                                .peer_count = count - 1,
+                                                .is_settled = true,
+                                                .fresh = draw_uuid(&world)};
+            self->secret = server_founding_secret(&view);
+            generated += uuid_equal(&self->secret, &view.fresh);
+        }
+        assert_true(generated <= 1);
+        assert_false(uuid_is_zero(&nodes[0].secret));
+        for (size_t i = 1; i < count; i++)
+            assert_true(uuid_equal(&nodes[i].secret, &nodes[0].secret));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -273,6 +305,7 @@ int main(void)
         cmocka_unit_test(test_a_node_joins_only_its_own_cluster),
         cmocka_unit_test(test_the_seed_decides_between_two_proposals),
         cmocka_unit_test(test_faults_never_found_a_second_cluster),
+        cmocka_unit_test(test_the_nodes_converge_on_one_secret),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

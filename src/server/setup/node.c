@@ -81,6 +81,8 @@ void server_node_print(const struct server_node *node, const struct server_node 
     if (peers) {
         json_int(w, "choice", node->choice);
         json_flag(w, "fault", node->has_fault);
+        json_flag(w, "needs_secret", node->needs_secret);
+        uuid_print(w, "secret", &node->secret);
         hosts_print(w, peers, peer_count);
     }
     json_end(w);
@@ -128,11 +130,12 @@ static bool node_parse(const struct json_node *root, int32_t reader_id, struct s
     if (!id_parse(root, "choice", CLUSTER_VOTERS_ID_BASE - 1, &out->choice))
         out->choice = 0;
     out->has_fault = json_is(json_get(root, "fault"), JSON_TRUE);
+    out->needs_secret = json_is(json_get(root, "needs_secret"), JSON_TRUE);
     out->was_member = json_is(json_get(root, "was_member"), JSON_TRUE);
     return json_get_int(root, "version") == VERSION &&
            id_parse(root, "node", CLUSTER_VOTERS_ID_BASE - 1, &out->id) && out->id > 0 &&
            address_parse(root, &out->address) && uuid_parse(root, "directory", &out->directory) &&
-           uuid_parse(root, "cluster", &out->cluster) &&
+           uuid_parse(root, "cluster", &out->cluster) && uuid_parse(root, "secret", &out->secret) &&
            voters_parse(json_get(root, "voters"), out) &&
            (server_node_has_cluster(out) ? out->voter_count > 0 : !uuid_is_zero(&out->directory));
 }

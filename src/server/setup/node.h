@@ -5,9 +5,9 @@
 //
 //   {"version":1, "node":7, "host":"a", "port":6223, "directory":UUID, "was_member":true,
 //    "cluster":UUID, "voters":[{"id":1000007, "directory":UUID, "host":"a", "port":6223}, ...],
-//    "choice":7, "fault":true, "hosts":{"8":"b"}}
+//    "choice":7, "fault":true, "needs_secret":true, "secret":UUID, "hosts":{"8":"b"}}
 //
-// Only announcements have the last three members. For each node that has no cluster yet, `hosts`
+// Only announcements have the last five members. For each node that has no cluster yet, `hosts`
 // has the host under which the announcing node's configuration lists it.
 #pragma once
 
@@ -26,7 +26,9 @@ struct server_node {
     struct cluster_voter voters[CLUSTER_VOTERS_MAX];
     size_t voter_count;
 
-    /* The remaining fields are not stored. */
+    /* The remaining fields are not stored in cluster.setup. */
+    bool needs_secret;                    /* see server_settings_setup_needs_secret() */
+    struct uuid secret;                   /* zero until it has one */
     int32_t choice;                       /* the node that it accepts as the founder, or 0 */
     bool has_fault;                       /* see cluster_voters_have_fault() */
     char lists_us[SERVER_NODE_HOST_SIZE]; /* the host by which it lists the reader; may be empty */
@@ -42,6 +44,11 @@ static inline bool server_node_has_cluster(const struct server_node *node)
 static inline bool server_node_is_confirmed(const struct server_node *node)
 {
     return server_node_has_cluster(node) && uuid_is_zero(&node->directory);
+}
+
+static inline bool server_node_lacks_secret(const struct server_node *node)
+{
+    return node->needs_secret && uuid_is_zero(&node->secret);
 }
 
 /* Returns the node's controller among `voters`, or NULL. */

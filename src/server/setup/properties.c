@@ -84,9 +84,14 @@ static void add_tls(const struct server_tls *tls, bool is_withheld, struct text 
         text_add_text(out, "ssl.enabled.protocols=TLSv1.3\n");
 }
 
-void server_properties_login(const struct cluster_login *login, struct text *out)
+void server_properties_login(const struct server_settings *settings, const struct uuid *secret,
+                             struct text *out)
 {
-    const char *password = (const char *)login->password.data;
+    char text[UUID_TEXT_SIZE + 1];
+    uuid_to_text(secret, text);
+    const char *password = server_settings_setup_needs_secret(settings)
+                               ? text
+                               : (const char *)settings->cluster.controller_login->password.data;
     text_add_format(out,
                     "org.apache.kafka.common.security.plain.PlainLoginModule required "
                     "username=\"" SERVER_SETTINGS_SETUP_USER "\" password=\"%s\" "
@@ -94,14 +99,15 @@ void server_properties_login(const struct cluster_login *login, struct text *out
                     password, password);
 }
 
-static void add_login(const struct cluster_login *login, bool is_withheld, struct text *out)
+static void add_login(const struct server_settings *settings, const struct uuid *secret,
+                      struct text *out)
 {
     text_add_text(out, "sasl.enabled.mechanisms=PLAIN\nsasl.mechanism.controller.protocol=PLAIN\n"
                        "listener.name.controller.plain.sasl.jaas.config=");
-    if (is_withheld)
+    if (server_secrets_are_withheld(settings))
         text_add_text(out, SERVER_SECRETS_REFERENCE(SERVER_SECRETS_LOGIN));
     else
-        server_properties_login(login, out);
+        server_properties_login(settings, secret, out);
     text_add_text(out, "\n");
 }
 
@@ -118,8 +124,6 @@ static void add_security(const struct server_settings *settings,
         add_tls(cluster->controller_tls, is_withheld, out);
         add_rules(settings, subjects, out);
     }
-    if (cluster->controller_login)
-        add_login(cluster->controller_login, is_withheld, out);
 }
 
 /* The controller creates topics, describes their defaults, checks the settings of groups, issues
@@ -198,6 +202,8 @@ void server_properties_controller(const struct server_settings *settings,
         text_add_text(out, "remote.log.storage.system.enable=true\n");
     add_listeners(cluster, node, out);
     add_security(settings, subjects, out);
+    if (cluster->controller_login)
+        add_login(settings, &node->secret, out);
     if (settings->token_secret.size > 0)
         add_setting(out, "delegation.token.secret.key",
                     server_secrets_are_withheld(settings)

@@ -14,8 +14,10 @@
 void server_properties_controller(const struct server_settings *settings,
                                   const struct server_node *node,
                                   const struct server_subjects *subjects, struct text *out);
-/* Appends the JAAS configuration of the controller's listener, which has the password. */
-void server_properties_login(const struct cluster_login *login, struct text *out);
+/* Appends the JAAS configuration of the controller's listener, which has the password: the
+ * configured one, or else the secret. */
+void server_properties_login(const struct server_settings *settings, const struct uuid *secret,
+                             struct text *out);
 /* Appends Log4j's configuration. */
 void server_properties_logging(struct text *out);
 /* Appends the node's voters as the value of kafka-storage.sh's --initial-controllers. */

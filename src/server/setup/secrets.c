@@ -16,8 +16,10 @@ bool server_secrets_are_withheld(const struct server_settings *settings)
            (settings->cluster.controller_tls || settings->cluster.controller_login);
 }
 
-static enum err variables_add(const struct server_files *files, struct text *out, struct diag *diag)
+static enum err variables_add(const struct server_secrets *secrets, struct text *out,
+                              struct diag *diag)
 {
+    const struct server_files *files = secrets->files;
     const struct server_settings_cluster *cluster = &files->settings->cluster;
     struct text trusted = {0};
     enum err err = ERR_OK;
@@ -28,7 +30,7 @@ static enum err variables_add(const struct server_files *files, struct text *out
     }
     if (cluster->controller_login) {
         text_add_text(out, SERVER_SECRETS_LOGIN "=");
-        server_properties_login(cluster->controller_login, out);
+        server_properties_login(files->settings, &secrets->secret, out);
         text_add(out, slice_make("", 1));
     }
     struct slice tokens = files->settings->token_secret;
@@ -48,7 +50,7 @@ static void offer_run(struct core_work *work)
     text_deinit(&path);
     if (fd < 0)
         return;
-    enum err err = variables_add(secrets->files, &variables, &secrets->diag);
+    enum err err = variables_add(secrets, &variables, &secrets->diag);
     os_pipe_send(fd, err ? SLICE_NULL : text_slice(&variables));
     if (variables.data)
         explicit_bzero(variables.data, variables.size);
@@ -64,10 +66,13 @@ static void offer_done(struct core *core, struct core_work *work)
                   secrets->diag.text);
 }
 
-void server_secrets_offer(struct server_secrets *secrets, struct core *core)
+void server_secrets_offer(struct server_secrets *secrets, struct core *core,
+                          const struct server_node *node)
 {
-    if (secrets->is_working || !server_secrets_are_withheld(secrets->files->settings))
+    if (secrets->is_working || !server_secrets_are_withheld(secrets->files->settings) ||
+        server_node_lacks_secret(node))
         return;
+    secrets->secret = node->secret;
     secrets->is_working = true;
     secrets->diag.text[0] = 0;
     secrets->work = (struct core_work){.run = offer_run, .done = offer_done};

@@ -19,13 +19,15 @@ struct server_secrets {
     const struct server_files *files;
     struct core_work work;
     bool is_working;
+    struct uuid secret;
     struct diag diag;
 };
 
 /* Returns whether the controller has credentials that must stay out of its files. */
 bool server_secrets_are_withheld(const struct server_settings *settings);
-/* Call regularly. Sends the credentials if a controller waits for them. */
-void server_secrets_offer(struct server_secrets *secrets, struct core *core);
+/* Call regularly. Sends the node's credentials if it has them, and a controller waits for them. */
+void server_secrets_offer(struct server_secrets *secrets, struct core *core,
+                          const struct server_node *node);
 /* For `leatd controller`, in the controller's directory. If the properties refer to variables, it
  * blocks until the server has sent them. Returns 0 or a negative errno. */
 int server_secrets_receive(const struct conf_source *source);

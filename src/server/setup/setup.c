@@ -58,7 +58,8 @@ struct server_setup {
     struct server_subjects subjects;
     struct server_secrets secrets;
     struct server_refresh refresh;
-    const char *restart; /* for the next change */
+    struct uuid secret_set; /* the secret that the cores have */
+    const char *restart;    /* for the next change */
     uint64_t started_ns;
     uint64_t outdated_ns; /* since when the controller has lacked a subject, or 0 */
     struct change change;
@@ -302,6 +303,27 @@ static void subjects_update(struct server_setup *setup)
         change_start(setup, SERVER_FOUNDING_WAIT, &setup->node, setup->is_voter);
 }
 
+/* --- the generated secret --------------------------------------------------------------------- */
+
+/* A new secret reaches the controller's files with the next change. */
+static void secret_update(struct server_setup *setup, const struct server_founding_view *view)
+{
+    struct server_node *node = &setup->node;
+    char text[UUID_TEXT_SIZE + 1];
+    if (!node->needs_secret || !server_node_is_confirmed(node) || setup->is_changing)
+        return;
+    struct uuid secret = server_founding_secret(view);
+    uuid_to_text(&secret, text);
+    if (uuid_equal(&secret, &setup->secret_set) ||
+        setup->options.secret_set(setup->options.arg, slice_text(text)) != ERR_OK)
+        return;
+    if (!server_node_lacks_secret(node) && !uuid_equal(&secret, &node->secret))
+        setup->restart = "to use the secret of the other nodes";
+    setup->secret_set = node->secret = secret;
+    if (setup->is_running)
+        change_start(setup, SERVER_FOUNDING_WAIT, node, setup->is_voter);
+}
+
 /* --- founding and joining --------------------------------------------------------------------- */
 
 static void advance(struct server_setup *setup, const struct server_founding_view *view)
@@ -310,7 +332,9 @@ static void advance(struct server_setup *setup, const struct server_founding_vie
     struct diag why = {"waiting for a route to another node"};
     bool has_host = host_update(setup, view);
     if (server_node_is_confirmed(node)) {
-        if (has_host)
+        if (has_host && server_node_lacks_secret(node))
+            diag_set(&why, "waiting for the secret of the controller and replication ports");
+        if (has_host && !server_node_lacks_secret(node))
             change_start(setup, SERVER_FOUNDING_WAIT, node, is_listed(node));
         else
             wait_for(setup, &why);
@@ -350,6 +374,7 @@ static void task_run(struct core *core, struct core_task *task)
     majority_check(setup);
     if (!view_take(setup, &view))
         return;
+    secret_update(setup, &view);
     if (!setup->is_running && !setup->is_changing && !setup->has_failed)
         advance(setup, &view);
     setup->node.has_fault = cluster_voters_have_fault(&setup->voters);
@@ -366,6 +391,12 @@ static void stranger_check(const struct server_setup *setup, const struct bus_pe
         log_error(logger_of(setup), "setup",
                   "the server %.*s belongs to another cluster: correct the routes, or empty the "
                   "data directory of the node that should join",
+                  (int)peer->name.size, (const char *)peer->name.data);
+    else if (setup->node.needs_secret && !other.needs_secret)
+        log_error(logger_of(setup), "setup",
+                  "this server has logins, so its controller and replication ports need a secret, "
+                  "but the server %.*s uses none: stop all nodes, and start them with this version "
+                  "and with logins",
                   (int)peer->name.size, (const char *)peer->name.data);
 }
 
@@ -552,7 +583,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     if (setup->why.text[0] && ++setup->waiting_ticks == WARN_TICKS)
         log_warn(logger_of(setup), "setup", "%s%s",
                  setup->is_running ? "" : "the cluster is not ready: ", setup->why.text);
-    server_secrets_offer(&setup->secrets, core);
+    server_secrets_offer(&setup->secrets, core, &setup->node);
     if (setup->is_running) {
         silence_check(setup);
         controller_repair(setup);

@@ -17,6 +17,8 @@ struct server_setup_options {
     uint64_t (*dead_ms)(void *arg);
     /* Appends the subject of the certificate with which a peer has opened its route. */
     void (*subject_of)(void *arg, const struct bus_peer *peer, struct text *out);
+    /* Makes the generated secret the password of the replication listener on every core. */
+    enum err (*secret_set)(void *arg, struct slice secret);
     void *arg;
 };
 
