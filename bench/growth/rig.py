@@ -108,7 +108,7 @@ class Rig(contextlib.ExitStack):
     def new_server(self, row: Row, config: str) -> list[leatd.Server]:
         server = leatd.Server(nats=True, cores=row.cores, memory=str(MEMORY), config=(
             f"http: 127.0.0.1:{self.http_port}\nmqtt {{ listen: 127.0.0.1:{self.mqtt_port} }}\n"
-            f"kafka {{\n{row.settings}\n}}\n{config}"))
+            f"{trio.OPEN_PAGES}\nkafka {{\n{row.settings}\n}}\n{config}"))
         self.callback(server.close)
         return [server]
 

@@ -395,7 +395,8 @@ class NeighboursTest(Case):
         self.make(self.client(1))
         member = jetstream.Original(NATS_SERVER, config=(
             f"cluster {{ name: {trio.CLUSTER_NAME}, listen: 127.0.0.1:{leatd.free_port()}\n"
-            f'routes: ["nats://127.0.0.1:{self.cluster[2].route_port}"] }}'))
+            f'routes: ["nats://peer:peer@127.0.0.1:{self.cluster[2].route_port}"]\n'
+            f"{trio.PEER_LOGIN} }}"))
         member.command = lambda: [word for word in jetstream.Original.command(member)
                                   if word != "-js"]
         self.addCleanup(member.close)

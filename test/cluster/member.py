@@ -26,7 +26,7 @@ class Member(leatd.Server):
     def __init__(self, controllers, member="fenced", node=7, extra="", folder=None, nats_port=0):
         super().__init__(folder=folder, listens=False)
         self.http_port = leatd.free_port()
-        self.config = f"http: 127.0.0.1:{self.http_port}\n"
+        self.config = f"http: 127.0.0.1:{self.http_port}\nmonitoring {{ login: false }}\n"
         self.properties = self.folder / "broker.properties"
         self.write(controllers, member, node, extra)
         self.nats_port = nats_port

@@ -44,14 +44,14 @@ class Region:
             if others:
                 config += (f"\ngateway {{ name: {self.name}, listen: 127.0.0.1:{node.gateway_port}"
                            f"\ngateways: [{', '.join(each.entry() for each in others)}]"
-                           f"\n{self.gateway} }}")
+                           f"\n{trio.PEER_LOGIN}\n{self.gateway} }}")
             if self.cluster:
                 self.cluster.configure(node, config)
                 continue
             kafka = "".join('{}: "{}"\n'.format(*line.split("=", 1))
                             for line in self.settings.split())
             node.config = (f"server_name: {node.name}\nhttp: 127.0.0.1:{node.http_port}\n"
-                           f"{config}\nkafka {{\n{kafka}}}\n")
+                           f"{trio.OPEN_PAGES}\n{config}\nkafka {{\n{kafka}}}\n")
         return self
 
     def start(self):

@@ -30,6 +30,10 @@ CLUSTER_NAME = "trio"
 SESSION_MS = 2000          # of a real controller
 LONG_SESSION_MS = 600_000  # the nodes' lease if sessions do not expire
 
+# A server with logins needs a password on its routes, and the tests read its monitoring pages.
+PEER_LOGIN = "authorization { user: peer, password: peer }"
+OPEN_PAGES = "monitoring { login: false }"
+
 BROKER = """process.roles=broker
 node.id={node.id}
 controller.quorum.bootstrap.servers={controllers}
@@ -208,14 +212,15 @@ class Trio:
     def configure(self, node, config="", settings=""):
         """Sets the node's files for its next start, with these additional lines."""
         node = self[node]
-        lines = [f"http: 127.0.0.1:{node.http_port}", f"server_name: {node.name}"]
+        lines = [f"http: 127.0.0.1:{node.http_port}", f"server_name: {node.name}", OPEN_PAGES]
         jetstream = text_for(self.jetstream, node.id)
         if jetstream:
             lines.append(f"jetstream {{\n{'' if jetstream is True else jetstream}\n}}")
         if self.routes:
             routes = ", ".join(f'"nats://127.0.0.1:{each.route_port}"' for each in self)
             lines.append(f"cluster {{\nname: {self.name}\nlisten: 127.0.0.1:{node.route_port}\n"
-                         f"routes: [{routes}]\n{text_for(self.cluster, node.id)}\n}}")
+                         f"routes: [{routes}]\n{PEER_LOGIN}\n"
+                         f"{text_for(self.cluster, node.id)}\n}}")
         node.config = "\n".join([*lines, text_for(self.config, node.id), config, ""])
         addresses = ",".join(f"127.0.0.1:{port}" for port in self.controller_ports.values())
         settings = f"{text_for(self.settings, node.id)}\n{settings}"

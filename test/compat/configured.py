@@ -33,7 +33,7 @@ class SettingsTest(founders.Case):
                     "broker.rack": node.name}
         lines = "\n".join(f"{name}: {json.dumps(value, ensure_ascii=False)}"
                           for name, value in settings.items())
-        node.configure(self.nodes,
+        node.configure(self.nodes, cluster="authorization { user: route, password: s3cret }",
                        more=f"kafka {{\n{lines}\n}}\nauthorization {{ user: a, password: b }}")
 
     def client(self, index=0):
@@ -163,6 +163,7 @@ class SettingsTest(founders.Case):
         def is_stored(node):
             try:
                 with api.Client(node.route_port + 1, self.timeout_s) as client:
+                    node.log_in_as_node(client)
                     return client.alter_setting(raw.BROKER, "", IN_SYNC, "two")[0] == 0
             except ConnectionRefusedError:  # the controller is still starting
                 return False

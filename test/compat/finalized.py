@@ -143,9 +143,8 @@ class FoundedCase(founded.FoundedCase):
         self.load_goes_on()
 
     def ask_controller(self, node, name, version, **fields):
-        settings = (node.controller / "server.properties").read_text(encoding="ascii")
         with contextlib.closing(api.Client(node.route_port + 1, timeout_s=START_S)) as client:
-            client.login("__leat_node", settings.split('password="')[1].split('"')[0])
+            node.log_in_as_node(client)
             return client.ask(name, version, **fields)
 
     def controller_level(self, node):

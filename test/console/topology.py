@@ -169,7 +169,7 @@ class Regions(unittest.TestCase):
         server = leatd.Server(nats=True, cores=1, config=(
             f"server_name: {name}-1\nhttp: 127.0.0.1:{http}\nping_interval: 1\n{config}\n"
             f"jetstream: false\ngateway {{ name: {name}, listen: 127.0.0.1:{port}\n"
-            f"gateways: [{', '.join(others)}] }}"))
+            f"authorization {{ user: peer, password: peer }}\ngateways: [{', '.join(others)}] }}"))
         self.addCleanup(server.close)
         return server.start(), http, f'{{ name: {name}, url: "nats://127.0.0.1:{port}" }}'
 

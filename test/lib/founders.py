@@ -13,6 +13,7 @@ from lib import leatd
 CONFIG = """server_name: {node.name}
 listen: 127.0.0.1:{node.nats_port}
 http: 127.0.0.1:{node.http_port}
+monitoring {{ login: false }}
 jetstream {{ store_dir: "{node.data}" }}
 cluster {{
   name: founders
@@ -66,6 +67,11 @@ class Node(leatd.Server):
         with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/clusterz{query}",
                                     timeout=leatd.START_TIMEOUT_S) as response:
             return json.load(response)
+
+    def log_in_as_node(self, client):
+        """Logs in with the password that the nodes use with each other."""
+        settings = (self.controller / "server.properties").read_text(encoding="ascii")
+        client.login("__leat_node", settings.split('password="')[1].split('"')[0])
 
     def stored(self):
         return json.loads((self.data / "cluster.setup").read_text(encoding="utf-8"))

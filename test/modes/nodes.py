@@ -185,7 +185,7 @@ class Cluster:
         return CONFIG.format(
             node=node, included=included, after=after, password=PASSWORD,
             partitions=COORDINATED_PARTITIONS,
-            http=f"http: 127.0.0.1:{node.http_port}" if http else "",
+            http=f"http: 127.0.0.1:{node.http_port}, monitoring {{ login: false }}" if http else "",
             routes=", ".join(f'"nats://route:{PASSWORD}@127.0.0.1:{each.route_port}"'
                              for each in self.nodes.values()))
 

@@ -25,6 +25,7 @@ class AdvisoriesTest(case.ServerCase):
         cls.port, cls.nats_port, cls.http_port = (leatd.free_port() for _ in range(3))
         cls.config = f"""
             listen: "127.0.0.1:{cls.nats_port}"\nhttp: "127.0.0.1:{cls.http_port}"
+            monitoring {{ login: false }}
             accounts {{ SYS {{ users: [ {{ user: sys, password: {SECRET} }} ] }} }}
             system_account: SYS
             authorization {{ users: [

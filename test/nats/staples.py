@@ -176,7 +176,8 @@ class StapleTest(unittest.TestCase):
             f"authorityInfoAccess=OCSP;URI:http://127.0.0.1:{port}",))
         responder = self.respond("client", port)
         responder.method = "POST"
-        server = self.server(f'ocsp_cache {{ type: local }}, http: "{http}"',
+        server = self.server(f'ocsp_cache {{ type: local }}, http: "{http}"\n'
+                             "monitoring { login: false }",
                              "ocsp_peer { verify: true, allowed_clockskew: 0 }, "
                              f'ca_file: "{self.authority.certificate}", verify: true')
 
