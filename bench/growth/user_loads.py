@@ -39,7 +39,9 @@ def add_login_listener(rig: Rig) -> None:
     server, rig.login_port = rig.server, leatd.free_port()
     server.listens = False
     server.config = f"listen: 127.0.0.1:{server.nats_port}\n" + server.config.replace(
-        "kafka {", f"""kafka {{
+        "kafka {", f"""no_auth_user: ANONYMOUS
+    kafka {{
+        anonymous: true
         listeners: "PLAINTEXT://{server.address},SASL_PLAINTEXT://127.0.0.1:{rig.login_port}"
         users {{ ana: secret }}""")
 

@@ -12,6 +12,7 @@
 #include "ops/monitor/tables_connections.h"
 #include "server/server.h"
 #include "server/settings/address.h"
+#include "server/settings/ports.h"
 #include "server/settings/sasl.h"
 #include "sql/query/tables.h"
 #include "store/crypt/crypt.h"
@@ -50,7 +51,7 @@ enum err server_http_open(struct server_http *http, struct reactor *reactor, str
     http->login = (struct server_login){
         .reactor = reactor,
         .nats = nats,
-        .kafka_is_open = server_settings_kafka_is_open(settings),
+        .kafka_is_open = server_ports_kafka_is_open(settings),
         .nats_asks_names = server_settings_nats_asks_names(settings),
         .has_kafka_names = settings->http_has_kafka_names,
         .has_nats = settings->has_nats,

@@ -318,9 +318,13 @@ const struct security_principal *server_login_attempt_guest(const struct server_
     const struct security_principal *principal = certificate_user(login, config, ssl, tls);
     bool is_open =
         login->kafka_is_open || (login->nats_asks_names && !nats_config_needs_login(config));
-    if (!principal)
-        principal = is_open ? &security_principal_anonymous
-                            : unless_callout(config, nats_login_no_auth_user(config));
+    /* no_auth_user replaces no certificate, and the implicit one applies only beside NATS's port.
+     */
+    bool has_guests = login->nats_asks_names || (login->has_nats ? ssl != NULL : !config->is_open);
+    if (!principal && is_open)
+        principal = &security_principal_anonymous;
+    else if (!principal && has_guests)
+        principal = unless_callout(config, nats_login_no_auth_user(config));
     nats_config_unref(config);
     return principal;
 }

@@ -21,6 +21,7 @@
 #include "server/server.h"
 #include "server/settings/cgroup.h"
 #include "server/settings/cpus.h"
+#include "server/settings/ports.h"
 #include "server/settings/settings_changes.h"
 #include "server/settings/settings_print.h"
 #include "server/setup/controller.h"
@@ -118,6 +119,8 @@ static bool load_again(struct program *program, struct server_settings *settings
     for (const struct server_diagnostics_note *each = settings->report.refusals.first; err && each;
          each = each->next)
         log_error(&program->logger, "server", "configuration not reloaded: %s", each->words);
+    if (!err && (err = server_ports_check_reload(program->settings, settings, &diag)) != ERR_OK)
+        log_error(&program->logger, "server", "configuration not reloaded: %s", diag.text);
     const char *added = err ? NULL : server_settings_changes_added_tls(program->settings, settings);
     if (added)
         log_error(&program->logger, "server",

@@ -536,7 +536,7 @@ class VotersTest(QuorumCase):
     def test_a_client_cannot_log_in_for_replication(self):
         quorum, (node, *_) = self.members(
             3, url="nats://route:old@127.0.0.1",
-            cluster="authorization { user: route, password: old }",
+            cluster="authorization { user: route, password: old }", more="no_auth_user: ANONYMOUS",
             kafka='listeners: "SASL_PLAINTEXT://KAFKA_ADDRESS"\nsasl.enabled.mechanisms: PLAIN\n'
                   'users { ann: "a" }')
         with contextlib.closing(api.Client(quorum.port)) as client:

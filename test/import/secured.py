@@ -134,6 +134,7 @@ class SecuredTest(unittest.TestCase):
         self.server.config = f"""kafka {{
             {make.NO_EXPIRY}
             listeners: "PLAINTEXT://{self.server.address},SASL_PLAINTEXT://127.0.0.1:{port}"
+            anonymous: true
             sasl.enabled.mechanisms: "SCRAM-SHA-256"
             authorizer.class.name: "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
             allow.everyone.if.no.acl.found: true

@@ -53,6 +53,7 @@ class SaslTest(case.ServerCase):
         cls.port, cls.open_port = leatd.free_port(), leatd.free_port()
         cls.config = f"""kafka {{
             listeners: "SASL_PLAINTEXT://127.0.0.1:{cls.port},PLAINTEXT://127.0.0.1:{cls.open_port}"
+            anonymous: true
             sasl.enabled.mechanisms: "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"
             sasl.oauthbearer.jwks.endpoint.url: "file://{keys}"
             sasl.oauthbearer.expected.audience: leat

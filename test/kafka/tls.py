@@ -41,6 +41,7 @@ class TlsTest(case.ServerCase):
             listeners: "PLAIN://127.0.0.1:{cls.plain_port},OPEN://127.0.0.1:{cls.open_port},\
 CLOSED://127.0.0.1:{cls.closed_port},LOGIN://127.0.0.1:{cls.login_port}"
             listener.security.protocol.map: "PLAIN:PLAINTEXT,OPEN:SSL,CLOSED:SSL,LOGIN:SASL_SSL"
+            anonymous: true
             users {{ carol: "secret" }}
             ssl.keystore.type: PEM
             ssl.keystore.location: "{cls.folder}/server.pem"

@@ -281,7 +281,7 @@ class ExpiryTest(client.Case):
 class BlockTest(client.Case):
     """The block has the settings of nats-server, and a login of its own."""
 
-    config = "server_name: one\njetstream { domain: edge }"
+    config = "server_name: one\njetstream { domain: edge }\nno_auth_user: ANONYMOUS"
     block = """authorization { token: secret, timeout: 60 }
         js_domain: edge, stream_replicas: 1, consumer_replicas: 1, consumer_memory_storage: true
         ackwait: "1m", max_inflight: 100, api_timeout: "30s", consumer_auto_cleanup: "1h" """

@@ -27,9 +27,9 @@ class Site:
         for wire in self.wires:
             self.addCleanup(wire.close)
 
-    def remotes(self, index, setting="true"):
+    def remotes(self, index, setting="true", more=""):
         return (f'remotes: [{{ url: "nats://127.0.0.1:{self.wires[index].port}", account: A\n'
-                f"jetstream_cluster_migrate: {setting} }}]")
+                f"jetstream_cluster_migrate: {setting}\n{more} }}]")
 
     def connect(self, port, user=None):
         login = {"user": user, "pass": user} if user else {}
@@ -86,8 +86,9 @@ class NatsServer(Site, leaves.Case):
 
 class Leat(Site, leaves.Case):
     def lines(self, node, setting="true"):
+        remotes = self.remotes(node - 1, setting, "leat_user: ANONYMOUS")
         return (f"{ACCOUNTS}kafka {{ anonymous: true }}\n"
-                f'leafnodes {{ reconnect: "50ms"\n{self.remotes(node - 1, setting)} }}')
+                f'leafnodes {{ reconnect: "50ms"\n{remotes} }}')
 
     def start(self, lines=None):
         self.open_hub()

@@ -4,6 +4,7 @@
 
 #include "lib/conf/conf_encoding.h"
 #include "lib/conf/conf_properties.h"
+#include "server/settings/ports.h"
 #include "server/settings/settings_bucket.h"
 #include "server/settings/settings_cluster.h"
 #include "server/settings/settings_console.h"
@@ -189,65 +190,17 @@ static enum err apply_files(struct server_settings_load *load)
 
 /* --- all together ----------------------------------------------------------------------------- */
 
-static bool is_locked(const struct server_kafka_listener *listener)
-{
-    return listener->sasl ||
-           (listener->tls && listener->tls->clients == SECURITY_TLS_CLIENTS_REQUIRED);
-}
-
-static bool wants_keys(const struct server_settings *settings)
-{
-    return settings->tls && settings->nats->tls.verifies && !settings->nats->tls.is_optional;
-}
-
 size_t server_settings_kafka_client_count(const struct server_settings *settings)
 {
     const struct server_settings_cluster *cluster = &settings->cluster;
     return settings->kafka_listener_count - (cluster->is_self_managed && cluster->endpoints);
 }
 
-bool server_settings_kafka_is_open(const struct server_settings *settings)
-{
-    for (size_t i = 0; i < server_settings_kafka_client_count(settings); i++)
-        if (!is_locked(&settings->kafka_listeners[i]))
-            return true;
-    return false;
-}
-
 bool server_settings_nats_asks_names(const struct server_settings *settings)
 {
-    return settings->has_nats ? !wants_keys(settings)
-                              : server_settings_kafka_client_count(settings) == 0;
-}
-
-/* A lock on one door of two over the same log is none. */
-static enum err check_doors(struct server_settings *settings, struct diag *diag)
-{
-    const struct nats_config *nats = settings->nats;
-    bool is_nats_locked = wants_keys(settings) || (nats_config_needs_login(nats) && !nats->is_open);
-    bool is_open = server_settings_kafka_is_open(settings);
-    if (!settings->has_nats || settings->kafka_listener_count == 0)
-        return ERR_OK;
-    if (is_nats_locked && is_open && !settings->kafka_anonymous) {
-        diag_set(
-            diag,
-            "NATS clients must authenticate (authorization, tls), but Kafka clients need not and "
-            "would reach the same data: configure SASL for Kafka's listeners (docs/security.md), "
-            "allow anonymous clients with kafka { anonymous: true }, or close the Kafka port with "
-            "kafka { listen: none }. "
-            "To run a file of nats-server without Kafka, start 'leatd nats-server -c FILE'");
-        return ERR_INVALID;
-    }
-    if (is_nats_locked || is_open || !nats->view_prefix.data)
-        return ERR_OK;
-    if (settings->nats_is_default) { /* nobody asked for NATS */
-        settings->has_nats = false;
-        return ERR_OK;
-    }
-    diag_set(diag, "Kafka clients must authenticate, but NATS clients need not and would reach the "
-                   "same data: configure NATS users in authorization { users: [...] }, or disable "
-                   "NATS with --nats-listen none");
-    return ERR_INVALID;
+    return settings->has_nats ? !server_ports_nats_verifies(settings)
+                              : server_settings_kafka_client_count(settings) == 0 &&
+                                    !server_ports_require_login(settings);
 }
 
 static struct slice plain_path(const char *path)
@@ -336,7 +289,7 @@ static enum err finish(struct server_settings_load *load)
     if (!err)
         err = server_diagnostics_absorb(report, choose_data(settings, diag), diag);
     if (!err)
-        err = server_diagnostics_absorb(report, check_doors(settings, diag), diag);
+        err = server_ports_check(settings, diag);
     if (!err)
         err = server_diagnostics_absorb(
             report, server_settings_masking_finish(settings, load->input->source, diag), diag);

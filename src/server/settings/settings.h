@@ -233,13 +233,14 @@ struct server_settings {
     struct slice token_secret;            /* of delegation tokens; null: there are none */
     const char *mask_key_file;            /* NULL if there is none */
     struct slice mask_key;                /* the secret of hash rules; null if there is none */
-    bool kafka_anonymous;      /* Kafka clients are not asked who they are although NATS's are */
+    bool kafka_anonymous;      /* Kafka listeners without a login are intended */
     bool kafka_has_nats_users; /* the password users of `authorization` log in with SASL, too */
     struct server_settings_java java;
     bool has_nats;
     struct server_settings_operator nats_operator;
     const struct conf_value *nats_callout; /* until the end of the reading; NULL: none */
     bool nats_is_default; /* nobody named the address: when it is taken, NATS is left out */
+    bool nats_anonymous;  /* no_auth_user names the anonymous user */
     struct server_address nats_address;
     struct nats_config *nats; /* one reference */
     struct {
@@ -247,6 +248,7 @@ struct server_settings {
         struct server_address address;
         struct server_tls *tls; /* NULL: none */
         bool no_tls;            /* it may have none */
+        bool anonymous; /* its no_auth_user names the anonymous user */
     } websocket, mqtt;          /* the rest of these blocks is in nats */
     struct {
         bool has_port;
@@ -273,6 +275,7 @@ struct server_settings {
         const struct conf_value *domains; /* default_js_domain; NULL: none */
         struct server_address address;
         struct server_tls *tls;               /* NULL: none */
+        bool has_remote_without_user; /* an entry of remotes lacks leat_user */
     } leaf;                                   /* the rest of the block `leafnodes` is in nats */
     const struct conf_value *endpoints_block; /* NULL: none */
     struct endpoint_list endpoints;
@@ -337,10 +340,8 @@ NODISCARD enum err server_settings_load(struct server_settings *settings,
                                         struct diag *diag);
 /* Returns the number of Kafka listeners that are meant for clients. They come first. */
 size_t server_settings_kafka_client_count(const struct server_settings *settings);
-/* Whether Kafka clients reach the data with neither a name nor a certificate. */
-bool server_settings_kafka_is_open(const struct server_settings *settings);
-/* Whether the users of NATS alone decide if those without a name do so there; false too where NATS
- * clients are not served, but Kafka's are. */
+/* Returns whether the users of NATS alone decide if a client needs a login. Without a NATS port,
+ * they do so only if there is no Kafka listener, and no other port requires a login. */
 bool server_settings_nats_asks_names(const struct server_settings *settings);
 void server_settings_deinit(struct server_settings *settings);
 /* The words of --help. */

@@ -9,6 +9,7 @@
 
 #include "lib/base/hash.h"
 #include "nats/auth/config_leaf.h"
+#include "server/settings/ports.h"
 #include "server/settings/sasl.h"
 #include "server/settings/settings_kafka.h"
 
@@ -335,7 +336,7 @@ static void note_derived(const struct server_settings *a, const struct server_se
                          struct text *out)
 {
     /* The HTTP port decides at the start whether it needs a login, by the other ports. */
-    bool has_same_logins = server_settings_kafka_is_open(a) == server_settings_kafka_is_open(b) &&
+    bool has_same_logins = server_ports_kafka_is_open(a) == server_ports_kafka_is_open(b) &&
                            server_settings_nats_asks_names(a) == server_settings_nats_asks_names(b);
     note(out, a->has_http == b->has_http && (!a->has_http || has_same_logins), "http");
     note(out, !a->has_registry || has_same_logins, "schema_registry");

@@ -492,6 +492,32 @@ enum err server_settings_nats_apply(struct server_settings *settings, const stru
     return err == ERR_NOT_FOUND ? server_settings_nats_operator(&walk, pair) : err;
 }
 
+/* Removes the name, and returns true, if it is that of the anonymous user and not of a defined one.
+ */
+static bool take_anonymous(const struct nats_config *config, struct slice *name)
+{
+    if (!slice_equal(*name, security_principal_anonymous.name) || nats_config_user(config, *name))
+        return false;
+    *name = SLICE_NULL;
+    return true;
+}
+
+static enum err finish_users(struct server_settings *settings, struct diag *diag)
+{
+    struct nats_config *config = settings->nats;
+    settings->nats_anonymous = take_anonymous(config, &config->no_auth_name);
+    settings->websocket.anonymous = take_anonymous(config, &config->websocket.access.no_auth_name);
+    settings->mqtt.anonymous = take_anonymous(config, &config->mqtt.access.no_auth_name);
+    enum err err = server_settings_nats_accounts_finish(config, diag);
+    if (err || !nats_config_needs_login(config) || config->is_open ||
+        !(settings->nats_anonymous || settings->websocket.anonymous || settings->mqtt.anonymous))
+        return err;
+    diag_set(
+        diag,
+        "no_auth_user: \"ANONYMOUS\" is not one of the users: add { user: ANONYMOUS } to them");
+    return ERR_INVALID;
+}
+
 enum err server_settings_nats_finish(struct server_settings *settings, struct diag *diag)
 {
     struct nats_config *config = settings->nats;
@@ -518,7 +544,7 @@ enum err server_settings_nats_finish(struct server_settings *settings, struct di
     if (!err)
         err = server_settings_nats_operator_finish(settings, diag);
     if (!err)
-        err = server_settings_nats_accounts_finish(config, diag);
+        err = finish_users(settings, diag);
     if (!err)
         err = server_settings_nats_callout_finish(settings, diag);
     if (!err)

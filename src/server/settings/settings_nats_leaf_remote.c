@@ -303,10 +303,15 @@ static enum err read_tls(const struct server_field_walk *walk, const struct conf
 
 /* --- the list --------------------------------------------------------------------------------- */
 
+static bool has_user(const struct nats_config *config, const struct nats_config_remote *remote)
+{
+    const struct nats_user *user = nats_config_user(config, remote->user);
+    return user && user->account == nats_config_account(config, remote->account);
+}
+
 static const char *check(const struct nats_config *config, const struct nats_config_remote *remote)
 {
     const struct nats_account *account = nats_config_account(config, remote->account);
-    const struct nats_user *user = nats_config_user(config, remote->user);
     uint8_t key[SECURITY_NKEY_BYTES];
     if (remote->url_count == 0)
         return "a remote needs a url";
@@ -316,7 +321,7 @@ static const char *check(const struct nats_config *config, const struct nats_con
     if (!config->has_operator && !account &&
         !slice_equal_text(remote->account, SECURITY_ACCOUNT_GLOBAL))
         return "cannot find local account specified in leafnode remote";
-    if (remote->user.data && (!user || user->account != account))
+    if (remote->user.data && !has_user(config, remote))
         return "leat_user must name a user of the remote's account";
     for (const struct nats_config_remote *at = config->leaf->remotes; at; at = at->next)
         if (at->digest == remote->digest)
@@ -336,6 +341,10 @@ static enum err read_remote(const struct server_field_walk *walk, const struct c
         return err;
     if (!entry.remote.account.data)
         entry.remote.account = SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
+    walk->settings->leaf.has_remote_without_user |= !entry.remote.user.data;
+    if (slice_equal(entry.remote.user, security_principal_anonymous.name) &&
+        !has_user(config, &entry.remote))
+        entry.remote.user = SLICE_NULL;
     const char *why = check(config, &entry.remote);
     if (why)
         return conf_complain(walk->diag, &value->place, "%s", why);

@@ -267,11 +267,11 @@ static void test_a_cluster_block_without_routes(void **state)
         {SEED "}", true},
         {USERS SEED "}", false},
         {USERS SEED ", routes: []}", false},
-        {USERS SEED ", routes: [\"nats://127.0.0.1:6222\"]}", true},
+        {SEED ", routes: [\"nats://127.0.0.1:6222\"]}", true},
         {USERS SEED "\n" LOGIN "}", true},
-        {USERS SEED ", seed: true }", true},
+        {USERS SEED ", seed: true\n" LOGIN "}", true},
         {USERS SEED ", seed: false }", false},
-        {USERS SEED ", seed: \"nats://a:6222\", routes: [$seed] }", true},
+        {SEED ", seed: \"nats://a:6222\", routes: [$seed] }", true},
         {"cluster { listen: 127.0.0.1:6222 }", false},
         {"server_name: a, jetstream {}\n" SEED "}", false},
         {"jetstream {}\n" SEED "\n" LOGIN "}", false},
@@ -292,6 +292,8 @@ static void test_a_cluster_block_without_routes(void **state)
     }
     assert_refused(SEED ", bogus: 1, routes: [\"nats://a:6222\"] }", "has no field 'bogus'");
     assert_refused(SEED ", bogus: 1, seed: true }", "has no field 'bogus'");
+    assert_refused(USERS SEED ", seed: true }", "but routes need not");
+    assert_refused(USERS SEED ", seed: true, tls { cert_file: c, key_file: k } }", "with ca_file");
     assert_refused("cluster { name: k, seed: true }", "it has no port");
     assert_refused("monitoring { allowed_origins: \"https://a/b\" }", "must list origins");
     assert_refused("console { event_origins: \"*\" }", "without wildcards");
@@ -405,6 +407,7 @@ static void test_variables_in_blocks(void **state)
     const struct nats_config *config = load_file(
         &fixture,
         "accounts {most: 7, A: {limits: {max_conn: $most}}}\n"
+        "no_auth_user: ANONYMOUS, kafka {listen: none}\n"
         "mqtt {port: 1883, leat_max_queued: $port, authorization {user: a, token: $user}}");
     assert_int_equal(nats_config_account(config, SLICE_LITERAL("A"))->connections_max, 7);
     assert_true(config->mqtt.is_on);

@@ -16,6 +16,7 @@
 #include "lib/base/hash.h"
 #include "lib/conf/conf_properties.h"
 #include "lib/security/password.h"
+#include "server/settings/ports.h"
 #include "server/settings/sasl.h"
 #include "server/settings/settings_cluster.h"
 
@@ -209,18 +210,6 @@ static enum err login_share(struct server_settings *settings,
     return login_add(settings, listener, slice_make(text, size));
 }
 
-static bool has_logins(const struct server_settings *settings)
-{
-    bool is_found = (nats_config_needs_login(settings->nats) && !settings->nats->is_open) ||
-                    settings->nats->tls.verifies;
-    for (size_t i = 0; i < settings->kafka_listener_count; i++) {
-        const struct server_kafka_listener *each = &settings->kafka_listeners[i];
-        is_found |=
-            each->sasl || (each->tls && each->tls->clients == SECURITY_TLS_CLIENTS_REQUIRED);
-    }
-    return is_found;
-}
-
 static enum err super_user_add(struct server_settings *settings,
                                const struct server_kafka_listener *listener, struct diag *diag)
 {
@@ -332,7 +321,7 @@ enum err server_settings_setup_finish(struct server_settings *settings,
     err = err ? err : tls_share(settings, &listener);
     err = err ? err : login_share(settings, &listener, diag);
     err = err ? err : super_user_add(settings, &listener, diag);
-    if (!err && !listener.tls && !listener.sasl && has_logins(settings))
+    if (!err && !listener.tls && !listener.sasl && server_ports_require_login(settings))
         err = login_add(settings, &listener, SLICE_NULL);
     return err ? err : listener_add(settings, &listener, diag);
 }

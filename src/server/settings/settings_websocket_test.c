@@ -66,13 +66,13 @@ static void addresses(void **state)
 static void all_fields(void **state)
 {
     struct server_settings settings;
-    load_file(
-        BLOCK("port: 1, no_tls: true, same_origin: true, compression: true\n"
-              "allowed_origins: ['https://a.example', 'http://b.example:81']\n"
-              "handshake_timeout: 3s, ping_interval: \"20s\", user_cookie: u, pass_cookie: p\n"
-              "headers { X-A: b, X-C: 'd e' }\n"
-              "authorization { user: me, password: secret, timeout: 1.5 }"),
-        &settings);
+    load_file("no_auth_user: ANONYMOUS\n" BLOCK(
+                  "port: 1, no_tls: true, same_origin: true, compression: true\n"
+                  "allowed_origins: ['https://a.example', 'http://b.example:81']\n"
+                  "handshake_timeout: 3s, ping_interval: \"20s\", user_cookie: u, pass_cookie: p\n"
+                  "headers { X-A: b, X-C: 'd e' }\n"
+                  "authorization { user: me, password: secret, timeout: 1.5 }"),
+              &settings);
     const struct nats_config_websocket *read = &settings.nats->websocket;
     assert_true(read->rules.same_origin && read->rules.compresses && !read->rules.is_secure);
     assert_int_equal(read->rules.origin_count, 2);
