@@ -74,6 +74,7 @@ enum err server_http_open(struct server_http *http, struct reactor *reactor, str
         .trusted_networks = settings->console_networks,
         .allowed_origins = settings->monitoring_origins,
         .event_origins = settings->event_origins,
+        .hosts = settings->monitoring_hosts,
     };
     enum err err = settings->has_http ? admin_open(&options, &http->admin) : ERR_OK;
     if (!err && (settings->has_http || settings->has_registry) && !settings->is_nats_server)
@@ -155,10 +156,6 @@ static void warn_of_exposure(const struct server_http *http, const struct server
         log_warn(logger, "server",
                  "every client that reaches the schema_registry port can read and "
                  "change schemas without a login");
-    if (!is_open && has_http && !settings->monitoring_asks_login)
-        log_warn(logger, "server",
-                 "the monitoring pages show the names of all topics, groups and users "
-                 "without a login; monitoring { login: true } requires one");
     if (!is_open && (has_http || has_registry) && !settings->http_is_secure)
         log_warn(logger, "server",
                  "other machines send their passwords to the HTTP ports without "
@@ -360,6 +357,8 @@ enum err server_http_listen(struct server_http *http, struct monitor_pages_optio
     pages->schemas = http->registry.schemas;
     pages->registry_metrics = &http->registry.metrics;
     pages->asks_login = settings->monitoring_asks_login;
+    pages->is_nats_server = server_ports_is_nats_server(settings) &&
+                            !(settings->monitoring_has_login_key && pages->asks_login);
     bool holds_partitions = pages->cluster && settings->cluster.holds_partitions;
     monitor_pages_init(&http->pages, pages);
     err = server_schemas_http_listen(&http->registry, http->admin, settings, diag);

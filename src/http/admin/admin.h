@@ -29,6 +29,7 @@ enum admin_rule {
     ADMIN_OPEN = 8,    /* open to all clients; a page that is neither open nor known is refused */
     ADMIN_SHARED = 16, /* web pages of the allowed origins may read it */
     ADMIN_EVENTS = 32, /* it sends server-sent events, which pages of the event origins may read */
+    ADMIN_HOST = 64, /* a caller without a login must name the server by one of its own hosts */
 };
 
 /* A page accepts a method only by naming its action or an exemption. A response with status 2xx is
@@ -83,6 +84,7 @@ struct admin_options {
     struct slice trusted_networks; /* for ADMIN_LOCAL: "10.0.0.0/8,fd00::/8"; null: none */
     struct slice allowed_origins; /* for ADMIN_SHARED: "https://a,http://b:81" or "*"; null: none */
     struct slice event_origins;   /* the same for ADMIN_EVENTS */
+    struct slice hosts; /* for ADMIN_HOST: "a.example,.b.example"; null: none */
 };
 
 NODISCARD enum err admin_open(const struct admin_options *options, struct admin **out);
@@ -134,6 +136,8 @@ bool admin_is_event_source(const struct admin_call *call);
 struct slice admin_rest(const struct admin_call *call);
 /* Anonymous for pages without ADMIN_KNOWN. */
 const struct security_principal *admin_principal(const struct admin_call *call);
+/* Whether a page that is both open and known serves a client that it would otherwise refuse. */
+bool admin_is_stranger(const struct admin_call *call);
 /* From where; NULL: the connection is gone, or there was none. */
 const struct sockaddr_storage *admin_peer(const struct admin_call *call);
 

@@ -66,6 +66,20 @@ static void call_free(struct admin_call *call);
 
 /* --- access control --------------------------------------------------------------------------- */
 
+bool admin_is_stranger(const struct admin_call *call)
+{
+    return call->is_stranger;
+}
+
+/* With TLS, a browser has checked the name against the certificate. */
+static bool has_foreign_host(const struct admin_call *call,
+                             const struct security_principal *principal)
+{
+    return (call->page->rules & ADMIN_HOST) && principal->login == SECURITY_LOGIN_NONE &&
+           !admin_tls(call) &&
+           !admin_origin_has_own_host(&call->request, call->admin->options.hosts);
+}
+
 void admin_admit(struct admin_call *call, const struct security_principal *take_principal)
 {
     static const struct admin_http_head login = {
@@ -78,6 +92,10 @@ void admin_admit(struct admin_call *call, const struct security_principal *take_
         .status = 401,
         .content_type = "text/plain",
         .fields = "WWW-Authenticate: Leat-Session\r\nCache-Control: no-store\r\n"};
+    if ((call->page->rules & ADMIN_OPEN) && (call->page->rules & ADMIN_KNOWN)) {
+        call->is_stranger = !take_principal || has_foreign_host(call, take_principal);
+        take_principal = take_principal ? take_principal : &security_principal_anonymous;
+    }
     if (!take_principal) {
         admin_answer_with(
             call, admin_http_field(&call->request, "x-requested-with").data ? &form_login : &login,
@@ -96,6 +114,12 @@ void admin_admit(struct admin_call *call, const struct security_principal *take_
             SLICE_LITERAL(
                 "without a login, this page is available only from the local machine (use "
                 "http://localhost:PORT) and from the networks in console { trusted_networks }\n"));
+        return;
+    }
+    if (!call->is_stranger && has_foreign_host(call, take_principal)) {
+        admin_answer(call, 403,
+                     SLICE_LITERAL("without a login, this page is available only under the server's "
+                                   "address, a name without a dot, or a name in monitoring { hosts }\n"));
         return;
     }
     if (call->is_probe) {

@@ -25,6 +25,16 @@ bool admin_origin_is_same(const struct admin_http_request *request)
            strncasecmp((const char *)origin.data + scheme, (const char *)host.data, host.size) == 0;
 }
 
+/* Takes the first item from a list with commas. */
+static struct slice take_item(struct slice *rest)
+{
+    const uint8_t *comma = memchr(rest->data, ',', rest->size);
+    struct slice item = slice_make(rest->data, comma ? (size_t)(comma - rest->data) : rest->size);
+    size_t skipped = item.size + (comma != NULL);
+    *rest = slice_make(rest->data + skipped, rest->size - skipped);
+    return item;
+}
+
 /* Access-Control-Allow-Credentials is never sent, so a foreign page cannot use the session, the
  * cached password or the certificate of the browser's user. */
 struct slice admin_origin_share(const struct admin_call *call)
@@ -37,15 +47,12 @@ struct slice admin_origin_share(const struct admin_call *call)
     struct slice rest = has_events ? admin->options.event_origins : admin->options.allowed_origins;
     struct slice origin = admin_http_field(&call->request, "origin");
     while (rest.size > 0) {
-        const uint8_t *comma = memchr(rest.data, ',', rest.size);
-        struct slice item = slice_make(rest.data, comma ? (size_t)(comma - rest.data) : rest.size);
+        struct slice item = take_item(&rest);
         if (slice_equal_text(item, "*"))
             return item;
         if (origin.data && origin.size == item.size &&
             strncasecmp((const char *)item.data, (const char *)origin.data, item.size) == 0)
             return origin;
-        size_t skipped = item.size + (comma != NULL);
-        rest = slice_make(rest.data + skipped, rest.size - skipped);
     }
     if (origin.data && !(admin->warned_rules & rule) && !admin_origin_is_same(&call->request)) {
         admin->warned_rules |= rule;
@@ -90,6 +97,21 @@ static bool is_own_host(const struct admin_http_request *request, bool takes_any
                (takes_any_address || IN6_IS_ADDR_LOOPBACK(&v6));
     return inet_pton(AF_INET, text, &v4) == 1 &&
            (takes_any_address || ntohl(v4.s_addr) >> 24 == 127);
+}
+
+bool admin_origin_has_own_host(const struct admin_http_request *request, struct slice hosts)
+{
+    struct slice host = without_port(admin_http_field(request, "host"));
+    if (host.size == 0 || !memchr(host.data, '.', host.size) || is_own_host(request, true))
+        return true;
+    while (hosts.size > 0) {
+        struct slice item = take_item(&hosts);
+        if (host.size >= item.size && (host.size == item.size || item.data[0] == '.') &&
+            strncasecmp((const char *)host.data + host.size - item.size, (const char *)item.data,
+                        item.size) == 0)
+            return true;
+    }
+    return false;
 }
 
 static bool is_within(const struct sockaddr_storage *peer, struct slice networks)

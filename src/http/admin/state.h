@@ -56,6 +56,7 @@ struct admin_call {
     struct core_timer session_timer; /* set while a watched call has a session or a password */
     bool is_probe;      /* only authenticates the sender, before a large body is received */
     bool is_logging_in; /* principal is not yet the sender's */
+    bool is_stranger;
     bool is_watched;
     bool is_chunked;
     bool head_only;
@@ -100,6 +101,9 @@ struct slice admin_origin_share(const struct admin_call *call);
  * one that DNS rebinding cannot produce. */
 bool admin_origin_is_trusted(const struct admin_http_request *request,
                              const struct sockaddr_storage *peer, struct slice networks);
+/* Returns true if the Host header is absent, an address, a name without a dot, or in the list. Such
+ * a header does not result from DNS rebinding. An entry that begins with a dot covers a domain. */
+bool admin_origin_has_own_host(const struct admin_http_request *request, struct slice hosts);
 /* Appends the line {"key":{"message":...,"offset":...}}. An offset of SIZE_MAX is omitted. */
 void admin_call_add_error(struct text *out, const char *key, const char *message, size_t offset);
 /* Like admin_refuse(), with the offset of the error in the request. */

@@ -21,6 +21,7 @@
 
 #define CONNZ_LIMIT_DEFAULT 1024
 #define DAMAGE_NAMED_MAX    5
+#define HIDDEN_REASON       "log in as a user who may monitor the server to see the reason"
 
 static const char *const health_names[] = {"account", "stream", "consumer"};
 
@@ -61,10 +62,29 @@ static bool wants_detail(struct slice query)
 }
 
 /* A request without a peer comes from the system account, over NATS. */
-static bool has_logged_in(const struct monitor_pages *pages, struct admin_call *call)
+static bool has_logged_in(const struct admin_call *call)
 {
-    return !admin_peer(call) ||
-           (pages->options.asks_login && admin_principal(call) != &security_principal_anonymous);
+    return !admin_peer(call) || admin_principal(call)->login != SECURITY_LOGIN_NONE;
+}
+
+/* Users with permissions on subjects see the server if they are of the system account. */
+static bool may_describe(const struct monitor_pages *pages, const struct admin_call *call)
+{
+    const struct security_principal *principal = admin_principal(call);
+    const struct core *core = reactor_core(pages->options.reactor, 0);
+    struct broker_caller caller;
+    if (!admin_peer(call) || !pages->options.asks_login || principal->is_system)
+        return true;
+    broker_authorizer_caller(principal, admin_peer(call), &caller);
+    return !principal->permissions &&
+           broker_tenant_allows_server(core, &caller, SECURITY_ACL_DESCRIBE);
+}
+
+/* /healthz needs no login, but gives names only to a user who may read the other pages. */
+static bool hides_names(const struct monitor_pages *pages, const struct admin_call *call)
+{
+    return !pages->options.is_nats_server &&
+           (admin_is_stranger(call) || !may_describe(pages, call));
 }
 
 /* A request for a page that waits for JetStream's report. */
@@ -96,7 +116,7 @@ static void varz_continue(void *arg, int status, struct slice jetstream)
     struct nats_report_process process;
     monitor_metrics_usage(wait->pages, &process);
     process.jetstream = jetstream;
-    process.shows_claims = has_logged_in(wait->pages, wait->call);
+    process.shows_claims = has_logged_in(wait->call);
     nats_report_varz(wait->pages->options.nats, &process, report_is_there, wait->call);
     free(wait);
 }
@@ -117,7 +137,7 @@ static bool wants(struct slice query, const char *key)
 static void routez(void *arg, struct slice query, struct admin_call *call)
 {
     struct monitor_pages *pages = arg;
-    nats_route_report_page(pages->options.nats, wants(query, "subs"), has_logged_in(pages, call),
+    nats_route_report_page(pages->options.nats, wants(query, "subs"), has_logged_in(call),
                            report_is_there, call);
 }
 
@@ -228,8 +248,7 @@ static void accountz(void *arg, struct slice query, struct admin_call *call)
     bool is_right = !admin_http_query(query, "acc", &text) || text.size == 0 ||
                     admin_http_decode(text, memory, &name);
     if (is_right && (!name.data || nats_report_has_account(pages->options.nats, name))) {
-        nats_report_accountz(pages->options.nats, name, has_logged_in(pages, call), report_is_there,
-                             call);
+        nats_report_accountz(pages->options.nats, name, has_logged_in(call), report_is_there, call);
         return;
     }
     struct text words;
@@ -342,7 +361,7 @@ static void connz(void *arg, struct slice query, struct admin_call *call)
                     read_owner(query, &options, memory);
     options.subscriptions = read_flag(query, "subs");
     options.auth = read_flag(query, "auth");
-    options.certificates = options.auth && has_logged_in(pages, call);
+    options.certificates = options.auth && has_logged_in(call);
     options.detail = wants_detail(query);
     if (is_right)
         nats_report_connz(pages->options.nats, &options, report_is_there, call);
@@ -400,7 +419,8 @@ static void damage_name(void *arg, struct slice topic, uint32_t partition, int64
 
 /* Lost records, full memory, a failing bucket and paused queries are warnings: the server still
  * serves, and a restart fixes none of them. */
-static void add_warning(const struct monitor_pages *pages, struct json_writer *w)
+static void add_warning(const struct monitor_pages *pages, const struct admin_call *call,
+                        struct json_writer *w)
 {
     struct core *core = reactor_core(pages->options.reactor, 0);
     struct damages damages = {.core = core};
@@ -425,14 +445,15 @@ static void add_warning(const struct monitor_pages *pages, struct json_writer *w
     if (store_lacks_space(pages->options.store))
         text_add_format(&damages.words, "%s" FULL_DISK_REASON, damages.words.size > 0 ? "; " : "");
     bucket_report_warning(pages->options.bucket, &damages.words);
-    /* The page needs no login, so it gives neither the names nor the reasons. */
     struct continuous *continuous = pages->options.continuous;
     size_t halted_count = continuous ? continuous_report_count_halted(continuous) : 0;
     if (halted_count > 0)
         text_add_format(&damages.words,
                         "%squeries that have paused themselves: %zu; leat doctor gives the reasons",
                         damages.words.size > 0 ? "; " : "", halted_count);
-    json_string_nonempty(w, "warning", text_slice(&damages.words));
+    bool is_hidden = damages.words.size > 0 && hides_names(pages, call);
+    json_string_nonempty(w, "warning",
+                         is_hidden ? SLICE_LITERAL(HIDDEN_REASON) : text_slice(&damages.words));
     w->out->failed |= damages.words.failed;
     text_deinit(&damages.words);
 }
@@ -484,7 +505,7 @@ static void answer_health(const struct monitor_pages *pages, int status, const c
     else if (words)
         json_text(w, "error", words);
     else
-        add_warning(pages, w);
+        add_warning(pages, call, w);
     json_end(w);
     admin_answer(call, words ? status : 200, text_slice(&text));
     text_deinit(&text);
@@ -495,6 +516,8 @@ static void healthz_continue(void *arg, int status, struct slice why)
     struct wait *wait = arg;
     if (!why.data && wait->pages->options.jetstream)
         answer_health(wait->pages, 503, "out of memory", wait->call);
+    else if (status && hides_names(wait->pages, wait->call))
+        answer_health(wait->pages, status, HIDDEN_REASON, wait->call);
     else
         answer_health(wait->pages, status, status ? (const char *)why.data : NULL, wait->call);
     free(wait);
@@ -507,8 +530,9 @@ static bool answer_unconnected(const struct monitor_pages *pages, struct slice q
     struct diag why;
     if (!nats_leaf_find_unconnected(pages->options.nats, 0, &why))
         return false;
-    if (!read_flag(query, "details")) {
-        answer_health(pages, 503, why.text, call);
+    bool is_hidden = hides_names(pages, call);
+    if (is_hidden || !read_flag(query, "details")) {
+        answer_health(pages, 503, is_hidden ? HIDDEN_REASON : why.text, call);
         return true;
     }
     struct text text = {0};
@@ -555,8 +579,10 @@ static void healthz(void *arg, struct slice query, struct admin_call *call)
         return;
     for (size_t i = 0; i < COUNT_OF(health_names); i++)
         if (admin_http_query(query, health_names[i], values[i]) &&
-            !admin_http_decode(*values[i], memory[i], values[i])) {
-            answer_health(arg, 400, "the query is not valid", call);
+            (hides_names(pages, call) || !admin_http_decode(*values[i], memory[i], values[i]))) {
+            answer_health(arg, 400,
+                          hides_names(pages, call) ? HIDDEN_REASON : "the query is not valid",
+                          call);
             return;
         }
     ask_jetstream(arg, &options, healthz_continue, call);
@@ -629,20 +655,10 @@ static void root(void *arg, struct slice query, struct admin_call *call)
                       "</body></html>\n"));
 }
 
-/* Users with permissions on subjects see the server if they are of the system account. */
 static void pass_gate(void *arg, struct slice query, struct admin_call *call)
 {
     const struct monitor_pages_gate *gate = arg;
-    const struct security_principal *principal = admin_principal(call);
-    const struct core *core = reactor_core(gate->pages->options.reactor, 0);
-    const struct sockaddr_storage *peer = admin_peer(call);
-    struct broker_caller caller = {.principal = principal};
-    if (peer)
-        broker_authorizer_caller(principal, peer, &caller);
-    bool may = !peer || principal->is_system || /* without a peer the server itself asks */
-               (!principal->permissions &&
-                broker_tenant_allows_server(core, &caller, SECURITY_ACL_DESCRIBE));
-    if (may)
+    if (may_describe(gate->pages, call))
         gate->fn(gate->pages, query, call);
     else
         admin_answer(
@@ -680,14 +696,19 @@ void monitor_pages_init(struct monitor_pages *pages, const struct monitor_pages_
     };
     *pages = (struct monitor_pages){.options = *options};
     for (size_t i = 0; i < COUNT_OF(all); i++) {
-        bool is_open = !options->asks_login || all[i].fn == root || all[i].fn == healthz;
+        bool is_health = all[i].fn == healthz;
+        bool is_public = all[i].fn == root || (options->is_nats_server && all[i].rules) ||
+                         (is_health && !options->asks_login);
+        bool is_open = is_public || is_health;
+        bool is_known = !is_public && options->asks_login;
         pages->gates[i] = (struct monitor_pages_gate){pages, all[i].fn};
         pages->pages[i] = (struct admin_page){
             .path = all[i].path,
             .content_type = all[i].content_type,
             .fn = is_open ? all[i].fn : pass_gate,
             .arg = is_open ? (void *)pages : &pages->gates[i],
-            .rules = all[i].rules | (is_open ? ADMIN_OPEN : ADMIN_KNOWN),
+            .rules = all[i].rules | (is_public ? 0 : ADMIN_HOST) | (is_known ? ADMIN_KNOWN : 0) |
+                     (is_open || !is_known ? ADMIN_OPEN : 0),
             .act = {.operation = is_open ? NULL : "describe", .resource = "page"},
         };
     }

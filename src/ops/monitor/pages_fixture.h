@@ -55,6 +55,11 @@ const struct security_principal *admin_principal(const struct admin_call *call)
     return &security_principal_anonymous;
 }
 
+bool admin_is_stranger(const struct admin_call *call)
+{
+    return false;
+}
+
 const struct sockaddr_storage *admin_peer(const struct admin_call *call)
 {
     return NULL;

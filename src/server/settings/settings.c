@@ -241,6 +241,7 @@ static enum err init(struct server_settings *settings, const struct server_setti
     static const struct conf_place nowhere = {.file = "default"};
     *settings = (struct server_settings){
         .log_level = LOG_INFO,
+        .monitoring_asks_login = true,
         .bucket.s3.trash_ms = INT64_C(3) * 24 * 3600 * 1000,
         .nats_operator.source = input->source,
         .memory_bytes = SERVER_SETTINGS_MEMORY_DEFAULT_BYTES,

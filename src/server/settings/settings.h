@@ -286,6 +286,8 @@ struct server_settings {
     struct slice event_origins;    /* as in struct admin_options */
     bool http_has_kafka_names;     /* a client certificate names the same user as at a Kafka port */
     bool monitoring_asks_login;
+    bool monitoring_has_login_key;
+    struct slice monitoring_hosts; /* as hosts in struct admin_options */
     bool monitoring_verifies;        /* https is for clients with a certificate */
     struct slice monitoring_origins; /* as allowed_origins in struct admin_options */
     bool http_is_secure;

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_console.h"
 
+#include <ctype.h>
+
 #include "lib/http/url.h"
 #include "lib/security/jwt.h"
 #include "server/settings/settings_nats.h"
@@ -62,6 +64,22 @@ static enum err add_event_origin(const struct server_field_walk *walk,
                          "\"https://example.com:8443\", without wildcards");
 }
 
+static enum err add_host(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    struct text *out = walk->target;
+    struct slice text = value->type == CONF_STRING ? value->text : SLICE_LITERAL("");
+    bool is_valid = text.size > 1;
+    for (size_t i = 0; i < text.size; i++)
+        is_valid &= isalnum(text.data[i]) || text.data[i] == '.' || text.data[i] == '-' || text.data[i] == '_';
+    if (!is_valid)
+        return conf_complain(walk->diag, &value->place,
+                             "'hosts' must list names without a port, such as "
+                             "\"leat.example.com\", or \".example.com\" for a whole domain");
+    text_add_text(out, out->size > 0 ? "," : "");
+    text_add(out, text);
+    return ERR_OK;
+}
+
 /* A list that is stored with commas between its items. */
 struct joined {
     struct slice *out;
@@ -112,12 +130,15 @@ static enum err read_monitoring(const struct server_field_walk *walk,
                                 const struct conf_value *value)
 {
     struct joined origins = {&walk->settings->monitoring_origins, add_origin};
+    struct joined hosts = {&walk->settings->monitoring_hosts, add_host};
     const struct server_field fields[] = {
         {{"login"}, .flag = &walk->settings->monitoring_asks_login},
         {{"verify"}, .flag = &walk->settings->monitoring_verifies},
         {{"allowed_origins"}, .read = read_joined, .target = &origins},
+        {{"hosts"}, .read = read_joined, .target = &hosts},
         {.names = {NULL}},
     };
+    walk->settings->monitoring_has_login_key |= value->type == CONF_MAP && conf_get(value, "login");
     return read_block(walk, fields, value);
 }
 
