@@ -74,6 +74,7 @@ enum err server_http_open(struct server_http *http, struct reactor *reactor, str
         .trusted_networks = settings->console_networks,
         .allowed_origins = settings->monitoring_origins,
         .event_origins = settings->event_origins,
+        .has_certificate = settings->tls != NULL,
         .hosts = settings->monitoring_hosts,
     };
     enum err err = settings->has_http ? admin_open(&options, &http->admin) : ERR_OK;
@@ -156,14 +157,10 @@ static void warn_of_exposure(const struct server_http *http, const struct server
         log_warn(logger, "server",
                  "every client that reaches the schema_registry port can read and "
                  "change schemas without a login");
-    if (!is_open && (has_http || has_registry) && !settings->http_is_secure)
+    if (!is_open && (has_http || has_registry || has_postgres) && !settings->tls)
         log_warn(logger, "server",
-                 "other machines send their passwords to the HTTP ports without "
-                 "encryption; use https instead of http");
-    if (!is_open && has_postgres && !settings->postgres.is_secure)
-        log_warn(logger, "server",
-                 "other machines read query results from the PostgreSQL listener without "
-                 "encryption; set postgres { tls: true }");
+                 "other machines use the HTTP or PostgreSQL ports without encryption; add "
+                 "tls { cert_file, key_file }");
 }
 
 static enum err add_console(struct server_http *http, struct reactor *reactor,
@@ -390,13 +387,6 @@ enum err server_http_listen(struct server_http *http, struct monitor_pages_optio
     if (!err && http->admin)
         err = add_console(http, pages->reactor, places, settings, diag);
     return err;
-}
-
-void server_http_set_tls(struct server_http *http, struct security_tls *tls)
-{
-    admin_secure(http->admin, tls);
-    if (http->registry.admin)
-        admin_secure(http->registry.admin, tls);
 }
 
 static void review_run(struct core *core, struct core_message *message)

@@ -60,8 +60,6 @@ void server_http_set_targets(struct server_http *http, const struct server_optio
 NODISCARD enum err server_http_listen(struct server_http *http, struct monitor_pages_options *pages,
                                       const struct server_places *places,
                                       const struct server_settings *settings, struct diag *diag);
-/* Enables TLS for new connections, including those to the schema registry's port. */
-void server_http_set_tls(struct server_http *http, struct security_tls *tls);
 /* Call on core 0 after nats_reload(). Ends the requests of users that were removed. */
 void server_http_reload(struct server_http *http);
 /* Stops accepting connections and queries, at shutdown. */

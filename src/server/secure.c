@@ -54,11 +54,11 @@ static void review_pins(struct server *server, const void *owner, struct securit
         listener = server->gateways.listener;
     else if (owner == server->http.admin)
         listener = server->http.listener;
+    else if (owner == server->http.registry.admin)
+        listener = server->http.registry.listener;
     else if (owner == server->http.postgres)
         listener = server->http.postgres_listener;
     server_pins_review(&server->pins, core, listener, tls);
-    if (owner == server->http.admin)
-        server_pins_review(&server->pins, core, server->http.registry.listener, tls);
 }
 
 /* New connections get the context. Open ones keep theirs, but must satisfy the new pins. */
@@ -81,7 +81,9 @@ static void put_tls(void *arg, size_t door, struct security_tls *tls)
         nats_gateways_set_tls(server->nats, server->secured[door] == &server->gateways.outbound,
                               tls);
     else if (server->secured[door] == server->http.admin)
-        server_http_set_tls(&server->http, tls);
+        admin_secure(server->http.admin, tls);
+    else if (server->secured[door] == server->http.registry.admin)
+        admin_secure(server->http.registry.admin, tls);
     else if (server->secured[door] == server->http.postgres)
         postgres_secure(server->http.postgres, tls);
     else

@@ -420,6 +420,8 @@ static enum err open_http(struct server *server, struct diag *diag)
         admin_add(server->http.admin, bucket_pages(server->bucket));
     if (!err && server->http.admin && settings->http_is_secure)
         err = server_secure_add(server, server->http.admin, &settings->http_tls, diag);
+    if (!err && server->http.registry.admin && settings->registry_is_secure)
+        err = server_secure_add(server, server->http.registry.admin, &settings->http_tls, diag);
     if (!err && server->http.postgres && settings->postgres.is_secure)
         err = server_secure_add(server, server->http.postgres, &settings->http_tls, diag);
     return err;

@@ -19,6 +19,7 @@ from lib import postgres
 NEAR, FAR = "192.0.2.1", "192.0.2.129"
 TIMEOUT_S = 60 * case.SLOWER
 SQL = ("/api/v1/sql", '{"sql": "SELECT 1"}')
+METRICS = ("/metrics", None)
 SCHEMA = ("/subjects/s/versions", '{"schema": "\\"int\\""}')
 
 
@@ -98,12 +99,56 @@ class HttpAccessTest(unittest.TestCase):
 
     def test_the_token_logs_in(self):
         log = self.serve("authorization { token: secret }\nkafka { listen: none }")
-        self.assertIn("monitoring { login: true }", log)
-        self.assertIn("use https instead of http", log)
+        self.assertIn("without encryption; add tls", log)
         for headers, status in (({}, 401), ({"Authorization": "Bearer secret"}, 200),
                                 ({"Authorization": "Bearer other"}, 401), (basic("token:"), 401),
                                 (basic("token:secret"), 200), (basic("token:other"), 401)):
             self.assertEqual(self.ask(SQL, headers, NEAR), status, headers)
+            self.assertEqual(self.ask(METRICS, headers, NEAR), status, headers)
+            self.assertEqual(self.ask(("/healthz", None), headers, NEAR), 200, headers)
+            self.assertEqual(self.ask(("/healthz?account=$G&stream=S", None), headers, NEAR),
+                             404 if status == 200 else 400, headers)
+
+    def test_monitoring_checks_the_host(self):
+        self.serve('monitoring { hosts: ["a.example", ".b.example"] }')
+        for status, hosts in (
+                (200, ("leat:8222", NEAR, "[fd00::1]:8222", "A.example:8222", "x.b.example")),
+                (403, ("example.org", "x.a.example", "xb.example", "leat.", f"{NEAR}.example"))):
+            for host in hosts:
+                self.assertEqual([self.ask((path, None), {"Host": host}, NEAR)
+                                  for path in ("/metrics", "/connz", "/healthz")],
+                                 [status, status, 200], host)
+
+    def certificate(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory(prefix="leat-")))
+        authority.sign("server")
+        return authority.block("server"), ssl.create_default_context(cafile=authority.certificate)
+
+    def test_ports_beyond_loopback_use_the_certificate(self):
+        block, context = self.certificate()
+        self.serve(f'{block}postgres: "0.0.0.0:5432"\nschema_registry: "127.0.0.1:8081"')
+        self.assertEqual(self.ask(SQL, context=context), 200)
+        self.assertRaises((ConnectionError, http.client.HTTPException), self.ask, SQL)
+        self.assertEqual(self.ask(SCHEMA, port=8081), 200)
+        self.assertEqual([postgres.psql(5432, "SELECT 1", options=f"user=a sslmode={mode}")[0]
+                          for mode in ("require", "disable")], [0, 2])
+
+    def test_the_registry_alone_uses_the_certificate(self):
+        block, context = self.certificate()
+        self.serve(f'{block}http: "127.0.0.1:8222"\nschema_registry: "0.0.0.0:8081"')
+        self.assertEqual([self.ask(SQL), self.ask(SCHEMA, port=8081, context=context)], [200, 200])
+
+    def test_a_file_of_nats_server_gets_its_monitoring_and_no_data(self):
+        server = leatd.Server(listens=False, cores=1, config=(
+            f"{self.certificate()[0]}http_port: 8222\nauthorization {{ token: secret }}"))
+        program, *options = server.command()
+        server.command = lambda: [program, "nats-server", *options[2:]]
+        self.addCleanup(server.close)
+        server.start()
+        login = {"Authorization": "Bearer secret"}
+        self.assertEqual([self.ask(("/connz", None), {"Host": "example.org"}, NEAR),
+                          self.ask(METRICS, peer=NEAR), self.ask(SQL), self.ask(SQL, login),
+                          self.ask(SQL, login, NEAR)], [200, 401, 401, 200, 403])
 
     def test_the_users_of_kafka_log_in_without_its_port(self):
         self.serve("authorization { token: t }\nkafka { listen: none, users { ops: secret } }")

@@ -71,7 +71,8 @@ def within(base, rows):
 
 
 PLAIN = {"data": "@DIR@/data", "listen": "127.0.0.1:@NATS@", "http": "127.0.0.1:@HTTP@",
-         "kafka": {"listeners": "127.0.0.1:@KAFKA@", "anonymous": True}}
+         "kafka": {"listeners": "127.0.0.1:@KAFKA@", "anonymous": True},
+         "monitoring": {"login": False}}
 BASES = {
     "plain": {},
     "accounts": {"authorization": {"users": users("g")},
@@ -118,7 +119,7 @@ SERVER = within("plain", {
     "endpoints": alone(*({name: {"url": "http://127.0.0.1:9/", "secret_file": "@PKI@/hook.key",
                                  "users": "*"}} for name in ("one", "two"))),
     "masking": ({"hash_key_file": "@PKI@/one.key"}, {"hash_key_file": "@PKI@/two.key"}),
-    "monitoring": alone({"login": True}, {"login": False}),
+    "monitoring": alone({"login": True}, {"login": False, "hosts": "a.example"}),
     "kafka": elsewhere("server/reloads.py::test_the_broker"),
 })
 SERVER["https"] = SERVER["https"]._replace(base="tls")

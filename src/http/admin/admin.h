@@ -29,7 +29,7 @@ enum admin_rule {
     ADMIN_OPEN = 8,    /* open to all clients; a page that is neither open nor known is refused */
     ADMIN_SHARED = 16, /* web pages of the allowed origins may read it */
     ADMIN_EVENTS = 32, /* it sends server-sent events, which pages of the event origins may read */
-    ADMIN_HOST = 64, /* a caller without a login must name the server by one of its own hosts */
+    ADMIN_HOST = 64,   /* a caller without a login must name the server by one of its own hosts */
 };
 
 /* A page accepts a method only by naming its action or an exemption. A response with status 2xx is
@@ -84,7 +84,8 @@ struct admin_options {
     struct slice trusted_networks; /* for ADMIN_LOCAL: "10.0.0.0/8,fd00::/8"; null: none */
     struct slice allowed_origins; /* for ADMIN_SHARED: "https://a,http://b:81" or "*"; null: none */
     struct slice event_origins;   /* the same for ADMIN_EVENTS */
-    struct slice hosts; /* for ADMIN_HOST: "a.example,.b.example"; null: none */
+    bool has_certificate;         /* pages with ADMIN_LOCAL serve other machines only over TLS */
+    struct slice hosts;           /* for ADMIN_HOST: "a.example,.b.example"; null: none */
 };
 
 NODISCARD enum err admin_open(const struct admin_options *options, struct admin **out);

@@ -5,6 +5,7 @@
 
 #include "broker/staleness.h"
 #include "http/admin/events.h"
+#include "http/admin/origin.h"
 #include "http/admin/state.h"
 #include "lib/http/head.h"
 #include "lib/json/json.h"
@@ -117,9 +118,10 @@ void admin_admit(struct admin_call *call, const struct security_principal *take_
         return;
     }
     if (!call->is_stranger && has_foreign_host(call, take_principal)) {
-        admin_answer(call, 403,
-                     SLICE_LITERAL("without a login, this page is available only under the server's "
-                                   "address, a name without a dot, or a name in monitoring { hosts }\n"));
+        admin_answer(
+            call, 403,
+            SLICE_LITERAL("without a login, this page is available only under the server's "
+                          "address, a name without a dot, or a name in monitoring { hosts }\n"));
         return;
     }
     if (call->is_probe) {
@@ -149,6 +151,11 @@ void admin_call_start(struct admin_call *call)
     call->is_logging_in = true;
     if (!(call->page->rules & (ADMIN_KNOWN | ADMIN_OPEN)))
         admin_answer(call, 403, SLICE_LITERAL("this page has no access rule\n"));
+    else if ((call->page->rules & ADMIN_LOCAL) && options->has_certificate && !admin_tls(call) &&
+             !admin_origin_is_local(&call->peer, SLICE_NULL))
+        admin_answer(call, 403,
+                     SLICE_LITERAL("the server has a certificate, so other machines get this page "
+                                   "only over TLS: replace http by https in its configuration\n"));
     else if ((call->page->rules & ADMIN_KNOWN) && admin_session_token(call).data)
         admin_admit(call, admin_session_principal(call));
     else if ((call->page->rules & ADMIN_KNOWN) && options->login)

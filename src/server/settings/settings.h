@@ -233,7 +233,7 @@ struct server_settings {
     struct slice token_secret;            /* of delegation tokens; null: there are none */
     const char *mask_key_file;            /* NULL if there is none */
     struct slice mask_key;                /* the secret of hash rules; null if there is none */
-    bool kafka_anonymous;      /* Kafka listeners without a login are intended */
+    bool kafka_anonymous;                 /* Kafka listeners without a login are intended */
     bool kafka_has_nats_users; /* the password users of `authorization` log in with SASL, too */
     struct server_settings_java java;
     bool has_nats;
@@ -248,7 +248,7 @@ struct server_settings {
         struct server_address address;
         struct server_tls *tls; /* NULL: none */
         bool no_tls;            /* it may have none */
-        bool anonymous; /* its no_auth_user names the anonymous user */
+        bool anonymous;         /* its no_auth_user names the anonymous user */
     } websocket, mqtt;          /* the rest of these blocks is in nats */
     struct {
         bool has_port;
@@ -275,7 +275,7 @@ struct server_settings {
         const struct conf_value *domains; /* default_js_domain; NULL: none */
         struct server_address address;
         struct server_tls *tls;               /* NULL: none */
-        bool has_remote_without_user; /* an entry of remotes lacks leat_user */
+        bool has_remote_without_user;         /* an entry of remotes lacks leat_user */
     } leaf;                                   /* the rest of the block `leafnodes` is in nats */
     const struct conf_value *endpoints_block; /* NULL: none */
     struct endpoint_list endpoints;
@@ -287,7 +287,7 @@ struct server_settings {
     bool http_has_kafka_names;     /* a client certificate names the same user as at a Kafka port */
     bool monitoring_asks_login;
     bool monitoring_has_login_key;
-    struct slice monitoring_hosts; /* as hosts in struct admin_options */
+    struct slice monitoring_hosts;   /* as hosts in struct admin_options */
     bool monitoring_verifies;        /* https is for clients with a certificate */
     struct slice monitoring_origins; /* as allowed_origins in struct admin_options */
     bool http_is_secure;
@@ -301,11 +301,12 @@ struct server_settings {
     struct slice http_base_path;
     bool has_registry; /* the schema registry has a port of its own */
     bool registry_is_port;
+    bool registry_is_secure; /* it uses http_tls */
     struct server_address registry_address;
     struct {
         bool is_on;
         bool is_secure;   /* it uses http_tls */
-        bool has_tls_key; /* the block sets is_secure, which otherwise follows http_is_secure */
+        bool has_tls_key; /* the block sets is_secure, instead of the default */
         bool asks_cleartext;
         bool is_port; /* its host is that of NATS */
         struct server_address address;

@@ -6,6 +6,7 @@
 
 #include "lib/http/url.h"
 #include "lib/security/jwt.h"
+#include "server/settings/ports.h"
 #include "server/settings/settings_nats.h"
 
 /* Validates a network and appends it to the target. The test is that a valid network contains its
@@ -70,7 +71,8 @@ static enum err add_host(const struct server_field_walk *walk, const struct conf
     struct slice text = value->type == CONF_STRING ? value->text : SLICE_LITERAL("");
     bool is_valid = text.size > 1;
     for (size_t i = 0; i < text.size; i++)
-        is_valid &= isalnum(text.data[i]) || text.data[i] == '.' || text.data[i] == '-' || text.data[i] == '_';
+        is_valid &= isalnum(text.data[i]) || text.data[i] == '.' || text.data[i] == '-' ||
+                    text.data[i] == '_';
     if (!is_valid)
         return conf_complain(walk->diag, &value->place,
                              "'hosts' must list names without a port, such as "
@@ -259,12 +261,20 @@ static void share_kafka_names(struct server_settings *settings)
         }
 }
 
+/* A host name that is not yet resolved counts as reachable from other machines. */
+static bool uses_certificate(const struct server_settings *settings,
+                             const struct server_address *address)
+{
+    return settings->http_is_secure ||
+           (settings->tls && (address->host[0] || !server_address_is_loopback(&address->socket)));
+}
+
 static enum err finish_postgres(struct server_settings *settings, struct diag *diag)
 {
-    if (!settings->postgres.has_tls_key)
-        settings->postgres.is_secure = settings->http_is_secure;
     if (settings->postgres.is_port)
         server_settings_nats_share_host(settings, &settings->postgres.address);
+    if (!settings->postgres.has_tls_key)
+        settings->postgres.is_secure = uses_certificate(settings, &settings->postgres.address);
     if (settings->postgres.is_secure && !settings->tls)
         diag_set(diag, "postgres { tls: true } needs a certificate: tls { cert_file, key_file }");
     else if (!settings->postgres.is_secure && settings->postgres.asks_cleartext)
@@ -280,6 +290,10 @@ enum err server_settings_console_finish(struct server_settings *settings, struct
 {
     if (settings->postgres.is_on && finish_postgres(settings, diag))
         return ERR_INVALID;
+    settings->registry_is_secure =
+        settings->has_registry && uses_certificate(settings, &settings->registry_address);
+    if (settings->has_http && !server_ports_is_nats_server(settings))
+        settings->http_is_secure = uses_certificate(settings, &settings->http_address);
     share_kafka_names(settings);
     settings->http_is_default =
         settings->http_is_default && !settings->is_nats_server && is_at_default_port(settings);
