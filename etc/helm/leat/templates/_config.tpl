@@ -19,8 +19,9 @@ tls { cert_file: "/etc/leat/tls/tls.crt", key_file: "/etc/leat/tls/tls.key" }
 {{- else }}
 http: "0.0.0.0:8222"
 {{- end }}
+{{- /* Without a login, a request must name the pod or a service. */}}
+monitoring { hosts: [".{{ $root.Release.Namespace }}.svc", ".{{ $root.Release.Namespace }}.svc.{{ $values.clusterDomain }}"] }
 {{- if $values.auth.enabled }}
-monitoring { login: true }
 authorization {
   {{- if $values.auth.storedUsers }}
   stored_users: true
