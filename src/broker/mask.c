@@ -203,8 +203,7 @@ enum broker_mask_verdict broker_mask_judge(const struct core *core,
         return BROKER_MASK_SEVERAL;
     if (!(*out_mask)->is_usable)
         return BROKER_MASK_UNUSABLE;
-    /* A letter can have another shape than its record, so even the source's rules may miss a field.
-     */
+    /* A query can rename a field, so even the source's rules may miss it. */
     if ((*out_mask)->is_prefix && broker_mask_letters_judge(core, caller, topic))
         return BROKER_MASK_LETTERS;
     return (*out_mask)->has_key_rule && has_subjects_as_keys(core, topic) ? BROKER_MASK_KEYS

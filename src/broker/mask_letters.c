@@ -1,4 +1,4 @@
-// Keeps the sources of dead-letter topics in a broker table, and follows them to the masks.
+// Keeps the sources of derived topics in a broker table, and follows them to the masks.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/mask_letters.h"
 
@@ -7,12 +7,17 @@
 #include "broker/account.h"
 #include "broker/authorizer_state.h"
 #include "broker/mask.h"
+#include "broker/query_names.h"
 #include "broker/tenant.h"
 #include "broker/topic_config.h"
+#include "broker/topic_name.h"
 #include "lib/base/text_setting.h"
 
-/* Queries can read the dead letters of others. Beyond this many, the sources count as unknown. */
+/* Queries can read the output of others. Beyond this many topics, the sources count as unknown. */
 #define VISITS_MAX 64
+/* One of these entries is in each table, so that it differs from one that was never announced. */
+#define CURRENT  SLICE_LITERAL("/")
+#define OUTDATED SLICE_LITERAL("/outdated")
 
 /* --- the table -------------------------------------------------------------------------------- */
 
@@ -51,17 +56,17 @@ static bool is_announced(const struct core *core, const struct broker_mask_lette
     const struct broker_mask_letters_topic *known = topic_find(core, topic->name);
     return known && uuid_equal(&known->id, &topic->id) &&
            slice_equal(known->sources, topic->sources) &&
-           known->has_unknown_sources == topic->has_unknown_sources &&
-           known->is_outdated == topic->is_outdated;
+           known->has_unknown_sources == topic->has_unknown_sources;
 }
 
 enum err broker_mask_letters_announce(struct core *core,
-                                      const struct broker_mask_letters_topic *topics, size_t count)
+                                      const struct broker_mask_letters_topic *topics, size_t count,
+                                      bool is_outdated)
 {
-    /* This entry distinguishes a table without topics from one that was never announced. */
-    const struct broker_mask_letters_topic end = {.name = SLICE_LITERAL("/")};
+    const struct broker_mask_letters_topic end = {.name = is_outdated ? OUTDATED : CURRENT};
     /* A new table has every consumer authorized again. */
-    bool is_unchanged = broker_table_count(core, BROKER_TABLE_LETTERS) == count + 1;
+    bool is_unchanged =
+        broker_table_count(core, BROKER_TABLE_LETTERS) == count + 1 && is_announced(core, &end);
     for (size_t i = 0; i < count && is_unchanged; i++)
         is_unchanged = is_announced(core, &topics[i]);
     if (is_unchanged)
@@ -96,8 +101,8 @@ uint64_t broker_mask_letters_generation(const struct core *core)
 
 struct walk {
     struct core *core;
-    const struct broker_caller *caller; /* NULL stands for a user without rights */
-    struct slice topics[VISITS_MAX];    /* the topic, and the dead letters among its sources */
+    const struct broker_caller *caller; /* may be NULL; see broker_mask_letters_judge() */
+    struct slice topics[VISITS_MAX];    /* the topic, and the derived ones among its sources */
     size_t count;
 };
 
@@ -126,6 +131,36 @@ static bool has_read(const struct walk *walk, struct slice topic)
                                                     SECURITY_ACL_READ, topic);
 }
 
+/* Whether the caller may read the source through the mask with this id. */
+static bool has_mask(const struct walk *walk, struct slice source, uint64_t id)
+{
+    const struct broker_mask *mask = id ? broker_mask_get(walk->core, id) : NULL;
+    if (!mask || !walk->caller)
+        return mask != NULL;
+    for (size_t i = 0; i < mask->user_count; i++)
+        if (slice_equal(mask->users[i], walk->caller->principal->name))
+            return !broker_authorizer_denies_read(walk->core, walk->caller, source);
+    return false;
+}
+
+/* Whether a query may write the topic, as far as this node knows. */
+static bool may_be_derived(const struct core *core, struct slice name)
+{
+    struct core *own = (struct core *)(uintptr_t)core;
+    if (has_suffix(name) || topic_find(core, name))
+        return true;
+    if (topic_find(core, CURRENT))
+        return false;
+    const struct broker_topic *topic = broker_topic_find(own, BROKER_SCOPE_BOTH, name);
+    if (!topic || broker_topic_name_is_internal(name) ||
+        !broker_topic_find(own, BROKER_SCOPE_BOTH, SLICE_LITERAL(BROKER_QUERY_NAMES_TOPIC)))
+        return false;
+    /* Each view has this setting. A new sink could write to any topic, but stopping all readers
+     * whenever the definitions are out of reach would do more harm. */
+    return !topic_find(core, OUTDATED) ||
+           topic->config->message_timestamp_after_max_ms == INT64_MAX;
+}
+
 /* Returns false if the walk is full. */
 static bool walk_add(struct walk *walk, struct slice topic)
 {
@@ -144,24 +179,32 @@ static enum broker_mask_letters_verdict visit(struct walk *walk, struct slice na
         return BROKER_MASK_LETTERS_PENDING;
     const struct broker_mask_letters_topic *known = topic_find(walk->core, name);
     const struct broker_topic *topic = broker_topic_find(walk->core, BROKER_SCOPE_BOTH, name);
-    if (topic && (!known || !(uuid_is_zero(&known->id) || uuid_equal(&known->id, &topic->id))))
+    bool is_letters = has_suffix(name);
+    enum broker_mask_letters_verdict rest = topic_find(walk->core, OUTDATED)
+                                                ? BROKER_MASK_LETTERS_PENDING
+                                                : BROKER_MASK_LETTERS_ALLOWED;
+    if (topic && (!known || !(uuid_is_zero(&known->id) || uuid_equal(&known->id, &topic->id)))) {
+        if (!is_letters)
+            return rest;
         return has_settings_of_letters(topic) ? BROKER_MASK_LETTERS_UNKNOWN
                                               : BROKER_MASK_LETTERS_ALLOWED;
+    }
     /* The dead letters of a deleted source may still have copies in the first topic. */
     if (!known)
         return walk->count > 1 ? BROKER_MASK_LETTERS_UNKNOWN : BROKER_MASK_LETTERS_ALLOWED;
     bool is_complete = !known->has_unknown_sources;
     for (size_t at = 0; at < known->sources.size;) {
         struct slice source = slice_text((const char *)known->sources.data + at);
-        at += source.size + 1;
+        uint64_t mask = be64_get(source.data + source.size + 1);
+        at += source.size + 1 + sizeof(mask);
+        if (has_mask(walk, source, mask))
+            continue;
         if (!has_read(walk, source) && broker_mask_any(walk->core, source, false))
             return BROKER_MASK_LETTERS_MASKED;
-        if (has_suffix(source))
+        if (may_be_derived(walk->core, source))
             is_complete &= walk_add(walk, source);
     }
-    if (!is_complete)
-        return BROKER_MASK_LETTERS_UNKNOWN;
-    return known->is_outdated ? BROKER_MASK_LETTERS_PENDING : BROKER_MASK_LETTERS_ALLOWED;
+    return is_complete ? rest : BROKER_MASK_LETTERS_UNKNOWN;
 }
 
 /* The prefix itself stands for the topics that have been deleted. */
@@ -201,7 +244,7 @@ enum broker_mask_letters_verdict broker_mask_letters_judge(const struct core *co
 {
     enum broker_mask_letters_verdict doubt = BROKER_MASK_LETTERS_ALLOWED;
     /* A node reads for its clients, whose rights it checks itself. */
-    if (broker_table_count(core, BROKER_TABLE_MASK) == 0 || !has_suffix(topic) ||
+    if (broker_table_count(core, BROKER_TABLE_MASK) == 0 || !may_be_derived(core, topic) ||
         !broker_authorizer_is_enabled(core) || (caller && broker_authorizer_is_node(core, caller)))
         return BROKER_MASK_LETTERS_ALLOWED;
     struct walk walk = {(struct core *)(uintptr_t)core, caller, {topic}, 1};
@@ -234,13 +277,14 @@ const char *broker_mask_letters_reason(enum broker_mask_letters_verdict verdict)
 {
     switch (verdict) {
     case BROKER_MASK_LETTERS_MASKED:
-        return "The topic has the dead letters of a masked source, so it also needs READ on that "
-               "source.";
+        return "A query fills the topic from a masked source, so it also needs READ on that "
+               "source, "
+               "or a mask of its own.";
     case BROKER_MASK_LETTERS_UNKNOWN:
-        return "The sources of these dead letters are no longer known, so they also need READ on "
+        return "The sources of the topic are no longer known, so it also needs READ on "
                "every masked topic.";
     case BROKER_MASK_LETTERS_PENDING:
-        return "This node does not know yet whether the topic has dead letters of a masked source. "
+        return "This node does not know yet whether a query fills the topic from a masked source. "
                "Try again later.";
     case BROKER_MASK_LETTERS_ALLOWED:
         break;
@@ -273,7 +317,8 @@ static bool keeps_setting(const struct broker_settings_alter *alter, const char 
 enum err broker_mask_letters_check_change(const struct core *core, const struct broker_topic *topic,
                                           struct broker_settings_alter *alter)
 {
-    if (!has_settings_of_letters(topic) || !broker_mask_letters_judge(core, NULL, topic->name))
+    if (!has_suffix(topic->name) || !has_settings_of_letters(topic) ||
+        !broker_mask_letters_judge(core, NULL, topic->name))
         return ERR_OK;
     if (keeps_setting(alter, "max.message.bytes", INT32_MAX) &&
         keeps_setting(alter, "message.timestamp.after.max.ms", INT64_MAX))

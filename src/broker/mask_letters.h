@@ -1,9 +1,10 @@
-// Keeps the dead letters of continuous queries from users who may not read a masked source.
+// Keeps what queries derive from a masked source from users who may not read that source.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A dead letter is a whole record, whatever the query selects. If a source has a mask, READ on the
-// letters therefore also needs READ on that source. If the sources are not known, as after the
-// query was dropped, every masked topic of the account counts as one.
+// The derived topics are those of views, the targets of sinks, and dead letters. If a source has a
+// mask, READ on such a topic also needs READ on that source, or the mask through which the query
+// has read it. If the sources are not known, as for the dead letters of a dropped query, every
+// masked topic of the account counts as one.
 #pragma once
 
 #include "broker/authorizer.h"
@@ -18,7 +19,8 @@ enum broker_mask_letters_verdict {
     BROKER_MASK_LETTERS_PENDING, /* the same, until this node has read the queries' definitions */
 };
 
-/* Takes the stored name of any topic. Any core. */
+/* Takes the stored name of any topic. A NULL caller stands for a user who has all masks, but no
+ * READ. Any core. */
 enum broker_mask_letters_verdict broker_mask_letters_judge(const struct core *core,
                                                            const struct broker_caller *caller,
                                                            struct slice topic);
@@ -29,10 +31,10 @@ enum broker_mask_letters_verdict broker_mask_letters_blame(const struct core *co
                                                            struct slice topic);
 /* Returns a sentence for the user, or NULL for BROKER_MASK_LETTERS_ALLOWED. */
 const char *broker_mask_letters_reason(enum broker_mask_letters_verdict verdict);
-/* Whether the topic has a mask, or may have dead letters of a topic that has one. */
+/* Whether the topic has a mask, or may have clear data of a topic that has one. */
 bool broker_mask_letters_is_protected(const struct core *core, struct slice topic);
-/* Changes with the masks, and while there are masks, with the sources of dead letters. It is 0 only
- * if there are no masks. */
+/* Changes with the masks, and while there are masks, with the sources of derived topics. It is 0
+ * only if there are no masks. */
 uint64_t broker_mask_letters_generation(const struct core *core);
 
 struct broker_settings_alter;
@@ -50,13 +52,15 @@ bool broker_mask_letters_needs_query(const struct core *core, const struct broke
 
 struct broker_mask_letters_topic {
     struct slice name;
-    struct uuid id;       /* zero while the topic is being created */
-    struct slice sources; /* stored names, each followed by a zero byte */
+    struct uuid id; /* zero if any topic with the name is meant */
+    /* For each source its stored name, a zero byte, and in 8 bytes, big-endian, the id of the mask
+     * through which it was read, or 0. */
+    struct slice sources;
     bool has_unknown_sources;
-    bool is_outdated; /* the query may have been replaced meanwhile */
 };
-/* Replaces the dead-letter topics on all cores with copies of these. Before the first call, every
- * topic with the suffix is pending. Core 0 only. Errors: ERR_NO_MEMORY. */
+/* Replaces the derived topics on all cores with copies of these, whose names differ. is_outdated
+ * means that queries may have been created or replaced meanwhile. Before the first call, every
+ * topic that may be derived is pending. Core 0 only. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err broker_mask_letters_announce(struct core *core,
                                                 const struct broker_mask_letters_topic *topics,
-                                                size_t count);
+                                                size_t count, bool is_outdated);

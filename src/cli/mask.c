@@ -6,7 +6,7 @@
 
 #include "cli/term/doc.h"
 #include "lib/json/json.h"
-#include "schema/mask/definition.h"
+#include "schema/mask/rules.h"
 
 #define USER "User:"
 
@@ -84,7 +84,7 @@ static void definition_write(struct cli *cli, struct text *out)
     for (size_t i = 2; i < cli->argument_count; i++)
         json_text(w, NULL, cli->arguments[i]);
     json_end(w);
-    json_text(w, "others", cli_flags_text(&cli->flags, CLI_FLAG_OTHERS, "keep"));
+    json_text(w, "others", cli_flags_text(&cli->flags, CLI_FLAG_OTHERS, "null"));
     json_text(w, "unparsable", cli_flags_text(&cli->flags, CLI_FLAG_UNPARSABLE, "omit"));
     json_end(w);
 }
@@ -105,16 +105,26 @@ enum cli_exit cli_mask_create(struct cli *cli)
     if (mask_definition_parse(json, &cli->arena, &definition, &diag))
         return cli_fail(cli, CLI_USAGE, "leat mask create --help describes the rules", "%s",
                         diag.text);
+    uint64_t count;
+    enum cli_exit result = cli_mask_records(cli, CLI_MASK_RECORDS, &count);
+    if (result)
+        return result;
     bool replaces = cli_flags_has(&cli->flags, CLI_FLAG_REPLACE);
     struct json_writer *w = JSON_WRITER(&body, JSON_PLAIN);
     json_object(w, NULL);
     json_text(w, "name", name);
     json_raw(w, "definition", json);
     json_bool(w, "replace", replaces);
-    enum cli_exit result = call(cli, "/create", &body, &response);
-    if (!result)
-        cli_note(cli, "%s mask %s.", replaces ? "Saved" : "Created", name);
-    return result;
+    json_uint(w, "records", count);
+    json_flag(w, "unchecked", cli_flags_has(&cli->flags, CLI_FLAG_UNCHECKED));
+    result = call(cli, "/create", &body, &response);
+    if (result)
+        return result;
+    cli_note(cli, "%s mask %s.%s", replaces ? "Saved" : "Created", name,
+             definition.rules->hides_others
+                 ? " It hides all that no rule names; FIELD=keep shows a field."
+                 : "");
+    return CLI_OK;
 }
 
 /* Sends a request that names the mask and, unless that is NULL, a user. */

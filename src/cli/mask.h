@@ -4,6 +4,9 @@
 
 #include "cli/client/http.h"
 
+/* The scan reads this many records, and a new mask is tested on as many of each partition. */
+#define CLI_MASK_RECORDS 1000
+
 enum cli_exit cli_mask_list(struct cli *cli);
 enum cli_exit cli_mask_create(struct cli *cli);
 enum cli_exit cli_mask_allow(struct cli *cli);

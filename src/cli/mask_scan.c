@@ -78,7 +78,7 @@ static const struct mask_node *node_find(const struct mask_node *root, const str
     const struct mask_node *parent = step->parent ? node_find(root, step->parent) : root;
     if (step->name.data ? parent->other : parent->element)
         return step->name.data ? mask_rules_member(parent, step->name) : parent->element;
-    return parent->method == MASK_KEEP ? parent : &mask_rules_null;
+    return mask_rules_keeps_other_shapes(parent) ? &mask_rules_keep : &mask_rules_null;
 }
 
 static bool is_shown(const struct mask_rules *rules, enum place place, const struct step *step)
@@ -92,7 +92,7 @@ static bool is_shown(const struct mask_rules *rules, enum place place, const str
         return node != NULL;
     if (place == IN_NAMES) /* a method for the whole value keeps the names if there is a schema */
         return node->method == MASK_KEEP || node->other || (!step && node->method != MASK_NULL);
-    return node->method == MASK_KEEP || node->last_count > LAST_COUNT_MAX;
+    return mask_rules_keeps_other_shapes(node) || node->last_count > LAST_COUNT_MAX;
 }
 
 /* `step` is NULL for a key and for a whole value. */
@@ -267,20 +267,38 @@ static enum cli_exit records_scan(struct scan *scan, uint64_t count)
 
 /* --- the report ------------------------------------------------------------------------------- */
 
-/* Returns NULL if no single rule hides the finding. */
+/* The rule of an enclosing field hides the finding, so a rule of its own would never match. */
+static bool is_within_finding(const struct scan *scan, const struct finding *finding)
+{
+    const char *path = (const char *)finding->path.data;
+    for (size_t size = 0; finding->place <= IN_NAMES && size < finding->path.size; size++) {
+        if (size > 0 ? !strchr(".[", path[size]) : strcmp(path, "$") == 0)
+            continue;
+        for (int place = IN_VALUE; place <= IN_NAMES; place++) {
+            const char *name = size > 0 ? cli_words(scan->cli, "%d%.*s", place, (int)size, path)
+                                        : cli_words(scan->cli, "%d$", place);
+            if (map_get(&scan->findings, slice_text(name)))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Returns NULL if the finding needs no rule of its own, or if none can hide it. */
 static const char *rule_suggest(const struct scan *scan, const struct finding *finding)
 {
     const char *method = "null";
     bool is_number = !(finding->kinds & (CLI_MASK_DETECT_EMAIL | CLI_MASK_DETECT_PHONE));
     if (finding->place == IN_SUBJECT || finding->place == IN_HEADER_NAMES)
         return NULL;
-    if (finding->place == IN_KEY && scan->has_hash_key)
-        method = "hash";
+    if (finding->place == IN_KEY)
+        method = scan->has_hash_key ? "hash" : "null";
     else if (finding->place != IN_NAMES && is_number)
         method = "last:4";
     /* A path has one rule, and only null hides names. */
     const char *names = cli_words(scan->cli, "%d%s", IN_NAMES, (const char *)finding->path.data);
-    if (finding->place == IN_VALUE && map_get(&scan->findings, slice_text(names)))
+    if ((finding->place == IN_VALUE && map_get(&scan->findings, slice_text(names))) ||
+        is_within_finding(scan, finding))
         return NULL;
     return cli_words(scan->cli, "%s=%s", (const char *)finding->path.data, method);
 }
@@ -324,25 +342,25 @@ static bool row_add(const struct scan *scan, const struct finding *finding, stru
 static const char *findings_report(const struct scan *scan, struct cli_doc *list)
 {
     struct text rules = {0};
-    bool is_covered = true, has_dash = false, hides_headers = false, has_value_rule = false;
+    bool is_covered = true, has_dash = false, has_subject = false;
     for (const struct finding *finding = scan->head.next; finding; finding = finding->next) {
         struct cli_doc *row = cli_doc_row(scan->cli, list);
         is_covered &= row_add(scan, finding, row);
-        hides_headers |= finding->place == IN_HEADER_NAMES;
+        has_subject |= finding->place == IN_SUBJECT;
         if (!row->last->text.data)
             continue;
         shell_word_add(&rules, (const char *)row->last->text.data);
         has_dash |= finding->path.data[0] == '-';
-        has_value_rule |= slice_equal_text(finding->path, "$");
     }
     struct text command = {0};
     text_add_text(&command, "leat mask create NAME");
-    text_add_text(&command, hides_headers ? " --others null" : "");
+    if (scan->record_count > CLI_MASK_RECORDS)
+        text_add_format(&command, " --records %" PRId64,
+                        MIN(scan->record_count, (int64_t)MASK_DEFINITION_RECORDS_MAX));
     text_add_text(&command, has_dash || scan->topic[0] == '-' ? " --" : "");
     shell_word_add(&command, scan->topic);
-    text_add_text(&command, hides_headers && !has_value_rule ? " '$=keep'" : "");
     text_add(&command, text_slice(&rules));
-    const char *result = rules.size > 0 || hides_headers
+    const char *result = !has_subject
                              ? cli_string(scan->cli, text_slice(&command))
                              : "a subject cannot be masked; keep personal data out of subjects";
     text_deinit(&command);
@@ -409,7 +427,7 @@ enum cli_exit cli_mask_scan(struct cli *cli)
     const struct json_node *server = NULL;
     const char **topics;
     uint64_t count;
-    enum cli_exit result = cli_mask_records(cli, 1000, &count);
+    enum cli_exit result = cli_mask_records(cli, CLI_MASK_RECORDS, &count);
     if (!result)
         result = cli_mask_fetch(cli, &server);
     if (!result)

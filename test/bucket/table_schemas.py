@@ -443,7 +443,8 @@ class RightsTest(SchemaCase):
         self.server.intruders.enter("SHOP", self.server.port, "carol", "carol")
         self.write(avro(n="int"), {"n": 1})
         self.encode(avro(n="int", unused="int"), {"n": 0, "unused": 0})
-        self.leat("mask", "create", "cards", "orders", "card=const:x", *http)
+        self.leat("mask", "create", "cards", "orders", "card=const:x", *http,
+                  "--others", "keep", "--unchecked")
         self.leat("mask", "allow", "cards", "ana", *http)
         self.leat("acl", "allow", "ana", "alter", "cluster:")
         self.leat("acl", "allow", "ana", "write", "t")

@@ -679,7 +679,7 @@ class RightsTest(TableCase):
         self.make_topic()
         self.send([{"n": 1, "card": "4111"}])
         self.refused(statement, 403, "ana may not read", "ana")
-        self.leat("mask", "create", "cards", "orders", "card=const:x", "--http",
+        self.leat("mask", "create", "cards", "orders", "n=keep", "card=const:x", "--http",
                   f"127.0.0.1:{self.http_port}")
         self.leat("mask", "allow", "cards", "ana", "--http", f"127.0.0.1:{self.http_port}")
         self.refused(statement, 403, "needs Alter on the cluster", "ana")

@@ -27,7 +27,7 @@ class MasksTest(masked.MaskedCase):
         self.addCleanup(self.leat, "topic", "delete", "pay", "--yes")
         self.leat("produce", "pay", json.dumps({"card": CARD, "email": EMAIL, "n": 1}))
         rules = ["card=last:4", "email=hash"]
-        self.leat("mask", "create", "support", "--topic", "pay", *rules)
+        self.leat("mask", "create", "support", "--topic", "pay", *rules, "--others", "keep")
         self.leat("mask", "create", "support", "pay", "n=null", code=command.FAILED)
         why = self.leat_json("mask", "why", "ana", "pay", code=command.FAILED)
         self.assertEqual(why["access"], "refused")
@@ -42,8 +42,7 @@ class MasksTest(masked.MaskedCase):
         self.assertEqual(self.leat_json("mask", "test", "support")["rules"],
                          [{"rule": rule, "matched": 1} for rule in rules])
 
-        self.leat("mask", "create", "support", "pay", "--replace", "--others", "null",
-                  "N=keep")
+        self.leat("mask", "create", "support", "pay", "--replace", "--unchecked", "N=keep")
         self.assertEqual(set(json.loads(self.read("pay")).values()), {None})
         self.assertIn("'N=keep' matched no record",
                       self.leat("mask", "test", "support", "pay", code=command.FAILED).err)
@@ -71,10 +70,38 @@ class MasksTest(masked.MaskedCase):
         self.assertIn("'card=null' matched only 1 of 2 records", notes)
         self.assertNotIn("pin=null", notes)
 
+    def create(self, topic, *args, code=command.OK):
+        """Returns what ana reads through the new mask, or the reason for its refusal."""
+        done = self.leat("mask", "create", topic, topic, "--replace", *args, code=code)
+        if code:
+            return done.err
+        self.leat("mask", "allow", topic, "ana")
+        return self.read(topic, "-q", "-f", "%k|%h|%v\\n")
+
+    def test_a_new_mask_fails_closed(self):
+        self.leat("topic", "create", "users", "-c", "cleanup.policy=compact")
+        self.addCleanup(self.leat, "topic", "delete", "users", "--yes")
+        self.addCleanup(self.leat, "mask", "delete", "users", "--yes")
+        row = {"id": 1, "email": EMAIL}
+        self.leat("produce", "users", "-k", EMAIL, "-H", f"to={EMAIL}",
+                  json.dumps({"before": row, "after": row}, separators=(",", ":")))
+        digest = hmac.new(masked.HASH_KEY.encode(), EMAIL.encode(), "sha256").hexdigest()[:32]
+        for args in ["emial=null", "--others", "keep"], ["id=keep"], ["header:from=hash"]:
+            self.assertIn(f"'{args[0]}' matches none of the 1 newest",
+                          self.create("users", *args, code=command.USAGE))
+        self.assertEqual(self.create("users", "after.id=keep"),
+                         digest + '||{"before":null,"after":{"id":1,"email":null}}\n')
+        for args in ["email=null"], ["after.email=null"], ["before.email=null", "--unchecked"]:
+            self.assertEqual(
+                self.create("users", *args, "header:to=const:x", "--others", "keep"), digest +
+                '|to=x|{"before":{"id":1,"email":null},"after":{"id":1,"email":null}}\n')
+        self.assertIn(EMAIL, self.create("users", "key=keep"))
+
     def test_mistakes(self):
         for args, words in ((["t", "card=last"], "the method must be"),
                             (["card=null"], "expected a topic"),
-                            (["t"], "hides nothing"),
+                            (["t", "--others", "keep"], "hides nothing"),
+                            (["t", "a=null", "--others", "keep"], "none of the 0 newest"),
                             (["t", "a=null", "--others", "hide"], "others must be")):
             self.assertIn(words, self.leat("mask", "create", "m", *args, code=command.USAGE).err)
         self.assertIn("nowhere", self.leat("mask", "scan", "nowhere", code=command.USAGE).err)
@@ -122,7 +149,7 @@ class MasksTest(masked.MaskedCase):
 
         self.leat("produce", "clean", '{"id": 1}')
         self.assertEqual(self.leat_json("mask", "scan", "clean"), [])
-        self.leat("mask", "create", "loose", "--prefix", "lea", "$.key=last:12")
+        self.leat("mask", "create", "loose", "--prefix", "lea", "$.key=last:12", "--others", "keep")
         rows = [row for row in json.loads(self.leat("mask", "scan", "--json").out)
                 if row["topic"] == "leaky"]
         self.assertEqual([row["shown_by"] for row in rows], [["loose"]] * 6)

@@ -1,4 +1,4 @@
-"""Each node protects dead letters by itself, also as a follower or without the definitions."""
+"""Each node protects views and dead letters, also as a follower or without the definitions."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import unittest
@@ -20,9 +20,9 @@ class LettersTest(tenants.Case):
     settings = followers.GuardsTest.settings
     options = followers.GuardsTest.options
 
-    def wait_read(self, node, wanted):
+    def wait_read(self, node, wanted, topic=LETTERS):
         case.eventually_equal(lambda: racks.values(self.ask(
-            node, "gus", "Fetch", 12, session_epoch=-1, topics=racks.topics(LETTERS)
+            node, "gus", "Fetch", 12, session_epoch=-1, topics=racks.topics(topic)
         )["responses"][0]["partitions"][0]), wanted, trio.WAIT_S, 0.1)
 
     def mask(self, topic):
@@ -53,11 +53,13 @@ class LettersTest(tenants.Case):
         self.wait_read(2, [CARD])
         self.cluster.freeze(3, fence=False)
         self.wait_read(2, RETRY)
+        self.wait_read(2, RETRY, "report")
         self.cluster.thaw(3)
         self.wait_read(2, [CARD])
         self.mask("pay")
         for node in self.cluster:
             self.wait_read(node.id, DENIED)
+            self.wait_read(node.id, DENIED, "report")
             answer = self.ask(node.id, "gus", "IncrementalAlterConfigs", resources=[
                 {"resource_type": 2, "resource_name": LETTERS,
                  "configs": [{"name": "max.message.bytes", "value": "9999"}]}])

@@ -66,8 +66,10 @@ class Races:
             self.assertCountEqual(mask["definition"]["users"], users)
 
     def race(self, admin):
-        creations = [("create", {"definition": {"topic": "pay", "rules": [f"field{index}=null"]}})
-                     for index in range(3)]
+        def creation(rule, **more):
+            return "create", {"definition": {"topic": "pay", "rules": [rule], "others": "keep"},
+                              "unchecked": True, **more}
+        creations = [creation(f"field{index}=null") for index in range(3)]
         statuses = [status for status, _ in self.together(admin, creations)]
         self.assertEqual(sorted(statuses), [200, 409, 409])
         rules = [f"field{statuses.index(200)}=null"]
@@ -78,7 +80,7 @@ class Races:
         # Neither a grant nor new rules may bring a revoked user back.
         self.change_together(admin, [
             ("revoke", {"user": USERS[0]}), ("allow", {"user": "late"}),
-            ("create", {"definition": {"topic": "pay", "rules": ["card=null"]}, "replace": True}),
+            creation("card=null", replace=True),
             ("revoke", {"user": USERS[1]})])
         self.assert_mask(admin, ["card=null"], [*USERS[2:], "late"])
 

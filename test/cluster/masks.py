@@ -94,6 +94,10 @@ class MasksTest(queries.Case):
         self.assertTrue(case.eventually(lambda: not browser.error_codes(admin.ask(
             "Produce", 12, acks=-1, timeout_ms=10000, topic_data=[
                 {"name": "pay", "partition_data": [{"records": records}]}])), WAIT_S))
+        status, text = browser.Client(self.other.http_port, "admin", "p").post(
+            "masks/create",
+            json.dumps({"name": "m", "definition": {"topic": "pay", "rules": ["crad=last:4"]}}))
+        self.assertEqual((status, b"matches none of the 1 newest" in text), (400, True), text)
         self.change("create", definition={"topic": "pay", "rules": ["card=last:4"]})
         self.assertEqual((self.fetched(), self.selected()), (REFUSED, 403))
         self.change("allow", user="ana")

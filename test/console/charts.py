@@ -101,7 +101,8 @@ class ChartsTest(unittest.TestCase):
         for card, total in ("991111", 5), ("992222", -7):
             self.post(admin, "publish?topic=payments", {"card": card, "total": total})
         self.post(admin, "masks/create", {
-            "name": "support", "definition": {"topic": "payments", "rules": ["card=last:4"]}})
+            "name": "support",
+            "definition": {"topic": "payments", "rules": ["card=last:4", "total=keep"]}})
         self.post(admin, "masks/allow", {"name": "support", "user": "vera"})
         admin.kafka("alter", "CreateAcls", creations=[{
             "resource_type": 2, "resource_name": "_dashboards", "resource_pattern_type": 3,

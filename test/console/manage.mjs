@@ -351,7 +351,7 @@ async function masks() {
   await dialog.getByRole('alert').waitFor()
   await fill({ Rules: 'card=last:2\n\nname=const:a, b\n' })
   await press('Save')
-  await row(/^support ana .* card shows its last 2 characters name is replaced by “a, b” all/)
+  await row(/^support ana .* card shows its last 2 characters name is replaced by “a, b” key is/)
     .waitFor()
   for (const Name of ['audit', 'temp'])
     await act('New mask…', { Name, Topic: 'orders', Rules: 'buyer=null' }, 'Create')

@@ -138,8 +138,9 @@ class Manage(unittest.TestCase):
         self.run_tasks(http, LEAT_TASKS="masks,logins,fields,tables")
         found = {mask["name"]: mask["definition"] for mask in post("masks", {})["masks"]}
         self.assertEqual(found, {
-            "support": definition | {"rules": ["card=last:2", "name=const:a, b"], "users": ["ana"]},
-            "audit": {"topic": "orders", "rules": ["buyer=null"], "others": "keep",
+            "support": definition | {"rules": ["card=last:2", "name=const:a, b", "key=null"],
+                                     "users": ["ana"]},
+            "audit": {"topic": "orders", "rules": ["buyer=null", "key=null"], "others": "null",
                       "unparsable": "omit", "users": ["bob"]}})
 
     def test_audit_log(self):

@@ -246,7 +246,7 @@ class RightsTest(guarded.Case):
     def test_a_masked_record_is_not_copied(self):
         self.assertEqual(configure(self.boss, self.name, {TOPIC: self.dead, COPY: "true"})[0], 0)
         self.allow("read", f"group:{self.name}")
-        self.leat("mask", "create", self.topic, self.topic, "card=null", "--http", self.at["http"])
+        self.leat("mask", "create", self.topic, self.topic, "--http", self.at["http"])
         self.leat("mask", "allow", self.topic, self.user, "--http", self.at["http"])
         group = self.reject()
         self.assertEqual(read(self.boss, self.dead), [group.letter(0)])

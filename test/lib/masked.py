@@ -59,6 +59,6 @@ class MaskedCase(unittest.TestCase):
         return json.loads(self.leat(*args, "--json", code=code).out)
 
     def mask(self, topic, *rules):
-        """Lets ana read the topic through a mask with the topic's name."""
-        self.leat("mask", "create", topic, topic, *rules)
+        """Lets ana read the topic through a mask with its name, which shows other fields."""
+        self.leat("mask", "create", topic, topic, *rules, "--others", "keep", "--unchecked")
         self.leat("mask", "allow", topic, "ana")

@@ -84,6 +84,21 @@ class InputsTest(masks.MaskCase):
         self.mask()
         self.assertEqual(self.register("admin", own, "pan", id=5000, version=1), NOT_PERMITTED)
 
+    def test_the_reason_for_a_pause_needs_read(self):
+        self.topic()
+        self.mask()
+        self.produce(masks.value(0))
+        view = f"{self.name}_paths"
+        for user, topic, right in (("ana", view, rights.DESCRIBE), ("bob", view, rights.DESCRIBE),
+                                   ("bob", self.name, rights.READ)):
+            self.acl(user, topic, right)
+        self.sql(f"CREATE MATERIALIZED VIEW {view} WITH (start = 'earliest', on_error = 'pause') "
+                 f"AS SELECT json_extract('{{}}', card) AS x FROM {self.name}", "admin")
+        query = f"SELECT reason FROM sys.queries WHERE name = '{view}' AND state = 'paused'"
+        self.assertIn("may quote", case.eventually(lambda: self.sql(query), masks.TIMEOUT_S)[0][0])
+        self.assertIn(masks.MARKER.encode(),
+                      self.http("bob").post("sql", json.dumps({"sql": query}))[1])
+
     def test_a_dead_letter_does_not_quote_its_record(self):
         self.topic()
         self.mask()

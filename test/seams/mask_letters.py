@@ -1,4 +1,4 @@
-"""The dead letters of a continuous query do not reveal the masked fields of its sources."""
+"""Neither the output nor the dead letters of a query reveal the masked fields of its sources."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import re
@@ -94,7 +94,7 @@ class LettersTest(LettersCase):
         why = self.masks("why", user="ana", topic=self.dead)
         self.assertEqual(why["access"], "refused")
         self.assertIn("READ on that source", why["reason"])
-        self.assertNotIn(b"dead letters", self.selected("eve")[1])
+        self.assertNotIn(b"masked source", self.selected("eve")[1])
         self.wait_clear("bob")
         self.revoke_read("bob")
         self.wait_refused("READ on that source", user="bob")
@@ -176,6 +176,67 @@ class AccountLettersTest(LettersTest):
     start = "shop-"
 
 
+class OutputTest(LettersCase):
+    def copy(self, name, source, user="admin", options="", status=200):
+        for reader in ("ana", "bob", "eve"):
+            for topic in (name, f"{name}.dead"):
+                self.acl(reader, topic, masks.ALL)
+        got, text = self.http(user).post("sql", json.dumps({"sql": (
+            f"CREATE OR REPLACE MATERIALIZED VIEW {name} WITH (commit = '5ms' {options}) "
+            f"AS SELECT id, card AS renamed FROM {source}")}))
+        self.assertEqual(got, status, text)
+        return name
+
+    def test_a_view_needs_read_on_its_source_or_a_mask_of_its_own(self):
+        view = self.copy(f"{self.name}_copy", self.name)
+        self.wait_clear("ana", view)
+        self.mask(prefix=self.name)
+        self.acl("bob", view, rights.READ)
+        self.wait_refused("READ on that source", view)
+        self.wait_clear("bob", view)
+        self.mask("eve", "own", ["id=keep"], topic=view, others="null")
+        self.assertEqual(self.sql(f"SELECT id, renamed FROM {view}", "eve"), [(0, None)])
+        self.restart()
+        self.assertIsInstance(self.fetched(self.ana, view), int)
+        self.wait_refused("READ on that source", view)
+
+    def test_a_view_through_a_mask_is_for_the_users_of_that_mask(self):
+        self.mask()
+        view = self.copy(f"{self.view}_own", self.name, "ana")
+        case.eventually_equal(lambda: self.selected("ana", view)[1].count(b"****0000"), 1,
+                              masks.TIMEOUT_S)
+        self.wait_refused("READ on that source", view, "eve")
+        self.masks("allow", name=self.name, user="eve")
+        self.assertEqual(self.sql(f"SELECT renamed FROM {view}", "eve"), [("****0000",)])
+        self.acl("ana", self.name, rights.READ)
+        self.produce(masks.value(1))
+        case.eventually(lambda: self.sql(f"SELECT 1 FROM sys.queries WHERE name = '{view}' AND "
+                                         "reason LIKE '%another form%'"), masks.TIMEOUT_S)
+        self.assertEqual(len(self.sql(f"SELECT * FROM {view}", "eve")), 1)
+
+    def test_a_masked_user_does_not_gain_the_old_rows_by_a_rebuild(self):
+        view = self.copy(f"{self.view}_taken", self.name)
+        self.wait_clear("ana", view)
+        self.mask()
+        self.copy(view, f"{self.name} WHERE id > 0", "ana", REBUILD)
+        self.wait_refused("READ on that source", view)
+
+    def test_a_sink_keeps_guarding_its_target(self):
+        target, drop = f"{self.view}_out", json.dumps({"sql": f"DROP SINK {self.view}_sink"})
+        self.topic(target)
+        for user in ("ana", "bob"):
+            self.acl(user, target, rights.READ)
+        self.mask()
+        self.sql(f"CREATE SINK {self.view}_sink INTO {target} AS SELECT card FROM {self.name}",
+                 "admin")
+        self.wait_clear("bob", target)
+        self.wait_refused("READ on that source", target)
+        status, text = self.http("admin").post("sql", drop)
+        self.assertEqual((status, b"create a mask for it" in text), (400, True))
+        self.mask(None, "own", topic=target)
+        self.assertEqual(self.http("admin").post("sql", drop)[0], 200)
+
+
 class PathsTest(LettersCase):
     def test_share_groups_replicas_and_http(self):
         self.mask()
@@ -209,7 +270,7 @@ class PathsTest(LettersCase):
             f"SELECT 1 FROM sys.queries WHERE name = '{copy}' AND reason LIKE '%may not read%'"),
             masks.TIMEOUT_S)
         ana.settle()
-        self.assertEqual(self.sql(f"SELECT * FROM {copy}"), [])
+        self.assertEqual(self.sql(f"SELECT * FROM {copy}", "admin"), [])
         self.assertEqual(self.define(copy, self.dead, ", rebuild = true", "ana"), 403)
 
     def test_no_stream_has_the_letters(self):
@@ -220,7 +281,7 @@ class PathsTest(LettersCase):
             self.assertIn("error", admin.api(f"STREAM.CREATE.{name.split('.')[0]}",
                                              {"name": name, **config}))
 
-    def test_a_replaced_source_counts_until_its_letters_are_deleted(self):
+    def test_a_replaced_source_counts_until_the_query_is_dropped(self):
         other = f"{self.name}_other"
         self.topic(other)
         self.mask()
@@ -233,7 +294,9 @@ class PathsTest(LettersCase):
         self.wait_clear("bob")
         self.admin.ask("DeleteTopics", topics=[{"name": self.dead}], timeout_ms=30000)
         self.sql(f"ALTER MATERIALIZED VIEW {self.view} RESUME", "admin")
-        case.eventually(lambda: self.fetched(self.ana) == b"", masks.TIMEOUT_S)
+        case.eventually(lambda: self.fetched(self.kafka("bob")) == b"", masks.TIMEOUT_S)
+        self.acl("ana", self.view, rights.READ)
+        self.wait_refused("READ on that source", self.view)
         self.assertEqual(self.define(self.view, self.name, REBUILD), 200)
         self.wait_refused("READ on that source")
         self.wait_clear("bob")

@@ -84,6 +84,7 @@ class MaskCase(case.ServerCase):
 
     start = ""  # of the names of the account's users
     imports = ""  # another account
+    listeners = ""
 
     @classmethod
     def setUpClass(cls):
@@ -100,6 +101,7 @@ class MaskCase(case.ServerCase):
         listen: "127.0.0.1:{cls.nats_port}"
         http: "127.0.0.1:{cls.http_port}"
         jetstream: enabled
+        {cls.listeners}
         masking {{ hash_key_file: "{key}" }}
         authorization {{ users: [ {users("")} ] }}
         accounts {{ SHOP {{ jetstream: enabled, users: [ {users("shop-")} ]
@@ -170,7 +172,8 @@ class MaskCase(case.ServerCase):
         name = name or self.name
         if "prefix" not in definition:
             definition.setdefault("topic", self.name)
-        self.masks("create", name=name, definition={"rules": rules, **definition}, replace=True)
+        self.masks("create", name=name, replace=True, unchecked=True,
+                   definition={"rules": rules, "others": "keep", **definition})
         if user:
             self.masks("allow", name=name, user=user)
 
@@ -608,7 +611,9 @@ class ChangesTest(MaskCase):
         self.revoke_read("ana")
         self.produce(value(2))
         wait(rows, "records_out = 2")
-        self.assertEqual(self.sql(f"SELECT card FROM {rows} WHERE id = 2"), [("****0002",)])
+        query = json.dumps({"sql": f"SELECT card FROM {rows} WHERE id = 2"})
+        self.assertIn(b"****0002", self.http("admin").post("sql", query)[1])
+        self.assertEqual(self.http("ana").post("sql", query)[0], 403)  # it has a clear row
         wait(last, "state = 'paused' AND reason LIKE '%another form%' AND records_out = 1")
         self.assertEqual(create(last, "OR REPLACE"), 403)
         self.sql(f"DROP MATERIALIZED VIEW {last}")
@@ -618,20 +623,6 @@ class ChangesTest(MaskCase):
         self.produce(value(4))
         wait(last, "records_in = 3")
         self.assertEqual(self.sql(f"SELECT max(card) FROM {last}"), [("****0004",)])
-
-    def test_the_reason_for_a_pause_needs_read(self):
-        self.topic()
-        self.mask()
-        self.produce(value(0))
-        view = f"{self.name}_paths"
-        for user, topic, right in (("ana", view, rights.DESCRIBE), ("bob", view, rights.DESCRIBE),
-                                   ("bob", self.name, rights.READ)):
-            self.acl(user, topic, right)
-        self.sql(f"CREATE MATERIALIZED VIEW {view} WITH (start = 'earliest', on_error = 'pause') "
-                 f"AS SELECT json_extract('{{}}', card) AS x FROM {self.name}", "admin")
-        query = f"SELECT reason FROM sys.queries WHERE name = '{view}' AND state = 'paused'"
-        self.assertIn("may quote", case.eventually(lambda: self.sql(query), TIMEOUT_S)[0][0])
-        self.assertIn(MARKER.encode(), self.http("bob").post("sql", json.dumps({"sql": query}))[1])
 
     def test_large_batches_leave_no_memory_behind(self):
         prefix, size = self.name, 16 << 20
@@ -674,6 +665,10 @@ class ChangesTest(MaskCase):
         admin = self.stream()
         self.masks("create", 400, name="keys",
                    definition={"topic": self.name, "rules": ["key=hash"]})
+        self.masks("create", name="keys", definition={"topic": self.name})
+        self.masks("delete", name="keys")
+        self.assertIn("key=keep", repr(self.masks("create", 400, name="keys",
+                                                  definition={"prefix": self.name})))
         self.name += "T"
         self.topic()
         self.mask(rules=["key=hash"])

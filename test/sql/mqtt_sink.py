@@ -190,6 +190,8 @@ class AclTest(masked.MaskedCase):
                             code=command.DENIED)
         self.assertIn("in another form", refusal.err)
         self.leat("sql", "DROP SINK cards", user="ana")
+        self.assertIn("would publish in clear", self.leat(
+            "sql", f"CREATE {self.statement('cards')}", code=command.DENIED).err)
         for verb in "CREATE", "CREATE OR REPLACE":
             self.leat("sql", f"{verb} {self.statement('cards')}", user="ana")
 

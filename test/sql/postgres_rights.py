@@ -162,7 +162,7 @@ class RightsTest(Case):
         with self.assertRaises(psycopg.errors.InsufficientPrivilege):
             self.rows("ana", "CREATE MATERIALIZED VIEW stolen AS SELECT card FROM pay")
         self.await_audit(event="refusal", principal="User:ana", name="stolen")
-        self.leat("mask", "create", "pay", "pay", "card=null", "--http", f"127.0.0.1:{self.http}")
+        self.leat("mask", "create", "pay", "pay", "n=keep", "--http", f"127.0.0.1:{self.http}")
         self.leat("mask", "allow", "pay", "ana", "--http", f"127.0.0.1:{self.http}")
         leatd.settle()
         self.assertEqual(self.rows("ana", "SELECT card, n FROM pay"), [(None, 1)])
@@ -229,9 +229,9 @@ class RightsTest(Case):
             self.rows("ana", by_key)
         self.leat("acl", "allow", "ana", "describe", "keyed")
         http = ("--http", f"127.0.0.1:{self.http}")
-        for rule, wanted in (("card=null", [[(None,)], [(None,)]]), ("id=null", [[("4111",)], []]),
+        for rule, wanted in (("card=null", [[(None,)], [(None,)]]), ("id=null", [[], []]),
                              ("key=last:0", [[], [("4111",)]])):
-            self.leat("mask", "create", "keyed", "keyed", rule, *http)
+            self.leat("mask", "create", "keyed", "keyed", rule, "--others", "keep", *http)
             self.leat("mask", "allow", "keyed", "ana", *http)
             leatd.settle()
             self.assertEqual([self.rows("ana", by_key), self.rows("ana", by_id)], wanted, rule)

@@ -169,7 +169,7 @@ class MaskedTest(BucketCase, changing.RightsCase):
         client = self.make_bucket("cards", user="other", **{"pass": "secret"})
         for key in range(COUNT):
             client.request(f"$KV.cards.{key}", value(1))
-        self.leat("mask", "create", "cards", "KV_cards", "v=const:0")
+        self.leat("mask", "create", "cards", "KV_cards", "v=const:0", "--others", "keep")
         self.leat("mask", "allow", "cards", "ana")
         self.as_ana(read)
 

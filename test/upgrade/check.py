@@ -247,7 +247,7 @@ class LoginTest(Case):
                     {"sql": "CREATE MATERIALIZED VIEW n AS SELECT count(*) AS n FROM orders"})
         port = self.older(server.http_port)
         self.expect(self.check(port, login="kate:k@"), {}, of_05={"masks": None})
-        server.leat("mask", "create", "cards", "orders", "card=null", "--http",
+        server.leat("mask", "create", "cards", "orders", "--http",
                     f"127.0.0.1:{server.http_port}")
         self.expect(self.check(port, login="kate:k@"), {
             HIDDEN: None, OTHER_ACCOUNTS: "unchecked",

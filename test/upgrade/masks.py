@@ -22,8 +22,8 @@ def post(server, admin, path, **body):
 
 
 def create(server, admin, name, rule):
-    until(lambda: post(server, admin, "masks/create", name=name, replace=True,
-                            definition={"topic": name, "rules": [rule]}))
+    until(lambda: post(server, admin, "masks/create", name=name, replace=True, unchecked=True,
+                       definition={"topic": name, "rules": [rule], "others": "keep"}))
 
 
 def rules(server, admin):

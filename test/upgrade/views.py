@@ -134,9 +134,10 @@ def populate(server):
     server.leat("topic", "create", "orders", "copies", "--partitions", "1")
     with server.nats("admin") as client:
         client.must("STREAM.CREATE.paid", {"name": "paid", "subjects": ["paid"]})
-    server.mask("create", "support", "orders", "card=last:4", "email=null")
+    server.mask("create", "support", "orders", "card=last:4", "email=null",
+                "--others", "keep", "--unchecked")
     server.mask("create", "billing", "--prefix", "pai", "--others", "null", "id=keep",
-                "email=hash", "card=const:none")
+                "email=hash", "card=const:none", "key=keep")
     for name in ("support", "billing"):
         server.mask("allow", name, "mia")
     server.leat("acl", "allow", "mia", "all", "--prefix", "cards")

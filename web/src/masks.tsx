@@ -34,8 +34,12 @@ const MATCHES: Options = [
   ['prefix', 'the start of the name'],
 ]
 const OTHERS: Options = [
+  ['null', 'are hidden, and so are headers and the key'],
   ['keep', 'are visible'],
-  ['null', 'are hidden, and so are headers'],
+]
+const UNMATCHED: Options = [
+  ['refuse', 'are refused'],
+  ['accept', 'are accepted (--unchecked)'],
 ]
 const UNPARSABLE: Options = [
   ['omit', 'are omitted'],
@@ -73,12 +77,13 @@ function MaskForm({ mask, apply, onClose }: { mask?: Mask; apply: Apply; onClose
   const [match, setMatch] = useState(old?.prefix === undefined ? 'topic' : 'prefix')
   const [topic, setTopic] = useState(old?.prefix ?? old?.topic ?? '')
   const [rules, setRules] = useState(old?.rules?.join('\n') ?? '')
-  const [others, setOthers] = useState(old?.others ?? 'keep')
+  const [others, setOthers] = useState(old?.others ?? 'null')
+  const [unmatched, setUnmatched] = useState('refuse')
   const [unparsable, setUnparsable] = useState(old?.unparsable ?? 'omit')
   const run = async () => {
     const lines = rules.split('\n').filter((line) => line.trim())
     const definition = { [match]: topic, rules: lines, others, unparsable }
-    await apply('create', { name, definition, replace: !!mask })
+    await apply('create', { name, definition, replace: !!mask, unchecked: unmatched === 'accept' })
     say(`${mask ? 'Changed' : 'Created'} mask ${name}`)
   }
   const [title, verb] = mask ? [`Edit mask ${name}`, 'Save'] : ['New mask', 'Create']
@@ -102,13 +107,14 @@ function MaskForm({ mask, apply, onClose }: { mask?: Mask; apply: Apply; onClose
           class="input full area mono"
           rows={4}
           spellcheck={false}
-          placeholder={'card=last:4\nbuyer.email=null'}
+          placeholder={'id=keep\ncard=last:4\nbuyer.email=hash'}
           value={rules}
           onInput={(event) => setRules(event.currentTarget.value)}
         />
         <small>One FIELD=METHOD on each line, with null, hash, last:N, const:TEXT or keep.</small>
       </label>
       <Choice label="Fields without a rule" value={others} options={OTHERS} onPick={setOthers} />
+      <Choice label="Unmatched fields" value={unmatched} options={UNMATCHED} onPick={setUnmatched} />
       <Choice label="Unreadable records" value={unparsable} options={UNPARSABLE} onPick={setUnparsable} />
     </Form>
   )

@@ -3,6 +3,7 @@
 #include "jetstream/stream/mask.h"
 
 #include "broker/mask.h"
+#include "broker/mask_letters.h"
 #include "broker/run_as.h"
 #include "jetstream/stream/account.h"
 #include "lib/base/slice_prefix.h"
@@ -40,12 +41,12 @@ bool jetstream_mask_may_use(const struct jetstream_stream *stream,
 struct bus_origin jetstream_mask_origin(struct jetstream_stream *stream, uint64_t mask)
 {
     const struct core *core = stream->js->core;
-    const struct broker_table *masks = broker_table_now(core, BROKER_TABLE_MASK);
-    if (!masks || !masks->compiled)
+    uint64_t generation = broker_mask_letters_generation(core);
+    if (generation == 0)
         return (struct bus_origin){.is_set = false};
-    if (stream->mask_generation != masks->generation) {
-        stream->mask_generation = masks->generation;
-        stream->is_masked = broker_mask_any(core, stream->topic->name, false);
+    if (stream->mask_generation != generation) {
+        stream->mask_generation = generation;
+        stream->is_masked = broker_mask_letters_is_protected(core, stream->topic->name);
     }
     return (struct bus_origin){
         .is_set = stream->is_masked, .mask = mask, .topic = stream->topic->id};
@@ -75,7 +76,7 @@ bool jetstream_mask_admits(const struct jetstream_account *account, struct slice
     else if (mask)
         jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
                                    "the mask %.*s has a key rule for this name, but a stream shows "
-                                   "its keys as subjects",
+                                   "its keys as subjects; give the mask the rule key=keep",
                                    (int)mask->name.size, (const char *)mask->name.data);
     return !has_failed && !mask;
 }

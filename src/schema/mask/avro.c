@@ -46,6 +46,19 @@ static bool skip(struct rewriter *r, TYPE *type)
     return members.is_complete;
 }
 
+static struct slice taken_since(const struct rewriter *r, const uint8_t *start)
+{
+    return slice_make(start, (size_t)(r->in.rest.data - start));
+}
+
+static bool copy(struct rewriter *r, TYPE *type)
+{
+    const uint8_t *start = r->in.rest.data;
+    bool is_valid = skip(r, type);
+    text_add(r->walk->out, taken_since(r, start));
+    return is_valid;
+}
+
 /* --- scalars ---------------------------------------------------------------------------------- */
 
 static const enum mask_scalar_kind KINDS[SCHEMAS_AVRO_ARRAY] = {
@@ -135,6 +148,20 @@ static bool scalar_write(struct rewriter *r, const struct mask_node *node, TYPE 
     return true;
 }
 
+static void hidden_note(struct rewriter *r, TYPE *type, const struct schemas_avro_scalar *clear,
+                        struct slice encoded)
+{
+    struct mask_repeat *repeat = &r->walk->repeat;
+    if (repeat->key.size == 0)
+        return;
+    if (type->kind == SCHEMAS_AVRO_INT || type->kind == SCHEMAS_AVRO_LONG)
+        mask_repeat_scalar(repeat, mask_walk_digits(r->walk, (uint64_t)clear->number, true),
+                           encoded);
+    else if (type->kind == SCHEMAS_AVRO_STRING || type->kind == SCHEMAS_AVRO_BYTES ||
+             type->kind == SCHEMAS_AVRO_FIXED)
+        mask_repeat_scalar(repeat, clear->bytes, encoded);
+}
+
 /* --- containers ------------------------------------------------------------------------------- */
 
 /* A field that no rule names is also hidden by the rules for its aliases, its former names. */
@@ -142,12 +169,13 @@ static const struct mask_node *field_node(const struct mask_node *record,
                                           const struct schemas_avro_field *field)
 {
     const struct mask_node *node = mask_rules_member(record, field->name);
+    bool is_unnamed = node == record->other || node->is_implied;
     const struct json_node *aliases =
-        record->member_count > 0 && node == record->other ? json_get(field->json, "aliases") : NULL;
+        record->member_count > 0 && is_unnamed ? json_get(field->json, "aliases") : NULL;
     for (const struct json_node *alias = aliases ? aliases->first : NULL; alias;
          alias = alias->next) {
         const struct mask_node *former = mask_rules_member(record, alias->text);
-        if (former != record->other)
+        if (former != record->other && !former->is_implied)
             node = mask_rules_stricter(node, former);
     }
     return node;
@@ -187,9 +215,14 @@ static bool plain_rewrite(struct rewriter *r, const struct mask_node *node, TYPE
                           bool *out_is_null)
 {
     struct schemas_avro_scalar clear;
+    const uint8_t *start = r->in.rest.data;
+    *out_is_null = false;
+    if (node->is_optional && (type->kind != SCHEMAS_AVRO_RECORD || !is_entered(node, type)))
+        return copy(r, type);
     if (!schemas_avro_is_container(type)) {
         if (!schemas_avro_take_scalar(&r->in, type, &clear))
             return false;
+        hidden_note(r, type, &clear, taken_since(r, start));
         *out_is_null = !scalar_write(r, node, type, &clear);
         if (*out_is_null)
             zero_write(r, type, clear.bytes);
@@ -202,7 +235,9 @@ static bool plain_rewrite(struct rewriter *r, const struct mask_node *node, TYPE
         return members_rewrite(r, &mask_rules_null, type);
     text_add(r->walk->out,
              type->kind == SCHEMAS_AVRO_RECORD ? SLICE_LITERAL("\0\2\0") : SLICE_LITERAL("\0"));
-    return skip(r, type);
+    bool is_valid = skip(r, type);
+    mask_repeat_bytes(&r->walk->repeat, taken_since(r, start));
+    return is_valid;
 }
 
 static bool union_rewrite(struct rewriter *r, const struct mask_node *node, TYPE *type)
@@ -226,20 +261,15 @@ static bool union_rewrite(struct rewriter *r, const struct mask_node *node, TYPE
 
 static bool value_rewrite(struct rewriter *r, const struct mask_node *node, TYPE *type)
 {
-    const uint8_t *start = r->in.rest.data;
     bool is_null;
-    bool is_valid;
     if (!step_take(r))
         return false;
     mask_walk_visit(r->walk, node);
-    if (node->method == MASK_KEEP) {
-        is_valid = skip(r, type);
-        text_add(r->walk->out, slice_make(start, (size_t)(r->in.rest.data - start)));
-        return is_valid;
-    }
+    if (node->method == MASK_KEEP)
+        return copy(r, type);
     r->depth++;
-    is_valid = type->kind == SCHEMAS_AVRO_UNION ? union_rewrite(r, node, type)
-                                                : plain_rewrite(r, node, type, &is_null);
+    bool is_valid = type->kind == SCHEMAS_AVRO_UNION ? union_rewrite(r, node, type)
+                                                     : plain_rewrite(r, node, type, &is_null);
     r->depth--;
     return is_valid;
 }
@@ -254,6 +284,7 @@ bool mask_avro_rewrite(struct mask_walk *walk, const struct mask_node *node,
     if (root->kind == SCHEMAS_AVRO_BYTES) { /* Confluent's serializers omit the size */
         struct mask_scalar scalar = {.kind = MASK_SCALAR_TEXT, .text = payload};
         mask_walk_visit(walk, node);
+        mask_repeat_scalar(&walk->repeat, payload, payload);
         bool fits = root->logical == SCHEMAS_AVRO_PLAIN && mask_walk_replace(walk, node, &scalar);
         text_add(walk->out, fits ? scalar.text : bytes_zero(root));
         return !mask_walk_is_full(walk);

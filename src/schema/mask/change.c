@@ -8,6 +8,7 @@
 
 #include "broker/query_names.h"
 #include "lib/security/acl_host.h"
+#include "schema/mask/rules.h"
 #include "state/audit/audit.h"
 
 #define LOCK_PREFIX "masks/" /* precedes the prefix of the account */
@@ -57,12 +58,14 @@ static enum err definition_read(struct mask_change *change, struct mask_definiti
 {
     struct mask_request *request = change->request;
     struct json_token token;
+    if (!broker_authorizer_is_enabled(request->masks->core))
+        return refuse(change, ERR_INVALID, "Masks require the authorizer, which is off.");
     if (!is_name(request->name))
         return refuse(change, ERR_INVALID,
                       "The name of a mask has 1 to 128 letters, digits, hyphens or underscores.");
     if (!json_find(admin_body(request->call), "definition", &token))
         return refuse(change, ERR_INVALID, "The request has no definition.");
-    enum err err = mask_definition_parse(token.source, &request->arena, out, &request->diag);
+    enum err err = mask_definition_parse_new(token.source, &request->arena, out, &request->diag);
     if (!err && out->user_count > 0)
         return refuse(change, ERR_INVALID, "Create the mask without users, and then allow them.");
     return err;
@@ -73,12 +76,7 @@ static enum err create_prepare(struct mask_change *change)
     struct mask_request *request = change->request;
     struct core *core = request->masks->core;
     const struct mask_entry *old = mask_table_find(core, request->key);
-    struct mask_definition definition;
-    if (!broker_authorizer_is_enabled(core))
-        return refuse(change, ERR_INVALID, "Masks require the authorizer, which is off.");
-    enum err err = definition_read(change, &definition);
-    if (err)
-        return err;
+    struct mask_definition definition = change->definition;
     if (old && !json_is(json_get(request->body, "replace"), JSON_TRUE))
         return refuse(change, ERR_EXISTS, "A mask with this name already exists.");
     if (!old && broker_table_count(core, BROKER_TABLE_MASK) >= MASK_COUNT_MAX) {
@@ -93,7 +91,7 @@ static enum err create_prepare(struct mask_change *change)
         definition.users = old->mask.users;
         definition.user_count = old->mask.user_count;
     }
-    err = entry_make(change, &definition);
+    enum err err = entry_make(change, &definition);
     if (err)
         return err;
     change->warning = change->entry->problem;
@@ -275,21 +273,33 @@ void mask_change_run(struct core *core, struct core_task *task)
         broker_registry_lock_acquire(broker_registry_of(core), &change->lock);
 }
 
-static void change_add(struct masks *masks, struct admin_call *call, const char *operation,
-                       enum audit_action action, enum err (*prepare)(struct mask_change *change))
+static void change_queue(struct mask_change *change)
+{
+    if (!change)
+        return;
+    struct masks *masks = change->request->masks;
+    if (list_empty(&masks->changes))
+        core_task_post(masks->core, &masks->change_task);
+    list_push_back(&masks->changes, &change->node);
+}
+
+/* Returns NULL after responding with an error. */
+static struct mask_change *change_new(struct masks *masks, struct admin_call *call,
+                                      const char *operation, enum audit_action action,
+                                      enum err (*prepare)(struct mask_change *change))
 {
     struct mask_request *request = mask_request_new(masks, call);
     if (!request || !mask_request_is_allowed(request, SECURITY_ACL_ALTER))
-        return;
+        return NULL;
     if (masks->options.is_read_only) {
         diag_set(&request->diag, "The HTTP port is read-only: console { read_only } is set.");
         mask_request_fail(request, ERR_ACCESS);
-        return;
+        return NULL;
     }
     struct mask_change *change = arena_alloc(&request->arena, sizeof(*change));
     if (!change) {
         mask_request_fail(request, ERR_NO_MEMORY);
-        return;
+        return NULL;
     }
     *change = (struct mask_change){.request = request,
                                    .operation = operation,
@@ -297,27 +307,88 @@ static void change_add(struct masks *masks, struct admin_call *call, const char 
                                    .prepare = prepare,
                                    .user = json_get_string(request->body, "user"),
                                    .done = change_decided};
-    if (list_empty(&masks->changes))
-        core_task_post(masks->core, &masks->change_task);
-    list_push_back(&masks->changes, &change->node);
+    return change;
+}
+
+/* --- the trial of a new mask ------------------------------------------------------------------ */
+
+/* The key is hidden like any field without a rule. The stored mask has the rule, so that its users
+ * get the same keys from every node and for every record. */
+static enum err key_rule_add(struct mask_change *change, const struct broker_mask *mask,
+                             bool keys_repeat)
+{
+    struct mask_definition *definition = &change->definition;
+    if (definition->rules->key->rule || !(definition->rules->hides_others || keys_repeat))
+        return ERR_OK;
+    const char *rule = mask_check_key_rule(change->request, mask, keys_repeat);
+    struct slice *texts =
+        arena_alloc_array(&change->request->arena, definition->rule_count + 1, sizeof(*texts));
+    if (!texts)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < definition->rule_count; i++)
+        texts[i] = definition->rule_texts[i];
+    definition->rule_texts = texts;
+    if (rule)
+        texts[definition->rule_count++] = slice_text(rule);
+    return ERR_OK;
+}
+
+static void trial_done(struct mask_trial *trial, enum err err)
+{
+    struct mask_change *change = CONTAINER_OF(trial, struct mask_change, trial);
+    struct mask_entry *draft = change->entry;
+    change->entry = NULL;
+    if (!err && trial->hits && !mask_check_matches(change->request, draft, trial))
+        err = ERR_INVALID;
+    /* A few keys can equal a hidden value by chance. */
+    bool keys_repeat = 2 * trial->repeat_count > trial->record_count;
+    if (!err)
+        err = key_rule_add(change, &draft->mask, keys_repeat);
+    broker_table_entry_unref(&draft->mask.entry);
+    if (err)
+        mask_request_fail(change->request, err);
+    else
+        change_queue(change);
+}
+
+/* The trial can take long, so it runs without the lock. */
+static void trial_start(struct mask_change *change)
+{
+    struct mask_request *request = change->request;
+    change->trial = (struct mask_trial){.done = trial_done, .request = request};
+    enum err err = definition_read(change, &change->definition);
+    if (!err)
+        err = entry_make(change, &change->definition);
+    if (!err && json_is(json_get(request->body, "unchecked"), JSON_TRUE)) {
+        trial_done(&change->trial, ERR_OK);
+        return;
+    }
+    if (!err)
+        err = mask_trial_run(&change->trial, change->entry, NULL);
+    if (err && change->entry)
+        broker_table_entry_unref(&change->entry->mask.entry);
+    if (err)
+        mask_request_fail(request, err);
 }
 
 void mask_change_create(void *arg, struct slice query, struct admin_call *call)
 {
-    change_add(arg, call, "create", AUDIT_MASK_CREATE, create_prepare);
+    struct mask_change *change = change_new(arg, call, "create", AUDIT_MASK_CREATE, create_prepare);
+    if (change)
+        trial_start(change);
 }
 
 void mask_change_allow(void *arg, struct slice query, struct admin_call *call)
 {
-    change_add(arg, call, "allow", AUDIT_MASK_ALLOW, allow_prepare);
+    change_queue(change_new(arg, call, "allow", AUDIT_MASK_ALLOW, allow_prepare));
 }
 
 void mask_change_revoke(void *arg, struct slice query, struct admin_call *call)
 {
-    change_add(arg, call, "revoke", AUDIT_MASK_REVOKE, revoke_prepare);
+    change_queue(change_new(arg, call, "revoke", AUDIT_MASK_REVOKE, revoke_prepare));
 }
 
 void mask_change_delete(void *arg, struct slice query, struct admin_call *call)
 {
-    change_add(arg, call, "delete", AUDIT_MASK_DELETE, delete_prepare);
+    change_queue(change_new(arg, call, "delete", AUDIT_MASK_DELETE, delete_prepare));
 }

@@ -19,9 +19,11 @@ struct mask_change {
     const char *warning;      /* may be NULL */
     struct slice user;        /* the member "user" of the request, or null */
     void (*done)(struct mask_change *change, enum err err);
-    struct broker_registry_lock lock; /* on the masks of the account; held from prepare to done */
-    enum err err;                     /* the result, while the lock is being released */
-    bool is_at_controller;            /* set by commit.c */
+    struct broker_registry_lock lock;  /* on the masks of the account; held from prepare to done */
+    enum err err;                      /* the result, while the lock is being released */
+    bool is_at_controller;             /* set by commit.c */
+    struct mask_definition definition; /* of a new mask */
+    struct mask_trial trial;           /* of its rules, before the change is queued */
     /* private to commit.c */
     struct security_acl acl;
     struct broker_authorizer_alter acl_alter;

@@ -92,15 +92,15 @@ static enum err users_check(const struct mask_definition *definition, struct dia
     return ERR_OK;
 }
 
-static enum err object_parse(const struct json_node *root, struct arena *arena,
+static enum err object_parse(const struct json_node *root, bool is_new, struct arena *arena,
                              struct mask_definition *out, struct diag *diag)
 {
     struct mask_rules *rules = arena_alloc(arena, sizeof(*rules));
-    bool hides_others = false;
+    bool hides_others = is_new;
     enum err err = rules ? members_check(root, diag) : ERR_NO_MEMORY;
     if (!err)
         err = topic_parse(root, out, diag);
-    if (!err)
+    if (!err && json_get(root, "others"))
         err = choice_parse(json_get(root, "others"), "keep", "null", &hides_others, diag);
     if (!err)
         err = choice_parse(json_get(root, "unparsable"), "omit", "stop", &out->stops, diag);
@@ -121,8 +121,8 @@ static enum err object_parse(const struct json_node *root, struct arena *arena,
     return ERR_OK;
 }
 
-enum err mask_definition_parse(struct slice json, struct arena *arena, struct mask_definition *out,
-                               struct diag *diag)
+static enum err text_read(struct slice json, bool is_new, struct arena *arena,
+                          struct mask_definition *out, struct diag *diag)
 {
     struct mask_definition definition = {0};
     struct json_node *root;
@@ -133,10 +133,22 @@ enum err mask_definition_parse(struct slice json, struct arena *arena, struct ma
     if (err == ERR_INVALID || (!err && root->kind != JSON_OBJECT))
         return refuse(diag, "the definition of a mask must be a JSON object");
     if (!err)
-        err = object_parse(root, arena, &definition, diag);
+        err = object_parse(root, is_new, arena, &definition, diag);
     if (!err)
         *out = definition;
     return err;
+}
+
+enum err mask_definition_parse(struct slice json, struct arena *arena, struct mask_definition *out,
+                               struct diag *diag)
+{
+    return text_read(json, false, arena, out, diag);
+}
+
+enum err mask_definition_parse_new(struct slice json, struct arena *arena,
+                                   struct mask_definition *out, struct diag *diag)
+{
+    return text_read(json, true, arena, out, diag);
 }
 
 static void strings_write(struct json_writer *w, const char *key, const struct slice *list,

@@ -8,6 +8,9 @@
 /* Kafka's controllers accept no longer value for a setting. */
 #define MASK_DEFINITION_SIZE_MAX 32767
 
+/* The rules are tested on at most this many records of each partition. */
+#define MASK_DEFINITION_RECORDS_MAX 100000
+
 enum mask_method { MASK_KEEP, MASK_NULL, MASK_CONST, MASK_LAST, MASK_HASH };
 
 struct mask_rules;
@@ -31,6 +34,10 @@ struct mask_definition {
  * ERR_INVALID with a message in diag, also for an unknown member; ERR_NO_MEMORY. */
 NODISCARD enum err mask_definition_parse(struct slice json, struct arena *arena,
                                          struct mask_definition *out, struct diag *diag);
+/* The same for a mask that is being created, in which "others" defaults to "null". A stored
+ * definition without that member keeps the other fields. */
+NODISCARD enum err mask_definition_parse_new(struct slice json, struct arena *arena,
+                                             struct mask_definition *out, struct diag *diag);
 /* Appends the definition as a JSON object, which mask_definition_parse() accepts. The caller may
  * pass a copy of a parsed definition with other users. */
 void mask_definition_write(const struct mask_definition *definition, struct text *out);

@@ -199,8 +199,9 @@ static bool value_rewrite(struct rewriter *r, const struct mask_node *node, SCHE
                                           : array_rewrite(r, node, schema);
     if (json_skip(&r->reader, token))
         return false;
-    if (node->method == MASK_KEEP || token->kind == JSON_NULL)
+    if (mask_rules_keeps_other_shapes(node) || token->kind == JSON_NULL)
         return true;
+    mask_repeat_json(&r->walk->repeat, token->source);
     text_add(r->walk->out, slice_make(r->copied, (size_t)(token->source.data - r->copied)));
     r->copied = token->source.data + token->source.size;
     if (choices_of(r, schema) || !scalar_write(r->walk, node, token))

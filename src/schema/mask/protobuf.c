@@ -254,12 +254,37 @@ static bool pair_rewrite(struct rewriter *r, const struct mask_node *node, FIELD
     return size_insert(r->walk, start);
 }
 
+static bool is_single_message(const struct mask_node *node, FIELD *field)
+{
+    BLOCK *block = field->type.kind == SCHEMAS_PROTOBUF_MESSAGE ? field->type.block : NULL;
+    return block && field->label != SCHEMAS_PROTOBUF_REPEATED && !field->key.name.data &&
+           known_name(block).size == 0 && is_entered(node, block);
+}
+
+static void hidden_note(struct mask_walk *walk, TYPE *type, ENTRY entry)
+{
+    bool is_scalar = schemas_protobuf_scalar(type->kind);
+    if (walk->repeat.key.size == 0)
+        return;
+    if (entry.wire == SCHEMAS_PROTOBUF_WIRE_SIZED && is_scalar)
+        mask_repeat_scalar(&walk->repeat, entry.bytes, entry.bytes);
+    else if (entry.wire == SCHEMAS_PROTOBUF_WIRE_SIZED)
+        mask_repeat_bytes(&walk->repeat, entry.bytes);
+    else if (is_scalar &&
+             (KINDS[type->kind] == MASK_SCALAR_INT32 || KINDS[type->kind] == MASK_SCALAR_INT64))
+        mask_repeat_scalar(&walk->repeat, digits_of(walk, type->kind, entry.bits), SLICE_NULL);
+}
+
 static bool field_rewrite(struct rewriter *r, const struct mask_node *node, FIELD *field,
                           ENTRIES parts)
 {
     ENTRY entry = parts.list[0];
+    if (node->is_optional && !is_single_message(node, field))
+        node = &mask_rules_keep;
     bool is_kept = node->method == MASK_KEEP;
     mask_walk_visit(r->walk, node);
+    if (!is_kept && !node->other && !node->element)
+        hidden_note(r->walk, &field->type, entry);
     if (field->key.name.data)
         return !(is_kept || node->other) || pair_rewrite(r, node, field, entry);
     if (field->label != SCHEMAS_PROTOBUF_REPEATED)
@@ -268,6 +293,8 @@ static bool field_rewrite(struct rewriter *r, const struct mask_node *node, FIEL
     if (!is_kept && !node->element)
         return true;
     node = is_kept ? node : node->element;
+    if (!is_kept && node->method != MASK_KEEP && !node->other)
+        hidden_note(r->walk, &field->type, entry);
     if (entry.wire == SCHEMAS_PROTOBUF_WIRE_SIZED && schemas_protobuf_is_number(field->type.kind))
         return packed_rewrite(r, node, &field->type, entry);
     return value_rewrite(r, node, &field->type, parts, true);

@@ -68,7 +68,11 @@ static struct idle_rewriter *rewriter_take(const struct mask_job *job)
         return NULL;
     idle->entry = broker_table_entry_ref(&job->entry->mask.entry);
     idle->topic_id = job->topic->id;
-    idle->rewriter = mask_rewrite_new(&job->entry->definition, broker_mask_hash_key(masks->core));
+    struct slice key = broker_mask_hash_key(masks->core);
+    /* A trial has its own entry and discards its output, so it works before the key is set. */
+    if (!key.data && job->rewrite.rule_hits)
+        key = SLICE_LITERAL("trial");
+    idle->rewriter = mask_rewrite_new(&job->entry->definition, key);
     if (idle->rewriter)
         return idle;
     rewriter_free(idle);
@@ -173,6 +177,27 @@ static enum err output_take(struct mask_job *job)
     return ERR_OK;
 }
 
+static struct mask_topic *topic_find(const struct mask_job *job)
+{
+    struct mask_topic *known = job->entry->topics;
+    while (known && !uuid_equal(&known->id, &job->topic->id))
+        known = known->next;
+    return known;
+}
+
+/* A tombstone can be the first record of the next read. */
+static void repeats_remember(struct mask_job *job)
+{
+    struct mask_topic *known = topic_find(job);
+    if (!known && job->rewrite.keys_repeat &&
+        (known = arena_alloc(&job->entry->arena, sizeof(*known)))) {
+        *known = (struct mask_topic){.id = job->topic->id, .next = job->entry->topics};
+        job->entry->topics = known;
+    }
+    if (known)
+        known->keys_repeat = job->rewrite.keys_repeat;
+}
+
 static void jobs_start(struct masks *masks);
 
 /* Whatever has been masked before an error is returned; the next read meets the error. */
@@ -190,6 +215,7 @@ static void job_end(struct mask_job *job, enum err err)
     }
     if (job->rewriter)
         rewriter_return(masks, job->rewriter);
+    repeats_remember(job);
     codec_output_deinit(&job->rewrite.out);
     free(job->input);
     struct mask_entry *entry = job->entry;
@@ -341,11 +367,14 @@ void mask_read_apply(struct mask_job *job, const struct mask_entry *entry,
     job->topic = broker_topic_ref(topic);
     job->rewriter = NULL;
     job->input = NULL;
+    const struct mask_topic *known = topic_find(job);
     job->rewrite = (struct mask_rewrite){.offset = read->offset,
                                          .size_max = MIN(read->size_max, OUTPUT_SIZE_MAX),
                                          .is_aborted = is_aborted,
                                          .arg = read,
                                          .rule_hits = job->rewrite.rule_hits,
+                                         .has_subjects = topic->stream_config || topic->binding,
+                                         .keys_repeat = known && known->keys_repeat,
                                          .offset_next = read->offset};
     job->rewrite.plain_size_max = MAX(MIN(read->store.size, OUTPUT_SIZE_MAX), PLAIN_SIZE_MIN);
     codec_output_init(&job->rewrite.out, BATCH_SIZE_MAX);

@@ -30,7 +30,8 @@ struct mask_rewriter {
     struct map schemas;        /* struct schema by name */
     struct schema *wanted;     /* the schemas that have not been provided yet */
     struct codec_output plain; /* the decompressed input */
-    struct text part;          /* a masked key or value */
+    struct text key;           /* masked */
+    struct text value;         /* masked */
     struct text headers;       /* masked and encoded */
     struct text body;          /* a masked record without its length */
     struct text records;
@@ -138,12 +139,11 @@ static struct slice bytes_rewrite(struct mask_walk *walk, const struct mask_node
     return mask_walk_replace(walk, node, &scalar) ? scalar.text : SLICE_NULL;
 }
 
-/* Masks a key or a value in place. The result is valid until the next call. Returns false if it is
- * unparsable. */
-static bool part_rewrite(struct mask_rewriter *rewriter, bool is_key, struct slice *part)
+/* Masks a key or a value in place. The result is valid until the next record. Returns false if it
+ * is unparsable. */
+static bool part_rewrite(struct mask_rewriter *rewriter, const struct mask_node *node, bool is_key,
+                         struct slice *part)
 {
-    const struct mask_rules *rules = rewriter->definition->rules;
-    const struct mask_node *node = is_key ? rules->key : rules->value;
     struct mask_walk *walk = &rewriter->walk;
     struct schema probe;
     if (!is_key && part->size == 0)
@@ -154,7 +154,6 @@ static bool part_rewrite(struct mask_rewriter *rewriter, bool is_key, struct sli
     const struct schema *schema =
         size > 0 ? map_get(&rewriter->schemas, slice_make(probe.name, size)) : NULL;
     bool is_parsed;
-    walk->out->size = 0;
     if (schema && schema->reader) {
         text_add(walk->out, slice_make(part->data, size - 1));
         is_parsed = framed_rewrite(walk, node, schemas_reader_parsed(schema->reader),
@@ -162,12 +161,20 @@ static bool part_rewrite(struct mask_rewriter *rewriter, bool is_key, struct sli
     } else if (!is_whole) {
         is_parsed = mask_json_rewrite(walk, node, NULL, *part);
     } else {
+        if (node->method == MASK_KEEP) {
+            mask_walk_visit(walk, node);
+            return true;
+        }
+        mask_repeat_json(&walk->repeat, *part);
+        mask_repeat_bytes(&walk->repeat, *part);
         *part = bytes_rewrite(walk, node, *part);
-        if (!is_key && part->size == 0) /* a value must not become a tombstone */
-            *part = SLICE_LITERAL("null");
-        return true;
+        if (is_key && !part->data)
+            return true;
+        /* A value must not become a tombstone. */
+        text_add(walk->out, is_key || part->size > 0 ? *part : SLICE_LITERAL("null"));
+        is_parsed = true;
     }
-    *part = text_slice(walk->out);
+    *part = slice_or_empty(text_slice(walk->out));
     return is_parsed;
 }
 
@@ -185,15 +192,16 @@ static void nullable_add(struct text *out, struct slice bytes)
 
 /* Masks the headers into rewriter->headers. Returns their number, or -1 if one of them holds the
  * schema id of a masked part, which then has no recognizable format. */
-static int32_t headers_rewrite(struct mask_rewriter *rewriter, struct slice headers)
+static int32_t headers_rewrite(struct mask_rewriter *rewriter, const struct mask_rules *rules,
+                               struct slice headers)
 {
-    const struct mask_rules *rules = rewriter->definition->rules;
     struct record_header header;
     int32_t count = 0;
     rewriter->headers.size = 0;
     while (rewriter->headers.size <= rewriter->walk.size_max &&
            record_headers_next(&headers, &header) == ERR_OK) {
-        if ((rules->key->method > MASK_NULL && slice_equal_text(header.key, "__key_schema_id")) ||
+        if ((rules->key->rule && rules->key->method > MASK_NULL &&
+             slice_equal_text(header.key, "__key_schema_id")) ||
             (rules->value->method != MASK_KEEP &&
              slice_equal_text(header.key, "__value_schema_id")))
             return -1;
@@ -207,37 +215,6 @@ static int32_t headers_rewrite(struct mask_rewriter *rewriter, struct slice head
     return count;
 }
 
-/* Appends the masked record to rewriter->records. Returns ERR_RECORD_INVALID if it is unparsable.
- */
-static enum err record_rewrite(struct mask_rewriter *rewriter, struct record record)
-{
-    struct text *body = &rewriter->body;
-    struct mask_walk *walk = &rewriter->walk;
-    walk->record++;
-    body->size = walk->out->size = 0;
-    number_add(body, 0); /* the attributes, which are unused */
-    number_add(body, record.timestamp_delta_ms);
-    number_add(body, record.offset_delta);
-    int32_t header_count = headers_rewrite(rewriter, record.headers);
-    bool is_parsed = header_count >= 0 && part_rewrite(rewriter, true, &record.key);
-    if (is_parsed)
-        nullable_add(body, record.key);
-    is_parsed = is_parsed && part_rewrite(rewriter, false, &record.value);
-    if (is_parsed) {
-        nullable_add(body, record.value);
-        number_add(body, header_count);
-        text_add(body, text_slice(&rewriter->headers));
-        nullable_add(&rewriter->records, text_slice(body));
-    }
-    if (walk->out->failed || body->failed || rewriter->headers.failed || rewriter->records.failed)
-        return ERR_NO_MEMORY;
-    if (mask_walk_is_full(walk) || rewriter->records.size > walk->size_max)
-        return ERR_TOO_LARGE;
-    return is_parsed ? ERR_OK : ERR_RECORD_INVALID;
-}
-
-/* --- batches ---------------------------------------------------------------------------------- */
-
 /* The result for one batch. It is added to the run only if the batch fits. */
 struct outcome {
     struct batch_header header;
@@ -245,7 +222,70 @@ struct outcome {
     uint64_t omitted_count;
     int64_t omitted_first;
     int64_t omitted_last;
+    bool has_subjects; /* these three are as in struct mask_rewrite */
+    bool keys_repeat;
+    uint64_t repeat_count;
 };
+
+/* Masks the value in place, and gives the key a rule if it has none and repeats a hidden field.
+ * Returns false if the value is unparsable. */
+static bool value_rewrite(struct mask_rewriter *rewriter, struct record *record,
+                          struct mask_rules *rules, struct outcome *outcome)
+{
+    static const struct mask_node hashed = {.method = MASK_HASH};
+    struct mask_walk *walk = &rewriter->walk;
+    bool is_examined = !rules->key->rule && rules->value->method != MASK_KEEP;
+    mask_repeat_begin(&walk->repeat, is_examined ? record->key : SLICE_NULL);
+    bool has_value = record->value.size > 0;
+    if (!part_rewrite(rewriter, rules->value, false, &record->value))
+        return false;
+    if (has_value)
+        outcome->keys_repeat = mask_repeat_end(&walk->repeat, record->value);
+    mask_repeat_begin(&walk->repeat, SLICE_NULL);
+    if (!is_examined || !outcome->keys_repeat || record->key.size == 0)
+        return true;
+    outcome->repeat_count++;
+    /* A hash keeps the keys distinct, but the deserializer of a binary key would fail on it. */
+    if (!outcome->has_subjects)
+        rules->key = walk->mac && record->key.data[0] >= ' ' ? &hashed : &mask_rules_null;
+    return true;
+}
+
+/* Appends the masked record to rewriter->records. Returns ERR_RECORD_INVALID if it is unparsable.
+ */
+static enum err record_rewrite(struct mask_rewriter *rewriter, struct record record,
+                               struct outcome *outcome)
+{
+    struct mask_rules rules = *rewriter->definition->rules;
+    struct text *body = &rewriter->body;
+    struct mask_walk *walk = &rewriter->walk;
+    walk->record++;
+    body->size = rewriter->key.size = rewriter->value.size = 0;
+    walk->out = &rewriter->value;
+    bool is_parsed = value_rewrite(rewriter, &record, &rules, outcome);
+    bool is_full = mask_walk_is_full(walk);
+    walk->out = &rewriter->key;
+    int32_t header_count = is_parsed ? headers_rewrite(rewriter, &rules, record.headers) : -1;
+    is_parsed = header_count >= 0 && part_rewrite(rewriter, rules.key, true, &record.key);
+    if (is_parsed) {
+        number_add(body, 0); /* the attributes, which are unused */
+        number_add(body, record.timestamp_delta_ms);
+        number_add(body, record.offset_delta);
+        nullable_add(body, record.key);
+        nullable_add(body, record.value);
+        number_add(body, header_count);
+        text_add(body, text_slice(&rewriter->headers));
+        nullable_add(&rewriter->records, text_slice(body));
+    }
+    if (rewriter->key.failed || rewriter->value.failed || body->failed ||
+        rewriter->headers.failed || rewriter->records.failed)
+        return ERR_NO_MEMORY;
+    if (is_full || mask_walk_is_full(walk) || rewriter->records.size > walk->size_max)
+        return ERR_TOO_LARGE;
+    return is_parsed ? ERR_OK : ERR_RECORD_INVALID;
+}
+
+/* --- batches ---------------------------------------------------------------------------------- */
 
 static enum err records_rewrite(struct mask_rewriter *rewriter, struct slice records,
                                 int64_t offset_first, struct outcome *outcome)
@@ -256,7 +296,7 @@ static enum err records_rewrite(struct mask_rewriter *rewriter, struct slice rec
         int64_t offset = header->base_offset + record.offset_delta;
         if (offset < offset_first)
             continue;
-        enum err err = record_rewrite(rewriter, record);
+        enum err err = record_rewrite(rewriter, record, outcome);
         header->record_count += err == ERR_OK;
         if (err == ERR_OK)
             continue;
@@ -326,6 +366,8 @@ static enum err outcome_add(const struct mask_rewriter *rewriter, const struct o
         rewrite->record_count += (uint64_t)outcome->header.record_count;
     for (size_t i = 0; rewrite->rule_hits && i < rewriter->definition->rule_count; i++)
         rewrite->rule_hits[i] += rewriter->walk.hits[i + 1].count;
+    rewrite->keys_repeat = outcome->keys_repeat;
+    rewrite->repeat_count += outcome->repeat_count;
     if (outcome->omitted_count == 0)
         return ERR_OK;
     if (rewrite->omitted_count == 0)
@@ -340,12 +382,14 @@ enum err mask_rewrite(struct mask_rewriter *rewriter, struct mask_rewrite *rewri
     size_t size_max = MIN(rewrite->out.size_max, INT32_MAX);
     rewriter->walk.size_max = rewriter->batch.size_max = size_max;
     rewriter->plain.size_max = rewrite->plain_size_max ? rewrite->plain_size_max : size_max;
-    text_clear(&rewriter->part);
+    text_clear(&rewriter->key);
+    text_clear(&rewriter->value);
     text_clear(&rewriter->headers);
     text_clear(&rewriter->body);
     text_clear(&rewriter->walk.input);
     while (rewrite->batches.size > 0) {
-        struct outcome outcome = {0};
+        struct outcome outcome = {.has_subjects = rewrite->has_subjects,
+                                  .keys_repeat = rewrite->keys_repeat};
         enum err err = rewriter->wanted ? ERR_AGAIN : batch_rewrite(rewriter, rewrite, &outcome);
         if (err == ERR_AGAIN && rewriter->wanted)
             rewrite->wanted = rewriter->wanted->wanted;
@@ -388,11 +432,10 @@ struct mask_rewriter *mask_rewrite_new(const struct mask_definition *definition,
         return NULL;
     rewriter->definition = definition;
     map_init(&rewriter->schemas, (uintptr_t)rewriter);
-    rewriter->walk.out = &rewriter->part;
     rewriter->walk.hits = calloc(definition->rule_count + 1, sizeof(struct mask_hits));
     CHECK(hash_key.size > 0 || !definition->needs_hash_key);
-    rewriter->walk.mac = definition->needs_hash_key ? mac_new(hash_key) : NULL;
-    if (rewriter->walk.hits && (rewriter->walk.mac || !definition->needs_hash_key))
+    rewriter->walk.mac = hash_key.size > 0 ? mac_new(hash_key) : NULL;
+    if (rewriter->walk.hits && (rewriter->walk.mac || hash_key.size == 0))
         return rewriter;
     mask_rewrite_free(rewriter);
     return NULL;
@@ -402,7 +445,9 @@ static void scratch_free(struct mask_rewriter *rewriter)
 {
     text_deinit(&rewriter->walk.input);
     text_deinit(&rewriter->walk.result);
-    text_deinit(&rewriter->part);
+    mask_repeat_deinit(&rewriter->walk.repeat);
+    text_deinit(&rewriter->key);
+    text_deinit(&rewriter->value);
     text_deinit(&rewriter->headers);
     text_deinit(&rewriter->body);
     text_deinit(&rewriter->records);
@@ -413,8 +458,10 @@ static void scratch_free(struct mask_rewriter *rewriter)
 void mask_rewrite_trim(struct mask_rewriter *rewriter)
 {
     size_t size = rewriter->walk.input.capacity + rewriter->walk.result.capacity +
-                  rewriter->part.capacity + rewriter->headers.capacity + rewriter->body.capacity +
-                  rewriter->records.capacity + rewriter->plain.capacity + rewriter->batch.capacity;
+                  rewriter->walk.repeat.key.capacity + rewriter->walk.repeat.scratch.capacity +
+                  rewriter->key.capacity + rewriter->value.capacity + rewriter->headers.capacity +
+                  rewriter->body.capacity + rewriter->records.capacity + rewriter->plain.capacity +
+                  rewriter->batch.capacity;
     if (size > SCRATCH_KEPT_MAX)
         scratch_free(rewriter);
 }

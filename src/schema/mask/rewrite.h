@@ -11,7 +11,8 @@
 struct mask_rewriter;
 
 /* The definition and the key must outlive the rewriter. hash_key may be null unless the definition
- * needs it. Returns NULL if out of memory. */
+ * needs it; a key that repeats a hidden field then becomes null instead of its hash.
+ * Returns NULL if out of memory. */
 struct mask_rewriter *mask_rewrite_new(const struct mask_definition *definition,
                                        struct slice hash_key);
 /* Releases the scratch memory if a large batch has made it grow. */
@@ -44,8 +45,13 @@ struct mask_rewrite {
     bool (*is_aborted)(void *arg, const struct batch_header *header);
     void *arg;
     uint64_t *rule_hits; /* for each rule, the number of records that it matched; may be NULL */
+    bool has_subjects;   /* the keys are subjects, which stay even if they repeat a hidden field */
+    /* In and out: the key of the last record with a value has repeated a hidden field. A tombstone
+     * has no fields, so this decides on its key. */
+    bool keys_repeat;
     /* out */
-    int64_t offset_next; /* after the last batch in out; unchanged while there is none */
+    uint64_t repeat_count; /* of the records whose key repeats a hidden field */
+    int64_t offset_next;   /* after the last batch in out; unchanged while there is none */
     uint64_t record_count;
     uint64_t omitted_count;
     int64_t omitted_first; /* offsets; set if omitted_count > 0 */

@@ -17,7 +17,7 @@
     "{\"properties\":{\"card\":{\"type\":[\"string\",\"null\"]},"                                  \
     "\"items\":{\"items\":{\"$ref\":\"#\"}},\"by\":{\"additionalProperties\":{\"$ref\":\"#\"}}}}"
 
-enum place { ROOT, ITEMS, BY, INNER, CARD, KEPT };
+enum place { ROOT, ITEMS, BY, INNER, CARD, KEPT, ENVELOPE };
 
 static bool is_named(struct slice name, const char *word)
 {
@@ -30,6 +30,9 @@ static enum place place_of(enum place parent, struct slice name)
         return INNER;
     if (is_named(name, "card"))
         return CARD;
+    if (parent == ROOT && (slice_equal_text(name, "before") || slice_equal_text(name, "after") ||
+                           slice_equal_text(name, "payload")))
+        return ENVELOPE;
     if (parent == ROOT && is_named(name, "items"))
         return ITEMS;
     return parent == ROOT && is_named(name, "by") ? BY : KEPT;
@@ -40,6 +43,9 @@ static void compare(const struct json_node *clear, const struct json_node *maske
 {
     if (place == KEPT) {
         CHECK(json_equal(clear, masked));
+    } else if (place == ENVELOPE) {
+        const struct json_node *card = json_get(masked, "card");
+        CHECK(!card || card->kind == JSON_NULL || slice_equal_text(card->text, "X"));
     } else if (place == CARD) {
         CHECK(masked->kind == JSON_NULL || slice_equal_text(masked->text, "X"));
     } else if (clear->kind != (place == ITEMS ? JSON_ARRAY : JSON_OBJECT)) {

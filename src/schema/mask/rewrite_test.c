@@ -43,6 +43,25 @@ static const struct {
      "{'a':null,'c':null,'d':[{'e':null},null]}", 0, NULL},
     {"*.x=null a.y=null b.x=keep", "{'a':{'x':1,'y':2},'b':{'x':3},'c':{'x':4,'y':5}}",
      "{'a':{'x':null,'y':null},'b':{'x':3},'c':{'x':null,'y':5}}", 0, NULL},
+    {"after.a=last:1", "{'before':{'a':'xy','b':1},'after':{'a':'xz'},'a':2}",
+     "{'before':{'a':'****y','b':1},'after':{'a':'****z'},'a':2}", 0, NULL},
+    {"a=null", "{'payload':{'a':1,'before':{'A':2},'after':3},'before':[4],'after':{'a':5}}",
+     "{'payload':{'a':null,'before':{'A':null},'after':3},'before':[4],'after':{'a':null}}", 0,
+     NULL},
+    {"after=null", "{'before':{'a':1},'payload':2}", "{'before':null,'payload':2}", 0, NULL},
+    {"! after.a=last:1 after.b=keep before.c=keep",
+     "{'before':{'a':'xy','b':1,'c':2},'payload':{}}",
+     "{'before':{'a':null,'b':null,'c':2},'payload':null}", 0, NULL},
+    {"a=keep After=null payload[]=null", "{'after':{'a':1},'payload':{'a':2}}",
+     "{'after':null,'payload':null}", 0, NULL},
+    {"a=null", "{'before':{'a':'x'},'after':'y','payload':'z'}",
+     "{'before':{'a':''},'after':'y','payload':''}", SCHEMAS_AVRO,
+     "{'type':'record','name':'R','fields':[{'name':'before','type':['null',{'type':'record',"
+     "'name':'I','fields':[{'name':'a','type':'string'}]}]},{'name':'after','type':['null',"
+     "'string']},{'name':'payload','type':'string','aliases':['a']}]}"},
+    {"a=null", "{'before':{'a':'x','after':'y'},'after':'z'}",
+     "{'before':{'a':'','after':'y'},'a':'','after':'z'}", SCHEMAS_PROTOBUF,
+     "syntax='proto3';message M{M before=1;string a=2;string after=3;}"},
     {"a=null a.b=keep", "{'a':{'b':1}}", "{'a':null}", 0, NULL},
     {"! id=keep o.p=keep k=keep k.s=null", "{'id':[1],'n':2,'o':{'p':3,'q':4},'k':{'r':5,'s':6}}",
      "{'id':[1],'n':null,'o':{'p':3,'q':null},'k':{'r':5,'s':null}}", 0, NULL},
@@ -275,6 +294,50 @@ static void expect_record(const char *rules, struct slice key, const char *expec
     mask_fixture_deinit(&f);
 }
 
+static void a_key_that_repeats_a_hidden_field_is_hidden(void **state)
+{
+#define TEXT SLICE_LITERAL
+    const char *avro =
+        "{'type':'record','name':'R','fields':[{'name':'a','type':['long','string']}]}";
+    const struct {
+        const char *rules;
+        struct slice key;
+        struct slice value;
+        bool is_hidden;
+        enum schemas_type type;
+        const char *schema;
+    } rows[] = {
+        {"a=null", TEXT("7"), TEXT("{\"a\":7}"), true, 0, NULL},
+        {"a=null", TEXT("7"), TEXT("{\"a\":7,\"id\":7}"), false, 0, NULL},
+        {"a=null key=keep", TEXT("7"), TEXT("{\"a\":7}"), false, 0, NULL},
+        {"a=null", TEXT("order-7"), TEXT("{\"a\":7}"), false, 0, NULL},
+        {"a=null", TEXT("123456"), TEXT("{\"a\":2345}"), false, 0, NULL},
+        {"a=null", TEXT("eu:zo\xc3\xa9"), TEXT("{\"a\":[{\"b\":\"zo\\u00e9\"}]}"), true, 0, NULL},
+        {"a=last:1", TEXT("{\"a\":\"zoe\"}"), TEXT("{\"after\":{\"a\":\"zoe\"}}"), true, 0, NULL},
+        {"a=null", TEXT("\0\0\0\0\0\0\1\1"), TEXT("{\"a\":257}"), true, 0, NULL},
+        {"$=null", TEXT("4111"), TEXT("card 4111"), true, 0, NULL},
+        {"a=null", TEXT("\0\0\0\0\2\x80\x80\2"), TEXT(MASK_FIXTURE_ID "\0\x80\x80\2"), true,
+         SCHEMAS_AVRO, avro},
+        {"a=null", TEXT("zoe"), TEXT(MASK_FIXTURE_ID "\2\6zoe"), true, SCHEMAS_AVRO, avro},
+        {"a=null", TEXT("ann"), TEXT(MASK_FIXTURE_ID "\2\6zoe"), false, SCHEMAS_AVRO, avro},
+        {"a=null", TEXT("zoe"), TEXT(MASK_FIXTURE_ID "\0\n\3zoe"), true, SCHEMAS_PROTOBUF, MESSAGE},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        struct mask_fixture f;
+        struct record out;
+        start(&f, rows[i].rules);
+        f.type = rows[i].type;
+        f.schema = quoted(&f, rows[i].schema);
+        const struct build_record records[] = {{.key = rows[i].key, .value = rows[i].value},
+                                               {.key = rows[i].key}};
+        for (size_t j = 0; j < COUNT_OF(records); j++)
+            if (!mask_fixture_record(&f, &records[j], &out) ||
+                slice_equal(out.key, rows[i].key) == rows[i].is_hidden)
+                fail_msg("row %zu, record %zu", i, j);
+        mask_fixture_deinit(&f);
+    }
+}
+
 static void keys_and_headers_are_masked(void **state)
 {
     struct slice key = SLICE_LITERAL("key");
@@ -404,6 +467,7 @@ int main(void)
         cmocka_unit_test(unusual_encodings_hide_nothing),
         cmocka_unit_test(kept_avro_values_have_the_depth_limit),
         cmocka_unit_test(keys_and_headers_are_masked),
+        cmocka_unit_test(a_key_that_repeats_a_hidden_field_is_hidden),
         cmocka_unit_test(a_schema_id_in_a_header_is_unparsable),
         cmocka_unit_test(batches_keep_their_fields),
         cmocka_unit_test(runs_end_at_limits_and_damage),

@@ -8,7 +8,12 @@
 #include "lib/record/batch.h"
 
 /* A `*` is repeated under each of its named siblings, so the tree can outgrow the rules. */
-#define STEPS_MAX 100000
+#define STEPS_MAX (100000 * (1 + COUNT_OF(envelopes)))
+
+/* The places of a row, other than the top of the value. The longest match comes first. */
+static const char *const envelopes[][2] = {
+    {"payload", "before"}, {"payload", "after"}, {"before"}, {"after"}, {"payload"}};
+#define IMAGE_COUNT 4 /* the first of these are Debezium's images */
 
 const struct mask_node mask_rules_keep = {.method = MASK_KEEP};
 const struct mask_node mask_rules_null = {.method = MASK_NULL};
@@ -18,7 +23,7 @@ enum step_kind { STEP_END, STEP_ELEMENT, STEP_ANY, STEP_NAME };
 struct step {
     enum step_kind kind;
     struct slice name;
-    struct step *next;
+    const struct step *next;
 };
 
 /* A rule for the value, with the part of its path that is not yet in the tree. */
@@ -26,6 +31,9 @@ struct path {
     const struct step *step;
     const struct mask_node *leaf;
     size_t any_count; /* of `*` in the whole path */
+    bool is_implied;
+    size_t envelope_depth; /* if implied: the envelope's steps that remain, plus 1 if a field
+                              follows */
 };
 
 struct compiler {
@@ -147,8 +155,9 @@ static enum err path_parse(struct compiler *c, struct path *path)
             return err;
         if (depth == JSON_DEPTH_MAX)
             return refuse(c, "a path has at most 64 levels");
-        step->next = arena_alloc_array(c->arena, 1, sizeof(*step));
-        step = step->next;
+        struct step *next = arena_alloc_array(c->arena, 1, sizeof(*step));
+        step->next = next;
+        step = next;
     }
     return ERR_NO_MEMORY;
 }
@@ -212,6 +221,8 @@ static int path_compare(const void *a, const void *b)
     const struct path *one = a;
     const struct path *two = b;
     int order = step_compare(one->step, two->step);
+    if (order == 0 && one->is_implied != two->is_implied)
+        return one->is_implied ? 1 : -1;
     if (order == 0 && one->any_count != two->any_count)
         return one->any_count < two->any_count ? -1 : 1;
     return order != 0 ? order : (int)one->leaf->rule - (int)two->leaf->rule;
@@ -261,41 +272,118 @@ static enum err child_build(struct compiler *c, struct paths own, struct paths a
     for (size_t i = 0; i < count; i++) {
         list[i] = i < own.count ? own.list[i] : any.list[i - own.count];
         list[i].step = list[i].step->next;
+        list[i].envelope_depth -= list[i].envelope_depth > 0;
     }
     return node_build(c, (struct paths){list, count}, unlisted, out);
+}
+
+static bool has_stated(struct paths paths)
+{
+    for (size_t i = 0; i < paths.count; i++)
+        if (!paths.list[i].is_implied)
+            return true;
+    return false;
+}
+
+/* Whether all paths have at least this envelope_depth. */
+static bool is_in_envelope(struct paths paths, size_t depth)
+{
+    for (size_t i = 0; i < paths.count; i++)
+        if (paths.list[i].envelope_depth < depth)
+            return false;
+    return true;
+}
+
+/* Builds the nodes of an object's members from sorted paths that begin with a name or `*`. */
+static enum err members_build(struct compiler *c, struct paths paths,
+                              const struct mask_node *unlisted, struct mask_node *node)
+{
+    struct mask_member *members = arena_alloc_array(c->arena, paths.count, sizeof(*members));
+    struct paths any = paths_take(&paths, STEP_ANY);
+    enum err err =
+        members ? child_build(c, any, (struct paths){0}, unlisted, &node->other) : ERR_NO_MEMORY;
+    node->members = members;
+    while (!err && paths.count > 0) {
+        struct mask_member *member = &members[node->member_count];
+        member->name = paths.list->step->name;
+        struct paths own = paths_take(&paths, STEP_NAME);
+        err = child_build(c, own, any, unlisted, &member->node);
+        if (err || (member->node == node->other && !has_stated(own)))
+            continue;
+        if (is_in_envelope(own, 2)) /* these paths continue, so the node is not a shared leaf */
+            ((struct mask_node *)(uintptr_t)member->node)->is_implied = true;
+        node->member_sizes |= UINT64_C(1) << member->name.size % 64;
+        node->member_count++;
+    }
+    return err;
 }
 
 static enum err node_build(struct compiler *c, struct paths paths, const struct mask_node *unlisted,
                            const struct mask_node **out)
 {
-    const struct paths none = {0};
     qsort(paths.list, paths.count, sizeof(*paths.list), path_compare);
     struct paths ends = paths_take(&paths, STEP_END);
-    *out = ends.count > 0 ? ends.list->leaf : unlisted;
+    bool has_end = has_stated(ends) || (ends.count > 0 && unlisted == &mask_rules_keep);
+    bool is_stated = has_stated(paths);
+    *out = has_end ? ends.list->leaf : unlisted;
     /* A rule that hides a field also hides everything in it. */
-    if (paths.count == 0 || (ends.count > 0 && (*out)->method != MASK_KEEP))
+    if (paths.count == 0 || ((has_end || !is_stated) && (*out)->method != MASK_KEEP))
         return ERR_OK;
     struct mask_node *node = arena_alloc_array(c->arena, 1, sizeof(*node));
-    struct mask_member *members = arena_alloc_array(c->arena, paths.count, sizeof(*members));
-    if (!node || !members)
+    if (!node)
         return ERR_NO_MEMORY;
-    *node = (struct mask_node){.method = MASK_NULL, .rule = (*out)->rule, .members = members};
+    *node = (struct mask_node){
+        .method = MASK_NULL, .rule = (*out)->rule, .is_optional = is_in_envelope(paths, 1)};
     *out = node;
-    unlisted = ends.count > 0 ? &mask_rules_keep : unlisted;
+    unlisted = has_end ? &mask_rules_keep : unlisted;
     struct paths elements = paths_take(&paths, STEP_ELEMENT);
-    struct paths any = paths_take(&paths, STEP_ANY);
     enum err err = ERR_OK;
-    if (elements.count > 0)
-        err = child_build(c, elements, none, unlisted, &node->element);
-    if (!err && any.count + paths.count > 0)
-        err = child_build(c, any, none, unlisted, &node->other);
-    while (!err && paths.count > 0) {
-        struct mask_member *member = &members[node->member_count++];
-        member->name = paths.list->step->name;
-        node->member_sizes |= UINT64_C(1) << member->name.size % 64;
-        err = child_build(c, paths_take(&paths, STEP_NAME), any, unlisted, &member->node);
-    }
+    /* A shape that the stated rules do not expect stays hidden. */
+    if (is_stated ? has_stated(elements) : elements.count > 0)
+        err = child_build(c, elements, (struct paths){0}, unlisted, &node->element);
+    if (!err && (is_stated ? has_stated(paths) : paths.count > 0))
+        err = members_build(c, paths, unlisted, node);
     return err;
+}
+
+/* Returns the rest of a path that leads into the envelope, or else NULL. */
+static const struct step *envelope_skip(const struct step *step, const char *const names[2])
+{
+    for (size_t i = 0; i < 2 && names[i]; i++, step = step->next)
+        if (step->kind != STEP_NAME || !slice_equal_text(step->name, names[i]))
+            return NULL;
+    return step;
+}
+
+/* Adds the rules that a path implies: its part within the row, in each other envelope. */
+static enum err implied_add(struct compiler *c, struct path stated)
+{
+    const struct step *row = NULL;
+    size_t own = 0;
+    while (own < COUNT_OF(envelopes) && !(row = envelope_skip(stated.step, envelopes[own])))
+        own++;
+    row = row ? row : stated.step;
+    bool is_image = own < IMAGE_COUNT;
+    if (row->kind == STEP_ELEMENT || (row->kind != STEP_NAME && !is_image))
+        return ERR_OK;
+    for (size_t i = 0; i < (is_image ? IMAGE_COUNT : COUNT_OF(envelopes)); i++) {
+        size_t depth = envelopes[i][1] ? 2 : 1;
+        if (i == own)
+            continue;
+        struct step *steps = arena_alloc_array(c->arena, depth, sizeof(*steps));
+        if (!steps)
+            return ERR_NO_MEMORY;
+        for (size_t j = 0; j < depth; j++)
+            steps[j] = (struct step){STEP_NAME, slice_text(envelopes[i][j]),
+                                     j + 1 < depth ? &steps[j + 1] : row};
+        c->paths[c->path_count++] =
+            (struct path){.step = steps,
+                          .leaf = stated.leaf,
+                          .any_count = stated.any_count,
+                          .is_implied = true,
+                          .envelope_depth = depth + (row->kind != STEP_END)};
+    }
+    return ERR_OK;
 }
 
 static enum err duplicates_check(struct compiler *c, size_t header_count)
@@ -322,7 +410,7 @@ enum err mask_rules_compile(const struct mask_definition *definition, bool hides
     size_t count = definition->rule_count;
     struct compiler c = {.definition = definition, .arena = arena, .diag = diag};
     struct mask_node *leaves = arena_alloc_array(arena, count, sizeof(*leaves));
-    c.paths = arena_alloc_array(arena, count, sizeof(*c.paths));
+    c.paths = arena_alloc_array(arena, count * (1 + COUNT_OF(envelopes)), sizeof(*c.paths));
     c.headers = arena_alloc_array(arena, count, sizeof(*c.headers));
     *out = (struct mask_rules){
         .key = &mask_rules_keep, .headers.members = c.headers, .hides_others = hides_others};
@@ -344,6 +432,8 @@ enum err mask_rules_compile(const struct mask_definition *definition, bool hides
     }
     if (!err)
         err = duplicates_check(&c, out->headers.member_count);
+    for (size_t i = 0, stated_count = c.path_count; i < stated_count && !err; i++)
+        err = implied_add(&c, c.paths[i]);
     if (!err)
         err = node_build(&c, (struct paths){c.paths, c.path_count},
                          hides_others ? &mask_rules_null : &mask_rules_keep, &out->value);
@@ -379,16 +469,22 @@ static size_t member_search(const struct mask_node *node, struct slice name)
 const struct mask_node *mask_rules_member(const struct mask_node *node, struct slice name)
 {
     const struct mask_node *found = node->other ? node->other : node;
+    const struct mask_node *envelope = NULL, *unnamed = found;
     if (!(node->member_sizes >> name.size % 64 & 1))
         return found;
     /* SQL and many deserializers match names in any case, so a rule hides all their spellings. */
     for (size_t i = member_search(node, name);
          i < node->member_count && folded_compare(node->members[i].name, name) == 0; i++) {
-        if (slice_equal(node->members[i].name, name))
-            return node->members[i].node;
-        found = mask_rules_stricter(found, node->members[i].node);
+        const struct mask_member *member = &node->members[i];
+        bool is_exact = slice_equal(member->name, name);
+        if (member->node->is_implied)
+            envelope = is_exact ? member->node : envelope;
+        else if (is_exact)
+            return member->node;
+        else
+            found = mask_rules_stricter(found, member->node);
     }
-    return found;
+    return envelope && found == unnamed ? envelope : found;
 }
 
 const struct mask_node *mask_rules_header(const struct mask_rules *rules, struct slice name)

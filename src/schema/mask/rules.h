@@ -4,6 +4,10 @@
 // A rule is TARGET=METHOD. The target is `key`, `header:NAME`, or a path in the value: names
 // separated by dots, `*` for any name, `[]` for the elements of an array, and `$` for the value
 // itself. A name with special characters is written as a JSON string.
+//
+// A change event of Debezium has its row twice, as `before` and `after`, and Kafka Connect may wrap
+// a value in `payload`. Each rule therefore *implies* the same rule for these envelopes. An implied
+// rule never shows more than the stated rules would.
 #pragma once
 
 #include "schema/mask/definition.h"
@@ -25,6 +29,8 @@ struct mask_node {
     uint64_t member_sizes;         /* bit n % 64 is set if a member's name has n bytes */
     const struct mask_node *other; /* for the members that are not listed */
     const struct mask_node *element;
+    bool is_implied;  /* an envelope that no stated rule names */
+    bool is_optional; /* only implied rules enter it, so it is kept unless it is an object */
 };
 
 struct mask_member {
@@ -42,6 +48,12 @@ struct mask_rules {
 
 extern const struct mask_node mask_rules_keep;
 extern const struct mask_node mask_rules_null;
+
+/* Whether a value stays visible if the node does not enter it. */
+static inline bool mask_rules_keeps_other_shapes(const struct mask_node *node)
+{
+    return node->method == MASK_KEEP || node->is_optional;
+}
 
 /* Compiles rules into the arena; the result may point into the rules. Returns ERR_INVALID with a
  * message in diag, or ERR_NO_MEMORY. */

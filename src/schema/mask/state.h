@@ -4,6 +4,7 @@
 
 #include "broker/account.h"
 #include "broker/mask.h"
+#include "broker/routed.h"
 #include "cluster/cluster.h"
 #include "lib/json/json.h"
 #include "schema/mask/mask.h"
@@ -12,6 +13,13 @@
 #define MASK_COUNT_MAX     10000
 #define MASK_NAME_SIZE_MAX 128
 #define MASK_PAGE_COUNT    7
+
+/* A topic whose keys have repeated a hidden field. */
+struct mask_topic {
+    struct uuid id;
+    bool keys_repeat; /* see struct mask_rewrite */
+    struct mask_topic *next;
+};
 
 /* An entry of the broker's table. Its key is the account's prefix followed by the mask's name. */
 struct mask_entry {
@@ -23,6 +31,7 @@ struct mask_entry {
     /* These members change, on core 0. */
     uint64_t omitted_count;
     uint64_t warned_ns;
+    struct mask_topic *topics; /* in the arena */
 };
 
 struct masks {
@@ -116,13 +125,55 @@ struct slice mask_request_join(struct mask_request *request, const char *start, 
 void mask_request_as(const struct mask_request *request, struct slice user,
                      struct security_principal *principal, struct broker_caller *out);
 
-/* --- check.c: each function sets request->diag if it returns false --- */
+/* --- check.c: a function that returns false sets request->diag --- */
 
+/* Iterates over the topics that the mask covers, starting with NULL. */
+const struct broker_topic *mask_check_next_topic(struct mask_request *request,
+                                                 const struct broker_mask *mask,
+                                                 const struct broker_topic *topic);
+/* Returns the rule that hides the keys of the mask's topics, or NULL if its only topic has subjects
+ * and they need not be hidden. */
+const char *mask_check_key_rule(struct mask_request *request, const struct broker_mask *mask,
+                                bool keys_repeat);
+/* Whether each rule of a new mask has matched in the trial, as far as it must. */
+struct mask_trial;
+bool mask_check_matches(struct mask_request *request, const struct mask_entry *entry,
+                        const struct mask_trial *trial);
 /* Whether the mask's key rule suits all topics that the mask covers. */
 bool mask_check_keys(struct mask_request *request, const struct broker_mask *mask);
 /* Whether the user has neither READ nor a second mask on the topics that the mask covers. */
 bool mask_check_user(struct mask_request *request, const struct broker_mask *mask,
                      struct slice user);
+
+/* --- trial.c --- */
+
+/* The application of a mask to the newest records of its topics. */
+struct mask_trial {
+    /* Called in a later turn. After an error, request->diag may have a message. */
+    void (*done)(struct mask_trial *trial, enum err err);
+    struct mask_request *request;
+    /* out; the first is in the request's arena, and has a count for each rule */
+    uint64_t *hits;
+    uint64_t record_count;
+    uint64_t omitted_count;
+    uint64_t repeat_count; /* see struct mask_rewrite */
+    /* private */
+    struct mask_entry *entry;         /* a reference to a copy that omits unparsable records */
+    const struct broker_topic *topic; /* a reference */
+    bool is_for_all;
+    int64_t records_max;
+    int32_t partition;
+    int64_t offset; /* of the next read; -1 until the end of the partition is known */
+    int64_t end;
+    struct core_task task;
+    struct broker_routed_call look;
+    struct mask_job job;
+};
+/* Reads the topic. If that is NULL, reads the mask's topics until every rule has matched. The
+ * request's member "records" sets the number for each partition. After an error, done is not
+ * called. */
+NODISCARD enum err mask_trial_run(struct mask_trial *trial, const struct mask_entry *entry,
+                                  const struct broker_topic *topic);
 
 /* --- the endpoints; arg is the struct masks --- */
 

@@ -4,6 +4,7 @@
 
 #include <openssl/types.h>
 
+#include "schema/mask/repeat.h"
 #include "schema/mask/rules.h"
 
 /* Limit on the nesting of Avro and Protobuf values. */
@@ -20,8 +21,9 @@ struct mask_walk {
     struct text input;  /* scratch memory for a decoded string or a number's digits */
     struct text result; /* scratch memory for the result of a method */
     EVP_MAC_CTX *mac;
-    struct mask_hits *hits; /* indexed by mask_node.rule */
-    uint64_t record;        /* a number that changes with each record */
+    struct mask_hits *hits;    /* indexed by mask_node.rule */
+    uint64_t record;           /* a number that changes with each record */
+    struct mask_repeat repeat; /* receives each value that is hidden */
 };
 
 enum mask_scalar_kind {

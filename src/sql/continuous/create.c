@@ -351,8 +351,6 @@ enum err continuous_create_dead_topic(struct continuous_change *change)
         return ERR_OK;
     (void)snprintf(name, sizeof(name), "%s" BROKER_MASK_LETTERS_SUFFIX,
                    (const char *)draft->statement.name.data);
-    draft->former_count = 0;
-    draft->has_unknown_former = false;
     if (draft->phase == CONTINUOUS_READY)
         draft->phase = CONTINUOUS_REPAIRING;
     return topic_reserve(change, slice_text(name),
@@ -430,15 +428,10 @@ static enum err check_cycles(struct continuous_change *change)
     return ERR_OK;
 }
 
-/* A replacement inherits the state, and with it the masks under which the query was created. */
 static enum err check_rights(struct continuous_change *change)
 {
     const struct continuous *continuous = change->continuous;
     struct continuous_definition *draft = &change->draft;
-    bool inherits = change->query && !continuous_replace_rebuilds(change);
-    for (size_t i = 0; !inherits && i < draft->input_count; i++)
-        draft->inputs[i].mask =
-            broker_mask_find(continuous->core, &change->caller, draft->inputs[i].stored);
     if (continuous_rights_check(continuous, draft, &change->caller, &change->diag) ||
         continuous_rights_check_masks(continuous, draft, change->plan, &change->caller,
                                       &change->diag))
@@ -448,7 +441,13 @@ static enum err check_rights(struct continuous_change *change)
 
 static enum err check(struct continuous_change *change)
 {
-    change->draft.plan = operator_plan_saved(change->plan);
+    struct continuous_definition *draft = &change->draft;
+    /* A replacement inherits the state, and with it the masks under which the query was created. */
+    bool inherits = change->query && !continuous_replace_rebuilds(change);
+    for (size_t i = 0; !inherits && i < draft->input_count; i++)
+        draft->inputs[i].mask =
+            broker_mask_find(change->continuous->core, &change->caller, draft->inputs[i].stored);
+    draft->plan = operator_plan_saved(change->plan);
     enum err err = change->query ? continuous_replace_check(change) : topics_choose(change);
     if (!err)
         err = continuous_create_dead_topic(change);

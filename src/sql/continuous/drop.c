@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/mask_letters.h"
 #include "sql/continuous/change.h"
+#include "sql/continuous/letters.h"
 #include "sql/continuous/rights.h"
 
 static bool reads(const struct continuous_definition *query, const struct continuous_topic *topic)
@@ -109,6 +110,14 @@ enum err continuous_drop_prepare(struct continuous_change *change)
                                       "The %s %s reads this view and must be dropped first.",
                                       continuous_change_noun(reader->statement.object),
                                       (const char *)reader->statement.name.data);
+    bool keeps_target = draft->statement.object == SYNTAX_SINK ||
+                        !broker_settings_now(continuous->core)->delete_topic_enable;
+    if (keeps_target && continuous_letters_guards_target(continuous->core, draft))
+        return continuous_change_fail(
+            change, ERR_INVALID,
+            "The topic %s has clear data of a masked source, and would be open to every user with "
+            "READ on it. First delete it, or create a mask for it and review its ACLs.",
+            draft->target.name);
     const struct broker_topic *letters =
         broker_topic_find_id(continuous->core, BROKER_SCOPE_BOTH, &draft->dead.id);
     bool keeps_letters = draft->dead.stored.data &&

@@ -1,14 +1,18 @@
-// Announces the present and former sources of each dead-letter topic to the broker.
+// Announces the present and former sources of each topic that a query writes to the broker.
 // SPDX-License-Identifier: Apache-2.0
 //
-// In a cluster, any node may serve the letters, and it learns of a new source only by polling the
-// definitions. It therefore trusts them for a lease, and a query that gets another masked source
-// waits for as long.
+// In a cluster, any node may serve such a topic, and it learns of a new source only by polling the
+// definitions. It therefore trusts them for a lease, and a query that is new or gets another masked
+// source waits for as long.
 #include "sql/continuous/letters.h"
 
+#include <stdlib.h>
+
+#include "broker/mask.h"
 #include "broker/mask_letters.h"
 #include "lib/base/units.h"
 #include "sql/continuous/shared.h"
+#include "sql/continuous/sink.h"
 
 #define RETRY_NS NS_PER_S
 /* Limits the size of a definition. With more former sources, they count as unknown. */
@@ -27,22 +31,42 @@ static struct slice source_at(const struct continuous_definition *definition, si
                                            : definition->former[index - definition->input_count];
 }
 
-static bool has_source(const struct continuous_definition *definition, struct slice stored)
+/* A former source counts as read in clear. */
+static uint64_t mask_at(const struct continuous_definition *definition, size_t index)
+{
+    return index < definition->input_count ? definition->inputs[index].mask : 0;
+}
+
+/* Whether the definition is protected at least as well as if it had the source with this mask. */
+static bool has_source(const struct continuous_definition *definition, struct slice stored,
+                       uint64_t mask)
 {
     for (size_t i = 0; i < source_count(definition); i++)
-        if (slice_equal(source_at(definition, i), stored))
+        if (slice_equal(source_at(definition, i), stored) &&
+            (mask_at(definition, i) == 0 || mask_at(definition, i) == mask))
             return true;
     return false;
 }
 
-bool continuous_letters_inherit(struct continuous_definition *draft,
+static bool has_topic_as_target(const struct continuous_definition *definition)
+{
+    return definition->target.stored.data && continuous_sink_of(definition, NULL)->is_readable;
+}
+
+bool continuous_letters_inherit(const struct core *core, struct continuous_definition *draft,
                                 const struct continuous_definition *old, struct arena *arena)
 {
     draft->former_count = 0;
     draft->former = arena_alloc_array(arena, source_count(old), sizeof(*draft->former));
-    for (size_t i = 0; draft->former && i < source_count(old); i++)
-        if (!has_source(draft, source_at(old, i)))
-            draft->former[draft->former_count++] = source_at(old, i);
+    for (size_t i = 0; draft->former && i < source_count(old); i++) {
+        struct slice source = source_at(old, i);
+        if (has_source(draft, source, mask_at(old, i)))
+            continue;
+        draft->former[draft->former_count++] = source;
+        /* A view that is no longer read can be dropped, and its own sources with it. */
+        draft->has_unknown_former |=
+            broker_mask_letters_judge(core, NULL, source) == BROKER_MASK_LETTERS_MASKED;
+    }
     draft->has_unknown_former |= draft->former_count > FORMER_MAX;
     return draft->former != NULL;
 }
@@ -56,50 +80,93 @@ bool continuous_letters_has_masked_source(const struct continuous_query *query)
     return false;
 }
 
+bool continuous_letters_guards_target(struct core *core,
+                                      const struct continuous_definition *definition)
+{
+    if (!has_topic_as_target(definition) ||
+        !broker_topic_find(core, BROKER_SCOPE_BOTH, definition->target.stored) ||
+        broker_mask_any(core, definition->target.stored, false) ||
+        !broker_mask_letters_judge(core, NULL, definition->target.stored))
+        return false;
+    for (size_t i = 0; i < source_count(definition); i++)
+        if (!broker_mask_get(core, mask_at(definition, i)) &&
+            broker_mask_letters_is_protected(core, source_at(definition, i)))
+            return true;
+    return definition->has_unknown_former;
+}
+
 /* --- announcing ------------------------------------------------------------------------------- */
 
-/* Returns a null slice if out of memory. */
-static struct slice sources_join(const struct continuous_definition *definition,
-                                 struct arena *arena)
+/* A topic that a query writes. */
+struct output {
+    const struct continuous_query *query;
+    const struct continuous_topic *topic;
+};
+
+static int output_compare(const void *a, const void *b)
 {
-    size_t size = 0;
-    for (size_t i = 0; i < source_count(definition); i++)
-        size += source_at(definition, i).size + 1;
-    uint8_t *bytes = arena_alloc(arena, size), *at = bytes;
-    if (!bytes)
-        return SLICE_NULL;
+    return slice_compare(((const struct output *)a)->topic->stored,
+                         ((const struct output *)b)->topic->stored);
+}
+
+static void sources_add(const struct output *output, struct text *out)
+{
+    const struct continuous_definition *definition = output->query->definition;
     for (size_t i = 0; i < source_count(definition); i++) {
-        at = slice_put(at, source_at(definition, i));
-        *at++ = 0;
+        uint8_t end[1 + sizeof(uint64_t)] = {0};
+        /* Dead letters need READ, even if they were read through a mask. */
+        if (output->topic == &definition->target)
+            be64_put(end + 1, mask_at(definition, i));
+        text_add(out, source_at(definition, i));
+        text_add(out, slice_make(end, sizeof(end)));
     }
-    return slice_make(bytes, size);
+}
+
+/* Describes the topic of the first output, and returns the number of outputs that have it. */
+static size_t topic_fill(const struct output *outputs, size_t count, struct arena *arena,
+                         struct broker_mask_letters_topic *out)
+{
+    struct text sources = {0};
+    size_t i = 0;
+    out->name = outputs->topic->stored;
+    for (; i < count && output_compare(outputs, &outputs[i]) == 0; i++) {
+        const struct continuous_query *query = outputs[i].query;
+        const struct continuous_definition *definition = query->definition;
+        bool is_created =
+            definition->phase == CONTINUOUS_READY || definition->phase == CONTINUOUS_DROPPING;
+        out->id = is_created && i == 0 ? outputs[i].topic->id : (struct uuid){{0}};
+        out->has_unknown_sources |= definition->has_unknown_former || definition->is_unreadable ||
+                                    query->damage != continuous_damage(query->continuous);
+        sources_add(&outputs[i], &sources);
+    }
+    if (!sources.failed)
+        out->sources = arena_copy(arena, slice_or_empty(text_slice(&sources)));
+    text_deinit(&sources);
+    return i;
 }
 
 static enum err announce(struct continuous *continuous, struct arena *arena)
 {
-    struct broker_mask_letters_topic *topics =
-        arena_alloc_array(arena, continuous->by_key.count, sizeof(*topics));
-    size_t count = 0;
-    if (!topics)
+    size_t count_max = 2 * continuous->by_key.count + 1, output_count = 0, count = 0;
+    struct output *outputs = arena_alloc_array(arena, count_max, sizeof(*outputs));
+    struct broker_mask_letters_topic *topics = arena_alloc_array(arena, count_max, sizeof(*topics));
+    if (!outputs || !topics)
         return ERR_NO_MEMORY;
     list_for_each (node, &continuous->queries) {
         const struct continuous_query *query = LIST_ENTRY(node, struct continuous_query, node);
-        const struct continuous_definition *definition = query->definition;
-        if (!definition->dead.stored.data)
-            continue;
-        bool is_created =
-            definition->phase == CONTINUOUS_READY || definition->phase == CONTINUOUS_DROPPING;
-        topics[count] = (struct broker_mask_letters_topic){
-            .name = definition->dead.stored,
-            .id = is_created ? definition->dead.id : (struct uuid){{0}},
-            .sources = sources_join(definition, arena),
-            .has_unknown_sources = definition->has_unknown_former || definition->is_unreadable ||
-                                   query->damage != continuous_damage(continuous),
-            .is_outdated = continuous->letters.is_outdated};
-        if (!topics[count++].sources.data)
+        if (query->definition->dead.stored.data)
+            outputs[output_count++] = (struct output){query, &query->definition->dead};
+        if (has_topic_as_target(query->definition))
+            outputs[output_count++] = (struct output){query, &query->definition->target};
+    }
+    qsort(outputs, output_count, sizeof(*outputs), output_compare);
+    for (size_t i = 0; i < output_count; count++) {
+        i += topic_fill(outputs + i, output_count - i, arena, &topics[count]);
+        if (!topics[count].sources.data)
             return ERR_NO_MEMORY;
     }
-    return broker_mask_letters_announce(continuous->core, topics, count);
+    return broker_mask_letters_announce(continuous->core, topics, count,
+                                        continuous->letters.is_outdated);
 }
 
 static void announce_at(struct continuous *continuous, uint64_t due_ns)
@@ -147,9 +214,10 @@ void continuous_letters_define(struct continuous_query *query,
 {
     struct continuous *continuous = query->continuous;
     const struct continuous_definition *old = query->definition;
-    bool keeps_letters = old && definition && old->dead.stored.data;
-    for (size_t i = 0; keeps_letters && i < definition->input_count; i++)
-        if (!has_source(old, definition->inputs[i].stored))
+    bool has_output =
+        definition && (has_topic_as_target(definition) || (old && old->dead.stored.data));
+    for (size_t i = 0; has_output && i < definition->input_count; i++)
+        if (!old || !has_source(old, definition->inputs[i].stored, definition->inputs[i].mask))
             query->letters_ns = core_now_ns(continuous->core) + continuous->letters.lease_ns;
     continuous->letters.is_due = true;
     announce_at(continuous, 0);

@@ -1,4 +1,4 @@
-// Passes the sources of each query's dead letters to the authorizer.
+// Passes the sources of each query's target and dead letters to the authorizer.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -12,9 +12,14 @@ void continuous_letters_define(struct continuous_query *query,
 void continuous_letters_confirm(struct continuous *continuous);
 /* Whether the query has a new masked source, and a node may still admit readers by the old ones. */
 bool continuous_letters_must_wait(struct continuous_query *query);
-/* Whether a source has a mask, or has the dead letters of a topic that has one. */
+/* Whether a source has a mask, or is derived from a topic that has one. */
 bool continuous_letters_has_masked_source(const struct continuous_query *query);
-/* Adds the sources that a rebuild removes to draft->former. Returns false if out of memory. */
-NODISCARD bool continuous_letters_inherit(struct continuous_definition *draft,
+/* Whether the target has clear data of a masked source, which only this definition protects. */
+bool continuous_letters_guards_target(struct core *core,
+                                      const struct continuous_definition *definition);
+/* Adds the sources that a rebuild removes, or reads through another mask, to draft->former. Returns
+ * false if out of memory. */
+NODISCARD bool continuous_letters_inherit(const struct core *core,
+                                          struct continuous_definition *draft,
                                           const struct continuous_definition *old,
                                           struct arena *arena);

@@ -76,7 +76,8 @@ static enum err rebuild(struct continuous_change *change)
             "The queries differ in whether they wait for the watermark, so a rebuild would lose or "
             "repeat the rows that are waiting. Drop the query and create it again.");
     draft->generations = arena_alloc_array(&change->arena, old->generation + 1, sizeof(int64_t));
-    if (!draft->generations || !continuous_letters_inherit(draft, old, &change->arena))
+    if (!draft->generations ||
+        !continuous_letters_inherit(change->continuous->core, draft, old, &change->arena))
         return continuous_change_fail(change, ERR_NO_MEMORY,
                                       "The server is low on memory. Try again later.");
     for (size_t i = 0; i < old->generation; i++)

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "broker/mask.h"
+#include "broker/mask_letters.h"
 #include "broker/subject.h"
 #include "broker/tenant.h"
 #include "sql/continuous/task.h"
@@ -102,6 +103,25 @@ static enum err deny(const struct broker_caller *caller, const char *verb,
     return ERR_ACCESS;
 }
 
+/* Any client may subscribe to the messages of an MQTT sink, so they must be masked already. */
+static enum err check_broadcast(const struct continuous *continuous,
+                                const struct continuous_definition *definition,
+                                const struct broker_caller *caller, struct diag *diag)
+{
+    for (size_t i = 0; i < definition->input_count; i++) {
+        const struct continuous_topic *input = &definition->inputs[i];
+        if (broker_mask_find(continuous->core, caller, input->stored) ||
+            !broker_mask_letters_is_protected(continuous->core, input->stored))
+            continue;
+        diag_set(diag,
+                 "The topic %s has masked data, which an MQTT sink would publish in clear. Create "
+                 "the sink as a user who reads the topic through a mask.",
+                 input->name);
+        return ERR_ACCESS;
+    }
+    return ERR_OK;
+}
+
 enum err continuous_rights_check(const struct continuous *continuous,
                                  const struct continuous_definition *definition,
                                  const struct broker_caller *caller, struct diag *diag)
@@ -117,7 +137,9 @@ enum err continuous_rights_check(const struct continuous *continuous,
     if (definition->statement.options.on_error == SYNTAX_DEAD_LETTER &&
         !may_write(continuous, caller, &definition->dead))
         return deny(caller, "write to", &definition->dead, diag);
-    return ERR_OK;
+    return definition->statement.options.connector == SYNTAX_CONNECTOR_MQTT
+               ? check_broadcast(continuous, definition, caller, diag)
+               : ERR_OK;
 }
 
 enum err continuous_rights_check_masks(const struct continuous *continuous,
@@ -131,11 +153,13 @@ enum err continuous_rights_check_masks(const struct continuous *continuous,
         strcmp(summary->kind, "pass") != 0 || continuous_rights_is_external(definition);
     for (size_t i = 0; i < definition->input_count; i++) {
         const struct continuous_topic *input = &definition->inputs[i];
-        bool is_kept = has_state || summary->inputs[i].is_table;
+        /* The users of a mask may read what a query has read through it. */
+        bool is_shared = input->mask && continuous_sink_of(definition, NULL)->is_readable;
+        bool is_kept = has_state || is_shared || summary->inputs[i].is_table;
         if (!is_kept || input->mask == broker_mask_find(continuous->core, caller, input->stored))
             continue;
         diag_set(diag,
-                 "The state of the query holds the topic %s in another form than %.*s may read "
+                 "The query holds the topic %s in another form than %.*s may read "
                  "now, because a mask or an ACL has changed. Drop the query and create it again.",
                  input->name, (int)caller->principal->name.size,
                  (const char *)caller->principal->name.data);

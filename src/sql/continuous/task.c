@@ -268,8 +268,8 @@ static enum err admit(struct continuous_task *task)
         return continuous_wait_fail_files(task);
     if (continuous_letters_must_wait(task->query))
         return continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
-                                    "The query waits a few seconds, until all nodes protect the "
-                                    "dead letters of its new source.");
+                                    "The query waits a few seconds, until all nodes protect what "
+                                    "it derives from a masked source.");
     enum err err = authorize(task);
     return err ? err : continuous_topics_check(task);
 }
