@@ -66,20 +66,13 @@ static void open_ports_report(const struct server_options *options)
     const struct server_settings *settings = options->settings;
     bool restricts_clients =
         nats_config_needs_login(settings->nats) || settings->nats->tls.verifies;
-    struct diag others = {""};
     for (size_t i = 0; settings->cluster.is_self_managed && i < settings->kafka_listener_count; i++)
         restricts_clients |= settings->kafka_listeners[i].sasl != NULL;
     if (!restricts_clients || settings->nats->cluster.user.data || settings->nats_route.tls)
         return;
-    if (settings->cluster.is_self_managed)
-        diag_set(&others, ", and use the controller's port %u and the replication port %u",
-                 settings->cluster.own.port,
-                 2u * settings->cluster.own.port -
-                     server_address_port(&settings->nats_route.address.socket));
     log_warn(options->logger, "server",
-             "clients must log in, but any host may open a route and reach every account%s: set "
-             "authorization or tls in the block 'cluster'",
-             others.text);
+             "clients must log in, but any host may open a route and reach every account: set "
+             "authorization or tls in the block 'cluster'");
 }
 
 static bool signs_clients(const struct server_options *options, const struct server_tls *clients)

@@ -440,8 +440,7 @@ class SettingsTest(FakeJavaCase):
         node.config = node.config.replace(f"  listen: 127.0.0.1:{node.route_port}",
                                           f"  listen: 0.0.0.0:{node.route_port}")
         log = "".join(node.start().lines)
-        self.assertIn(f"the controller's port {node.route_port + 1} and the replication port "
-                      f"{node.route_port + 2}", log)
+        self.assertIn("any host may open a route", log)
         self.assertIn(f"; controller on port {node.route_port + 1}", log)
 
     def test_refusals(self):
