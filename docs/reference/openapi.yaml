@@ -27,6 +27,7 @@ tags:
   - {name: sql, description: Queries and continuous queries.}
   - {name: dashboards, description: Dashboards. See docs/reference/dashboards.md.}
   - {name: jetstream, description: Streams and buckets.}
+  - {name: users, description: Stored users. See docs/authentication.md.}
   - {name: masks, description: Field masking. See docs/privacy.md.}
   - {name: mqtt, description: The sessions of MQTT clients.}
   - {name: cluster, description: Repair and balancing. Moving local topics into the cluster.}
@@ -751,6 +752,42 @@ paths:
         description: A request without its length. The example deletes the group `billing`.
         content: {application/octet-stream: {example: "\0*\0\0\0\0\0\x01\0\0\0\0\0\x01\0\abilling"}}
       responses: {'200': *kafka, default: *failure}
+
+  /api/v1/users/password:
+    post:
+      operationId: setPassword
+      tags: [users]
+      summary: Create a stored user, or set its password
+      description: Sets both SCRAM mechanisms. An unchanged password ends no connection.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [name, password],
+                     properties: {name: *string, password: *string}}
+            example: {name: carol, password: a long password}
+      responses:
+        '200': &user_change
+          description: The change is stored. `summary` says what became of a deleted user's rights.
+          content:
+            application/json:
+              schema: {type: object, required: [name], properties: {name: *string, summary: *string}}
+        default: *failure
+  /api/v1/users/delete:
+    post:
+      operationId: deleteUser
+      tags: [users]
+      summary: Delete a stored user with its ACLs and its entries in masks
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [name], properties: {name: *string}}
+            example: {name: carol}
+      responses:
+        '200': *user_change
+        '404': {description: The user does not exist., content: *error}
+        default: *failure
 
   /api/v1/jetstream/alter:
     post:

@@ -12,6 +12,8 @@ request
     iterations       int32
     salt             bytes
     salted_password  bytes
+  # Leat's own: both mechanisms of one user change in one step, and a deletion removes its rights.
+  is_whole           bool    tag=10000
 
 response
   throttle_time_ms  int32
@@ -19,3 +21,6 @@ response
     user            string
     error_code      int16
     error_message   string  null
+  # Leat's own: the request's is_whole was understood, and what became of a deleted user's rights.
+  is_whole          bool    tag=10000
+  summary           string  tag=10001 is=none

@@ -91,10 +91,13 @@ void broker_mask_release(void *compiled);
 /* Returns broker_options.mask_key. */
 struct slice broker_mask_hash_key(const struct core *core);
 
+struct broker_user_rights_unmask;
 struct broker_masker {
     /* Runs on core 0 for a read that has a mask and has found records, all in memory. Replaces or
      * releases the records, and completes the read with broker_call_finish(). */
     void (*apply)(struct broker_masker *masker, struct broker_read *read);
+    /* Runs on core 0, and completes the call with broker_call_finish(). */
+    void (*unmask)(struct broker_masker *masker, struct broker_user_rights_unmask *unmask);
 };
 /* Call before the reactor runs. Without a masker, masked reads fail with ERR_ACCESS. */
 void broker_mask_serve(struct broker *broker, struct broker_masker *masker);

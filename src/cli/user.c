@@ -3,7 +3,6 @@
 #include "cli/user.h"
 
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <termios.h>
@@ -12,10 +11,11 @@
 #include "cli/client/cluster.h"
 #include "cli/client/error.h"
 #include "cli/term/doc.h"
-#include "lib/security/scram.h"
+#include "lib/security/scram_salted.h"
 #include "lib/wire/kafka_alter_user_scram_credentials.h"
 #include "lib/wire/kafka_apis.h"
 #include "lib/wire/kafka_describe_user_scram_credentials.h"
+#include "lib/wire/kafka_error.h"
 
 #define HASH_COUNT 2
 
@@ -94,22 +94,59 @@ enum cli_exit cli_user_list(struct cli *cli)
 
 /* --- create and delete ------------------------------------------------------------------------ */
 
-static enum cli_exit alter(struct cli *cli,
-                           const struct kafka_alter_user_scram_credentials_request *request)
+static const struct kafka_describe_user_scram_credentials_response_result *
+user_find(const struct kafka_describe_user_scram_credentials_response *known, struct slice name)
 {
-    struct kafka_alter_user_scram_credentials_response response;
+    for (size_t i = 0; i < known->results_count; i++)
+        if (slice_equal(known->results[i].user, name))
+            return &known->results[i];
+    return NULL;
+}
+
+static enum cli_exit alter_send(struct cli *cli,
+                                const struct kafka_alter_user_scram_credentials_request *request,
+                                struct kafka_alter_user_scram_credentials_response *out)
+{
     struct cli_cluster_call call = {.node = CLI_CLUSTER_CONTROLLER,
                                     .key = KAFKA_API_ALTER_USER_SCRAM_CREDENTIALS,
                                     .request = request,
-                                    .response = &response};
+                                    .response = out};
     enum cli_exit result = cli_cluster_call(cli, &call);
-    if (result)
-        return result;
-    for (size_t i = 0; i < response.results_count; i++)
-        if (response.results[i].error_code)
-            result =
-                cli_error_say(cli, cli_string(cli, response.results[i].user),
-                              response.results[i].error_code, response.results[i].error_message);
+    return result || out->results_count > 0
+               ? result
+               : cli_fail(cli, CLI_FAILED, NULL, "the server's response names no user");
+}
+
+static enum cli_exit result_say(struct cli *cli,
+                                const struct kafka_alter_user_scram_credentials_response *response)
+{
+    const struct kafka_alter_user_scram_credentials_response_result *one = response->results;
+    if (response->summary.size > 0)
+        cli_note(cli, "%s: %s", cli_string(cli, one->user), cli_string(cli, response->summary));
+    return one->error_code
+               ? cli_error_say(cli, cli_string(cli, one->user), one->error_code, one->error_message)
+               : CLI_OK;
+}
+
+/* Leat changes both mechanisms of the request in one step. A Kafka broker needs a request for each,
+ * and does not find a mechanism that the user lacks. */
+static enum cli_exit alter(struct cli *cli, struct kafka_alter_user_scram_credentials_request both)
+{
+    struct kafka_alter_user_scram_credentials_response response;
+    both.is_whole = true;
+    enum cli_exit result = alter_send(cli, &both, &response);
+    if (result || response.is_whole || !response.results->error_code)
+        return result ? result : result_say(cli, &response);
+    for (size_t i = 0; i < HASH_COUNT && !result; i++) {
+        struct kafka_alter_user_scram_credentials_request single = {
+            .deletions = both.deletions ? &both.deletions[i] : NULL,
+            .deletions_count = both.deletions != NULL,
+            .upsertions = both.upsertions ? &both.upsertions[i] : NULL,
+            .upsertions_count = both.upsertions != NULL};
+        result = alter_send(cli, &single, &response);
+        if (!result && response.results->error_code != KAFKA_RESOURCE_NOT_FOUND)
+            result = result_say(cli, &response);
+    }
     return result;
 }
 
@@ -138,53 +175,53 @@ enum cli_exit cli_user_read_password(struct cli *cli, char out[CLI_USER_PASSWORD
                     CLI_USER_PASSWORD_SIZE_MAX - 2);
 }
 
-/* Salts the password, so that the server never receives it in clear text. */
-static void salt(struct cli *cli, struct slice password, struct slice random,
-                 enum security_scram_hash hash,
-                 struct kafka_alter_user_scram_credentials_request_upsertion *out)
+/* A user keeps its salt, so that an unchanged password gives the same keys and ends no session.
+ * Both keys get the same salt, which shows leat doctor that they have the same password. */
+static enum cli_exit salt_choose(struct cli *cli, struct slice name,
+                                 struct security_scram_keys *out)
 {
-    struct security_scram_keys *keys = cli_alloc(cli, 1, sizeof(*keys));
-    uint8_t *salted = cli_alloc(cli, SECURITY_SCRAM_KEY_MAX, 1);
-    size_t size = security_scram_key_size(hash);
-    keys->hash = hash;
-    if (!security_scram_salt(keys, random, out->name) ||
-        PKCS5_PBKDF2_HMAC((const char *)password.data, (int)password.size, keys->salt,
-                          (int)keys->salt_size, keys->iterations,
-                          hash == SECURITY_SCRAM_SHA_512 ? EVP_sha512() : EVP_sha256(), (int)size,
-                          salted) != 1)
+    struct kafka_describe_user_scram_credentials_response known;
+    uint8_t random[32];
+    enum cli_exit result = describe(cli, true, &known);
+    const struct kafka_describe_user_scram_credentials_response_result *user =
+        result ? NULL : user_find(&known, name);
+    if (user && user->credential_infos_count > 0 && user->salt.size > 0 &&
+        user->salt.size <= sizeof(out->salt)) {
+        out->iterations = user->credential_infos[0].iterations;
+        out->salt_size = (size_t)(slice_put(out->salt, user->salt) - out->salt);
+    } else if (getentropy(random, sizeof(random)) != 0 ||
+               !security_scram_salt(out, slice_make(random, sizeof(random)), name)) {
         cli_out_of_memory();
-    out->mechanism = (int8_t)hash;
-    out->iterations = keys->iterations;
-    out->salt = slice_make(keys->salt, keys->salt_size);
-    out->salted_password = slice_make(salted, size);
+    }
+    return result;
 }
 
+/* Salts the password, so that the server never receives it in clear text. */
 enum cli_exit cli_user_create(struct cli *cli)
 {
-    struct kafka_alter_user_scram_credentials_request request;
     struct kafka_alter_user_scram_credentials_request_upsertion both[HASH_COUNT];
+    struct slice name = slice_text(cli->arguments[0]);
+    struct security_scram_keys keys = {0};
     char password[CLI_USER_PASSWORD_SIZE_MAX];
-    uint8_t random[32]; /* equal salts show leat doctor that both keys have the same password */
-    if (getentropy(random, sizeof(random)) != 0)
-        cli_out_of_memory();
     enum cli_exit result = cli_cluster_open(cli);
-    if (!result)
-        result = cli_user_read_password(cli, password);
-    if (result)
-        return result;
-    kafka_alter_user_scram_credentials_request_init(&request);
-    for (size_t i = 0; i < HASH_COUNT; i++) {
-        kafka_alter_user_scram_credentials_request_upsertion_init(&both[i]);
-        both[i].name = slice_text(cli->arguments[0]);
-        salt(cli, slice_text(password), slice_make(random, sizeof(random)), hashes[i], &both[i]);
+    result = result ? result : cli_user_read_password(cli, password);
+    result = result ? result : salt_choose(cli, name, &keys);
+    for (size_t i = 0; i < HASH_COUNT && !result; i++) {
+        keys.hash = hashes[i];
+        both[i] = (struct kafka_alter_user_scram_credentials_request_upsertion){
+            .name = name,
+            .mechanism = (int8_t)keys.hash,
+            .iterations = keys.iterations,
+            .salt = slice_make(keys.salt, keys.salt_size),
+            .salted_password = security_scram_salted_derive(
+                &keys, slice_text(password), cli_alloc(cli, SECURITY_SCRAM_KEY_MAX, 1))};
+        if (!both[i].salted_password.data)
+            cli_out_of_memory();
     }
     OPENSSL_cleanse(password, sizeof(password));
-    /* Kafka's controller refuses a request that names a user twice. */
-    request.upsertions_count = 1;
-    for (size_t i = 0; i < HASH_COUNT && !result; i++) {
-        request.upsertions = &both[i];
-        result = alter(cli, &request);
-    }
+    if (!result)
+        result = alter(cli, (struct kafka_alter_user_scram_credentials_request){
+                                .upsertions = both, .upsertions_count = HASH_COUNT});
     if (!result)
         cli_note(cli, "User %s can now log in with SCRAM-SHA-256, SCRAM-SHA-512 and PLAIN.",
                  cli->arguments[0]);
@@ -194,30 +231,14 @@ enum cli_exit cli_user_create(struct cli *cli)
 enum cli_exit cli_user_delete(struct cli *cli)
 {
     struct kafka_describe_user_scram_credentials_response known;
-    struct kafka_alter_user_scram_credentials_request request;
+    struct kafka_alter_user_scram_credentials_request_deletion both[HASH_COUNT];
     enum cli_exit result = describe(cli, false, &known);
     if (result)
         return result;
-    kafka_alter_user_scram_credentials_request_init(&request);
-    request.deletions =
-        cli_alloc(cli, cli->argument_count * HASH_COUNT, sizeof(*request.deletions));
-    for (size_t i = 0; i < cli->argument_count; i++) {
-        struct slice name = slice_text(cli->arguments[i]);
-        const struct kafka_describe_user_scram_credentials_response_result *user = NULL;
-        for (size_t j = 0; j < known.results_count; j++)
-            if (slice_equal(known.results[j].user, name))
-                user = &known.results[j];
-        if (!user)
+    for (size_t i = 0; i < cli->argument_count; i++)
+        if (!user_find(&known, slice_text(cli->arguments[i])))
             return cli_fail(cli, CLI_NOT_FOUND, "leat user list shows all users",
                             "SCRAM user %s does not exist", cli->arguments[i]);
-        if (user->credential_infos_count > HASH_COUNT)
-            return cli_fail(cli, CLI_FAILED, NULL, "SCRAM user %s has an unknown mechanism",
-                            cli->arguments[i]);
-        for (size_t j = 0; j < user->credential_infos_count; j++)
-            request.deletions[request.deletions_count++] =
-                (struct kafka_alter_user_scram_credentials_request_deletion){
-                    .name = name, .mechanism = user->credential_infos[j].mechanism};
-    }
     const char *what = cli_words(cli, "delete %zu SCRAM user%s", cli->argument_count,
                                  cli->argument_count == 1 ? "" : "s");
     if (cli_flags_has(&cli->flags, CLI_FLAG_DRY_RUN)) {
@@ -226,9 +247,12 @@ enum cli_exit cli_user_delete(struct cli *cli)
     }
     if (!cli_confirm(cli, what))
         return CLI_USAGE;
-    /* Each credential has its own request, because a controller accepts each user only once. */
-    size_t count = request.deletions_count;
-    for (request.deletions_count = 1; count > 0 && !result; count--, request.deletions++)
-        result = alter(cli, &request);
+    for (size_t i = 0; i < cli->argument_count && !result; i++) {
+        for (size_t j = 0; j < HASH_COUNT; j++)
+            both[j] = (struct kafka_alter_user_scram_credentials_request_deletion){
+                .name = slice_text(cli->arguments[i]), .mechanism = (int8_t)hashes[j]};
+        result = alter(cli, (struct kafka_alter_user_scram_credentials_request){
+                                .deletions = both, .deletions_count = HASH_COUNT});
+    }
     return result;
 }

@@ -29,6 +29,7 @@
 #include "kafka/routing_topics.h"
 #include "kafka/sasl.h"
 #include "kafka/state.h"
+#include "kafka/user_order.h"
 #include "lib/security/acl_host.h"
 #include "lib/wire/kafka_alter_client_quotas.h"
 #include "lib/wire/kafka_alter_user_scram_credentials.h"
@@ -281,6 +282,8 @@ static void forwarded_answer(struct route *route)
         route_fail(route);
     else if (route->subjects)
         kafka_routing_subjects_answer(route->subjects, response);
+    else if (codec == &kafka_alter_user_scram_credentials_response_codec)
+        kafka_user_order_answer(request, route->asked, response);
     else
         kafka_routing_creation_answer(request, &route->call, response);
 }
@@ -492,6 +495,10 @@ static void route_global_users(struct kafka_request *request, int16_t code)
     if (!route)
         return;
     const struct kafka_alter_user_scram_credentials_request *asked = route->asked;
+    if (asked->is_whole) {
+        route_lead(request, code);
+        return;
+    }
     for (size_t i = 0; i < asked->upsertions_count; i++) {
         struct slice name = asked->upsertions[i].name;
         if (!security_principal_name_is_valid(name) ||

@@ -14,7 +14,7 @@
 #include "lib/reactor/core_work.h"
 #include "lib/wire/kafka_sasl_authenticate.h"
 #include "lib/wire/kafka_sasl_handshake.h"
-#include "state/users/scram.h"
+#include "state/users/password.h"
 #include "state/users/token.h"
 
 enum stage {
@@ -481,15 +481,15 @@ static void look_up(struct kafka_sasl *sasl, const struct core *core,
     struct slice name = sasl->exchange->name;
     const struct kafka_listener *listener = kafka_conn_listener(sasl->conn);
     const struct kafka_sasl_user *user = kafka_users_find(listener, core, name);
-    bool may_be_stored = !user && !sasl->rules->is_for_nodes;
+    unsigned hash = SECURITY_SCRAM_SHA_256 + (sasl->mechanism == SECURITY_SASL_SCRAM_SHA_512);
     sasl->is_configured = user != NULL;
     out->account = user ? user->account : users_scram_account(core, name);
     out->is_plaintext = user && user->is_plaintext;
     out->password = user ? user->password : SLICE_NULL;
-    if (may_be_stored && sasl->mechanism != SECURITY_SASL_SCRAM_SHA_512)
-        out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_256);
-    if (may_be_stored && !out->keys && sasl->mechanism != SECURITY_SASL_SCRAM_SHA_256)
-        out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_512);
+    if (user || sasl->rules->is_for_nodes)
+        return;
+    out->keys = sasl->mechanism == SECURITY_SASL_PLAIN ? users_password_find(core, name)
+                                                       : users_scram_find(core, name, hash);
 }
 
 static enum security_sasl_next supply_credential(struct kafka_sasl *sasl, const struct core *core)

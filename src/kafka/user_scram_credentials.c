@@ -7,6 +7,8 @@
 #include "kafka/listing.h"
 #include "kafka/sasl.h"
 #include "kafka/state.h"
+#include "kafka/user_change.h"
+#include "kafka/user_order.h"
 #include "lib/base/map.h"
 #include "lib/wire/kafka_alter_user_scram_credentials.h"
 #include "lib/wire/kafka_describe_user_scram_credentials.h"
@@ -40,7 +42,7 @@ result_add(struct description *state, struct slice name)
 
 /* Lists the mechanisms of a user in ascending order, but never the keys. */
 static void credential_add(struct description *state, struct slice name, int8_t mechanism,
-                           int32_t iterations)
+                           int32_t iterations, struct slice salt)
 {
     struct kafka_describe_user_scram_credentials_response_result *out =
         map_get(&state->results, name);
@@ -53,6 +55,8 @@ static void credential_add(struct description *state, struct slice name, int8_t 
         out->credential_infos[at] = out->credential_infos[at - 1];
     out->credential_infos[at] = (struct kafka_describe_user_scram_credentials_response_credential){
         .mechanism = mechanism, .iterations = iterations};
+    if (at == 0 && state->asked.wants_configured)
+        out->salt = broker_listing_copy(&state->listing.data, salt);
 }
 
 /* The metadata also has the credentials with which a client cannot log in at this node. */
@@ -63,7 +67,7 @@ static void records_add(struct description *state)
     const struct kafka_user_scram_credential_record *one = &record.user_scram_credential;
     while (broker_listing_record_next(&state->listing.data, CLUSTER_RECORD_USER_SCRAM_CREDENTIAL,
                                       &position, &record))
-        credential_add(state, one->name, one->mechanism, one->iterations);
+        credential_add(state, one->name, one->mechanism, one->iterations, one->salt);
 }
 
 static void keys_add(struct description *state, struct slice name, enum security_scram_hash hash)
@@ -72,7 +76,8 @@ static void keys_add(struct description *state, struct slice name, enum security
     const struct security_scram_keys *keys = users_scram_find(core, name, hash);
     if (keys &&
         slice_equal(users_scram_account(core, name), kafka_account_name(state->listing.request)))
-        credential_add(state, name, (int8_t)hash, keys->iterations);
+        credential_add(state, name, (int8_t)hash, keys->iterations,
+                       slice_make(keys->salt, keys->salt_size));
 }
 
 static void table_add(struct description *state)
@@ -209,6 +214,7 @@ struct alter_user {
 struct alter_state {
     struct users_scram_alter alter;
     struct kafka_request *request;
+    struct kafka_alter_user_scram_credentials_request asked;
     struct kafka_alter_user_scram_credentials_response response;
     struct users_scram_change *changes;
     struct alter_user *users;
@@ -310,8 +316,7 @@ static void alter_done(struct broker_call *call)
         else if (call->err)
             refuse(user, kafka_error_of(call->err), err_text(call->err));
     }
-    kafka_request_answer(state->request, &kafka_alter_user_scram_credentials_response_codec,
-                         &state->response);
+    kafka_user_order_answer(state->request, &state->asked, &state->response);
 }
 
 static bool alter_read(struct alter_state *state,
@@ -339,6 +344,10 @@ void kafka_alter_user_scram_credentials_handle(struct kafka_request *request)
     struct kafka_alter_user_scram_credentials_request asked;
     if (!kafka_request_decode(request, &kafka_alter_user_scram_credentials_request_codec, &asked))
         return;
+    if (asked.is_whole) {
+        kafka_user_change_handle(request, &asked);
+        return;
+    }
     size_t count = asked.deletions_count + asked.upsertions_count;
     struct alter_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     struct security_scram_keys *keys =
@@ -354,6 +363,7 @@ void kafka_alter_user_scram_credentials_handle(struct kafka_request *request)
     if (!state->response.results)
         return;
     state->request = request;
+    state->asked = asked;
     map_init(&state->by_name, core_random(request->core));
     bool is_read = alter_read(state, &asked, keys);
     map_deinit(&state->by_name);

@@ -9,7 +9,7 @@
 #include "kafka/kafka.h"
 #include "kafka/state.h"
 #include "lib/base/base64.h"
-#include "state/users/scram.h"
+#include "state/users/password.h"
 
 /* Carries a user set from core 0 to another core. */
 struct users_message {
@@ -58,9 +58,7 @@ void kafka_password_find(const struct core *core, struct slice name,
     if (user)
         out->password = user->password;
     else
-        out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_256);
-    if (!user && !out->keys)
-        out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_512);
+        out->keys = users_password_find(core, name);
 }
 
 void kafka_users_find_token(const struct core *core, struct slice id,

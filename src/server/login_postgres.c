@@ -58,11 +58,14 @@ static void *begin(void *arg, const struct postgres_client *client, bool is_clea
 static enum security_sasl_next offer(struct server_login_attempt *attempt)
 {
     struct server_login *login = attempt->login;
-    struct slice secret = users_scram_secret(reactor_core(login->reactor, 0));
+    const struct core *core = reactor_core(login->reactor, 0);
+    struct slice secret = users_scram_secret(core);
     struct security_credential credential;
     if (attempt->sasl.is_token)
         return SECURITY_SASL_FAILED;
     server_login_attempt_find(attempt, &credential);
+    if (credential.keys) /* the exchange has only this mechanism, even if the other is newer */
+        credential.keys = users_scram_find(core, attempt->given.user, SECURITY_SCRAM_SHA_256);
     credential.secret = secret.data ? secret : slice_make(login->secret, sizeof(login->secret));
     return security_sasl_set_credential(&attempt->sasl, &credential);
 }

@@ -13,15 +13,13 @@
 #include "state/share/share.h"
 #include "state/telemetry/telemetry.h"
 #include "state/transaction/transaction.h"
-#include "state/users/scram.h"
+#include "state/users/password.h"
 #include "state/users/token.h"
 
 const struct broker_module *const server_modules[] = {
-    &broker_registry_module, &quota_module,
-    &telemetry_module,       &audit_module,
-    &users_module,           &users_token_module,
-    &group_module,           &transaction_module,
-    &share_module,           &server_keystore_module,
-    &nats_creator_module,    &mask_module,
-    &broker_forecast_module, NULL,
+    &broker_registry_module, &quota_module,          &telemetry_module,
+    &audit_module,           &users_module,          &users_token_module,
+    &group_module,           &transaction_module,    &share_module,
+    &server_keystore_module, &nats_creator_module,   &mask_module,
+    &broker_forecast_module, &users_password_module, NULL,
 };

@@ -37,9 +37,10 @@ offsets.topic.num.partitions=1
 """
 
 
-def credential(name, password):
-    return {"name": name, "mechanism": 1, "iterations": 4096, "salt": b"salt",
-            "salted_password": hashlib.pbkdf2_hmac("sha256", password.encode(), b"salt", 4096)}
+def credential(name, password, mechanism=1):
+    salted = hashlib.pbkdf2_hmac(f"sha{256 * mechanism}", password.encode(), b"salt", 4096)
+    return {"name": name, "mechanism": mechanism, "iterations": 4096, "salt": b"salt",
+            "salted_password": salted}
 
 
 class Case(unittest.TestCase):
@@ -118,6 +119,35 @@ class AccountsTest(Case):
                      deletions=[{"name": name, "mechanism": 1}])
             for node in self.cluster:
                 trio.until(lambda n=node, u=name: not self.may_log_in(n, u, u[0]))
+
+    def test_both_mechanisms_change_in_one_step_and_the_newer_has_the_password(self):
+        def change(node, creator, **fields):
+            answer = self.ask(node, creator, "AlterUserScramCredentials", **fields)
+            self.assertEqual(answer["results"][0]["error_code"], 0)
+
+        def accepts(node, name, password):
+            with contextlib.suppress(raw.Closed, ConnectionError), \
+                    api.Client(node.client_port, timeout_s=trio.WAIT_S) as client:
+                return client.login(name, password)["error_code"] == 0
+            return None
+
+        def expect(name, passwords):
+            trio.until(lambda: all(accepts(node, name, each) is (each in passwords)
+                                   for node in self.cluster for each in "xy"))
+
+        for creator, name in ("gus", "global"), ("alice", "tenant"):
+            change(1, creator, is_whole=True, upsertions=[credential(name, "x", each)
+                                                          for each in (1, 2)])
+            expect(name, "x")
+            change(2, creator, upsertions=[credential(name, "y", 2)])
+            expect(name, "y")
+        self.cluster.wipe(3)
+        self.cluster.restart(3)
+        for creator, name in ("gus", "global"), ("alice", "tenant"):
+            expect(name, "y")
+            change(3, creator, is_whole=True, deletions=[{"name": name, "mechanism": each}
+                                                         for each in (1, 2)])
+            expect(name, "")
 
     def test_users_from_before_the_cluster_can_be_deleted(self):
         node = self.cluster[1]

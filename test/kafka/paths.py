@@ -42,6 +42,7 @@ CONSOLE = {
 # Routes that any user may call; test_relays and test_subscriptions check what they return.
 RELAYS = {"/api/v1/kafka/describe", "/api/v1/kafka/alter", "/api/v1/subscribe",
           "/api/v1/events/nats"}
+USER_ROUTES = {"/api/v1/users/password", "/api/v1/users/delete"}
 SESSIONS = {"/api/v1/login", "/api/v1/logout"}  # they concern only the caller
 ABOUT = "/api/v1/console"  # reports the caller's identity and permissions
 
@@ -140,10 +141,14 @@ class PathsTest(case.ServerCase):
             self.skipTest("built without the console")
         paths = found("http/console/console.c",
                       r'^ +\{"(/api/[^"]*)",\s+\w+,\s+\{(NULL\}, 0)?')
-        self.assertEqual({path for path, _ in paths}, {*CONSOLE, *RELAYS, *SESSIONS, ABOUT},
+        self.assertEqual({path for path, _ in paths},
+                         {*CONSOLE, *RELAYS, *USER_ROUTES, *SESSIONS, ABOUT},
                          "CONSOLE has them all")
         for path, is_read in paths:
             if path in RELAYS:
+                continue
+            if path in USER_ROUTES:
+                self.refuses("eve", "POST", path, {"name": "secret", "password": "p"})
                 continue
             if path in SESSIONS:
                 self.refuses("eve", "POST", path, statuses=(200,))

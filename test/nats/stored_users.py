@@ -3,11 +3,13 @@
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import contextlib
+import hashlib
 import http.client
 import json
 import unittest
 
 from lib import api
+from lib import browser
 from lib import case
 from lib import command
 from lib import jetstream
@@ -128,8 +130,8 @@ class StoredUsersTest(client.Case):
         self.assertEqual((me["user"], me["account"]), ("ann", "$G"))
         for version in 4, 5:
             self.connect(version=version, user="ann")
-        with websocket.Client(self.ports["websocket"], TIMEOUT_S) as browser:
-            self.assertEqual(browser.connect(user="ann", **{"pass": "ann"}), [])
+        with websocket.Client(self.ports["websocket"], TIMEOUT_S) as page:
+            self.assertEqual(page.connect(user="ann", **{"pass": "ann"}), [])
         self.assertEqual(self.streams_page("ann").status, 200)
         for user, answer in ("ann", b"-ERR 'Authorization"), ("watcher", b"INFO "):
             with leaves.Leaf(self.ports["leaf"], name="box", user=user, **{"pass": user}) as leaf:
@@ -210,6 +212,72 @@ class StoredUsersTest(client.Case):
         self.assert_refused("dan")
         self.served("dan", "new")
 
+    def test_a_session_changes_and_deletes_its_own_user(self):
+        def change(old, route, **body):
+            session = browser.Client(self.http_port, "kim", old).log_in()
+            status, text = session.post(f"users/{route}", json.dumps({"name": "kim", **body}))
+            self.assertEqual(status, 200, text)
+            leatd.settle()
+
+        def logs_in(password):
+            return {command.run(self.kafka, *options_of("kim", password),
+                                f"-Xsasl.mechanism={each}", "topic", "list").code == command.OK
+                    for each in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")}
+
+        self.create("kim")
+        self.leat("acl", "allow", "kim", "alter", "cluster:")
+        change("kim", "password", password="new")
+        self.assertEqual((logs_in("kim"), logs_in("new")), ({False}, {True}))
+        change("new", "delete")
+        self.assertEqual(logs_in("new"), {False})
+        self.assertNotIn("kim", self.leat("acl", "list"))
+
+    def test_an_unchanged_password_ends_no_connection(self):
+        self.create("lea")
+        connections, device = self.on_every_node("lea"), self.connect(user="lea")
+        self.create("lea")
+        self.assertEqual(self.http("admin", "users/password",
+                                   '{"name": "lea", "password": "lea"}').status, 200)
+        leatd.settle()
+        self.assertEqual({each.flush() for each in connections}, {b""})
+        device.subscribe("news", 1)
+
+    def test_a_password_login_accepts_only_the_newer_mechanism(self):
+        self.create("max")
+        old = "max"
+        for mechanism, digest, new in (2, "sha512", "b"), (1, "sha256", "c"), (2, "sha512", "d"):
+            connection = self.served("max", old)
+            self.kafka_client("admin").ask("AlterUserScramCredentials", upsertions=[{
+                "name": "max", "mechanism": mechanism, "iterations": 4096, "salt": b"salt",
+                "salted_password": hashlib.pbkdf2_hmac(digest, new.encode(), b"salt", 4096)}])
+            self.assert_ends(connection, VIOLATION)
+            self.assert_refused("max", old)
+            self.assertEqual([browser.Client(self.http_port, "max", each).post("login")[0]
+                              for each in (old, new)], [401, 200])
+            old = new
+
+    def test_a_deletion_removes_the_acls_and_the_entries_in_masks(self):
+        def post(path, **body):
+            response = self.http("admin", path, json.dumps(body))
+            text = response.read()
+            self.assertEqual(response.status, 200, text)
+            return text
+
+        for name in "cards", "mails":
+            self.leat("topic", "create", name)
+            post("masks/create", name=name, definition={"topic": name, "rules": ["a=null"]},
+                 unchecked=True)
+        for user in "ned", "ned2":
+            self.create(user)
+            self.leat("acl", "deny", user, "write", "cards")
+            for name in "cards", "mails":
+                post("masks/allow", name=name, user=user)
+        self.delete("ned")
+        for text in self.leat("acl", "list"), post("masks").decode():
+            self.assertRegex(text, r"\bned2\b")
+            self.assertNotRegex(text, r"\bned\b")
+        self.assertEqual(self.http("admin", "users/delete", '{"name": "ned"}').status, 404)
+
     def test_background_work_pauses_while_the_user_is_deleted(self):
         self.create("eve")
         self.leat("acl", "allow", "eve", "all", "--prefix", "eve-")
@@ -248,6 +316,7 @@ class StoredUsersTest(client.Case):
         self.assertEqual([each["state"]["messages"] for each in copies()], [1, 1])
         self.assertEqual(watcher.settle(), [])
         self.create("eve")
+        self.leat("acl", "allow", "eve", "all", "--prefix", "eve-")
         expect(2)
         with self.changed(is_on="false"):
             watcher.request("in", b"3")

@@ -72,7 +72,7 @@ EXEMPT_COMMANDS = (
 ROUTES = names("""topics/create, topics/delete, publish, publish/nats, groups/offsets,
     connections/disconnect, buckets/create, objects, kafka/alter, jetstream/alter, sql,
     mqtt/sessions/delete, masks/create, masks/allow, masks/revoke, masks/delete,
-    bucket/release, dashboards""")
+    users/password, users/delete, bucket/release, dashboards""")
 CLUSTER_ROUTES = names("cluster/join/announce, cluster/join/move, cluster/join/stream, "
                        "cluster/balance")
 EXEMPT_ROUTES = (
@@ -264,9 +264,10 @@ class ServerTest(Steps, case.ServerCase):
         self.leat(f"token renew -- {token}", "token.renew")
         self.leat(f"token delete --yes -- {token}", "token.expire")
         self.assertEqual(self.ran, COMMANDS)
+        steps = 2 if leatd.IS_FOUNDED else 1  # A controller changes one mechanism at a time.
         self.assertEqual([event["action"] for event in self.events().values()
-                          if event.get("resource") == "user"],
-                         2 * ["user.create"] + 2 * ["user.delete"])  # for each SCRAM mechanism
+                          if event.get("resource") == "user" and event["name"] == "zoe"],
+                         steps * ["user.create"] + steps * ["user.delete"])
 
     def test_the_log_cannot_be_trimmed(self):
         self.leat("topic create first", "topic.create", "first")
@@ -297,6 +298,8 @@ class ServerTest(Steps, case.ServerCase):
                 ("sql", {"sql": "DROP MATERIALIZED VIEW w"}, "query.drop", "VIEW w"),
                 ("mqtt/sessions/delete?client=valve", "", "session.delete", "valve"),
                 ("bucket/release", {}, "storage.release"),
+                ("users/password", {"name": "yan", "password": "p"}, "user.create", "yan"),
+                ("users/delete", {"name": "yan"}, "user.delete", "yan"),
                 *((f"masks/{verb}", mask, f"mask.{verb}", "cover")
                   for verb in ("create", "allow", "revoke", "delete")),
                 ("topics/delete?topic=web", "", "topic.delete", "web")):

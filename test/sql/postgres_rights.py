@@ -128,7 +128,8 @@ class RightsTest(Case):
     def test_no_record_follows_the_deletion_of_a_user(self):
         self.topic("news", {"n": "before"})
         self.leat("user", "create", "tom", stdin=b"tom\n")
-        self.leat("acl", "allow", "tom", "read", "news")
+        self.leat("acl", "allow", "*", "read", "news")  # The user's own ACLs end with it.
+        self.addCleanup(self.leat, "acl", "delete", "*", "read", "news", "--yes")
         fetcher = self.follow("tom", "news").pgconn
         fetcher.send_query(b"FETCH c")
         responses = []

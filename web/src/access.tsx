@@ -1,11 +1,9 @@
 // Dialogs that create and delete users and ACLs.
 // SPDX-License-Identifier: Apache-2.0
-import { pbkdf2Async } from '@noble/hashes/pbkdf2.js'
-import { sha256, sha512 } from '@noble/hashes/sha2.js'
 import { useState } from 'preact/hooks'
-import { Fault } from './api'
+import { change, Fault } from './api'
 import { Choice, Form, Text } from './confirm'
-import { alterCredentials, createAcls, deleteAcls } from './kafka'
+import { createAcls, deleteAcls } from './kafka'
 import { say } from './parts'
 
 /** A row of sys.acls. */
@@ -64,29 +62,13 @@ export async function removeAcls(list: Acl[]) {
   return results.flatMap(({ deleted }) => deleted).length
 }
 
-/** The mechanisms, in the order of Kafka's codes, which begin at 1. */
 export const MECHANISMS = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
-const ITERATIONS = 4096
 
-/** Only salted hashes leave the browser. Kafka accepts one change of a user in each request. */
-async function setPassword(name: string, password: string) {
-  // Equal salts show leat doctor that both keys have the same password.
-  const salt = crypto.getRandomValues(new Uint8Array(32))
-  for (const [index, hash] of [sha256, sha512].entries()) {
-    const options = { c: ITERATIONS, dkLen: hash.outputLen }
-    const saltedPassword = await pbkdf2Async(hash, password, salt, options)
-    await alterCredentials({
-      deletions: [],
-      upsertions: [{ name, mechanism: index + 1, iterations: ITERATIONS, salt, saltedPassword }],
-    })
-  }
-}
+const setPassword = (name: string, password: string) =>
+  change('api/v1/users/password', {}, JSON.stringify({ name, password }))
 
-export async function removeUser(name: string, logins: string[]) {
-  for (const [index, login] of MECHANISMS.entries())
-    if (logins.includes(login))
-      await alterCredentials({ deletions: [{ name, mechanism: index + 1 }], upsertions: [] })
-}
+export const removeUser = (name: string) =>
+  change<{ summary?: string }>('api/v1/users/delete', {}, JSON.stringify({ name }))
 
 type DialogProps = { onDone: () => void; onClose: () => void }
 

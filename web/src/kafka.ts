@@ -293,16 +293,6 @@ export const deleteAcls = define(
   { results: [{ ...result, deleted: [{ ...result, ...acl }] }] },
 )
 
-const credential = { name: 'string', mechanism: 'int8' } as const
-export const alterCredentials = define(
-  ['alter', 51, 0],
-  {
-    deletions: [credential],
-    upsertions: [{ ...credential, iterations: 'int32', salt: 'bytes', saltedPassword: 'bytes' }],
-  },
-  { results: [{ name: 'string', ...result }] },
-)
-
 // --- the cluster ---
 
 export const describeCluster = define(

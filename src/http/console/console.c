@@ -178,6 +178,16 @@ static const struct {
      {"write", "bucket", "bucket"},
      0,
      AUDIT_OBJECT_WRITE},
+    {"/api/v1/users/password",
+     console_user_password,
+     {"alter", "user"},
+     SMALL_BODY_SIZE_MAX,
+     AUDIT_EXEMPT_HANDLER},
+    {"/api/v1/users/delete",
+     console_user_delete,
+     {"delete", "user"},
+     SMALL_BODY_SIZE_MAX,
+     AUDIT_EXEMPT_HANDLER},
     {"/api/v1/login", console_login, {NULL}, SMALL_BODY_SIZE_MAX, AUDIT_EXEMPT_SESSION},
     {"/api/v1/logout", console_login_end, {NULL}, SMALL_BODY_SIZE_MAX, AUDIT_EXEMPT_SESSION},
     {"/api/v1/kafka/describe",
@@ -216,6 +226,8 @@ static void add_api_pages(struct console *console)
         const char *const *act = api_pages[i].act;
         bool is_change = act[0];
         bool is_for_scripts = api_pages[i].fn == console_nats_publish ||
+                              api_pages[i].fn == console_user_password ||
+                              api_pages[i].fn == console_user_delete ||
                               api_pages[i].fn == console_nats_relay_subscribe;
         bool has_events =
             api_pages[i].fn == console_nats_relay_subscribe && !api_pages[i].body_size_max;

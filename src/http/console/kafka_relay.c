@@ -112,26 +112,37 @@ static const char *find_denial(const struct console *console, const struct admin
     return NULL;
 }
 
-static struct conn_taken on_response(struct console_relay *relay, struct slice bytes)
+struct exchange {
+    struct console_relay relay;
+    console_relay_respond_fn respond;
+};
+
+static void frame_respond(struct admin_call *call, struct slice frame)
 {
     static const struct admin_http_head head = {.status = 200,
                                                 .content_type = "application/octet-stream"};
+    admin_answer_with(call, &head, frame);
+}
+
+static struct conn_taken on_response(struct console_relay *relay, struct slice bytes)
+{
+    console_relay_respond_fn respond = CONTAINER_OF(relay, struct exchange, relay)->respond;
     size_t size = LENGTH_SIZE + (bytes.size < LENGTH_SIZE ? 0 : (size_t)be32_get(bytes.data));
     if (size > RESPONSE_SIZE_MAX)
         console_relay_fail(relay, 502, "The response is too large.");
     else if (bytes.size < size)
         return (struct conn_taken){.wanted = size};
     else
-        admin_answer_with(console_relay_finish(relay), &head,
-                          slice_make(bytes.data + LENGTH_SIZE, size - LENGTH_SIZE));
+        respond(console_relay_finish(relay),
+                slice_make(bytes.data + LENGTH_SIZE, size - LENGTH_SIZE));
     return (struct conn_taken){.consumed = bytes.size};
 }
 
-static void relay_request(const struct console *console, struct admin_call *call, bool is_change)
+static void relay_request(const struct console *console, struct admin_call *call, struct slice body,
+                          bool is_change, console_relay_respond_fn respond)
 {
     /* The Kafka handlers audit their changes and denials themselves. */
     static const struct admin_act denials = {.operation = "send", .resource = "request"};
-    struct slice body = admin_body(call);
     const struct relayed_api *api = api_of(body, is_change);
     const char *denial = api ? find_denial(console, call, api) : NULL;
     admin_set_audit_action(call, &denials);
@@ -140,12 +151,13 @@ static void relay_request(const struct console *console, struct admin_call *call
                      api ? denial : "The body is not a Kafka request that this endpoint accepts.");
         return;
     }
-    struct console_relay *relay = malloc(sizeof(*relay));
-    if (!relay) {
+    struct exchange *exchange = malloc(sizeof(*exchange));
+    if (!exchange) {
         console_fail(call, ERR_NO_MEMORY, "");
         return;
     }
-    *relay = (struct console_relay){.call = call, .input = on_response};
+    *exchange = (struct exchange){{.call = call, .input = on_response}, respond};
+    struct console_relay *relay = &exchange->relay;
     uint8_t length[LENGTH_SIZE];
     be32_put(length, (uint32_t)body.size);
     if (console_relay_open(relay, console, &console->options.kafka) &&
@@ -153,12 +165,18 @@ static void relay_request(const struct console *console, struct admin_call *call
         (void)conn_write(relay->conn, body);
 }
 
+void console_kafka_relay_send(const struct console *console, struct admin_call *call,
+                              struct slice frame, console_relay_respond_fn respond)
+{
+    relay_request(console, call, frame, true, respond);
+}
+
 void console_kafka_relay_describe(void *arg, struct slice query, struct admin_call *call)
 {
-    relay_request(arg, call, false);
+    relay_request(arg, call, admin_body(call), false, frame_respond);
 }
 
 void console_kafka_relay_alter(void *arg, struct slice query, struct admin_call *call)
 {
-    relay_request(arg, call, true);
+    console_kafka_relay_send(arg, call, admin_body(call), frame_respond);
 }

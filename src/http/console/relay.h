@@ -28,3 +28,10 @@ bool console_relay_open(struct console_relay *take_relay, const struct console *
 struct admin_call *console_relay_finish(struct console_relay *relay);
 /* Finishes with an error: a status, or the last line of a response that has begun. */
 void console_relay_fail(struct console_relay *relay, int status, const char *message);
+
+/* Completes the call, given the Kafka response without its length. */
+typedef void (*console_relay_respond_fn)(struct admin_call *call, struct slice frame);
+/* Sends a Kafka request that changes something, without its length, like /api/v1/kafka/alter. It
+ * either calls respond or sends an error response, possibly synchronously. */
+void console_kafka_relay_send(const struct console *console, struct admin_call *call,
+                              struct slice frame, console_relay_respond_fn respond);

@@ -9,7 +9,7 @@
 
 enum console_limit {
     CONSOLE_BODY_SIZE_MAX = 64 << 20, /* each topic also enforces its own limit */
-    CONSOLE_API_PAGES = 20,           /* API endpoints, as opposed to static files */
+    CONSOLE_API_PAGES = 22,           /* API endpoints, as opposed to static files */
 };
 
 struct console_file {
@@ -42,6 +42,8 @@ void console_nats_publish(void *arg, struct slice query, struct admin_call *call
 void console_offsets(void *arg, struct slice query, struct admin_call *call);
 void console_topic_create(void *arg, struct slice query, struct admin_call *call);
 void console_topic_delete(void *arg, struct slice query, struct admin_call *call);
+void console_user_password(void *arg, struct slice query, struct admin_call *call);
+void console_user_delete(void *arg, struct slice query, struct admin_call *call);
 void console_bucket_create(void *arg, struct slice query, struct admin_call *call);
 void console_bucket_object(void *arg, struct slice query, struct admin_call *call);
 void console_disconnect(void *arg, struct slice query, struct admin_call *call);

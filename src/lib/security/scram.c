@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "lib/base/base64.h"
+#include "lib/security/scram_salted.h"
 
 /* --- keys ------------------------------------------------------------------------------------- */
 
@@ -46,11 +47,8 @@ bool security_scram_derive_salted(struct security_scram_keys *keys, struct slice
 bool security_scram_derive(struct security_scram_keys *keys, struct slice password)
 {
     uint8_t salted[SECURITY_SCRAM_KEY_MAX];
-    size_t size = security_scram_key_size(keys->hash);
-    bool done = PKCS5_PBKDF2_HMAC((const char *)password.data, (int)password.size, keys->salt,
-                                  (int)keys->salt_size, keys->iterations, digest_of(keys->hash),
-                                  (int)size, salted) == 1 &&
-                security_scram_derive_salted(keys, slice_make(salted, size));
+    bool done =
+        security_scram_derive_salted(keys, security_scram_salted_derive(keys, password, salted));
     OPENSSL_cleanse(salted, sizeof(salted));
     return done;
 }

@@ -115,7 +115,7 @@ static void table_adopted(struct core *core)
 
 static void table_replaced(struct core *core, enum broker_table_id id)
 {
-    if (id == BROKER_TABLE_SCRAM)
+    if (id == BROKER_TABLE_SCRAM || id == BROKER_TABLE_PASSWORD)
         nats_stored_user_changed(core);
 }
 

@@ -7,7 +7,7 @@
 #include "broker/cluster.h"
 #include "nats/client/client.h"
 #include "nats/delivery/bus.h"
-#include "state/users/scram.h"
+#include "state/users/password.h"
 
 /* The owner of a stored user's principal. */
 struct login {
@@ -45,8 +45,7 @@ nats_stored_user_find(const struct core *core, const struct nats_config *config,
 {
     if (!is_eligible(config, name) || users_scram_account(core, name).data)
         return NULL;
-    const struct security_scram_keys *keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_256);
-    return keys ? keys : users_scram_find(core, name, SECURITY_SCRAM_SHA_512);
+    return users_password_find(core, name);
 }
 
 bool nats_stored_user_is_pending(const struct core *core, const struct nats_config *config,
@@ -98,7 +97,7 @@ bool nats_stored_user_is_current(const struct core *core,
 {
     const struct login *login = principal->owner;
     return !nats_stored_user_is(principal) ||
-           users_scram_stamp_is_current(core, principal->name, &login->stamp);
+           users_password_is_current(core, principal->name, &login->stamp);
 }
 
 const struct security_principal *nats_stored_user_renew(const struct core *core,

@@ -163,7 +163,7 @@ static void change_audit(const struct mask_change *change, enum err err)
     const struct security_principal *principal = request->caller.principal;
     char address[SECURITY_ACL_HOST_TEXT_SIZE];
     struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
-    audit_begin(w, "change", "HTTP", principal->name);
+    audit_begin(w, "change", request->call ? "HTTP" : "AlterUserScramCredentials", principal->name);
     if (request->account.data)
         json_string(w, "account", principal->account);
     json_text(w, "address", security_acl_host_text(request->caller.address, address));
@@ -386,6 +386,22 @@ void mask_change_allow(void *arg, struct slice query, struct admin_call *call)
 void mask_change_revoke(void *arg, struct slice query, struct admin_call *call)
 {
     change_queue(change_new(arg, call, "revoke", AUDIT_MASK_REVOKE, revoke_prepare));
+}
+
+void mask_change_revoke_own(struct mask_request *request, struct slice user)
+{
+    struct mask_change *change = arena_alloc(&request->arena, sizeof(*change));
+    if (!change) {
+        mask_request_fail(request, ERR_NO_MEMORY);
+        return;
+    }
+    *change = (struct mask_change){.request = request,
+                                   .operation = "revoke",
+                                   .action = AUDIT_MASK_REVOKE,
+                                   .prepare = revoke_prepare,
+                                   .user = user,
+                                   .done = change_decided};
+    change_queue(change);
 }
 
 void mask_change_delete(void *arg, struct slice query, struct admin_call *call)

@@ -53,6 +53,7 @@ enum err mask_open(const struct mask_options *options, struct masks **out)
     mask_read_init(masks);
     list_init(&masks->listener.node);
     pages_init(masks);
+    masks->masker.unmask = mask_unmask_serve;
     broker_mask_serve(options->broker, &masks->masker);
     *out = masks;
     return ERR_OK;

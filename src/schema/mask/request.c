@@ -62,6 +62,25 @@ struct mask_request *mask_request_new(struct masks *masks, struct admin_call *ca
     return NULL;
 }
 
+struct mask_request *mask_request_new_own(struct masks *masks, const struct broker_caller *caller,
+                                          const struct broker_mask *mask)
+{
+    struct mask_request *request = calloc(1, sizeof(*request));
+    if (!request)
+        return NULL;
+    request->masks = masks;
+    arena_init(&request->arena, 0);
+    request->caller = *caller;
+    request->caller.principal = security_principal_ref(caller->principal);
+    request->account = broker_account_prefix(caller->principal, request->prefix);
+    request->name = arena_copy(&request->arena, mask->name);
+    request->key = arena_copy(&request->arena, mask->entry.key);
+    if (request->name.data && request->key.data)
+        return request;
+    request_free(request);
+    return NULL;
+}
+
 struct mask_request *mask_request_new_read(struct masks *masks, struct admin_call *call)
 {
     if (broker_cluster_is_known(masks->core) && broker_table_has_shared(masks->core))
@@ -100,8 +119,11 @@ static int status_of(enum err err)
 
 void mask_request_fail(struct mask_request *request, enum err err)
 {
-    admin_refuse(request->call, status_of(err),
-                 request->diag.text[0] ? request->diag.text : err_text(err));
+    if (request->done)
+        request->done(request, err);
+    else
+        admin_refuse(request->call, status_of(err),
+                     request->diag.text[0] ? request->diag.text : err_text(err));
     request_free(request);
 }
 
@@ -109,7 +131,9 @@ void mask_request_respond(struct mask_request *request, struct json_writer *w)
 {
     json_end(w);
     text_add_text(w->out, "\n");
-    if (w->out->failed)
+    if (request->done)
+        request->done(request, ERR_OK);
+    else if (w->out->failed)
         admin_refuse(request->call, 503, err_text(ERR_NO_MEMORY));
     else
         admin_answer(request->call, 200, text_slice(w->out));

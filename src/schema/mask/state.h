@@ -95,7 +95,9 @@ void mask_read_deinit(struct masks *masks);
 /* An HTTP request, from its arrival until its response. */
 struct mask_request {
     struct masks *masks;
-    struct admin_call *call;
+    struct admin_call *call; /* NULL for a request of the server itself, which ends with done */
+    void (*done)(struct mask_request *request, enum err err);
+    void *done_arg;
     struct arena arena;
     struct broker_caller caller;
     struct slice account; /* the prefix of the caller's account, or null for $G */
@@ -107,7 +109,11 @@ struct mask_request {
 };
 /* Parses the request. Returns NULL after responding with an error. */
 struct mask_request *mask_request_new(struct masks *masks, struct admin_call *call);
-/* The same for a request that only reads, and is refused until the masks are loaded. */
+/* Returns a request about the mask without an HTTP call, or NULL if out of memory. */
+struct mask_request *mask_request_new_own(struct masks *masks, const struct broker_caller *caller,
+                                          const struct broker_mask *mask);
+/* Like mask_request_new(), for a request that only reads, and is refused until the masks are
+ * loaded. */
 struct mask_request *mask_request_new_read(struct masks *masks, struct admin_call *call);
 /* Whether the caller has this right on the cluster. If not, the request has been ended. */
 bool mask_request_is_allowed(struct mask_request *request, enum security_acl_operation operation);
@@ -184,5 +190,10 @@ void mask_change_create(void *arg, struct slice query, struct admin_call *call);
 void mask_change_allow(void *arg, struct slice query, struct admin_call *call);
 void mask_change_revoke(void *arg, struct slice query, struct admin_call *call);
 void mask_change_delete(void *arg, struct slice query, struct admin_call *call);
+/* Like mask_change_revoke(), for an authorized request of mask_request_new_own(). The name of the
+ * user must stay valid until the request's done, which may be called inside the call. */
+void mask_change_revoke_own(struct mask_request *request, struct slice user);
+/* For broker_masker.unmask. */
+void mask_unmask_serve(struct broker_masker *masker, struct broker_user_rights_unmask *unmask);
 /* Starts the first of masks->changes. */
 void mask_change_run(struct core *core, struct core_task *task);

@@ -236,8 +236,8 @@ function UserActions({ name, users, sentences }: Person) {
   if (logins.length === 0) return null
   const acls = sentences.flatMap((sentence) => sentence.acls).length
   const remove = async () => {
-    await removeUser(name, logins).finally(renew)
-    say(`Deleted user ${name}`)
+    const { summary } = await removeUser(name).finally(renew)
+    say(summary ? `Deleted user ${name}. ${summary}` : `Deleted user ${name}`)
   }
   return (
     <div class="links">
@@ -255,7 +255,8 @@ function UserActions({ name, users, sentences }: Person) {
             onClose={close}
           >
             The credentials of {name} for {listed(logins)} will be deleted, and the user's console
-            sessions end. {acls > 0 && `The user keeps ${plural(acls, 'ACL')}. `}This cannot be undone.
+            sessions end. {acls > 0 && `The user loses ${plural(acls, 'ACL')}, and every mask. `}This
+            cannot be undone.
           </Confirm>
         )}
       </Action>
