@@ -1,6 +1,7 @@
 // Shows and changes which fields of which topics are masked, and for whom.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
+import type { Acl } from './access'
 import { get, send } from './api'
 import { Action, Choice, Confirm, Form, Text } from './confirm'
 import { Live, useLive } from './live'
@@ -19,7 +20,18 @@ type Definition = {
 /** The definition is null if the stored one is invalid. */
 type Mask = { name: string; definition: Definition | null; problem: string | null }
 
-const masks = new Live(async (): Promise<Mask[]> => JSON.parse(await get('api/v1/masks')).masks, 10000)
+export const masks = new Live(async (): Promise<Mask[]> => JSON.parse(await get('api/v1/masks')).masks, 10000)
+
+/** Whether it is the ACL that a mask has added for its user, who cannot read without it. */
+export const isForMask = ({ user, access, operation, kind, name, match }: Acl) =>
+  access === 'allow' &&
+  operation === 'describe' &&
+  kind === 'topic' &&
+  !!masks.value.value?.some(
+    ({ definition }) =>
+      definition?.users?.includes(user) &&
+      (match === 'prefix' ? definition.prefix : definition.topic) === name,
+  )
 
 const METHODS: Record<string, (argument: string) => string> = {
   keep: () => 'is visible',

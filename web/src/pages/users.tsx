@@ -1,13 +1,13 @@
 // Users, their permissions as sentences, and a form that explains an ACL decision.
 // SPDX-License-Identifier: Apache-2.0
-import { useState } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
 import { about, emptyTitle } from '../about'
 import { type Acl, AclForm, kinds, MECHANISMS, operations } from '../access'
 import { removeAcls, removeUser, UserForm } from '../access'
 import { type Fault, get, rows } from '../api'
 import { Action, Confirm } from '../confirm'
 import { Live, useLive } from '../live'
-import { Masks } from '../masks'
+import { isForMask, Masks, masks } from '../masks'
 import { Command, Empty, Failed, optionsOf, say, Waiting } from '../parts'
 import { ask, place } from '../route'
 import { PageHead, Section, Table } from '../table'
@@ -97,10 +97,11 @@ const people = new Live(async (): Promise<Person[]> => {
 const nameOf = (name: string) => (name === '*' ? 'All users' : name)
 
 /** Shows the result of `leat acl why`. */
-function Why() {
+function Why({ state }: { state: string }) {
   const { user = '', operation = 'read', kind = 'topic', name = '' } = place.value.query
   const [answer, setAnswer] = useState<Answer | null>(null)
   const [fault, setFault] = useState<Fault | null>(null)
+  useEffect(() => setAnswer(null), [state])
   const resource = kind === 'cluster' ? 'kafka-cluster' : name
   const put = (more: Record<string, string>) => {
     setAnswer(null)
@@ -170,7 +171,7 @@ function Why() {
       {answer && (
         <div role="status" class="why">
           <p>
-            <strong>{answer.allowed ? 'Yes' : 'No'}</strong>: {answer.why}.
+            <strong>{answer.allowed ? 'Yes' : 'No'}</strong>: {answer.why.replace(/\.$/, '')}.
           </p>
           {answer.rules.map((acl, index) => (
             <p key={index}>
@@ -188,14 +189,17 @@ function Why() {
 
 const renew = () => void people.now()
 
-function Permission({ name, sentence: { text, acls } }: { name: string; sentence: Sentence }) {
+function Permission({ name, sentence }: { name: string; sentence: Sentence }) {
+  // Removing READ from a masked user must leave the mask in effect.
+  const others = sentence.acls.filter((acl) => !isForMask(acl))
+  const { text, acls } = others.length > 0 ? sentencesOf(others)[0] : sentence
   const remove = async () => {
     say(`Deleted ${plural(await removeAcls(acls), 'ACL')}`)
     renew()
   }
   return (
     <div>
-      {text}{' '}
+      {sentence.text}{' '}
       {acls.length > 0 && (
         <Action label="Remove…" name={`Remove: ${nameOf(name)} ${text}…`} class="link">
           {(close) => (
@@ -299,7 +303,8 @@ export function Users() {
         </Action>
       </PageHead>
       <Failed fault={people.fault.value} retry={renew} />
-      {hasAcls && <Why />}
+      {/* A change of the ACLs or masks discards the answer. */}
+      {hasAcls && <Why state={JSON.stringify([list, masks.value.value?.map((mask) => mask.definition)])} />}
       {!list ? (
         !people.fault.value && <Waiting />
       ) : list.length === 0 ? (
