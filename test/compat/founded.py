@@ -16,6 +16,7 @@ from lib import case
 from lib import founders
 from lib import jetstream
 from lib import pki
+from lib import raw
 
 TOPIC, PARTITIONS = "orders", 3
 STREAM = {"name": "EVENTS", "subjects": ["events"], "num_replicas": 3}
@@ -163,9 +164,8 @@ class ProceduresTest(FoundedCase):
 
     def test_logins_close_the_controller_and_replication_ports(self):
         def is_served(port):
-            with contextlib.suppress(OSError, AssertionError), \
-                    contextlib.closing(api.Client(port)) as client:
-                return bool(client.ask("DescribeAcls", 1))
+            with contextlib.suppress(raw.Closed, ConnectionResetError), api.Client(port) as client:
+                return bool(client.ask("DescribeCluster", 1))
             return False
 
         self.found()
@@ -175,7 +175,7 @@ class ProceduresTest(FoundedCase):
         for node in self.nodes:
             node.stop()
         for node in self.nodes:
-            node.config = node.config.replace(KAFKA, KAFKA + "anonymous: true\n") + LOGINS
+            node.config = node.config.replace("kafka {", "kafka { anonymous: true") + LOGINS
             node.start()
         self.wait_whole()
         self.load_goes_on()
