@@ -7,6 +7,7 @@
 
 #include "broker/account.h"
 #include "broker/authorizer_network.h"
+#include "broker/authorizer_schemas.h"
 #include "broker/authorizer_state.h"
 #include "broker/mask.h"
 #include "broker/mask_letters.h"
@@ -439,7 +440,7 @@ bool broker_authorizer_allows(const struct core *core, const struct broker_calle
     bool is_read = resource == SECURITY_ACL_TOPIC && operation == SECURITY_ACL_READ;
     return broker_authorizer_grants(core, caller, resource, operation, name) &&
            !(is_read && broker_mask_letters_judge(core, caller, name)) &&
-           !(is_write && broker_mask_guards(core, caller, name));
+           !(is_write && broker_authorizer_schemas_refusal(core, caller, name));
 }
 
 bool broker_authorizer_denies_read(const struct core *core, const struct broker_caller *caller,

@@ -4,6 +4,7 @@
 
 #include "broker/account.h"
 #include "broker/authorizer_state.h"
+#include "lib/security/acl_explain.h"
 
 bool broker_authorizer_schemas_by_subject(const struct core *core)
 {
@@ -26,4 +27,20 @@ bool broker_authorizer_schemas_allows(const struct core *core, const struct brok
     return (!account.data || broker_table_has_shared(core)) &&
            broker_authorizer_subject_allows(core, caller, query.resource, operation, name) &&
            security_acl_allows(broker_authorizer_set(core, account), &query);
+}
+
+const char *broker_authorizer_schemas_refusal(const struct core *core,
+                                              const struct broker_caller *caller,
+                                              struct slice topic)
+{
+    uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX], memory[BROKER_TOPIC_NAME_SIZE_MAX];
+    bool is_refused =
+        broker_authorizer_is_enabled(core) &&
+        broker_authorizer_is_in_account(broker_account_prefix(caller->principal, prefix),
+                                        SECURITY_ACL_TOPIC, &topic, memory) &&
+        slice_equal_text(topic, SECURITY_ACL_SCHEMAS) &&
+        !broker_authorizer_grants(core, caller, SECURITY_ACL_CLUSTER, SECURITY_ACL_ALTER,
+                                  SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME)) &&
+        !broker_authorizer_is_node(core, caller);
+    return is_refused ? SECURITY_ACL_SCHEMAS_REFUSAL : NULL;
 }

@@ -4,11 +4,15 @@
 
 #include "broker/authorizer.h"
 
-/* Whether an authorizer is configured, and its ACLs apply to each subject. Only users with ALTER on
- * the cluster may then produce to the registry's topic. */
+/* Whether an authorizer is configured, and its ACLs apply to each subject. */
 bool broker_authorizer_schemas_by_subject(const struct core *core);
 /* Whether the ACLs of the caller's account allow the operation on "_schemas" or on
  * "_schemas:SUBJECT". name is not a stored name, because a subject may be longer than those. Call
- * only if broker_authorizer_schemas_by_subject(). */
+ * only if an authorizer is configured. */
 bool broker_authorizer_schemas_allows(const struct core *core, const struct broker_caller *caller,
                                       enum security_acl_operation operation, struct slice name);
+/* Returns why the caller may not produce to the topic with this stored name even with WRITE, or
+ * NULL. A record in the registry's topic can also defeat a mask, by giving a schema other names. */
+const char *broker_authorizer_schemas_refusal(const struct core *core,
+                                              const struct broker_caller *caller,
+                                              struct slice topic);

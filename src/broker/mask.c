@@ -135,33 +135,6 @@ const struct broker_mask *broker_mask_any(const struct core *core, struct slice 
     return NULL;
 }
 
-bool broker_mask_may_register(const struct core *core, const struct broker_caller *caller,
-                              struct slice topic)
-{
-    return broker_authorizer_grants(core, caller, SECURITY_ACL_TOPIC, SECURITY_ACL_WRITE, topic);
-}
-
-bool broker_mask_guards(const struct core *core, const struct broker_caller *caller,
-                        struct slice topic)
-{
-    uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX], memory[BROKER_TOPIC_NAME_SIZE_MAX];
-    const struct slice cluster = SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME);
-    const struct broker_mask *mask;
-    bool by_subject = broker_authorizer_schemas_by_subject(core);
-    if (!by_subject && (!index_of(core) || !broker_authorizer_is_enabled(core)))
-        return false;
-    struct slice account = broker_account_prefix(caller->principal, prefix);
-    if (!broker_authorizer_is_in_account(account, SECURITY_ACL_TOPIC, &topic, memory) ||
-        !slice_equal_text(topic, "_schemas") ||
-        broker_authorizer_grants(core, caller, SECURITY_ACL_CLUSTER, SECURITY_ACL_ALTER, cluster) ||
-        broker_authorizer_is_node(core, caller))
-        return false;
-    for (size_t at = 0; (mask = broker_table_next(core, BROKER_TABLE_MASK, &at));)
-        if (slice_equal(mask->account, account))
-            return true;
-    return by_subject;
-}
-
 /* --- decisions -------------------------------------------------------------------------------- */
 
 static bool has_subjects_as_keys(const struct core *core, struct slice name)

@@ -66,12 +66,6 @@ bool broker_mask_covers(const struct broker_mask *mask, struct slice topic);
  * masks with a key rule count. Scans all masks. */
 const struct broker_mask *broker_mask_any(const struct core *core, struct slice topic,
                                           bool with_key_rule);
-/* A mask finds fields by their names in a schema, and a record in the registry's topic could give
- * a schema id other names. While an account has masks, broker_authorizer_allows() therefore lets
- * only users who may change masks write to that topic. The registry checks each change itself, and
- * asks this function whether the ACLs grant WRITE. */
-bool broker_mask_may_register(const struct core *core, const struct broker_caller *caller,
-                              struct slice topic);
 /* Returns the mask with this id, valid for this turn, or NULL. */
 const struct broker_mask *broker_mask_get(const struct core *core, uint64_t id);
 
@@ -104,9 +98,6 @@ void broker_mask_serve(struct broker *broker, struct broker_masker *masker);
 
 /* --- Private to the broker --- */
 
-/* Whether masks or ACLs on schema subjects forbid the caller to write to the topic. */
-bool broker_mask_guards(const struct core *core, const struct broker_caller *caller,
-                        struct slice topic);
 /* Completes a read like broker_call_finish(), after its mask has been applied. */
 void broker_mask_finish(struct core *core, struct broker_read *read, const struct uuid *topic_id,
                         int32_t partition, enum err err);

@@ -373,21 +373,24 @@ enum cli_exit cli_acl_why(struct cli *cli)
     if (security_acl_host_parse(acl->host).kind == SECURITY_ACL_HOST_NETWORK)
         return cli_fail(cli, CLI_USAGE, "check one address at a time",
                         "expected the address of a client, not a network");
-    result =
-        fetch(cli,
-              &(struct kafka_describe_acls_request){.resource_type_filter = (int8_t)acl->resource,
-                                                    .resource_name_filter = acl->name,
-                                                    .pattern_type_filter = MATCH,
-                                                    .operation = ANY,
-                                                    .permission_type = ANY},
-              &rules);
-    if (result)
-        return result;
     struct security_acl_explain why;
-    struct security_acl_query query = {.operation = acl->operation,
+    struct security_acl_query query = {.resource = acl->resource,
+                                       .name = acl->name,
+                                       .operation = acl->operation,
                                        .user = security_acl_user(spec.principal),
                                        .address = security_acl_address(acl->host, address) ? address
                                                                                            : NULL};
+    bool needs_all = security_acl_explain_needs_cluster(&query);
+    result = fetch(cli,
+                   &(struct kafka_describe_acls_request){
+                       .resource_type_filter = (int8_t)(needs_all ? ANY : acl->resource),
+                       .resource_name_filter = needs_all ? SLICE_NULL : acl->name,
+                       .pattern_type_filter = needs_all ? ANY : MATCH,
+                       .operation = ANY,
+                       .permission_type = ANY},
+                   &rules);
+    if (result)
+        return result;
     security_acl_explain(rules.acls, rules.count, &query, &why);
     if (why.is_allowed && may_read_letters(acl))
         result = letters_explain(cli, acl, &why);

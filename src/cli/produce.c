@@ -8,6 +8,7 @@
 #include "cli/client/client.h"
 #include "cli/client/topics.h"
 #include "cli/produce_input.h"
+#include "lib/security/acl_explain.h"
 
 #define TXN_TIMEOUT_MS 60000
 #define QUEUE_KBYTES   "65536"
@@ -374,8 +375,11 @@ static enum cli_exit say_result(struct producing *p)
         if (fatal == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED ||
             p->err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) {
             p->trouble = cli_words(cli, "you are not authorized to write to %s", p->topic);
-            fix = cli_words(cli, "an administrator can grant access: leat acl allow USER write %s",
-                            p->topic);
+            fix = strcmp(p->topic, SECURITY_ACL_SCHEMAS) == 0
+                      ? SECURITY_ACL_SCHEMAS_REFUSAL
+                      : cli_words(cli,
+                                  "an administrator can grant access: leat acl allow USER write %s",
+                                  p->topic);
         } else if (fatal) {
             p->trouble = cli_words(cli, "%s", fatal_text);
         } else if (p->missing_partition >= 0) {

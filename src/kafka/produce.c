@@ -1,5 +1,6 @@
 // Produce: checks what a request may hold, appends each batch, answers when all are durable.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/authorizer_schemas.h"
 #include "lib/wire/kafka_produce.h"
 
 #include <stdlib.h>
@@ -253,6 +254,11 @@ static int16_t records_judge(const struct kafka_request *request, struct slice r
     return KAFKA_NONE;
 }
 
+static struct slice refusal_words(const struct kafka_request *request, struct slice topic)
+{
+    return slice_text(broker_authorizer_schemas_refusal(request->core, &request->caller, topic));
+}
+
 static int16_t request_judge(const struct kafka_produce_request *asked, const char **words)
 {
     if (asked->acks < -1 || asked->acks > 1) {
@@ -434,7 +440,8 @@ void kafka_produce_handle(struct kafka_request *request)
             part_init(part);
             part->out = &state->response.responses[i].partition_responses[j];
             if (refused)
-                part_fail(request, part->out, refused, SLICE_NULL);
+                part_fail(request, part->out, refused,
+                          refusal_words(request, topic ? topic->name : asked->name));
             else
                 part_start(request, topic, &asked->partition_data[j], part);
         }

@@ -317,8 +317,6 @@ enum err server_schemas_http_listen(struct server_schemas_http *registry, struct
         admin_add(other, &registry->set);
     if (registry->schemas)
         schemas_load(registry->schemas);
-    if (registry->schemas && (other || registry->admin))
-        server_schemas_rights_warn(reactor_core(registry->reactor, 0), settings);
     if (!registry->admin)
         return ERR_OK;
     struct os *os = core_os(reactor_core(registry->reactor, 0));

@@ -3,7 +3,6 @@
 #include "server/schemas_rights.h"
 
 #include "broker/authorizer_schemas.h"
-#include "broker/mask.h"
 #include "broker/tenant.h"
 #include "schema/schemas/schemas.h"
 
@@ -34,14 +33,17 @@ static enum err deny(struct schemas_request *request, enum schemas_change change
     return ERR_ACCESS;
 }
 
-static enum err subject_check(const struct core *core, const struct broker_caller *caller,
-                              struct schemas_request *request, struct arena *arena)
+static enum err change_check(const struct core *core, const struct broker_caller *caller,
+                             struct schemas_request *request, struct arena *arena)
 {
     struct slice subject;
     struct text name = {0};
     enum schemas_change change = schemas_routes_change(request, arena, &subject);
     text_add_text(&name, SCHEMAS_TOPIC);
-    if (change != SCHEMAS_CHANGE_GLOBAL) {
+    if (!broker_authorizer_schemas_by_subject(core)) {
+        /* ALTER_CONFIGS on the topic would let a user who sets a compatibility level empty it. */
+        change = change == SCHEMAS_CHANGE_DELETE ? change : SCHEMAS_CHANGE_REGISTER;
+    } else if (change != SCHEMAS_CHANGE_GLOBAL) {
         text_add_text(&name, ":");
         text_add(&name, subject);
     }
@@ -60,23 +62,13 @@ enum err server_schemas_rights_check(const struct core *core, const struct broke
                                      struct schemas_request *request, struct arena *arena)
 {
     bool is_change = schemas_routes_is_change(request);
-    if (is_change && broker_authorizer_schemas_by_subject(core))
-        return subject_check(core, caller, request, arena);
+    if (is_change && broker_authorizer_is_enabled(core))
+        return change_check(core, caller, request, arena);
     struct slice topic =
         broker_tenant_topic(caller->principal, SLICE_LITERAL(SCHEMAS_TOPIC), arena);
-    bool is_allowed =
-        topic.data && (is_change ? broker_mask_may_register(core, caller, topic)
-                                 : broker_authorizer_allows(core, caller, SECURITY_ACL_TOPIC,
-                                                            SECURITY_ACL_READ, topic));
-    return is_allowed ? ERR_OK : ERR_ACCESS;
-}
-
-void server_schemas_rights_warn(struct core *core, const struct server_settings *settings)
-{
-    if (settings->authorizer &&
-        !server_diagnostics_origin_of(&settings->report, "leat.schemas.acls"))
-        log_warn(core_logger(core), "schemas",
-                 "a user with WRITE on the topic _schemas can delete every schema; set "
-                 "leat.schemas.acls to subjects for rights on each subject, or to topic to keep "
-                 "this rule");
+    return topic.data && broker_authorizer_allows(
+                             core, caller, SECURITY_ACL_TOPIC,
+                             is_change ? SECURITY_ACL_WRITE : SECURITY_ACL_READ, topic)
+               ? ERR_OK
+               : ERR_ACCESS;
 }

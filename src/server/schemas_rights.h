@@ -4,7 +4,6 @@
 
 #include "broker/authorizer.h"
 #include "schema/schemas/routes.h"
-#include "server/settings/settings.h"
 
 /* Checks the caller's ACLs, and sets request->refuses_imports. If the missing right is not one on
  * reading or writing the topic, request->denied names it, in the arena. Errors: ERR_ACCESS,
@@ -13,5 +12,3 @@ NODISCARD enum err server_schemas_rights_check(const struct core *core,
                                                const struct broker_caller *caller,
                                                struct schemas_request *request,
                                                struct arena *arena);
-/* Logs a warning if ACLs are on and the configuration does not set leat.schemas.acls. */
-void server_schemas_rights_warn(struct core *core, const struct server_settings *settings);

@@ -1,4 +1,4 @@
-"""With leat.schemas.acls: subjects, every way to change a schema needs a right on its subject."""
+"""Every way to change a schema needs its own right, on the topic or on the schema's subject."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import unittest
@@ -11,16 +11,10 @@ from lib import guarded
 
 INT, LONG = {"schema": '"int"'}, {"schema": '"long"'}
 NONE = {"compatibility": "NONE"}
-WARNING = "can delete every schema"
 TOPIC_DENIED = 29
 
 
 class Case(guarded.Case):
-
-    @classmethod
-    def setUpClass(cls):
-        super().setUpClass()
-        cls.first_lines = "".join(cls.server.lines)
 
     def allow(self, operations, *resources):
         self.leat("acl", "allow", self.user, operations, *resources)
@@ -142,7 +136,8 @@ class GlobalTest(Case):
             return self.kafka().list_offset("_schemas", 0, -1)
         before = end()
         self.assertEqual(self.kafka().produce("_schemas", 0, record)[0], TOPIC_DENIED)
-        self.assertEqual(self.http("POST", "/api/v1/publish?topic=_schemas&key=k", 1)[0], 403)
+        status, text = self.http("POST", "/api/v1/publish?topic=_schemas&key=k", 1)
+        self.assertEqual((status, "needs ALTER on the cluster" in text), (403, True))
         self.assertIn("40301", self.http("POST", "/v3/clusters/x/topics/_schemas/records",
                                          {"key": {"type": "STRING", "data": "k"}})[1])
         self.assertIn("may not write", self.http("POST", "/api/v1/sql", {
@@ -151,8 +146,16 @@ class GlobalTest(Case):
             client = self.nats()
             client.send(b"PUB kafka._schemas 1\r\nx\r\n")
             self.assertIn(b"Permissions Violation", client.flush())
+        self.assertIn("needs ALTER on the cluster",
+                      self.leat("produce", "_schemas", "x", user=self.user, code=command.DENIED))
         self.assertEqual(end(), before)
-        self.allow("alter", "cluster:")
+        for is_allowed in False, True:
+            done = self.run_leat("acl", "why", self.user, "write", "_schemas")
+            shown = json.loads(self.http("GET", f"/api/v1/acls/why?user={self.user}&kind=topic&"
+                                         "operation=write&name=_schemas", user=self.admin)[1])
+            self.assertEqual((done.code == 0, shown["allowed"]), (is_allowed, is_allowed))
+            self.assertEqual("ALTER on the cluster" in done.out, not is_allowed)
+            self.allow("alter", "cluster:")
         self.assertEqual(self.kafka().produce("_schemas", 0, record)[0], 0)
 
     def test_the_rights_survive_a_kill(self):
@@ -164,9 +167,6 @@ class GlobalTest(Case):
         case.eventually_equal(lambda: self.http("GET", f"/subjects/{own}/versions"), (200, "[1]"),
                               guarded.TIMEOUT_S)
         self.assert_done("DELETE", f"/subjects/{own}")
-
-    def test_there_is_no_warning(self):
-        self.assertNotIn(WARNING, self.first_lines)
 
 
 class AccountTest(GlobalTest):
@@ -180,15 +180,22 @@ class AccountTest(GlobalTest):
 
 class DefaultTest(Case):
 
-    def test_write_on_the_topic_allows_every_change(self):
+    test_producing = GlobalTest.test_producing_to_the_topic_needs_alter_on_the_cluster
+
+    def test_write_on_the_topic_destroys_nothing(self):
         name = self.subject()
         self.allow("all", "--prefix", "_schemas:")
-        self.assert_denied("Write on the topic _schemas", "DELETE", f"/subjects/{name}")
-        self.leat("acl", "delete", self.user, "--yes")
         self.allow("write", "_schemas")
-        self.assert_done("DELETE", f"/subjects/{name}")
-        self.assert_done("PUT", f"/mode/{name}", {"mode": "IMPORT"})
-        self.assertIn(WARNING, self.first_lines)
+        self.assert_done("PUT", f"/config/{name}", NONE)
+        self.assert_done("POST", f"/subjects/{name}/versions", {"schema": '"string"'})
+        self.assert_denied("AlterConfigs on the topic _schemas", "PUT", f"/mode/{name}",
+                           {"mode": "IMPORT"})
+        deletions = [f"/subjects/{name}{rest}" for rest in ("/versions/1", "", "?permanent=true")]
+        for path in deletions:
+            self.assert_denied("Delete on the topic _schemas", "DELETE", path)
+        self.allow("delete", "_schemas")
+        for path in deletions:
+            self.assert_done("DELETE", path)
 
 
 if __name__ == "__main__":

@@ -40,7 +40,8 @@ class InputsTest(masks.MaskCase):
         head = b"\0" + used.to_bytes(4, "big")
         self.produce(head + batch.varint(len(masks.MARKER)) + masks.MARKER.encode())
         self.mask(rules=["pay.card=const:x"])
-        self.acl("ana", "_schemas", rights.WRITE)
+        for operation in rights.WRITE, rights.DELETE, rights.ALTER_CONFIGS:
+            self.acl("ana", "_schemas", operation)
         freed = self.register("ana", other, "note")["id"]
         for subject, outcome in ((own, NOT_PERMITTED), (inner, NOT_PERMITTED), (other, [1])):
             self.assertEqual(self.registry("ana", "DELETE", f"/subjects/{subject}"), [1])

@@ -60,29 +60,24 @@ static const char *build_query(struct params *params)
                                                                : "The host is not an IP address.";
 }
 
-/* Returns true if the ACL matches the resource by literal name, by prefix or by wildcard. */
-static bool matches_resource(const struct security_acl *acl, const struct security_acl_query *query)
+static bool takes_part(const struct security_acl *acl, const struct security_acl_query *query)
 {
-    if (acl->resource != query->resource)
-        return false;
-    if (acl->pattern == SECURITY_ACL_LITERAL)
-        return slice_equal(acl->name, query->name) || slice_equal_text(acl->name, "*");
-    return acl->name.size <= query->name.size &&
-           memcmp(acl->name.data, query->name.data, acl->name.size) == 0;
+    return security_acl_explain_covers(acl, query) ||
+           (acl->resource == SECURITY_ACL_CLUSTER && security_acl_explain_needs_cluster(query));
 }
 
-/* Returns the ACLs that apply to the resource, or NULL if out of memory. */
+/* Returns the ACLs that take part in the decision, or NULL if out of memory. */
 static struct security_acl *collect(const struct core *core, struct slice account,
                                     const struct security_acl_query *query, size_t *out_count)
 {
     const struct security_acl *acl;
     size_t position = 0, count = 0;
     while ((acl = broker_authorizer_next_of(core, account, &position)))
-        count += matches_resource(acl, query);
+        count += takes_part(acl, query);
     struct security_acl *acls = reallocarray(NULL, count + 1, sizeof(*acls));
     position = *out_count = 0;
     while (acls && (acl = broker_authorizer_next_of(core, account, &position)))
-        if (matches_resource(acl, query))
+        if (takes_part(acl, query))
             acls[(*out_count)++] = *acl;
     return acls;
 }

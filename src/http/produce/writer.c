@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/authorizer_schemas.h"
 #include "broker/binding.h"
 #include "broker/cluster.h"
 #include "broker/settings.h"
@@ -104,8 +105,11 @@ bool produce_writer_open(struct produce_writer *writer, struct slice name)
     struct broker_caller caller;
     broker_authorizer_caller(admin_principal(writer->call), peer ? peer : &nowhere, &caller);
     struct slice stored = broker_tenant_topic(caller.principal, name, &writer->arena);
-    if (!broker_authorizer_allows(core, &caller, SECURITY_ACL_TOPIC, SECURITY_ACL_WRITE, stored))
-        return produce_writer_refuse(writer, 403, "You are not authorized to write to this topic.");
+    if (!broker_authorizer_allows(core, &caller, SECURITY_ACL_TOPIC, SECURITY_ACL_WRITE, stored)) {
+        const char *reason = broker_authorizer_schemas_refusal(core, &caller, stored);
+        return produce_writer_refuse(
+            writer, 403, reason ? reason : "You are not authorized to write to this topic.");
+    }
     const struct broker_topic *topic =
         stored.data ? broker_topic_find(core, BROKER_SCOPE_BOTH, stored) : NULL;
     if (!topic && !broker_cluster_is_known(core))

@@ -2,22 +2,81 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/security/acl_explain.h"
 
-void security_acl_explain(struct security_acl *acls, size_t count,
-                          const struct security_acl_query *query, struct security_acl_explain *out)
+#include "lib/base/slice_prefix.h"
+
+static bool is_for_subject(const struct security_acl_query *query)
+{
+    return query->resource == SECURITY_ACL_TOPIC &&
+           slice_has_prefix_text(query->name, SECURITY_ACL_SUBJECTS);
+}
+
+bool security_acl_explain_covers(const struct security_acl *acl,
+                                 const struct security_acl_query *query)
+{
+    if (acl->resource != query->resource ||
+        (is_for_subject(query) && !slice_has_prefix_text(acl->name, SECURITY_ACL_SUBJECTS)))
+        return false;
+    return acl->pattern == SECURITY_ACL_PREFIXED
+               ? slice_has_prefix(query->name, acl->name)
+               : slice_equal(acl->name, query->name) || slice_equal_text(acl->name, "*");
+}
+
+bool security_acl_explain_needs_cluster(const struct security_acl_query *query)
+{
+    return query->resource == SECURITY_ACL_TOPIC && query->operation == SECURITY_ACL_WRITE &&
+           slice_equal_text(query->name, SECURITY_ACL_SCHEMAS);
+}
+
+static void swap(struct security_acl *a, struct security_acl *b)
+{
+    const struct security_acl kept = *a;
+    *a = *b;
+    *b = kept;
+}
+
+static void resource_explain(struct security_acl *acls, size_t count,
+                             const struct security_acl_query *query,
+                             struct security_acl_explain *out)
 {
     size_t denying = 0, matching = 0;
-    for (size_t i = 0; i < count; i++)
+    bool is_covered = false;
+    for (size_t i = 0; i < count; i++) {
+        if (!security_acl_explain_covers(&acls[i], query))
+            continue;
+        is_covered = true;
         if (security_acl_matches(&acls[i], query))
-            acls[matching++] = acls[i];
+            swap(&acls[matching++], &acls[i]);
+    }
     for (size_t i = 0; i < matching; i++)
         if (acls[i].permission == SECURITY_ACL_DENY)
-            acls[denying++] = acls[i];
+            swap(&acls[denying++], &acls[i]);
     out->is_allowed = denying == 0 && matching > 0;
     out->count = denying ? denying : matching;
     out->message = out->is_allowed  ? "an ACL allows it"
                    : out->count > 0 ? "an ACL denies it"
-                   : count > 0
+                   : is_for_subject(query)
+                       ? "no ACL allows it: only users with ALTER on the cluster have access"
+                   : is_covered
                        ? "no ACL allows it: only super users have access"
                        : "there is no ACL for it: only super users have access, or all users "
                          "with allow.everyone.if.no.acl.found";
+}
+
+void security_acl_explain(struct security_acl *acls, size_t count,
+                          const struct security_acl_query *query, struct security_acl_explain *out)
+{
+    struct security_acl_query of_cluster = *query;
+    struct security_acl_explain cluster;
+    resource_explain(acls, count, query, out);
+    if (!out->is_allowed || !security_acl_explain_needs_cluster(query))
+        return;
+    of_cluster.resource = SECURITY_ACL_CLUSTER;
+    of_cluster.operation = SECURITY_ACL_ALTER;
+    of_cluster.name = SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME);
+    resource_explain(acls + out->count, count - out->count, &of_cluster, &cluster);
+    out->count += cluster.count;
+    out->is_allowed = cluster.is_allowed;
+    if (!cluster.is_allowed)
+        out->message = "an ACL allows WRITE, but producing to Leat's schema registry also needs "
+                       "ALTER on the cluster";
 }
