@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "broker/authorizer_accounts.h"
 #include "broker/binding.h"
 #include "broker/ignored_config.h"
 #include "broker/leader_state.h"
@@ -44,6 +45,7 @@ struct opening {
     enum err err;
     bool only_settings; /* first pass: topics need them */
     bool has_cluster_id;
+    bool has_closed_accounts;
 };
 
 static void open_complain(struct opening *opening, enum err err, const char *what)
@@ -81,6 +83,8 @@ static void open_first_pass(struct opening *opening, struct slice key, struct sl
         if (broker_facts_number_decode(value, &owner->producer_end) || owner->producer_end < 0)
             open_complain(opening, ERR_CORRUPT, "producer ids");
         owner->producer_next = owner->producer_end;
+    } else if (slice_equal_text(key, BROKER_AUTHORIZER_ACCOUNTS_FACT)) {
+        opening->has_closed_accounts = true;
     } else if (slice_equal_text(key, FACT_CLUSTER_KEY)) {
         struct uuid id;
         if (value.size != 1 + sizeof(id.bytes) || value.data[0] != 1) {
@@ -367,6 +371,10 @@ enum err broker_open(const struct broker_options *options, struct broker **out, 
     if (!err)
         err = open_facts(broker, settings, &opening);
     broker_settings_version_unref(settings);
+    /* A new, imported or rebuilt catalogue has no cluster id, and must not get any grants. */
+    atomic_init(&broker->has_open_accounts, !opening.has_closed_accounts);
+    if (!err && !opening.has_closed_accounts && !opening.has_cluster_id)
+        broker_authorizer_accounts_close(broker);
     if (!err && !opening.has_cluster_id)
         err = open_cluster_id(broker, options->cluster_id);
     if (!err)
@@ -422,6 +430,7 @@ void broker_close(struct broker *broker)
     }
     broker_owner_close(broker);
     free(broker->cores);
+    text_deinit(&broker->open_accounts);
     free(broker->refusals);
     free(broker->data_dir);
     free((void *)(uintptr_t)broker->view_prefix.data);

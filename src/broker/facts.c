@@ -3,6 +3,7 @@
 //
 // Numbers are big-endian. Every value begins with a version byte, 1. The catalogue has checksums.
 //   key "cluster-id"        id 16 bytes
+//   key "accounts-closed"   nothing more: see authorizer_accounts.h
 //   key "producer-ids"      i64: ids below were promised to producers
 //   key "settings-cluster"  settings          key "settings-node"  settings
 //   key "topic/" id (16)    flags u8 (1: internal), partition count u32, created i64 (ms),

@@ -4,6 +4,8 @@
 
 #include <arpa/inet.h>
 
+#include "broker/account.h"
+#include "broker/authorizer_accounts.h"
 #include "broker/mask.h"
 
 void broker_run_as_write(const struct broker_run_as *run_as, struct text *out)
@@ -60,7 +62,7 @@ bool broker_run_as_is_restricted(const struct core *core, struct slice run_as, s
     const struct security_principal user = {.login = SECURITY_LOGIN_PASSWORD, .account = account};
     return run_as.data && broker_authorizer_is_enabled(core) &&
            (slice_equal_text(account, SECURITY_ACCOUNT_GLOBAL) ||
-            broker_authorizer_has_acls(core, &user));
+            broker_authorizer_accounts_restricts(core, &user));
 }
 
 uint64_t broker_run_as_mask(const struct core *core, struct slice run_as, struct slice account,
@@ -84,12 +86,12 @@ bool broker_run_as_may_receive(const struct core *core, struct slice run_as, str
             broker_mask_may_receive(core, &caller, topic_id, 0) != ERR_ACCESS);
 }
 
-bool broker_run_as_authorize(const struct core *core, struct slice run_as, struct slice account,
-                             enum security_acl_operation operation, struct slice topic)
+bool broker_run_as_allows(const struct core *core, struct slice run_as, struct slice account,
+                          enum security_acl_operation operation, struct slice topic)
 {
     struct security_principal principal;
     struct broker_caller caller;
-    if (!run_as.data || !broker_authorizer_is_enabled(core))
+    if (!broker_run_as_is_restricted(core, run_as, account))
         return true;
     if (!caller_fill(run_as, account, &principal, &caller))
         return false;
@@ -99,11 +101,23 @@ bool broker_run_as_authorize(const struct core *core, struct slice run_as, struc
     return broker_authorizer_allows(core, &caller, SECURITY_ACL_TOPIC, operation, topic);
 }
 
-bool broker_run_as_allows(const struct core *core, struct slice run_as, struct slice account,
-                          enum security_acl_operation operation, struct slice topic)
+bool broker_run_as_allows_group(const struct core *core, struct slice run_as, struct slice account,
+                                enum security_acl_operation operation, struct slice group)
 {
-    return !broker_run_as_is_restricted(core, run_as, account) ||
-           broker_run_as_authorize(core, run_as, account, operation, topic);
+    uint8_t stored[BROKER_ACCOUNT_PREFIX_SIZE_MAX + SECURITY_ACL_NAME_SIZE_MAX];
+    struct security_principal principal;
+    struct broker_caller caller;
+    if (!broker_run_as_is_restricted(core, run_as, account))
+        return true;
+    if (!caller_fill(run_as, account, &principal, &caller) ||
+        group.size > SECURITY_ACL_NAME_SIZE_MAX)
+        return false;
+    struct slice prefix = broker_account_prefix(&principal, stored);
+    if (prefix.data && prefix.data != stored)
+        return false; /* the account's name is too long for ACLs */
+    (void)slice_put(stored + prefix.size, group);
+    return broker_authorizer_allows(core, &caller, SECURITY_ACL_GROUP, operation,
+                                    slice_make(stored, prefix.size + group.size));
 }
 
 bool broker_run_as_may_read(const struct core *core, struct slice run_as, struct slice account,

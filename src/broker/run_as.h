@@ -21,7 +21,7 @@ void broker_run_as_format(const struct broker_caller *caller, struct slice subje
 void broker_run_as_write(const struct broker_run_as *run_as, struct text *out);
 /* Parses a run-as string. Returns false if it is malformed. */
 NODISCARD bool broker_run_as_parse(struct slice text, struct broker_run_as *out);
-/* Whether ACLs apply to the user. An account other than $G is restricted only once it has ACLs. */
+/* Whether ACLs apply to the user. */
 bool broker_run_as_is_restricted(const struct core *core, struct slice run_as,
                                  struct slice account);
 /* Whether the account's user may still read the topic with this stored name. A null run-as string
@@ -42,7 +42,6 @@ bool broker_run_as_may_write(const struct core *core, struct slice run_as, struc
  * cluster. */
 bool broker_run_as_allows(const struct core *core, struct slice run_as, struct slice account,
                           enum security_acl_operation operation, struct slice topic);
-/* Like broker_run_as_allows(), but also consults the authorizer in an account that has no ACLs, as
- * it does for Kafka clients. */
-bool broker_run_as_authorize(const struct core *core, struct slice run_as, struct slice account,
-                             enum security_acl_operation operation, struct slice topic);
+/* Like broker_run_as_allows(), for the group with this name in the account. */
+bool broker_run_as_allows_group(const struct core *core, struct slice run_as, struct slice account,
+                                enum security_acl_operation operation, struct slice group);

@@ -3,6 +3,7 @@
 #include "broker/staleness.h"
 
 #include "broker/asker.h"
+#include "broker/authorizer_accounts.h"
 #include "broker/cluster.h"
 #include "broker/state.h"
 #include "cluster/admin.h"
@@ -55,7 +56,7 @@ bool broker_staleness_refuses(const struct core *core, const struct security_pri
         !(is_tenant && has_passed(core, &broker->registry_until_ns)))
         return false;
     return !broker_asker_is_super(core, principal->name) &&
-           (!is_tenant || broker_authorizer_has_acls(core, principal));
+           (!is_tenant || broker_authorizer_accounts_restricts(core, principal));
 }
 
 bool broker_staleness_is_reloading(const struct core *core)

@@ -452,6 +452,8 @@ struct broker {
     struct broker_table *adopted[BROKER_TABLE_COUNT][BROKER_TABLE_SOURCES]; /* on core 0 */
     broker_table_share_fn table_share; /* NULL without the registry's module */
     _Atomic bool has_shared_tables;
+    _Atomic bool has_open_accounts;     /* authorizer_accounts.c */
+    struct text open_accounts;          /* core 0 */
     _Atomic bool has_other_brokers;     /* a registered broker does not know accounts */
     const char *bucket_feature;         /* NULL without a bucket */
     _Atomic uint64_t tier_standing;     /* tier.c */

@@ -25,6 +25,7 @@ from lib import bucket
 from lib import case
 from lib import controllers
 from lib import leatd
+from lib import rights
 from lib import tiered
 from nats import replies
 from upgrade import interface
@@ -143,6 +144,35 @@ super.users=User:ANONYMOUS;User:boss"""
                 self.use_stream(client, f"{leader} through {node}".encode())
                 for listener in listeners:
                     self.assertEqual(replies.heard(listener, speaker), [])
+
+
+class OpenAccountTest(placed.Case):
+    """The account SHOP has no ACLs under the release."""
+
+    def may_read(self, node):
+        client = self.client(node, "ana")
+        client.publish("$JS.API.STREAM.MSG.GET.S")
+        return b"Permissions Violation" not in client.flush()
+
+    def test_the_first_upgraded_node_stores_its_rights_once(self):
+        with previous_program():
+            self.start(config=MixedRepliesTest.CONFIG, settings=MixedRepliesTest.SETTINGS)
+        self.client(1, "ana").must("STREAM.CREATE.S",
+                                   {"name": "S", "subjects": ["in.>"], "num_replicas": 3})
+        self.cluster.restart(1)
+        self.cluster.wait_in_sync()
+        console = browser.Client(self.cluster[1].http_port, "boss", "boss")
+        every = rights.any_acl(None)
+        trio.until(lambda: any("had no ACLs" in line for line in self.cluster[1].lines))
+        for node in self.cluster.nodes:
+            self.assertEqual(self.client(node, "ana").store("in.a", b"x"), node)
+        self.client(1, "ana").must("STREAM.CREATE.T", {"name": "T", "subjects": ["other.>"]})
+        console.kafka("alter", "DeleteAcls", filters=[every])
+        for node in 2, 3:
+            self.cluster.restart(node)
+            self.cluster.wait_in_sync()
+        self.cluster.barrier()
+        self.assertEqual([self.may_read(node) for node in self.cluster.nodes], 3 * [False])
 
 
 class MixedMasksTest(mask_races.ClusterTest):

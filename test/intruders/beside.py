@@ -105,8 +105,8 @@ def require_exception(command, folder):
 
 
 def give_acl(account, port, admin, password):
-    """ACLs apply to the NATS clients of a named account only once it has one. This one is about a
-    topic that does not exist. admin is a super user of the account, and logs in with PLAIN."""
+    """Waits until the account can have ACLs, by creating one about a topic that does not exist.
+    admin is a super user of the account, and logs in with PLAIN."""
     api, raw = (importlib.import_module(f"lib.{name}") for name in ("api", "raw"))
 
     def create():
@@ -179,7 +179,7 @@ class Intruders:
 
     def enter(self, account, *admin):
         """Adds an intruder in a named account, also for later starts. admin has the Kafka port,
-        the user and the password for give_acl(); without it, the account must have an ACL."""
+        the user and the password for give_acl()."""
         if self.test and account not in self.accounts and not is_listed(SHARED, self.test):
             if admin:
                 give_acl(account, *admin)

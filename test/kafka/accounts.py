@@ -447,7 +447,7 @@ class AccountAclsTest(case.ServerCase):
         return b"Permissions Violation" not in client.flush()
 
     def test_acls(self):
-        self.assertTrue(self.may_ask("carl", "other"))  # there are no ACLs yet
+        self.assertFalse(self.may_ask("carl", "other"))  # there are no ACLs yet
         for user in "ann", "bob", "root":
             answer = self.login(user).ask("CreateTopics", topics=[
                 {"name": "my.orders", "num_partitions": 1, "replication_factor": 1}])
@@ -484,7 +484,7 @@ class AccountAclsTest(case.ServerCase):
         ann.ask("DeleteAcls", filters=[rights.any_acl(None)])
         path = "publish/nats?subject=kept.b"
         has_console = post(self.http_port, "ann", path, "x")[0] != 405  # not in every build
-        for operation, codes in ((None, {"ann": None, "carl": None}),
+        for operation, codes in ((None, {"ann": None, "carl": 10077}),
                                  (rights.READ, {"ann": None, "carl": 10077}),
                                  (rights.WRITE, {"ann": None, "carl": None})):
             if operation:
@@ -492,7 +492,7 @@ class AccountAclsTest(case.ServerCase):
             for user, code in codes.items():
                 answer = clients[user].request("kept.a", b"x", [("A", "b")]).json()
                 self.assertEqual(answer.get("error", {}).get("err_code"), code, (operation, user))
-                status = 403 if operation and user == "carl" else 200
+                status = 403 if code else 200
                 if has_console:
                     self.assertEqual(post(self.http_port, user, path, "x")[0], status,
                                      (operation, user))

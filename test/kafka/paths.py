@@ -20,8 +20,9 @@ from lib import rights
 
 TIMEOUT_S = 60 * case.SLOWER
 SOURCES = api.ROOT / "src"
-# eve is in $G with the secret resources and has no ACL; ann is in another account.
-USERS = {"admin": "a", "eve": "e", "ann": "n"}
+# eve is in $G with the secret resources and has no ACL; ann is in another account, whose
+# super user is boss.
+USERS = {"admin": "a", "eve": "e", "ann": "n", "boss": "b"}
 OPEN = {"/", "/healthz"}  # monitoring pages that reveal nothing about users
 # Console routes, with parameters that name existing resources. None of them is public.
 CONSOLE = {
@@ -65,7 +66,8 @@ class PathsTest(case.ServerCase):
         monitoring {{ login: true }}
         jetstream: enabled
         authorization {{ users: [ {{ user: admin, password: a }}, {{ user: eve, password: e }} ] }}
-        accounts {{ SHOP {{ jetstream: enabled, users: [ {{ user: ann, password: n }} ] }}
+        accounts {{ SHOP {{ jetstream: enabled, users: [ {{ user: ann, password: n }},
+                                                          {{ user: boss, password: b }} ] }}
                     SYS {{ users: [ {{ user: root, password: r }} ] }} }}
         system_account: SYS
         kafka {{
@@ -73,7 +75,7 @@ class PathsTest(case.ServerCase):
             sasl.enabled.mechanisms: PLAIN
             users {{ kate: k }}
             authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-            super.users: "User:admin;User:kate"
+            super.users: "User:admin;User:kate;User:boss"
         }}"""
         cls.serve(listens=False)
         cls.make_secrets()
@@ -214,7 +216,7 @@ class PathsTest(case.ServerCase):
         for name in names:
             route = "alter" if re.search("CREATE|UPDATE|PURGE|DELETE", name) else "describe"
             self.refuses("eve", "POST", f"/api/v1/jetstream/{route}?api={name}secret")
-            self.refuses("ann", "POST", f"/api/v1/jetstream/{route}?api={name}secret",
+            self.refuses("boss", "POST", f"/api/v1/jetstream/{route}?api={name}secret",
                          statuses=(400,))
         for user in ("eve", "ann"):
             self.refuses(user, "POST", "/api/v1/jetstream/describe?api=STREAM.LIST",
@@ -312,22 +314,22 @@ class PathsTest(case.ServerCase):
 
     def test_subjects_of_the_server(self):
         """A client outside the system account learns nothing about other accounts."""
-        ann = jetstream.Client(self.nats_port, user="ann", **{"pass": "n"})
-        self.addCleanup(ann.close)
+        boss = jetstream.Client(self.nats_port, user="boss", **{"pass": "b"})
+        self.addCleanup(boss.close)
         pages = found("ops/monitor/system.c", r'\{"(\w*)", "[^"]*", KIND_\w+\}')
         places = ("SERVER.PING", f"SERVER.{self.admin.info['server_id']}", "ACCOUNT.$G",
                   "ACCOUNT.SYS", "ACCOUNT.PING")
         for place in places:
             for page in pages:
-                ann.ask(f"$SYS.REQ.{place}{page and '.'}{page}", b"{}")
-        ann.ask("$SYS.REQ.SERVER.PING.CONNZ", b'{"account": "$G"}')
-        ann.ask("$SYS.REQ.ACCOUNT.PING.CONNZ", b'{"account": "$G", "acc": "$G", "auth": true}')
+                boss.ask(f"$SYS.REQ.{place}{page and '.'}{page}", b"{}")
+        boss.ask("$SYS.REQ.SERVER.PING.CONNZ", b'{"account": "$G"}')
+        boss.ask("$SYS.REQ.ACCOUNT.PING.CONNZ", b'{"account": "$G", "acc": "$G", "auth": true}')
         names = found("jetstream/api.def", r'^JETSTREAM_API\("([^"]+)"')
         for name in names:
             subject = name + ("secret.secret-reader" if name.endswith(".") else "")
-            ann.ask(f"$JS.API.{subject}", b"{}")
-            ann.ask(f"$JS.API.{subject.removesuffix('.secret-reader')}", b'{"seq": 1}')
-        heard = ann.settle() + ann.settle()  # other cores reply after the first PONG
+            boss.ask(f"$JS.API.{subject}", b"{}")
+            boss.ask(f"$JS.API.{subject.removesuffix('.secret-reader')}", b'{"seq": 1}')
+        heard = boss.settle() + boss.settle()  # other cores reply after the first PONG
         self.assertTrue(heard)
         for message in heard:
             text = message.data.decode(errors="replace")

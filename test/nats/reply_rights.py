@@ -20,7 +20,7 @@ numbers = itertools.count(1)
 
 
 class ReplyRightsTest(case.ServerCase):
-    """The account SHOP has no ACLs. One core keeps messages in the order of requests."""
+    """desk and owner are super users. One core keeps messages in the order of requests."""
 
     @classmethod
     def setUpClass(cls):
@@ -46,7 +46,7 @@ class ReplyRightsTest(case.ServerCase):
             sasl.enabled.mechanisms: PLAIN
             users {{ admin: p }}
             authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-            super.users: "User:admin;User:boss"
+            super.users: "User:admin;User:boss;User:desk;User:owner"
         }}"""
         cls.serve(listens=False)
         cls.server.intruders.enter("BANK", cls.port, "boss", "p")
@@ -88,6 +88,7 @@ class ReplyRightsTest(case.ServerCase):
 
     def test_answer_of_an_imported_service_is_no_request(self):
         owner, guest, desk = self.dial("owner"), self.dial("guest"), self.dial("desk")
+        self.grant("owner", "guest", "*", rights.READ, rights.DELETE)
         name, sid = self.stream(owner), desk.subscribe("help")
         desk.settle()
         guest.publish("help", reply=f"$JS.API.STREAM.DELETE.{name}")
@@ -97,6 +98,7 @@ class ReplyRightsTest(case.ServerCase):
 
     def test_answer_of_jetstream_is_no_request_in_another_account(self):
         guest = self.dial("guest")
+        self.grant("owner", "guest", "*", rights.READ, rights.DELETE)
         for asked, prefix, victim in (("desk", "D", "owner"), ("owner", "$JS", "desk")):
             with self.subTest(asked=asked):
                 client = self.dial(victim)

@@ -195,7 +195,7 @@ class ServerTest(Steps, case.ServerCase):
             sasl.enabled.mechanisms: "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"
             nats_users: true
             authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-            super.users: "User:admin"
+            super.users: "User:admin;User:ann"
             delegation.token.secret.key: throwaway
             leat.audit.log: true
         }}"""

@@ -7,6 +7,7 @@ import unittest
 from lib import batch
 from lib import command
 from lib import leatd
+from lib import rights
 from lib import transactional
 from seams import capabilities
 from seams import contexts
@@ -194,11 +195,15 @@ class AuthorizerTest(contexts.ContextCase):
             "{ user: ann,", "{ user: boss, password: boss }, { user: ann,")
         return server.start()
 
-    def test_adoption_needs_rights_in_an_account_without_acls(self):
+    def test_adoption_in_an_account_needs_more_than_create(self):
         server = self.start("User:boss")
         with server.site("boss") as boss, server.site("ann") as ann:
             boss.create("secret")
             boss.produce("secret", (b"key", b"value"))
+            boss.kafka.ask("CreateAcls", creations=[
+                {"resource_type": rights.TOPIC, "resource_name": "*", "principal": "User:ann",
+                 "host": "*", "operation": rights.CREATE, "permission_type": 3}])
+            leatd.settle()
             answer = ann.nats.api("STREAM.CREATE.secret",
                                   {"name": "secret", "num_replicas": leatd.BROKER_COUNT})
             self.assertIn("may not adopt", answer["error"]["description"])

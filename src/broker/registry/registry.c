@@ -348,7 +348,7 @@ static enum err module_open(struct core *core)
     broker_cluster_listen(core, &registry->topics);
     broker_of(core)->registry = registry;
     tick_in(registry, 0);
-    return ERR_OK;
+    return broker_registry_grants_init(registry);
 }
 
 static void module_drain(struct core *core)
@@ -373,6 +373,7 @@ static void module_close(struct core *core)
     broker_registry_catalogue_deinit(registry);
     broker_registry_replicas_deinit(registry);
     broker_registry_subjects_deinit(registry);
+    broker_registry_grants_deinit(registry);
     while (registry->entries.root)
         stored_free(registry, stored_of(registry->entries.root));
     while (list_pop_front(&registry->listeners))

@@ -73,6 +73,8 @@ struct broker_registry {
     enum err tables_err;                      /* as last logged */
     int64_t adopted_ends[BROKER_TABLE_COUNT]; /* a table has its entries below this offset */
 
+    struct broker_registry_grants *grants; /* registry_grants.c; NULL unless it has work */
+
     /* registry_local.c */
     struct broker_topic_listener local_topics;
     struct broker_registry_call local_write;
@@ -161,6 +163,10 @@ void broker_registry_catalogue_deinit(struct broker_registry *registry);
 void broker_registry_tables_init(struct broker_registry *registry);
 /* Passes the entries that have changed to the broker's tables. */
 void broker_registry_tables_update(struct broker_registry *registry);
+
+/* --- registry_grants.c --- */
+NODISCARD enum err broker_registry_grants_init(struct broker_registry *registry);
+void broker_registry_grants_deinit(struct broker_registry *registry);
 
 /* --- registry_local.c --- */
 void broker_registry_local_init(struct broker_registry *registry);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
+#include "broker/run_as.h"
 #include "broker/subject.h"
 #include "http/console/request.h"
 #include "http/console/state.h"
@@ -107,16 +108,20 @@ static const char *validate_topic(const struct publish *publish, int *status)
                        : NULL;
 }
 
-/* The console cannot know which streams of an account will store the message. If the account has
- * ACLs, the caller must therefore be allowed to alter those ACLs. */
+/* Only the bus knows the subjects of an account's streams. */
 static bool may_reach_streams(const struct publish *publish)
 {
-    const struct core *core = reactor_core(publish->console->options.reactor, 0);
+    struct bus *bus = publish->console->options.bus;
     struct broker_caller caller;
+    struct text run_as = {0};
+    if (publish->account == 0)
+        return true;
     console_caller(publish->call, &caller);
-    return publish->account == 0 || !broker_authorizer_has_acls(core, caller.principal) ||
-           broker_authorizer_allows(core, &caller, SECURITY_ACL_CLUSTER, SECURITY_ACL_ALTER,
-                                    SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
+    broker_run_as_format(&caller, SLICE_NULL, &run_as);
+    bool may = !run_as.failed && bus->ops->may_publish(bus, caller.principal->account,
+                                                       text_slice(&run_as), publish->subject);
+    text_deinit(&run_as);
+    return may;
 }
 
 /* Returns the reason for rejecting the message, or NULL if it may be published. */
@@ -136,7 +141,7 @@ static const char *validate(const struct publish *publish, int *status)
     if (principal->is_system)
         return "Users of the system account can publish only with a NATS client.";
     if (!may_reach_streams(publish))
-        return "Your account has ACLs: publish to subjects with a NATS client.";
+        return "You are not authorized to write to the stream of this subject.";
     if (!security_permissions_publish(principal->permissions, subject))
         return "You are not authorized to publish to this subject.";
     return publish->account == 0 ? validate_topic(publish, status) : NULL;

@@ -3,6 +3,7 @@
 #include "nats/delivery/answers.h"
 
 #include "broker/asker.h"
+#include "broker/authorizer_accounts.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
 #include "lib/bus/receipt.h"
@@ -32,7 +33,8 @@ static bool applies_in(const struct nats_core *home, uint32_t account)
     if (!are_private(home))
         return false;
     nats_authorizer_anonymous(home, account, &anyone);
-    return account == 0 || (anyone.account.data && broker_authorizer_has_acls(home->core, &anyone));
+    return account == 0 ||
+           (anyone.account.data && broker_authorizer_accounts_restricts(home->core, &anyone));
 }
 
 static void log_withheld(struct nats_core *home, const char *what, struct slice subject)

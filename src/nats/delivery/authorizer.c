@@ -4,6 +4,7 @@
 
 #include "broker/account.h"
 #include "broker/asker.h"
+#include "broker/authorizer_accounts.h"
 #include "broker/mask.h"
 #include "broker/run_as.h"
 #include "broker/staleness.h"
@@ -79,7 +80,7 @@ bool nats_authorizer_applies(const struct nats_conn *conn)
 {
     const struct core *core = conn->home->core;
     return broker_authorizer_is_enabled(core) &&
-           (conn->account == 0 || broker_authorizer_has_acls(core, conn->principal));
+           (conn->account == 0 || broker_authorizer_accounts_restricts(core, conn->principal));
 }
 
 bool nats_authorizer_is_acknowledged(struct nats_core *home, uint32_t account, struct slice subject)
@@ -121,7 +122,7 @@ static struct slice stored_name(const struct nats_conn *conn, struct slice strea
     return slice_make(memory, size + broker_account_escape(stream, memory + size));
 }
 
-static bool is_allowed(struct nats_conn *conn, enum security_acl_resource resource,
+static bool is_allowed(const struct nats_conn *conn, enum security_acl_resource resource,
                        enum security_acl_operation operation, struct slice name)
 {
     uint8_t memory[STORED_SIZE_MAX];
@@ -237,6 +238,22 @@ bool nats_authorizer_is_masked(const struct nats_conn *conn, struct slice subjec
            broker_mask_find(conn->home->core, &caller, stored_name(conn, stream, memory));
 }
 
+/* Only JetStream knows a stream's retention and a consumer's creator, which decide whether READ is
+ * enough. DELETE always is. */
+static bool may_lack_consumer_right(const struct nats_conn *conn, struct slice subject)
+{
+    if (!after_prefix(subject, "$JS.API.CONSUMER.").data && after_prefix(subject, "$JS.API.").data)
+        return false;
+    struct slice stream = maskable_stream(subject);
+    return stream.data && nats_authorizer_applies(conn) &&
+           !is_allowed(conn, SECURITY_ACL_TOPIC, SECURITY_ACL_DELETE, stream);
+}
+
+bool nats_authorizer_needs_user(const struct nats_conn *conn, struct slice subject)
+{
+    return may_lack_consumer_right(conn, subject) || nats_authorizer_is_masked(conn, subject);
+}
+
 /* Links and routes lead to other servers. */
 static bool is_for_servers(const struct nats_conn *conn, struct slice subject)
 {
@@ -281,9 +298,12 @@ bool nats_authorizer_may_publish(struct nats_conn *conn, struct slice subject)
 
 static bool may_write(struct nats_conn *conn, struct slice subject)
 {
-    return after_prefix(subject, "$JS.").data
-               ? is_jetstream_allowed(conn, subject)
-               : is_subject_allowed(conn, subject, SECURITY_ACL_WRITE);
+    if (!after_prefix(subject, "$JS.").data)
+        return is_subject_allowed(conn, subject, SECURITY_ACL_WRITE);
+    /* The responder's rights would decide. Other servers pass deliveries with their ack subject. */
+    bool is_delivery = (conn->leaf != 0 || conn->is_route) && acked_stream(subject).data;
+    return is_jetstream_allowed(conn, subject) &&
+           (is_delivery || !may_lack_consumer_right(conn, subject));
 }
 
 bool nats_authorizer_may_direct(struct nats_conn *conn, struct slice subject)
@@ -456,13 +476,28 @@ bool nats_authorizer_is_owner(const struct nats_conn *conn, const struct nats_me
     return region.data && slice_equal(region, link->peer.region);
 }
 
+/* Returns a connection that stands for the clients of a peer. It refers to *anonymous. */
+static struct nats_conn clients_of(struct nats_core *home, uint32_t account,
+                                   struct security_principal *anonymous)
+{
+    nats_authorizer_anonymous(home, account, anonymous);
+    return (struct nats_conn){
+        .home = home, .account = account, .principal = anonymous, .is_route = true};
+}
+
+bool nats_authorizer_peer_checks(struct nats_core *home, const struct nats_message *message,
+                                 const struct nats_link *link)
+{
+    struct security_principal anonymous;
+    const struct nats_conn clients = clients_of(home, message->account, &anonymous);
+    return nats_authorizer_trusts(&clients, message, link);
+}
+
 bool nats_authorizer_may_forward(struct nats_core *home, const struct nats_message *message,
                                  const struct nats_link *link)
 {
     struct security_principal anonymous;
-    nats_authorizer_anonymous(home, message->account, &anonymous);
-    struct nats_conn clients = {
-        .home = home, .account = message->account, .principal = &anonymous, .is_route = true};
+    struct nats_conn clients = clients_of(home, message->account, &anonymous);
     return anonymous.account.data &&
            (nats_authorizer_trusts(&clients, message, link) ||
             (!message->origin.is_set && nats_authorizer_is_owner(&clients, message, link)) ||
@@ -498,6 +533,12 @@ void nats_authorizer_configure(struct nats_core *home)
         config->system_account.data && nats_config_account(config, config->system_account);
     broker_tenant_announce(home->core,
                            config->has_operator || config->accounts.count > (size_t)has_system);
+    if (core_id(home->core) != 0 || !broker_authorizer_accounts_is_upgrading(home->core))
+        return;
+    const struct nats_account *account;
+    for (size_t position = 0; (account = map_next(&config->accounts, &position));)
+        if (!slice_equal(account->name, config->system_account))
+            broker_authorizer_accounts_add(home->core, account->name);
 }
 
 bool nats_authorizer_may_create(struct nats_conn *conn, struct slice topic)

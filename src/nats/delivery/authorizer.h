@@ -29,13 +29,16 @@ const struct nats_api_right *nats_authorizer_right(struct slice name, struct sli
 
 /* ACLs apply to a topic however it is reached. A view subject or a bound subject needs WRITE to
  * publish and READ to receive. A JetStream request needs the ACL for its operation on the stream's
- * topic; in an account other than $G, only once that account has ACLs. Subjects that map to no
- * topic are not checked. Without an authorizer, everything is allowed. */
+ * topic. Subjects that map to no topic are not checked. Without an authorizer, everything is
+ * allowed. */
 bool nats_authorizer_may_publish(struct nats_conn *conn, struct slice subject);
 bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_message *message);
 /* Another member of the KRaft cluster checks its own clients against the ACLs of the cluster's
  * topics. For a local topic, and on any other peer, all clients count as the anonymous user. */
 bool nats_authorizer_may_forward(struct nats_core *home, const struct nats_message *message,
+                                 const struct nats_link *link);
+/* Returns whether the peer checks its own clients before they receive the message. */
+bool nats_authorizer_peer_checks(struct nats_core *home, const struct nats_message *message,
                                  const struct nats_link *link);
 /* Returns whether the peer has the ACLs that decide who may send or receive the message. */
 bool nats_authorizer_trusts(const struct nats_conn *conn, const struct nats_message *message,
@@ -50,9 +53,11 @@ void nats_authorizer_anonymous(const struct nats_core *home, uint32_t account,
 /* Returns whether the response to this JetStream request is filtered to the streams that the client
  * may describe. Such a request must carry the client's run-as identity. */
 bool nats_authorizer_filters(const struct nats_conn *conn, struct slice subject);
-/* Returns whether only a mask allows the client this JetStream request or acknowledgement. Such a
- * message must carry the client's run-as identity. */
+/* Returns whether only a mask allows the client this JetStream request or acknowledgement. */
 bool nats_authorizer_is_masked(const struct nats_conn *conn, struct slice subject);
+/* Returns whether JetStream must check this request or acknowledgement further, for a mask or for
+ * the rights on a consumer. Such a message must carry the client's run-as identity. */
+bool nats_authorizer_needs_user(const struct nats_conn *conn, struct slice subject);
 /* Returns whether the client may direct a reply or a trace event to the subject. Such a message
  * does not carry the client's identity, so the client must be allowed to publish there itself. */
 bool nats_authorizer_may_direct(struct nats_conn *conn, struct slice subject);
@@ -64,8 +69,8 @@ struct slice nats_authorizer_find_denied(struct nats_conn *conn,
 /* Returns whether a consumer asks for a flow control response. From another domain or region, its
  * reply subject names a stream on which the sender needs no right here. */
 bool nats_authorizer_is_flow_request(const struct wire_nats_request *request);
-/* Returns whether ACLs govern the client's access to topics and streams. In an account other than
- * $G they do only once that account has ACLs. */
+/* Returns whether ACLs govern the client's access to topics and streams. They do in every account
+ * but the system account. */
 bool nats_authorizer_applies(const struct nats_conn *conn);
 /* Returns whether a topic or a stream answers a publish to the account's subject with a PubAck. */
 bool nats_authorizer_is_acknowledged(struct nats_core *home, uint32_t account,

@@ -129,11 +129,6 @@ static enum err allow_prepare(struct mask_change *change)
         return ERR_NOT_FOUND;
     if (!security_principal_name_is_valid(change->user))
         return refuse(change, ERR_INVALID, "The request needs the name of a single user.");
-    if (request->account.data &&
-        !broker_authorizer_has_acls(request->masks->core, request->caller.principal))
-        return refuse(change, ERR_EXISTS,
-                      "The account has no ACLs, so all its NATS users read in clear. Create its "
-                      "ACLs first.");
     enum err err = users_change(change, old, true);
     if (err)
         return err;
