@@ -1,4 +1,4 @@
-// Turns the server's review of bindings, republishing and passwords into warnings.
+// Turns the server's review of bindings and passwords into warnings.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/client/http.h"
 #include "cli/doctor.h"
@@ -29,12 +29,6 @@ static void finding_report(struct review *review, const struct json_node *findin
                                name, subject, cli_string(cli, json_get_string(finding, "user"))),
                      "remove the subject unless you intend it: the topic stores its messages, and "
                      "the topic's ACLs apply to its clients (docs/acls.md)");
-    else if (slice_equal_text(kind, "republish"))
-        review->warn(review->arg,
-                     cli_words(cli, "the stream %s republishes to %s, where its ACLs do not apply",
-                               name, subject),
-                     "make sure that NATS permissions, or the ACLs of a stream with that subject, "
-                     "restrict the subscribers (docs/acls.md)");
     else if (slice_equal_text(kind, "passwords") && review->user_count++ < NAMED_MAX)
         review->users = review->users ? cli_words(cli, "%s, %s", review->users, name) : name;
 }
@@ -69,7 +63,7 @@ void cli_doctor_access(struct cli *cli, cli_doctor_warn_fn warn, void *arg)
             break;
         if (has_failed || json_parse(body, JSON_TREE_UNIQUE, &cli->arena, &page) ||
             !json_is(json_get(page, "findings"), JSON_ARRAY)) {
-            warn(arg, "bound subjects, republishing and passwords could not be checked", NULL);
+            warn(arg, "bound subjects and passwords could not be checked", NULL);
             break;
         }
         for (const struct json_node *at = json_get(page, "findings")->first; at; at = at->next)

@@ -14,16 +14,16 @@ TOPICS_A_MINUTE = 8
 
 
 class ReportsTest(binding_rights.Case):
-    def test_doubtful_bindings_and_republishing(self):
+    def test_doubtful_bindings(self):
         self.create_all("admin", {"t-rpc": "rpc.>", "t-own": "t-own.>", "unshared": "else.>"})
         for admin, _, _ in ACCOUNTS:
-            self.may(admin, "CREATE", f"t-{admin}", "in.>", republish={"dest": "out.>", "src": ">"})
+            self.may(admin, "CREATE", f"t-{admin}", "in.>")
         for admin, other in ("boss", "admin"), ("admin", "boss"):
             text = self.warnings(admin)
             self.assertIn(f"t-{admin} is bound to the subject in.>", text)
-            self.assertIn(f"the stream t-{admin} republishes to out.>", text)
             self.assertNotRegex(text, f"t-own|unshared|t-{other}")
-        self.assertRegex(text, "t-rpc is bound to the subject rpc.>, which the user (team|app) ")
+        self.assertRegex(text,
+                         "t-rpc is bound to the subject rpc.>, which the user (team|app|free) ")
         self.assertNotIn("is bound", self.warnings("free"))
 
     def test_a_long_review_continues(self):

@@ -9,6 +9,7 @@
 #include "broker/binding.h"
 #include "broker/run_as.h"
 #include "broker/stream_config.h"
+#include "broker/table.h"
 #include "broker/topic_name.h"
 #include "http/console/state.h"
 #include "lib/base/slice_prefix.h"
@@ -63,7 +64,8 @@ static bool user_review(struct review *review, struct broker_authorizer_binding 
     binding.run_as = text_slice(&run_as);
     bool is_doubtful = broker_authorizer_binding_check(review->core, &binding, NULL) != ERR_OK;
     review->w->out->failed |= run_as.failed;
-    review->work += CHECK_WORK + binding.subject_count;
+    review->work +=
+        CHECK_WORK + binding.subject_count + broker_table_count(review->core, BROKER_TABLE_ACL);
     text_deinit(&run_as);
     if (!is_doubtful)
         return false;
@@ -133,12 +135,6 @@ static void topic_review(struct review *review, const struct broker_topic *topic
     if (broker_topic_name_is_hidden(topic->name) && !subjects_read(config, &arena, &binding))
         review->w->out->failed = true;
     binding_review(review, topic, binding);
-    struct slice destination = json_get_string(json_get(config, "republish"), "dest");
-    if (destination.size > 0) {
-        finding_begin(review->w, "republish", binding.name);
-        json_string(review->w, "subject", destination);
-        json_end(review->w);
-    }
     arena_deinit(&arena);
 }
 
@@ -147,8 +143,7 @@ static struct slice topics_review(struct review *review, struct slice after)
 {
     struct core *core = review->core;
     const struct broker_topic *topic;
-    if (review->prefix.data ? !broker_authorizer_has_acls(core, review->caller.principal)
-                            : !broker_authorizer_is_enabled(core))
+    if (!broker_authorizer_is_enabled(core))
         return SLICE_NULL;
     for (; (topic = broker_topic_after(core, BROKER_SCOPE_BOTH, after)); after = topic->name) {
         if (!broker_authorizer_allows(core, &review->caller, SECURITY_ACL_TOPIC,

@@ -4,12 +4,12 @@
 
 #include <inttypes.h>
 
+#include "broker/authorizer.h"
 #include "jetstream/gocompat/json.h"
 #include "jetstream/gocompat/time.h"
 #include "jetstream/index/memory.h"
 #include "jetstream/publish/state.h"
 #include "jetstream/stream/creator.h"
-#include "jetstream/stream/mask.h"
 #include "lib/base/digits.h"
 #include "lib/base/subject.h"
 
@@ -137,7 +137,9 @@ void jetstream_republish_send(struct jetstream_stream *stream)
             .to = slice_make(copy->bytes, copy->to_size),
             .header = slice_make(header, copy->header_size),
             .payload = slice_make(header + copy->header_size, copy->payload_size),
-            .origin = jetstream_mask_origin(stream, 0),
+            /* A subscriber needs READ on the stream, as for the original subject. */
+            .origin = {.is_set = broker_authorizer_is_enabled(stream->js->core),
+                       .topic = stream->topic->id},
         };
         if (is_admitted(stream, outbound.to))
             (void)bus->ops->publish(bus, &outbound);

@@ -281,7 +281,11 @@ static void extend(struct nats_core *home, const struct nats_link *link,
         .also = slice_make(frame->subject.data + frame->subject.size, message->also_size),
         .shown = message->to.data ? message->subject : SLICE_NULL,
         .run_as = slice_make(frame->payload.data + frame->payload.size + 2, message->run_as_size)};
-    set_origin(&frame->extension, &message->origin);
+    /* Any other peer would not find the topic, and deny every client. The anonymous user stands
+     * for them, and has been checked here. */
+    if (message->origin.is_set &&
+        (message->origin.mask != 0 || nats_authorizer_peer_checks(home, message, link)))
+        set_origin(&frame->extension, &message->origin);
 }
 
 /* Adapts the frame to a nats-server or a gateway; scratch holds the new reply subject. Returns
