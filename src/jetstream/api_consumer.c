@@ -4,6 +4,7 @@
 
 #include "broker/run_as.h"
 #include "jetstream/api.h"
+#include "jetstream/api_consumer_rights.h"
 #include "jetstream/config/overlap.h"
 #include "jetstream/config/request.h"
 #include "jetstream/consumer/undo.h"
@@ -21,6 +22,7 @@
 #include "jetstream/stream/advisory.h"
 #include "jetstream/stream/loss.h"
 #include "jetstream/stream/mask.h"
+#include "jetstream/stream/sharing.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
@@ -32,37 +34,6 @@
 
 #define IDENTITY_HEADER "Nats-Stream-Identity"
 #define IPV4_MAPPED     "::ffff:" /* begins an IPv4 address in a run-as identity */
-
-#define OTHER_MASK "a masked user may use only the consumers that were created with the same mask"
-
-/* Ends a pull request with a status. */
-static void refuse_pull(struct jetstream_request *request, struct slice header)
-{
-    struct bus *bus = request->js->bus;
-    const struct bus_outbound_message status = {.account = request->account->number,
-                                                .to = request->reply,
-                                                .asker = request->asker,
-                                                .header = header,
-                                                .is_last = true};
-    if (request->reply.data)
-        (void)bus->ops->publish(bus, &status);
-    jetstream_api_drop(request);
-}
-
-/* Returns false after rejecting the request. */
-static bool may_use(struct jetstream_request *request,
-                    const struct jetstream_dispatcher *dispatcher)
-{
-    struct jetstream_api_error api_error;
-    if (jetstream_mask_may_use(dispatcher->stream, dispatcher->consumer, request->run_as))
-        return true;
-    jetstream_api_error_format(&api_error, JETSTREAM_ERROR_CONSUMER_CREATE, OTHER_MASK);
-    if (request->type[0])
-        jetstream_api_refuse(request, &api_error);
-    else
-        refuse_pull(request, SLICE_LITERAL("NATS/1.0 403 " OTHER_MASK "\r\n\r\n"));
-    return false;
-}
 
 /* --- CONSUMER.CREATE -------------------------------------------------------------------------- */
 
@@ -336,6 +307,30 @@ static bool has_known_lasts(struct jetstream_request *request, struct jetstream_
     return false;
 }
 
+/* Workers of several users may each create the consumer that they share. That is no change, and so
+ * does not make them its creator. Returns false after rejecting the request. */
+static bool may_update(struct jetstream_request *request,
+                       const struct jetstream_dispatcher *dispatcher,
+                       struct jetstream_consumer_config *config)
+{
+    const struct jetstream_consumer_config *now =
+        jetstream_consumer_config_of(dispatcher->consumer);
+    bool is_repeated =
+        !jetstream_sharing_may_change(dispatcher->stream, now->run_as, request->run_as) &&
+        !now->is_sourcing && jetstream_consumer_config_equal(now, config);
+    if (is_repeated) {
+        config->run_as = now->run_as.data ? arena_copy(&config->arena, now->run_as) : SLICE_NULL;
+        config->pause_until_ns = now->pause_until_ns; /* the comparison omits it */
+    }
+    if (is_repeated && now->run_as.data && !config->run_as.data) {
+        jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        return false;
+    }
+    return jetstream_api_consumer_rights_may_use(request, dispatcher,
+                                                 is_repeated ? JETSTREAM_API_CONSUMER_CONSUMES
+                                                             : JETSTREAM_API_CONSUMER_STEERS);
+}
+
 static void create(struct jetstream_request *request, struct jetstream_consumer_subject *subject)
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, subject->stream);
@@ -384,7 +379,8 @@ static void create(struct jetstream_request *request, struct jetstream_consumer_
         jetstream_lifecycle_delete_consumer(dispatcher);
         dispatcher = NULL;
     }
-    if (dispatcher && !may_use(request, dispatcher)) {
+    if (dispatcher ? !may_update(request, dispatcher, config)
+                   : !jetstream_api_consumer_rights_may_create(request, stream)) {
         jetstream_consumer_config_free(config);
     } else if (dispatcher) {
         update_consumer(request, dispatcher, config, action);
@@ -497,10 +493,13 @@ static struct jetstream_dispatcher *dispatcher_of(struct jetstream_request *requ
 
 /* Like dispatcher_of(), for a request that reads from the consumer or changes it. */
 static struct jetstream_dispatcher *dispatcher_to_use(struct jetstream_request *request,
-                                                      struct slice rest)
+                                                      struct slice rest,
+                                                      enum jetstream_api_consumer_use use)
 {
     struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
-    return dispatcher && may_use(request, dispatcher) ? dispatcher : NULL;
+    return dispatcher && jetstream_api_consumer_rights_may_use(request, dispatcher, use)
+               ? dispatcher
+               : NULL;
 }
 
 void jetstream_api_consumer_info(struct jetstream_request *request, struct slice rest)
@@ -578,7 +577,8 @@ static void audit_deletion(const struct jetstream_request *request,
 
 void jetstream_api_consumer_delete(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_dispatcher *dispatcher = dispatcher_to_use(request, rest);
+    struct jetstream_dispatcher *dispatcher =
+        dispatcher_to_use(request, rest, JETSTREAM_API_CONSUMER_CHANGES);
     if (!dispatcher || !settle(dispatcher->stream, request))
         return;
     audit_deletion(request, dispatcher);
@@ -589,17 +589,20 @@ void jetstream_api_consumer_delete(struct jetstream_request *request, struct sli
 
 void jetstream_api_consumer_next(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_dispatcher *dispatcher = dispatcher_to_use(request, rest);
+    struct jetstream_dispatcher *dispatcher =
+        dispatcher_to_use(request, rest, JETSTREAM_API_CONSUMER_CONSUMES);
     if (!dispatcher)
         return;
     if (request->needs_newer_api) {
-        refuse_pull(request, SLICE_LITERAL("NATS/1.0 412 Required Api Level\r\n\r\n"));
+        jetstream_api_consumer_rights_end_pull(
+            request, SLICE_LITERAL("NATS/1.0 412 Required Api Level\r\n\r\n"));
         return;
     }
     /* Some clients create an ordered consumer again after this status, but not after a 503. */
     if (jetstream_consumer_is_lost(dispatcher->consumer)) {
         jetstream_lifecycle_delete_consumer(dispatcher);
-        refuse_pull(request, SLICE_LITERAL("NATS/1.0 409 Consumer Deleted\r\n\r\n"));
+        jetstream_api_consumer_rights_end_pull(
+            request, SLICE_LITERAL("NATS/1.0 409 Consumer Deleted\r\n\r\n"));
         return;
     }
     jetstream_dispatcher_authorize(dispatcher);
@@ -619,7 +622,8 @@ void jetstream_api_consumer_pause(struct jetstream_request *request, struct slic
         jetstream_api_refuse(request, &api_error);
         return;
     }
-    struct jetstream_dispatcher *dispatcher = dispatcher_to_use(request, rest);
+    struct jetstream_dispatcher *dispatcher =
+        dispatcher_to_use(request, rest, JETSTREAM_API_CONSUMER_CHANGES);
     if (!dispatcher)
         return;
     jetstream_consumer_pause(dispatcher->consumer, until_ns);
@@ -642,7 +646,8 @@ void jetstream_api_consumer_unpin(struct jetstream_request *request, struct slic
         jetstream_api_refuse(request, &api_error);
         return;
     }
-    struct jetstream_dispatcher *dispatcher = dispatcher_to_use(request, rest);
+    struct jetstream_dispatcher *dispatcher =
+        dispatcher_to_use(request, rest, JETSTREAM_API_CONSUMER_CHANGES);
     if (!dispatcher)
         return;
     bool is_ok = jetstream_consumer_unpin(dispatcher->consumer, group, &api_error);
@@ -665,7 +670,9 @@ void jetstream_api_consumer_reset(struct jetstream_request *request, struct slic
     if (!dispatcher)
         return;
     request->type = "consumer_reset_response";
-    if (!may_use(request, dispatcher) || !settle(dispatcher->stream, request))
+    if (!jetstream_api_consumer_rights_may_use(request, dispatcher,
+                                               JETSTREAM_API_CONSUMER_STEERS) ||
+        !settle(dispatcher->stream, request))
         return;
     bool is_ok =
         request->reset_seq > 0 ||

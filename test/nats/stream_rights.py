@@ -393,7 +393,7 @@ class AclsTest(AclsCase):
         config, acls = {"name": own, "sources": [source]}, {own: (*OWNER, rights.WRITE)}
         self.grant("admin", "eve", **acls)
         self.assert_violation(eve, f"$JS.API.STREAM.CREATE.{own}", config)
-        self.grant("admin", "eve", **acls, **{origin: [rights.READ]})
+        self.grant("admin", "eve", **acls, **{origin: [rights.READ, rights.DELETE]})
         eve.must(f"STREAM.CREATE.{own}", config)
         admin.request(f"{origin}.x", "shared")
         copies.wait_for_floor(admin, origin, 1)

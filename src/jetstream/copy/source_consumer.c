@@ -8,6 +8,7 @@
 #include "broker/run_as.h"
 #include "jetstream/copy/copy.h"
 #include "jetstream/source/source_position.h"
+#include "jetstream/stream/sharing.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/base62.h"
 #include "lib/base/units.h"
@@ -76,13 +77,16 @@ enum err jetstream_source_consumer_describe(const struct jetstream_source *sourc
 
 /* A copy whose creator may not read the origin must not keep the consumer from serving others. In
  * another account, the export is the permission. */
-static bool may_read(const struct jetstream_source *source)
+static bool may_read(const struct jetstream_source *source,
+                     const struct jetstream_dispatcher *dispatcher)
 {
     const struct jetstream_stream *origin = source->origin;
     struct slice run_as = source->stream ? source->stream->config->run_as : source->run_as;
     return run_as.size == 0 || source->account != origin->account ||
-           broker_run_as_may_read(origin->js->core, run_as, origin->account->name,
-                                  origin->topic->name);
+           (broker_run_as_may_read(origin->js->core, run_as, origin->account->name,
+                                   origin->topic->name) &&
+            jetstream_sharing_may_consume(
+                origin, jetstream_consumer_config_of(dispatcher->consumer)->run_as, run_as));
 }
 
 enum err jetstream_source_consumer_next(struct jetstream_source *source, uint64_t *seq)
@@ -92,7 +96,7 @@ enum err jetstream_source_consumer_next(struct jetstream_source *source, uint64_
     if (err)
         return err;
     /* In a cluster, the copy's poll may have been waiting here since before it lost the right. */
-    if (!may_read(source))
+    if (!may_read(source, dispatcher))
         return ERR_ACCESS;
     struct jetstream_consumer *consumer = dispatcher->consumer;
     if (!jetstream_stream_is_available(source->origin))
@@ -135,7 +139,7 @@ void jetstream_source_consumer_run(struct jetstream_dispatcher *dispatcher)
     list_for_each (node, &dispatcher->stream->sources->copiers) {
         struct jetstream_source *source = jetstream_source_copier_at(node);
         if (dispatcher_of(source) != dispatcher || check(source, dispatcher) != ERR_OK ||
-            !may_read(source))
+            !may_read(source, dispatcher))
             continue;
         is_copied = true;
         kept_seq = is_behind(source, consumer) ? 0 : MIN(kept_seq, source->released_seq);

@@ -9,6 +9,7 @@
 #include "jetstream/consumer/consumer_busy.h"
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/stream/mask.h"
+#include "jetstream/stream/sharing.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/subject.h"
 #include "lib/wire/nats_headers.h"
@@ -147,6 +148,13 @@ static bool is_forgotten(const struct jetstream_dispatcher *dispatcher,
            (body.size == 0 || jetstream_request_ack(body, &rest) != JETSTREAM_REQUEST_NXT);
 }
 
+static bool may_acknowledge(const struct jetstream_dispatcher *dispatcher, struct slice run_as)
+{
+    struct slice creator = jetstream_consumer_config_of(dispatcher->consumer)->run_as;
+    return jetstream_mask_may_use(dispatcher->stream, dispatcher->consumer, run_as) &&
+           jetstream_sharing_may_consume(dispatcher->stream, creator, run_as);
+}
+
 bool jetstream_acks_receive(struct bus_service *service, struct bus_message *message)
 {
     const struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, acks);
@@ -156,8 +164,7 @@ bool jetstream_acks_receive(struct bus_service *service, struct bus_message *mes
         dispatcher = read_any(account, message->subject, &delivery);
     if (!dispatcher)
         return false;
-    if (message->run_as.data &&
-        !jetstream_mask_may_use(dispatcher->stream, dispatcher->consumer, message->run_as))
+    if (message->run_as.data && !may_acknowledge(dispatcher, message->run_as))
         return false;
     struct slice payload = buf_range_slice(message->payload);
     struct slice body =
@@ -221,8 +228,7 @@ bool jetstream_acks_receive_flow(struct bus_service *service, struct bus_message
         (count == 7 && domain.size > 0 && !slice_equal(tokens[2], domain)))
         return false;
     struct jetstream_dispatcher *dispatcher = dispatcher_of(account, &tokens[count - 3]);
-    if (!dispatcher ||
-        !jetstream_mask_may_use(dispatcher->stream, dispatcher->consumer, message->run_as))
+    if (!dispatcher || !may_acknowledge(dispatcher, message->run_as))
         return false;
     struct slice header = slice_make(buf_range_slice(message->payload).data, message->header_size);
     struct jetstream_position done = {.consumer_seq = read_header(header, "Nats-Last-Consumer"),

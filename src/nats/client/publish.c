@@ -123,14 +123,14 @@ void nats_publish_unanswered(struct nats_conn *conn, struct slice subject, struc
     (void)unanswered_send(conn, subject, reply, "");
 }
 
-/* Whether JetStream must know the user: to apply a mask, to name the user to another region, or to
- * let a super user take part in another user's backup or restore. */
+/* Whether JetStream must know the user: to check its rights, to name the user to another region, or
+ * to let a super user take part in another user's backup or restore. */
 static bool must_name_user(const struct nats_conn *conn, struct slice subject)
 {
     return slice_has_prefix_text(subject, "$JS.SNAPSHOT.")
                ? broker_asker_is_super(conn->home->core, conn->principal->name)
                : (conn->home->peers && conn->home->peers->bus.shares_users) ||
-                     nats_authorizer_is_masked(conn, subject);
+                     nats_authorizer_needs_user(conn, subject);
 }
 
 /* To everybody of the match; false: nobody took it. */

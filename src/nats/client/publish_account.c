@@ -102,7 +102,7 @@ static bool depends_on_user(const struct nats_conn *conn, struct slice subject)
         (conn->home->peers && conn->home->peers->bus.shares_users))
         return true;
     return conn->home->is_guarded &&
-           (nats_authorizer_filters(conn, subject) || nats_authorizer_is_masked(conn, subject));
+           (nats_authorizer_filters(conn, subject) || nats_authorizer_needs_user(conn, subject));
 }
 
 bool nats_publish_account_identify(struct nats_conn *conn, const struct wire_nats_request *request,
