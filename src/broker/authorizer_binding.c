@@ -5,10 +5,14 @@
 // subscribers under the topic's ACLs. Rights on the topic alone are therefore not enough.
 #include "broker/authorizer_binding.h"
 
+#include <stdlib.h>
+
+#include "broker/account.h"
 #include "broker/run_as.h"
 #include "broker/state.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
+#include "lib/security/acl_explain.h"
 
 #define SHOWN_SIZE_MAX ((size_t)80)
 
@@ -19,7 +23,8 @@ static struct slice without_start(struct slice text, const char *start)
 
 static bool is_within(struct slice name, struct slice subject)
 {
-    return slice_has_prefix(subject, name) &&
+    return subject.size >= name.size &&
+           strncasecmp((const char *)subject.data, (const char *)name.data, name.size) == 0 &&
            (subject.size == name.size || subject.data[name.size] == '.');
 }
 
@@ -44,6 +49,54 @@ static bool gets_all(const struct security_permissions *permissions, struct slic
            !security_permissions_filters(permissions, subject, SLICE_NULL);
 }
 
+/* The ACLs on subjects that match a user. */
+struct broker_authorizer_binding_grants {
+    const struct security_acl **acls;
+    size_t count;
+};
+
+/* Returns false if out of memory. */
+static bool grants_collect(const struct core *core, const struct broker_authorizer_binding *binding,
+                           struct broker_authorizer_binding_grants *grants)
+{
+    uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX], address[SECURITY_ACL_ADDRESS_SIZE];
+    struct slice account =
+        broker_account_prefix(&(struct security_principal){.account = binding->account}, prefix);
+    const struct security_acl *acl;
+    struct broker_run_as user;
+    size_t position = 0;
+    if (!broker_run_as_parse(binding->run_as, &user) ||
+        !security_acl_address(user.address, address))
+        return true;
+    const struct security_acl_query query = {
+        .operation = SECURITY_ACL_CREATE, .user = user.name, .address = address};
+    grants->acls =
+        reallocarray(NULL, broker_table_count(core, BROKER_TABLE_ACL) + 1, sizeof(*grants->acls));
+    while (grants->acls && (acl = broker_authorizer_next_of(core, account, &position)))
+        if (slice_has_prefix_text(acl->name, SECURITY_ACL_SUBJECTS) &&
+            security_acl_matches(acl, &query))
+            grants->acls[grants->count++] = acl;
+    return grants->acls != NULL;
+}
+
+static bool is_granted(const struct broker_authorizer_binding_grants *grants, struct slice subject)
+{
+    struct text name = {0};
+    text_add_text(&name, SECURITY_ACL_SUBJECTS);
+    text_add(&name, subject);
+    const struct security_acl_query query = {.resource = SECURITY_ACL_TOPIC,
+                                             .name = text_slice(&name)};
+    bool is_allowed = false, is_denied = name.failed;
+    for (size_t i = 0; i < grants->count && !is_denied; i++) {
+        if (!security_acl_explain_covers(grants->acls[i], &query))
+            continue;
+        is_denied = grants->acls[i]->permission == SECURITY_ACL_DENY;
+        is_allowed = !is_denied;
+    }
+    text_deinit(&name);
+    return is_allowed;
+}
+
 static bool needs_right(const struct broker_authorizer_binding *binding, struct slice subject)
 {
     if (broker_authorizer_binding_is_own(binding->name, subject))
@@ -51,7 +104,7 @@ static bool needs_right(const struct broker_authorizer_binding *binding, struct 
     for (size_t i = 0; i < binding->before_count; i++)
         if (subject_is_subset(subject, binding->before[i]))
             return false;
-    return true;
+    return !binding->grants || !is_granted(binding->grants, subject);
 }
 
 bool broker_authorizer_binding_permits(struct broker_authorizer_binding *binding,
@@ -77,21 +130,30 @@ enum err broker_authorizer_binding_check(struct core *core,
                                          struct diag *diag)
 {
     static const struct security_permissions nothing = {.subscribe_allow.is_set = true};
-    const char *rule = broker_settings_now(core)->nats_bindings;
-    if (strcmp(rule, "any") == 0 ||
-        broker_run_as_allows(core, binding->run_as, binding->account, SECURITY_ACL_ALTER,
+    struct broker_authorizer_binding_grants grants = {0};
+    if (broker_run_as_allows(core, binding->run_as, binding->account, SECURITY_ACL_ALTER,
                              SLICE_NULL) ||
         broker_authorizer_binding_permits(binding, &nothing))
         return ERR_OK;
     broker_authorizer_binding_fn check_subscriber =
-        strcmp(rule, "subscribable") == 0 ? broker_core(core)->check_subscriber : NULL;
-    enum err err = check_subscriber ? check_subscriber(core, binding) : ERR_ACCESS;
-    if (err)
+        strcmp(broker_settings_now(core)->nats_bindings, "subscribable") == 0
+            ? broker_core(core)->check_subscriber
+            : NULL;
+    binding->grants = &grants;
+    enum err err = !grants_collect(core, binding, &grants)                ? ERR_NO_MEMORY
+                   : broker_authorizer_binding_permits(binding, &nothing) ? ERR_OK
+                   : check_subscriber ? check_subscriber(core, binding)
+                                      : ERR_ACCESS;
+    binding->grants = NULL;
+    free(grants.acls);
+    if (err == ERR_NO_MEMORY)
+        diag_set(diag, "%s", err_text(err));
+    else if (err)
         diag_set(diag,
-                 "binding the subject '%.*s', which is outside the name of the topic or stream, "
-                 "requires %sALTER on the cluster (leat.nats.bindings)",
+                 "binding a subject outside the name of the topic or stream requires %sCREATE on "
+                 "'" SECURITY_ACL_SUBJECTS "%.*s' (leat.nats.bindings)",
+                 check_subscriber ? "a NATS login that may subscribe to it, or " : "",
                  (int)MIN(binding->out_denied.size, SHOWN_SIZE_MAX),
-                 (const char *)binding->out_denied.data,
-                 check_subscriber ? "a NATS login that may subscribe to it, or " : "");
+                 (const char *)binding->out_denied.data);
     return err;
 }

@@ -14,6 +14,7 @@ struct broker_authorizer_binding {
     const struct slice *before; /* the subjects that it has now, which need no right */
     size_t before_count;
     struct slice out_denied; /* one of the subjects, after a refusal */
+    const struct broker_authorizer_binding_grants *grants; /* private to the check */
 };
 
 /* Returns ERR_ACCESS and a message if the user may not add one of the subjects. Returns ERR_AGAIN
@@ -21,7 +22,7 @@ struct broker_authorizer_binding {
 NODISCARD enum err broker_authorizer_binding_check(struct core *core,
                                                    struct broker_authorizer_binding *binding,
                                                    struct diag *diag);
-/* Whether the subject lies within the name of the topic, stream or bucket. */
+/* Whether the subject lies within the name of the topic, stream or bucket, in any case. */
 bool broker_authorizer_binding_is_own(struct slice name, struct slice subject);
 
 /* Finds the user's login for NATS, and returns ERR_OK if broker_authorizer_binding_permits()

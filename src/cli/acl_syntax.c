@@ -4,7 +4,9 @@
 
 #include <ctype.h>
 
+#include "lib/base/slice_prefix.h"
 #include "lib/base/text.h"
+#include "lib/security/acl_explain.h"
 
 #define ANY           "any"
 #define NAME_SIZE_MAX 100 /* longest input quoted in an error message */
@@ -69,8 +71,9 @@ enum err cli_acl_syntax_resource(struct slice text, bool is_prefix, struct secur
 {
     const uint8_t *colon = text.size > 0 ? memchr(text.data, ':', text.size) : NULL;
     size_t size = colon ? (size_t)(colon - text.data) : 0;
-    if (slice_equal_text(slice_make(text.data, size), "_schemas"))
-        colon = NULL; /* the topic resource of a schema subject */
+    if (slice_has_prefix_text(text, SECURITY_ACL_SCHEMAS ":") ||
+        slice_has_prefix_text(text, SECURITY_ACL_SUBJECTS))
+        colon = NULL; /* the topic resource of a schema subject or a NATS subject */
     out->resource = SECURITY_ACL_TOPIC;
     out->pattern = is_prefix ? SECURITY_ACL_PREFIXED : SECURITY_ACL_LITERAL;
     out->name = colon ? slice_make(colon + 1, text.size - size - 1) : text;

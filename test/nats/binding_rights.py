@@ -1,9 +1,11 @@
 """Where ACLs apply, rights on a topic or stream do not let a user take over others' subjects."""
 # SPDX-License-Identifier: Apache-2.0
+import base64
 import itertools
 import json
 import typing
 import unittest
+import urllib.request
 
 from lib import api
 from lib import browser
@@ -71,6 +73,10 @@ class Case(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.nodes = itertools.cycle(cls.start())
+        cls.allow_own_names()
+
+    @classmethod
+    def allow_own_names(cls):
         for admin, *users in ACCOUNTS:
             for user in (*users, "team"):
                 cls.leat(admin, "acl", "allow", user, "all", "--prefix", "t", "KV_t", "OBJ_t")
@@ -132,7 +138,9 @@ class Case(unittest.TestCase):
         return "\n".join(row["what"] for row in rows if row["result"] == "warning")
 
 
-class DefaultTest(Case):
+class SubscribableTest(Case):
+    rule = "subscribable"
+
     def test_the_command_names_a_remedy_that_works(self):
         self.assertIn("use subjects within the topic's name", self.leat(
             "team", "topic", "create", new_name(), "-c", "nats.subjects=rpc.>", is_refused=True))
@@ -192,9 +200,7 @@ class DefaultTest(Case):
         self.assertEqual(self.create("app", new_name(), f"rpc.{new_name()}"), 0)
 
 
-class OwnTest(Case):
-    rule = "own"
-
+class DefaultTest(Case):
     def test_a_subscriber_needs_a_grant_too(self):
         self.assertEqual(self.create("free", new_name(), "rpc.>"), DENIED)
         for admin, _, user in ACCOUNTS:
@@ -219,16 +225,34 @@ class OwnTest(Case):
         self.assertTrue(self.may("free", "CREATE", name, f"rpc.{name}",
                                  metadata={"leat.adopt": "true"}))
 
+    def test_a_name_owns_its_subjects_in_any_case(self):
+        for _, _, user in ACCOUNTS:
+            name = new_name()
+            self.assertTrue(self.may(user, "CREATE", name, f"{name.upper()}.>"))
 
-class AnyTest(Case):
-    rule = "any"
+    def why(self, admin, user, name):
+        request = urllib.request.Request(
+            f"http://127.0.0.1:{next(self.nodes).http}/api/v1/acls/why?user={user}&kind=topic&"
+            f"operation=create&name={name}",
+            headers={"Authorization": "Basic " + base64.b64encode(f"{admin}:p".encode()).decode()})
+        with urllib.request.urlopen(request, timeout=TIMEOUT_S) as response:
+            return json.load(response)["allowed"]
 
-    def test_rights_on_the_topic_suffice(self):
-        self.assertEqual(self.create("team", "t-log", "rpc.>"), 0)
-        self.assertEqual(self.alter("team", "t-log", "more.>", APPEND), 0)
-        self.assertEqual(self.dial("admin").request("rpc.x", b"").json()["stream"], "t-log")
-        for _, user, _ in ACCOUNTS:
-            self.assertTrue(self.may(user, "CREATE", "t-stream", "other.>"))
+    def test_a_grant_allows_other_subjects(self):
+        for admin, _, user in ACCOUNTS:
+            name = new_name()
+            subjects = f"_subjects:rpc.{name}."
+            self.leat(admin, "acl", "allow", user, "all", "--prefix", "_")
+            self.assertFalse(self.may(user, "CREATE", name, f"rpc.{name}.>"))
+            self.assertFalse(self.why(admin, user, f"{subjects}a"))
+            self.leat(admin, "acl", "allow", user, "create", "--prefix", subjects)
+            self.assertTrue(self.why(admin, user, f"{subjects}a"))
+            self.assertFalse(self.may(user, "CREATE", name, f"rpc.{name}.>", f"more.{name}"))
+            self.assertFalse(self.may(user, "CREATE", name, "rpc.*.a"))
+            self.assertTrue(self.may(user, "CREATE", name, f"rpc.{name}.a.>"))
+            if user == "free":
+                self.assertEqual(self.create(user, new_name(), f"rpc.{name}.b"), 0)
+                self.assertEqual(self.create("team", new_name(), f"rpc.{name}.c"), DENIED)
 
 
 if __name__ == "__main__":

@@ -207,7 +207,8 @@ class ReadingTest(RepliesCase):
         for admin, _, other in self.TRIPLES:
             name, client = self.secret(admin), self.dial(admin)
             for on_cluster, expected in ([], 1), ([rights.ALTER], 2):
-                self.grant(admin, other, trap=[ALL], cluster=on_cluster)
+                self.grant(admin, other, trap=[ALL], cluster=on_cluster,
+                           **{"_subjects:box.>": [ALL]})
                 self.dial(other).must("STREAM.CREATE.trap", {"name": "trap", "subjects": ["box.>"]})
                 leatd.settle()
                 asker = self.dial(admin)

@@ -280,7 +280,7 @@ class StoredUsersTest(client.Case):
 
     def test_background_work_pauses_while_the_user_is_deleted(self):
         self.create("eve")
-        self.leat("acl", "allow", "eve", "all", "--prefix", "eve-")
+        self.leat("acl", "allow", "eve", "all", "--prefix", "eve-", "_subjects:in")
         eve, watcher = self.served("eve"), self.served("watcher")
         eve.must("STREAM.CREATE.eve-in", {"name": "eve-in", "subjects": ["in"]})
         eve.must("STREAM.CREATE.eve-mirror", {"name": "eve-mirror", "mirror": {"name": "eve-in"}})

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/client/error.h"
 
+#include "lib/security/acl_explain.h"
 #include "lib/wire/kafka_error.h"
 
 static const struct cli_error rows[] = {
@@ -21,12 +22,12 @@ const struct cli_error *cli_error_of(int16_t code)
     return &unknown_row;
 }
 
-/* A refused binding has the code of a missing topic ACL, but no such ACL allows it. */
+/* A refused binding has the code of a missing topic ACL, but no ACL on the topic allows it. */
 static const char *fix_of(const struct cli_error *row, const char *message)
 {
     if (row->code == KAFKA_TOPIC_AUTHORIZATION_FAILED && strstr(message, "(leat.nats.bindings)"))
-        return "use subjects within the topic's name, such as TOPIC.>, or ask an administrator to "
-               "set nats.subjects";
+        return "use subjects within the topic's name, such as TOPIC.>, or ask an administrator "
+               "for leat acl allow USER create --prefix " SECURITY_ACL_SUBJECTS "PREFIX";
     return row->fix;
 }
 
