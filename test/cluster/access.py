@@ -1,4 +1,4 @@
-"""The rules for binding subjects, and the reports of access, hold through every node."""
+"""Grants, the rules for binding subjects and the reports of access, hold through every node."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import itertools
@@ -14,6 +14,7 @@ from lib import leatd
 from lib import nkey
 from nats import access_reports
 from nats import binding_rights
+from nats import grants
 
 ISSUER = nkey.Key("A", 1)
 
@@ -46,11 +47,11 @@ class DefaultTest(OnCluster, binding_rights.DefaultTest):
     pass
 
 
-class OwnTest(OnCluster, binding_rights.OwnTest):
+class SubscribableTest(OnCluster, binding_rights.SubscribableTest):
     pass
 
 
-class AnyTest(OnCluster, binding_rights.AnyTest):
+class GrantsTest(OnCluster, grants.GrantsTest):
     pass
 
 
@@ -61,6 +62,7 @@ class ReportsTest(OnCluster, access_reports.ReportsTest):
 class CalloutTest(OnCluster):
     """Only the client's node has the permissions of such a user when its first request arrives."""
 
+    rule = "subscribable"
     users = binding_rights.USERS.replace(
         "authorization {",
         f"authorization {{ timeout: {trio.WAIT_S}, "

@@ -1,0 +1,116 @@
+"""A right gives only what it says: none is implied by a missing ACL, and READ destroys nothing."""
+# SPDX-License-Identifier: Apache-2.0
+import unittest
+
+from lib import case
+from lib import rights
+from nats import binding_rights
+from nats.binding_rights import ACCOUNTS
+from nats.binding_rights import TIMEOUT_S
+from nats.replies import heard
+from nats.replies import listen
+
+CONSUME, CHANGE = "needs READ on the group", "needs DELETE on the group"
+
+
+class GrantsTest(binding_rights.Case):
+    def stream(self, admin, **config):
+        """Returns a stream with one message, whose name is not covered by the common grants."""
+        name = f"q{next(case.names)}"
+        self.assertTrue(self.may(admin, "CREATE", name, name, **config))
+        self.assertNotIn("error", self.dial(admin).request(name, b"job").json())
+        return name
+
+    @staticmethod
+    def consumer(client, stream, name, **config):
+        """Returns the description of the error, which is empty on success."""
+        return client.api(f"CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": {
+            "durable_name": name, "ack_policy": "explicit", **config}}
+        ).get("error", {}).get("description", "")
+
+    def count(self, admin, stream):
+        return self.dial(admin).must(f"STREAM.INFO.{stream}")["state"]["messages"]
+
+    def test_an_account_without_acls_is_closed(self):
+        name = self.stream("boss")
+        self.addCleanup(self.allow_own_names)
+        self.ask("boss", "DeleteAcls", filters=[rights.any_acl(None)])
+        for subject in f"$JS.API.STREAM.MSG.GET.{name}", f"$JS.API.STREAM.DELETE.{name}", name:
+            client = self.dial("ana")
+            client.publish(subject)
+            self.assertIn(b"Permissions Violation", client.flush())
+        self.assertEqual(self.count("boss", name), 1)
+
+    def test_an_acknowledgement_that_removes_messages_needs_the_group(self):
+        for retention in "workqueue", "interest":
+            for admin, _, user in ACCOUNTS:
+                name, owner = self.stream(admin, retention=retention), self.dial(admin)
+                owner.must(f"STREAM.PURGE.{name}")
+                self.assertEqual(self.consumer(owner, name, "c"), "")
+                owner.request(name, b"job")
+                self.leat(admin, "acl", "allow", user, "read", name)
+                (job,), reader = owner.pull(name, "c", 1, TIMEOUT_S)[0], self.dial(user)
+                self.assertIn(CONSUME, reader.pull(name, "c", 1)[1])
+                self.assertIn(CONSUME, self.consumer(reader, name, "c"))
+                refusal = self.consumer(reader, name, "own", deliver_policy="new")
+                self.assertEqual(CONSUME in refusal, retention == "workqueue")
+                for body in b"+ACK", b"+TERM":
+                    reader.publish(job.reply, body)
+                reader.must(f"CONSUMER.INFO.{name}.c")
+                self.assertEqual(self.count(admin, name), 1)
+                self.leat(admin, "acl", "allow", user, "read", f"group:{name}")
+                self.assertEqual(self.consumer(reader, name, "c"), "")
+                reader.request(job.reply, b"+ACK")
+                case.eventually_equal(lambda a=admin, n=name: self.count(a, n), 0, TIMEOUT_S)
+
+    def test_a_copy_does_not_empty_a_work_queue(self):
+        for admin, _, user in ACCOUNTS:
+            name, copy = self.stream(admin, retention="workqueue"), binding_rights.new_name()
+            self.assertEqual(self.consumer(self.dial(admin), name, "c", ack_policy="flow_control",
+                                           deliver_subject=f"to.{name}"), "")
+            self.leat(admin, "acl", "allow", user, "read", name)
+            self.assertTrue(self.may(user, "CREATE", copy, sources=[
+                {"name": name, "consumer": {"name": "c", "deliver_subject": f"to.{name}"}}]))
+            client = self.dial(user)
+            case.eventually(lambda c=client, n=copy: "may not read" in str(
+                c.must(f"STREAM.INFO.{n}")["sources"]), TIMEOUT_S)
+            self.assertEqual(self.count(admin, name), 1)
+            self.leat(admin, "acl", "allow", user, "read", f"group:{name}")
+            case.eventually_equal(lambda a=admin, n=name: self.count(a, n), 0, TIMEOUT_S)
+
+    def test_only_its_creator_changes_a_consumer(self):
+        for admin, _, user in ACCOUNTS:
+            name, reader = self.stream(admin), self.dial(user)
+            self.assertEqual(self.consumer(self.dial(admin), name, "c"), "")
+            self.leat(admin, "acl", "allow", user, "read", name, f"group:{name}")
+            self.assertEqual(self.consumer(reader, name, "c"), "")  # no change of its creator
+            self.assertIn(CHANGE, self.consumer(reader, name, "c", inactive_threshold=10**9))
+            for verb, body in (("PAUSE", {}), ("RESET", None), ("UNPIN", {"group": "g"}),
+                               ("DELETE", None)):
+                self.assertIn(CHANGE, str(reader.api(f"CONSUMER.{verb}.{name}.c", body)))
+            self.assertEqual(len(reader.pull(name, "c", 1, TIMEOUT_S)[0]), 1)
+            self.assertEqual(self.consumer(reader, name, "own"), "")
+            reader.must(f"CONSUMER.DELETE.{name}.own")
+            reader.publish("help", reply=f"$JS.API.CONSUMER.DELETE.{name}.c")
+            self.assertIn(b"Permissions Violation", reader.flush())
+            self.leat(admin, "acl", "allow", user, "delete", f"group:{name}")
+            reader.must(f"CONSUMER.DELETE.{name}.c")
+
+    def test_a_republished_message_needs_read(self):
+        for admin, _, user in ACCOUNTS:
+            out = f"out{next(case.names)}"
+            name = self.stream(admin, republish={"src": ">", "dest": f"{out}.>"})
+            reader, owner = (listen(self.dial(each), f"{out}.>") for each in (user, admin))
+            for may_read in False, True:
+                heard(reader, owner)
+                owner.request(name, b"new")
+                self.assertEqual(owner.next(1).data, b"new")
+                if may_read:
+                    self.assertEqual(reader.next(1).data, b"new")
+                else:
+                    self.assertEqual(heard(reader, owner), [])
+                self.leat(admin, "acl", "allow", user, "read", name)
+
+
+if __name__ == "__main__":
+    unittest.main()
