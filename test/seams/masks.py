@@ -429,6 +429,7 @@ class PathsTest(MaskCase):
         admin = self.stream(republish={"src": ">", "dest": f"copy{self.name}.>"})
         self.mask()
         self.acl("ana", f"{self.name}COPY", ALL)
+        self.acl("ana", f"_subjects:copy{self.name}.>", ALL)
         ana, eve = self.nats("ana"), self.nats("eve")
         ana.must(f"STREAM.CREATE.{self.name}COPY", {
             "name": f"{self.name}COPY", "subjects": [f"copy{self.name}.>"]})
