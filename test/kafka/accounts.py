@@ -402,7 +402,8 @@ class AccountsTest(case.ServerCase):
         self.consume("ann")
         client = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=TIMEOUT_S)
         self.addCleanup(client.close)
-        client.request("GET", "/metrics")
+        client.request("GET", "/metrics", headers={
+            "Authorization": "Basic " + base64.b64encode(b"root:r").decode()})
         self.assertIn('leat_group_members{group="same",account="SHOP"}',
                       client.getresponse().read().decode())
 
