@@ -110,7 +110,7 @@ static inline void member_configure(struct member *member, unsigned count)
                     address);
     for (unsigned id = 1; id <= count; id++)
         text_add_format(&member->config, "\"nats://10.0.0.%u:6222\"\n", controller + id);
-    text_add_text(&member->config, "] }\n");
+    text_add_text(&member->config, "], authorization { user: route, password: route } }\n");
     text_add_format(&member->properties,
                     "process.roles=broker\nleat.cluster.member=broker\n"
                     "controller.quorum.bootstrap.servers=10.0.0.%u:%d\n"
