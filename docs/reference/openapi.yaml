@@ -33,8 +33,8 @@ tags:
   - {name: cluster, description: Repair and balancing. Moving local topics into the cluster.}
   - name: monitoring
     description: >-
-      Health and metrics. They need a login only with `monitoring { login: true }`, and
-      `/healthz` never does.
+      Health and metrics. They need a login if clients do, unless `monitoring { login: false }`
+      is set. `/healthz` never does.
   - name: NATS monitoring
     description: The routes in `x-routes` follow nats-server. They have the logins of `monitoring`.
     externalDocs: {url: 'https://docs.nats.io/running-a-nats-service/nats_admin/monitoring'}
