@@ -4,6 +4,7 @@
 
 #include "nats/auth/config_gateway.h"
 #include "server/secure.h"
+#include "server/settings/ports.h"
 
 static void warn_if_open(const struct server *server)
 {
@@ -35,7 +36,7 @@ enum err server_gateways_open(struct server *server, struct diag *diag)
         err = nats_listen_gateways(server->nats, &address.socket, address.socket_size,
                                    &server->gateways.listener, diag);
     if (err)
-        server_address_complain("gateway", &address, settings->is_nats_server, diag);
+        server_ports_complain(SERVER_PORT_GATEWAY, &address, settings->is_nats_server, diag);
     else if (!server_address_is_loopback(&address.socket))
         warn_if_open(server);
     return err;

@@ -98,7 +98,7 @@ static enum err listen_at(struct server_http *http, const struct server_settings
             admin_listen(http->admin, &address.socket, address.socket_size, &http->listener, diag);
     if (!err)
         return ERR_OK;
-    server_address_complain("HTTP", &address, settings->is_nats_server, diag);
+    server_ports_complain(SERVER_PORT_HTTP, &address, settings->is_nats_server, diag);
     if (!settings->http_is_default)
         return err;
     log_warn(core_logger(core), "server", "%s; the console is disabled", diag->text);
@@ -116,7 +116,7 @@ static enum err listen_for_postgres(struct server_http *http,
         err = postgres_listen(http->postgres, &address.socket, address.socket_size,
                               &http->postgres_listener, diag);
     if (err)
-        server_address_complain("PostgreSQL", &address, false, diag);
+        server_ports_complain(SERVER_PORT_POSTGRES, &address, false, diag);
     postgres_attach(http->postgres, http->query, http->continuous);
     return err;
 }

@@ -5,6 +5,7 @@
 #include "nats/auth/config_leaf.h"
 #include "nats/leaf/leaf.h"
 #include "server/secure.h"
+#include "server/settings/ports.h"
 
 enum err server_leaves_open(struct server *server, struct diag *diag)
 {
@@ -22,6 +23,6 @@ enum err server_leaves_open(struct server *server, struct diag *diag)
         err = nats_leaf_listen(server->nats, &address.socket, address.socket_size,
                                &server->leaf_listener, diag);
     if (err)
-        server_address_complain("leaf node", &address, settings->is_nats_server, diag);
+        server_ports_complain(SERVER_PORT_LEAF, &address, settings->is_nats_server, diag);
     return err;
 }

@@ -3,6 +3,7 @@
 #include "server/mqtt.h"
 
 #include "server/secure.h"
+#include "server/settings/ports.h"
 
 enum err server_mqtt_open(struct server *server, struct diag *diag)
 {
@@ -24,7 +25,7 @@ enum err server_mqtt_open(struct server *server, struct diag *diag)
         err = mqtt_listen(server->mqtt, &address.socket, address.socket_size,
                           &server->mqtt_listener, diag);
     if (err)
-        server_address_complain("MQTT", &address, settings->is_nats_server, diag);
+        server_ports_complain(SERVER_PORT_MQTT, &address, settings->is_nats_server, diag);
     else if (settings->mqtt.tls)
         err = server_secure_add(server, &server->mqtt_listener, settings->mqtt.tls, diag);
     return err;

@@ -7,6 +7,7 @@
 #include "cluster/metadata/image.h"
 #include "lib/bus/peers.h"
 #include "server/secure.h"
+#include "server/settings/ports.h"
 #include "server/settings/settings_nats_cluster.h"
 #include "server/state.h"
 
@@ -114,7 +115,7 @@ static enum err listen_for_routes(struct server_routes *routes,
         err =
             nats_listen_routes(nats, &address.socket, address.socket_size, &routes->listener, diag);
     if (err) {
-        server_address_complain("route", &address, settings->is_nats_server, diag);
+        server_ports_complain(SERVER_PORT_ROUTE, &address, settings->is_nats_server, diag);
         return err;
     }
     if (!server_address_is_loopback(&address.socket))

@@ -12,6 +12,7 @@
 #include "nats/auth/config.h"
 #include "server/schemas_rights.h"
 #include "server/settings/address.h"
+#include "server/settings/ports.h"
 
 /* A request in flight. */
 struct pending {
@@ -329,7 +330,7 @@ enum err server_schemas_http_listen(struct server_schemas_http *registry, struct
         err = admin_listen(registry->admin, &address.socket, address.socket_size,
                            &registry->listener, diag);
     if (err)
-        server_address_complain("schema registry", &address, false, diag);
+        server_ports_complain(SERVER_PORT_REGISTRY, &address, false, diag);
     return err;
 }
 

@@ -27,9 +27,9 @@
 #include "server/nats.h"
 #include "server/reload.h"
 #include "server/secure.h"
+#include "server/settings/ports.h"
 #include "server/settings/sasl.h"
 #include "server/settings/settings_jetstream.h"
-#include "server/settings/settings_setup.h"
 #include "server/setup/setup.h"
 #include "server/state.h"
 #include "server/stop.h"
@@ -221,8 +221,9 @@ static enum err open_kafka_listener(struct server *server,
     if (!err)
         err = kafka_listen(server->kafka, &options, out, diag);
     if (err)
-        server_address_complain(options.has_both_families ? SERVER_SETTINGS_SETUP_PORT : "Kafka",
-                                &address, false, diag);
+        server_ports_complain(options.has_both_families ? SERVER_PORT_REPLICATION
+                                                        : SERVER_PORT_KAFKA,
+                              &address, false, diag);
     else if (wanted->tls)
         server->secured[server->secure.count - 1] = *out;
     server->listener_count += err == ERR_OK;
@@ -269,7 +270,7 @@ static enum err open_websocket(struct server *server, struct diag *diag)
         err = nats_listen_websocket(server->nats, &address.socket, address.socket_size,
                                     &server->websocket_listener, diag);
     if (err)
-        server_address_complain("WebSocket", &address, settings->is_nats_server, diag);
+        server_ports_complain(SERVER_PORT_WEBSOCKET, &address, settings->is_nats_server, diag);
     else if (settings->websocket.tls)
         err = server_secure_add(server, &server->websocket_listener, settings->websocket.tls, diag);
     return err;
@@ -376,7 +377,7 @@ static enum err open_nats(struct server *server, struct diag *diag)
                           &server->nats_listener, diag);
     if (!err)
         return open_websocket(server, diag);
-    server_address_complain("NATS", &address, settings->is_nats_server, diag);
+    server_ports_complain(SERVER_PORT_NATS, &address, settings->is_nats_server, diag);
     if (!settings->nats_is_default)
         return err;
     log_warn(server->options.logger, "server", "%s; the NATS listener is disabled", diag->text);

@@ -205,20 +205,3 @@ uint16_t server_address_port(const struct sockaddr_storage *address)
     return ntohs(address->ss_family == AF_INET6 ? ((const struct sockaddr_in6 *)address)->sin6_port
                                                 : ((const struct sockaddr_in *)address)->sin_port);
 }
-
-void server_address_complain(const char *protocol, const struct server_address *address,
-                             bool is_nats_server, struct diag *diag)
-{
-    struct diag why = *diag;
-    struct text name;
-    text_init(&name);
-    if (address->host[0])
-        text_add_format(&name, "%s:%u", address->host, server_address_port(&address->socket));
-    else
-        server_address_add(&name, &address->socket);
-    if (!name.failed && is_nats_server)
-        diag_set(diag, "Error listening on port: %s, \"%s\"", name.data, why.text);
-    else if (!name.failed)
-        diag_set(diag, "cannot listen for %s on %s: %s", protocol, name.data, why.text);
-    text_deinit(&name);
-}

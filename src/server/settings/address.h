@@ -42,6 +42,3 @@ uint16_t server_address_port(const struct sockaddr_storage *address);
 bool server_address_is_loopback(const struct sockaddr_storage *address);
 /* Returns whether the address stands for every interface. */
 bool server_address_is_any(const struct server_address *address);
-/* Puts the address before the words of why nobody can listen there. */
-void server_address_complain(const char *protocol, const struct server_address *address,
-                             bool is_nats_server, struct diag *diag);

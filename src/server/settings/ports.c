@@ -238,3 +238,20 @@ bool server_ports_nats_verifies(const struct server_settings *settings)
 {
     return verifies(settings->tls) && !settings->nats->tls.is_optional;
 }
+
+void server_ports_complain(enum server_port port, const struct server_address *address,
+                           bool is_nats_server, struct diag *diag)
+{
+    struct diag why = *diag;
+    struct text name;
+    text_init(&name);
+    if (address->host[0])
+        text_add_format(&name, "%s:%u", address->host, server_address_port(&address->socket));
+    else
+        server_address_add(&name, &address->socket);
+    if (!name.failed && is_nats_server)
+        diag_set(diag, "Error listening on port: %s, \"%s\"", name.data, why.text);
+    else if (!name.failed)
+        diag_set(diag, "cannot listen for %s on %s: %s", ports[port].name, name.data, why.text);
+    text_deinit(&name);
+}

@@ -27,3 +27,6 @@ bool server_ports_kafka_is_open(const struct server_settings *settings);
 bool server_ports_nats_verifies(const struct server_settings *settings);
 /* Returns whether any port requires a login of its clients. */
 bool server_ports_require_login(const struct server_settings *settings);
+/* Puts the port's name and address before the reason in diag for which it cannot listen. */
+void server_ports_complain(enum server_port port, const struct server_address *address,
+                           bool is_nats_server, struct diag *diag);
