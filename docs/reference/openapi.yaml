@@ -164,7 +164,8 @@ components:
         topic: *string
         prefix: *string
         rules: {type: array, items: *string, description: Each has the form FIELD=METHOD.}
-        others: {enum: [keep, 'null'], description: What happens to the fields without a rule.}
+        others: {enum: [keep, 'null'], default: 'null',
+                 description: 'What happens to the fields, headers and key without a rule.'}
         unparsable: {enum: [omit, stop], description: What happens at a record that is unreadable.}
         users: {type: array, items: *string, readOnly: true}
     Load: &load
@@ -1022,7 +1023,13 @@ paths:
             schema:
               type: object
               required: [name, definition]
-              properties: {name: *string, definition: *mask, replace: *boolean}
+              properties:
+                name: *string
+                definition: *mask
+                replace: *boolean
+                records: {type: integer, minimum: 1, default: 1000,
+                          description: Each rule must match within this many records of a partition.}
+                unchecked: {type: boolean, description: Accepts rules that match no record.}
             example: {name: support, definition: {topic: orders, rules: ['card=last:4']}}
       responses:
         '200': *mask_change

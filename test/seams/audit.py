@@ -281,7 +281,7 @@ class ServerTest(Steps, case.ServerCase):
         self.leave_session("valve")
         client = self.nats("admin")
         client.flush()
-        mask = {"name": "cover", "user": "xia", "definition": {"topic": "web", "rules": ["a=null"]}}
+        mask = {"name": "cover", "user": "xia", "definition": {"topic": "web", "rules": []}}
         for step in (
                 ("topics/create?topic=web&partitions=1", "", "topic.create", "web"),
                 ("publish?topic=web", "{}", "topic.write", "web"),

@@ -80,11 +80,7 @@ bool mask_check_matches(struct mask_request *request, const struct mask_entry *e
         return true;
     for (size_t i = 0; i < entry->definition.rule_count; i++) {
         struct slice rule = entry->definition.rule_texts[i];
-        const struct slice null = SLICE_LITERAL("=null");
-        bool is_redundant =
-            entry->definition.rules->hides_others && rule.size > null.size &&
-            slice_equal(slice_make(rule.data + rule.size - null.size, null.size), null);
-        if (trial->hits[i] > 0 || is_redundant || has_rule(old, entry, rule))
+        if (trial->hits[i] > 0 || has_rule(old, entry, rule))
             continue;
         diag_set(&request->diag,
                  "The rule '%.*s' matches none of the %" PRIu64 " newest records. A path starts at "
