@@ -329,20 +329,22 @@ enum cli_exit cli_acl_delete(struct cli *cli)
 
 /* --- why -------------------------------------------------------------------------------------- */
 
-static bool may_read_letters(const struct security_acl *acl)
+static bool has_letters(struct slice name)
 {
-    const struct slice suffix = SLICE_LITERAL(".dead"), name = acl->name;
-    return acl->resource == SECURITY_ACL_TOPIC && acl->operation == SECURITY_ACL_READ &&
-           name.size > suffix.size &&
+    const struct slice suffix = SLICE_LITERAL(".dead");
+    return name.size > suffix.size &&
            slice_equal(slice_make(name.data + name.size - suffix.size, suffix.size), suffix);
 }
 
-/* Only the server knows the sources of dead letters. It may be Apache Kafka, so its HTTP address is
- * not guessed. */
-static enum cli_exit letters_explain(struct cli *cli, const struct security_acl *acl,
-                                     struct security_acl_explain *why)
+/* Only the HTTP port knows the masks and the sources of a query. The server may be Apache Kafka, so
+ * that address is not guessed. */
+static enum cli_exit masks_explain(struct cli *cli, const struct security_acl *acl,
+                                   struct security_acl_explain *why)
 {
     const struct json_node *response = NULL;
+    bool is_doubtful = why->is_allowed && has_letters(acl->name);
+    if (!is_doubtful && !cli_flags_has(&cli->flags, CLI_FLAG_HTTP))
+        return CLI_OK;
     if (!cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP")) {
         cli_note(cli, "The dead letters of a query also need READ on its masked sources, which is "
                       "not checked without --http HOST:PORT.");
@@ -350,8 +352,11 @@ static enum cli_exit letters_explain(struct cli *cli, const struct security_acl 
     }
     enum cli_exit result = cli_mask_explain(cli, cli_string(cli, acl->principal),
                                             cli_string(cli, acl->name), &response);
-    if (!result && !slice_equal_text(json_get_string(response, "access"), "clear"))
+    struct slice access = json_get_string(response, "access");
+    bool is_masked = slice_equal_text(access, "masked");
+    if (is_masked || (why->is_allowed && slice_equal_text(access, "refused")))
         *why = (struct security_acl_explain){
+            .is_allowed = is_masked,
             .message = cli_string(cli, json_get_string(response, "reason"))};
     return result;
 }
@@ -392,8 +397,8 @@ enum cli_exit cli_acl_why(struct cli *cli)
     if (result)
         return result;
     security_acl_explain(rules.acls, rules.count, &query, &why);
-    if (why.is_allowed && may_read_letters(acl))
-        result = letters_explain(cli, acl, &why);
+    if (acl->resource == SECURITY_ACL_TOPIC && acl->operation == SECURITY_ACL_READ)
+        result = masks_explain(cli, acl, &why);
     if (result)
         return result;
     struct cli_doc *record = cli_doc_record(cli);

@@ -152,23 +152,25 @@ class LettersTest(LettersCase):
         self.wait_refused("every masked topic")
 
     def test_acl_why_knows_the_rule(self):
-        def why(user, *flags):
+        def why(user, *flags, topic=self.dead):
             return command.run(
-                f"127.0.0.1:{self.port}", "acl", "why", self.start + user, "read", self.dead,
+                f"127.0.0.1:{self.port}", "acl", "why", self.start + user, "read", topic,
                 "--json", "-Xsecurity.protocol=sasl_plaintext", "-Xsasl.mechanism=PLAIN",
                 f"-Xsasl.username={self.start}admin", "-Xsasl.password=p", *flags)
         self.mask()
-        for user, is_allowed in (("ana", False), ("bob", True)):
-            done = why(user, "--http", f"127.0.0.1:{self.http_port}")
+        for user, topic, is_allowed in (("ana", self.dead, False), ("bob", self.dead, True),
+                                        ("ana", self.name, True)):
+            done = why(user, "--http", f"127.0.0.1:{self.http_port}", topic=topic)
             self.assertEqual(done.code, command.OK if is_allowed else command.FAILED, done.err)
             with urllib.request.urlopen(urllib.request.Request(
                     f"http://127.0.0.1:{self.http_port}/api/v1/acls/why?user={self.start}{user}"
-                    f"&operation=read&kind=topic&name={self.dead}",
+                    f"&operation=read&kind=topic&name={topic}",
                     headers=self.http("admin").headers), timeout=masks.TIMEOUT_S) as response:
                 answers = json.loads(done.out), json.load(response)
             for answer in answers:
                 self.assertEqual((answer["allowed"], "READ on that source" in answer["why"]),
                                  (is_allowed, not is_allowed))
+                self.assertEqual("through" in answer["why"], topic == self.name)
         self.assertIn("without --http", why("ana").err)
 
 

@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "broker/mask.h"
 #include "broker/mask_letters.h"
 #include "broker/tenant.h"
 #include "http/console/state.h"
@@ -96,12 +97,11 @@ static void add_acl(struct json_writer *w, const struct security_acl *acl)
     json_end(w);
 }
 
-/* Returns false if out of memory. */
-static bool letters_explain(const struct core *core, const struct params *params,
-                            const struct security_principal *asker,
-                            struct security_acl_explain *why)
+/* Adds the effect of masks to the decision of the ACLs. Returns false if out of memory. */
+static bool masks_explain(const struct core *core, const struct params *params,
+                          const struct security_principal *asker, struct security_acl_explain *why)
 {
-    if (!why->is_allowed || params->query.resource != SECURITY_ACL_TOPIC ||
+    if (params->query.resource != SECURITY_ACL_TOPIC ||
         params->query.operation != SECURITY_ACL_READ)
         return true;
     const struct security_principal principal = {.login = SECURITY_LOGIN_PASSWORD,
@@ -114,9 +114,13 @@ static bool letters_explain(const struct core *core, const struct params *params
     arena_init(&arena, 0);
     struct slice topic = broker_tenant_topic(asker, params->name, &arena);
     const char *reason =
-        topic.data ? broker_mask_letters_reason(broker_mask_letters_judge(core, &user, topic))
-                   : NULL;
-    if (reason)
+        topic.data && why->is_allowed
+            ? broker_mask_letters_reason(broker_mask_letters_judge(core, &user, topic))
+            : NULL;
+    if (topic.data && broker_mask_find(core, &user, topic))
+        *why = (struct security_acl_explain){
+            .is_allowed = true, .message = "only through a mask, which hides some fields"};
+    else if (reason)
         *why = (struct security_acl_explain){.message = reason};
     arena_deinit(&arena);
     return topic.data != NULL;
@@ -133,7 +137,7 @@ static void respond(const struct core *core, const struct params *params, struct
     console_caller(call, &caller);
     if (acls)
         security_acl_explain(acls, count, &params->query, &why);
-    if (!acls || !letters_explain(core, params, caller.principal, &why)) {
+    if (!acls || !masks_explain(core, params, caller.principal, &why)) {
         free(acls);
         console_fail(call, ERR_NO_MEMORY, "");
         return;
