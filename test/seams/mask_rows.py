@@ -43,6 +43,7 @@ ROUTES = {
     "console": ("", ""), "login": ("", ""), "logout": ("", ""),
     "acls/why": ("?user=u&operation=read&kind=topic&name={name}", ""),
     "acls/review": ("", ""),
+    "users/password": ("", ""), "users/delete": ("", ""),
     "groups/why": ("?group=g&watch=0", ""),
     "groups/offsets": ("?group=g&topic={name}", "0 0"),
     "publish": ("?topic={name}", "x"),
