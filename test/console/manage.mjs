@@ -364,8 +364,6 @@ async function masks() {
   await button('Check').click()
   await see(/^Yes: /)
   await act('Remove: bob may read orders…', {}, 'Delete')
-  await page.locator('.why').waitFor({ state: 'detached' })
-  await button('Check').click()
   await see('Yes: only through a mask, which hides some fields.')
   await act('Remove eve from mask audit…', {}, 'Remove')
   await act('Delete mask temp…', { Type: 'temp' }, 'Delete temp')

@@ -101,21 +101,35 @@ function Why({ state }: { state: string }) {
   const { user = '', operation = 'read', kind = 'topic', name = '' } = place.value.query
   const [answer, setAnswer] = useState<Answer | null>(null)
   const [fault, setFault] = useState<Fault | null>(null)
-  useEffect(() => setAnswer(null), [state])
+  const [asked, setAsked] = useState<{ query: string } | null>(null)
   const resource = kind === 'cluster' ? 'kafka-cluster' : name
   const put = (more: Record<string, string>) => {
     setAnswer(null)
+    setAsked(null)
     ask(more)
   }
-  const find = async (event: Event) => {
-    event.preventDefault()
-    setFault(null)
-    try {
-      const query = new URLSearchParams({ user, operation, kind, name: resource })
-      setAnswer(JSON.parse(await get(`api/v1/acls/why?${query}`)))
-    } catch (error) {
-      setFault(error as Fault)
+  const query = new URLSearchParams({ user, operation, kind, name: resource }).toString()
+  useEffect(() => {
+    if (asked?.query !== query) {
+      setAnswer(null)
+      return
     }
+    let isCurrent = true
+    setFault(null)
+    get(`api/v1/acls/why?${query}`)
+      .then((text) => isCurrent && setAnswer(JSON.parse(text)))
+      .catch((error: Fault) => {
+        if (!isCurrent) return
+        setAnswer(null)
+        setFault(error)
+      })
+    return () => {
+      isCurrent = false
+    }
+  }, [asked, query, state])
+  const find = (event: Event) => {
+    event.preventDefault()
+    setAsked({ query })
   }
   return (
     <section class="sect" aria-label="Check access">
@@ -303,7 +317,7 @@ export function Users() {
         </Action>
       </PageHead>
       <Failed fault={people.fault.value} retry={renew} />
-      {/* A change of the ACLs or masks discards the answer. */}
+      {/* A change of the ACLs or masks repeats the check. */}
       {hasAcls && <Why state={JSON.stringify([list, masks.value.value?.map((mask) => mask.definition)])} />}
       {!list ? (
         !people.fault.value && <Waiting />
