@@ -585,10 +585,12 @@ void server_reload(struct server *server, struct server_settings *take_settings)
         log_error(server->options.logger, "server", "Kafka users not reloaded: %s",
                   err_text(ERR_NO_MEMORY));
     server_secure_reload(server, take_settings);
-    /* If certificates have replaced the passwords, the HTTP port must not be left open. */
+    /* If clients now need certificates, the HTTP port must not be left open. */
     server->http.login.nats_asks_names =
         server_settings_nats_asks_names(server->options.settings) &&
         server_settings_nats_asks_names(take_settings);
+    server->http.login.kafka_is_open = server_ports_kafka_is_open(server->options.settings) &&
+                                       server_ports_kafka_is_open(take_settings);
     if (server->nats && nats_reload(server->nats, take_settings->nats) != ERR_OK)
         log_error(server->options.logger, "server", "NATS configuration not reloaded: %s",
                   err_text(ERR_NO_MEMORY));

@@ -217,6 +217,14 @@ class Server(leatd.Server):
             return [program, *options]
         return [program, "nats-server", *("-sd" if word == "--data" else word for word in options)]
 
+    def reload(self, config):
+        """Returns the log, once it has the result."""
+        self.config = config
+        self.command()
+        self.process.send_signal(signal.SIGHUP)
+        case.eventually(lambda: "reloaded" in self.tail(), TIMEOUT_S)
+        return self.tail()
+
 
 class PortsTest(unittest.TestCase):
     def setUp(self):
@@ -272,12 +280,29 @@ class PortsTest(unittest.TestCase):
                  "users { k: p } }\n")
         server = Server(f"{kafka}listen: 127.0.0.1:{self.ports['NATS']}\n{PASSWORD}")
         self.enterContext(contextlib.closing(server)).start()
-        server.config = kafka + "listen: none"
-        server.command()
-        server.process.send_signal(signal.SIGHUP)
-        case.eventually(lambda: "reloaded" in server.tail(), TIMEOUT_S)
-        self.assertIn("not reloaded: Kafka clients must authenticate, but NATS", server.tail())
+        self.assertIn("not reloaded: Kafka clients must authenticate, but NATS",
+                      server.reload(kafka + "listen: none"))
         self.assertFalse(self.visit("NATS"))
+
+    def test_a_reload_does_not_add_logins_that_a_running_listener_would_bypass(self):
+        nats = f"listen: 127.0.0.1:{self.ports['NATS']}\n"
+        server = Server(f'{nats}kafka {{ listen: "127.0.0.1:{self.ports["KAFKA"]}" }}')
+        self.enterContext(contextlib.closing(server)).start()
+        self.assertRegex(server.reload(f"{nats}{PASSWORD}\nkafka {{ listen: none }}"),
+                         "not reloaded: NATS clients must .* Kafka clients .* restart the server")
+
+    def test_a_reload_that_requires_kafkas_certificates_closes_the_other_ports(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory(prefix="leat-")))
+        authority.sign("server")
+        draw = Draw(random.Random(0))
+        vars(draw).update(original=None, kafka="certificate", users="open", has_nats=False,
+                          verifies=False, anonymous=False, has_acls=False, blocks={}, remote=None)
+        text = draw.text(self.ports, authority)
+        server = Server(text.replace("auth: required", "auth: none"))
+        self.enterContext(contextlib.closing(server)).start()
+        self.assertEqual({*self.served(server).values()}, {True})
+        self.assertIn("configuration reloaded", server.reload(text))
+        self.assertEqual([name for name, is_in in self.served(server).items() if is_in], [])
 
 
 if __name__ == "__main__":

@@ -203,16 +203,20 @@ enum err server_ports_check(struct server_settings *settings, struct diag *diag)
     return err;
 }
 
-/* A reload that adds the first logins is applied, although some ports get theirs only with the next
- * start. */
+/* The file has passed server_ports_check, so only a listener of the start can be open. Applying a
+ * part would make the server look secured. */
 enum err server_ports_check_reload(const struct server_settings *started,
                                    const struct server_settings *read, struct diag *diag)
 {
-    const struct versions before = {started, started}, after = {started, read};
     for (size_t i = 0; i < COUNT_OF(ports); i++) {
-        const struct port *login = find_bypassed(after, &ports[i]);
-        if (login && !(ports[i].rule(before) & ACCESS_OPEN))
-            return refuse(&ports[i], login, diag);
+        const struct port *login = find_bypassed((struct versions){started, read}, &ports[i]);
+        if (login) {
+            diag_set(diag,
+                     "%s must authenticate, but %s would not have to until the next start; "
+                     "restart the server",
+                     login->parties, &ports[i] == login ? "some of them" : ports[i].parties);
+            return ERR_INVALID;
+        }
     }
     return ERR_OK;
 }
