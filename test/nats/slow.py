@@ -262,11 +262,13 @@ class Links(gateways.Case):
         server.wait_interest("flood")
         user = self.client(server)
 
-        def stall_count():
-            user.publish("flood", bytes(100_000))
+        def stall_count(count=1):
+            for _ in range(count):
+                user.publish("flood", bytes(100_000))
             user.flush()
             return server.get("/varz")["stalled_clients"]
-        case.eventually(lambda: stall_count() > 0, 30 * SLOWER, 0)
+        # The queue must fill in the two seconds after which the leaf counts as slow.
+        case.eventually(lambda: stall_count(10) > 0, 30 * SLOWER, 0)
         case.eventually(lambda: stall_count() == stall_count(), 30 * SLOWER, 0.1)
         self.assertEqual(len(server.links()), 1)
 
