@@ -5,6 +5,7 @@ import hmac
 import http.server
 import json
 import pathlib
+import re
 import subprocess
 import tempfile
 import threading
@@ -273,7 +274,9 @@ class DeliveryTest(WebhookCase):
         self.await_numbers(n for n in range(600) if n % 50)
         case.eventually_equal(lambda: self.sql(f'SELECT n FROM "{self.name}.dead"').rows,
                               [{"n": n} for n in range(0, 600, 50)], WAIT_S)
-        self.assertLessEqual(len(self.receiver.requests), 600 + 3 * 32)
+        # In a cluster, the sink also restarts when the leader returns to the restarted node.
+        restarts = 6 if leatd.IS_FOUNDED else 3
+        self.assertLessEqual(len(self.receiver.requests), 600 + restarts * 32)
 
     def test_changing_rows_need_an_envelope(self):
         self.put([5])
@@ -343,16 +346,20 @@ class NeighbourTest(WebhookCase):
     def test_a_hanging_receiver_delays_no_other_endpoint(self):
         self.receiver.decide = lambda body: HANG if b"pad" in body else 200
         self.put([1])
-        names = self.crowd(65, "n, 1 AS pad")
+        names, own = self.crowd(65, "n, 1 AS pad"), self.name
 
         def waiting():
             return [each for each in self.statuses(names) if "its endpoint's share of the requests "
-                    f"in flight. These queries use it: {self.name}_" in (each["reason"] or "")]
+                    f"in flight. These queries use it: {own}_" in (each["reason"] or "")]
 
         self.create(endpoint="hasty")
         self.await_numbers([1])
-        self.name, own = case.eventually(waiting, WAIT_S, 0.1)[0]["name"], self.name
-        self.assertRegex(self.why(), rf"These queries use it: {own}_\d+, .* and 13 more")
+
+        def is_explained():  # A timeout of the requests in flight gives other sinks their turn.
+            self.name = case.eventually(waiting, WAIT_S, 0.1)[0]["name"]
+            return re.search(rf"These queries use it: {own}_\d+, .* and 13 more", self.why())
+
+        case.eventually(is_explained, WAIT_S)
         self.rows(f"ALTER SINK {self.name} PAUSE")
 
 
