@@ -15,7 +15,7 @@
 
 /* Queries can read the output of others. Beyond this many topics, the sources count as unknown. */
 #define VISITS_MAX 64
-/* One of these entries is in each table, so that it differs from one that was never announced. */
+/* An announced table has one of these markers, even if it has no topics. */
 #define CURRENT  SLICE_LITERAL("/")
 #define OUTDATED SLICE_LITERAL("/outdated")
 

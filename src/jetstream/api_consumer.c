@@ -307,8 +307,8 @@ static bool has_known_lasts(struct jetstream_request *request, struct jetstream_
     return false;
 }
 
-/* Workers of several users may each create the consumer that they share. That is no change, and so
- * does not make them its creator. Returns false after rejecting the request. */
+/* Several users may create the same shared consumer. An identical request is not an update, so the
+ * consumer keeps its creator. Returns false after rejecting the request. */
 static bool may_update(struct jetstream_request *request,
                        const struct jetstream_dispatcher *dispatcher,
                        struct jetstream_consumer_config *config)

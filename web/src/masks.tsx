@@ -22,7 +22,7 @@ type Mask = { name: string; definition: Definition | null; problem: string | nul
 
 export const masks = new Live(async (): Promise<Mask[]> => JSON.parse(await get('api/v1/masks')).masks, 10000)
 
-/** Whether it is the ACL that a mask has added for its user, who cannot read without it. */
+/** Whether a mask has added this ACL. The mask's user needs it to read the topic. */
 export const isForMask = ({ user, access, operation, kind, name, match }: Acl) =>
   access === 'allow' &&
   operation === 'describe' &&

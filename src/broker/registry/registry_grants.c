@@ -100,7 +100,7 @@ static void stream_owners_add(struct core *core)
     }
 }
 
-/* A node without JetStream cannot tell streams from topics, and leaves the work to another. */
+/* A node without JetStream cannot tell streams from topics, so another node stores the ACLs. */
 static bool knows_topics(const struct broker_registry *registry)
 {
     const struct broker *broker = broker_of(registry->core);

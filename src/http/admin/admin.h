@@ -29,7 +29,7 @@ enum admin_rule {
     ADMIN_OPEN = 8,    /* open to all clients; a page that is neither open nor known is refused */
     ADMIN_SHARED = 16, /* web pages of the allowed origins may read it */
     ADMIN_EVENTS = 32, /* it sends server-sent events, which pages of the event origins may read */
-    ADMIN_HOST = 64,   /* a caller without a login must name the server by one of its own hosts */
+    ADMIN_HOST = 64,   /* without a login, the Host header must name this server */
 };
 
 /* A page accepts a method only by naming its action or an exemption. A response with status 2xx is

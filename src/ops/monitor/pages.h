@@ -41,7 +41,7 @@ struct monitor_pages_options {
         open_files_max; /* Reads the configuration again and then notifies the waiter, on core 0. */
     void (*reload_fn)(void *arg, struct monitor_reload_waiter *waiter);
     void *reload_arg;
-    bool asks_login;     /* else the pages are for everybody who reaches the port */
+    bool asks_login;     /* if false, any client can read the pages */
     bool is_nats_server; /* the pages that nats-server has are open, as they are there */
 };
 

@@ -6,7 +6,7 @@
 #include "nats/auth/config_leaf.h"
 #include "server/settings/settings_setup.h"
 
-/* A port with several listeners may have both properties, and one that is closed has neither. */
+/* A port with several listeners may have both flags. A closed port has neither. */
 enum access {
     ACCESS_LOGIN = 1, /* it requires a login of clients, so every other port must */
     ACCESS_OPEN = 2,  /* it needs no login, and the configuration names no user for that */

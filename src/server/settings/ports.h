@@ -1,4 +1,4 @@
-// The rule that all listeners and links require a login once one of them does.
+// Checks that every listener and link requires a login if any listener does.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
