@@ -25,7 +25,7 @@ tags:
   - {name: topics, description: Topics and consumer groups.}
   - {name: records, description: Writing and following records and messages.}
   - {name: sql, description: Queries and continuous queries.}
-  - {name: dashboards, description: Dashboards. See docs/reference/dashboards.md.}
+  - {name: dashboards, description: Dashboards. See docs/dashboards.md.}
   - {name: jetstream, description: Streams and buckets.}
   - {name: users, description: Stored users. See docs/authentication.md.}
   - {name: masks, description: Field masking. See docs/privacy.md.}
@@ -829,6 +829,7 @@ paths:
       operationId: storeDashboard
       tags: [dashboards]
       summary: Create or replace a dashboard
+      description: Without `version`, it must not exist. `updated` is in milliseconds since 1970.
       parameters:
         - &dashboard_name {name: name, in: query, required: true, schema: *string, example: shops}
         - {name: version, in: query, schema: *string, description: The version that is replaced.}
@@ -882,6 +883,10 @@ paths:
       operationId: runPanels
       tags: [dashboards]
       summary: Run up to 100 queries that only read, in one response
+      description: >-
+        A browser opens only six connections to a server, so the panels share one. A query with
+        `rows` fails after that many. The response counts as one HTTP request towards the limits
+        of SQL, and each of its queries as a query or a subscription.
       requestBody:
         required: true
         content:
@@ -900,8 +905,10 @@ paths:
       responses:
         '200':
           description: >-
-            The objects are the lines of `/api/v1/sql`. An array selects the query to which they
-            belong, or reports its end.
+            The objects are the lines of `/api/v1/sql` with `stats`. `[1]` means that the following
+            lines belong to the query with this index, `[1,{"status":200}]` that it is complete, and
+            `[1,{"status":403,"message":"..."}]` that it has failed. The others continue then, and
+            after status 503 it can be sent again. `[]` is a heartbeat, every five seconds.
           content: {application/x-ndjson: {schema: {type: [object, array]}}}
         default: *failure
   /api/v1/publish/nats:
