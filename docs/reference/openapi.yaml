@@ -6,7 +6,7 @@ info:
   version: v1
   license: {name: Apache License 2.0, identifier: Apache-2.0}
   description: |
-    The routes of leatd's HTTP port. docs/http-api.md is an introduction.
+    The routes of leatd's HTTP port. docs/http.md is an introduction.
 
     A server whose clients must all authenticate requires a login or a client certificate here too.
     Any other server answers a client without a login only if it is on the same machine or in

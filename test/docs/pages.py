@@ -163,9 +163,6 @@ class PagesTest(Case):
     def test_http(self):
         self.follow("http.md")
 
-    def test_http_api(self):
-        self.follow("http-api.md")
-
     def test_mqtt(self):
         self.follow("mqtt.md")
 
