@@ -369,11 +369,11 @@ run_downgrade_test() {
 run_docs_test() {
     require go javac mvn
     provide lint
-    install_nats_tools; install_stores
+    install_nats_tools
     KAFKA_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.3.0)
     LEAT_KAFKA_JARS=$(controller_jars)
     export KAFKA_JARS LEAT_KAFKA_JARS
-    export LEAT_NATS_TOOLS="$root/build/nats-server-2.15" LEAT_STORES="$stores"
+    export LEAT_NATS_TOOLS="$root/build/nats-server-2.15"
     docs_python pages.py -v "$@"
     [ $# -gt 0 ] || docs_python ../compat/masked_clients.py -v
 }

@@ -107,11 +107,13 @@ class Case(unittest.TestCase):
         return not self.folder.exists()
 
     def follow(self, *pages, **variables):
-        """Follows the pages in one shell, so that each can use the servers of the one before."""
+        """Follows the pages in one shell, so that each can use the servers of the one before.
+        "PAGE#HEADING" stands for one section."""
         session = runner.Session(self.folder, install_programs(self.folder) | variables)
         self.addCleanup(session.close)
         for page in pages:
-            for line in session.follow(ROOT / "docs" / page, is_complete=bool(NATS_TOOLS)):
+            name, _, heading = str(page).partition("#")
+            for line in session.follow(ROOT / "docs" / name, bool(NATS_TOOLS), heading):
                 print("not run:", line)
 
 
@@ -270,25 +272,20 @@ class ToolsTest(Case):
 
 
 class ConnectorsTest(Case):
-    """Only ./dev docs-test runs this, because it needs Kafka Connect and MinIO."""
+    """Only ./dev docs-test runs this, because it needs Kafka Connect."""
 
     def test_connectors(self):
-        environment = install_programs(self.folder)
         (self.folder / "libs").symlink_to(KAFKA_JARS)
-        (self.folder / "bin/minio").symlink_to(f'{os.environ["LEAT_STORES"]}/bin/minio')
-        session = runner.Session(
-            self.folder, environment | {"KAFKA_HOME": str(self.folder), "HOME": str(self.folder)})
-        self.addCleanup(session.close)
-        session.follow(ROOT / "docs/connectors.md", is_complete=True)
+        self.follow("sinks.md#Kafka Connect", KAFKA_HOME=str(self.folder))
 
 
 class RunnerTest(Case):
-    def follow_text(self, text):
+    def follow_text(self, text, heading=""):
         folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         (folder / "page.md").write_text(text)
         session = runner.Session(folder, dict(os.environ))
         self.addCleanup(session.close)
-        return session.follow(folder / "page.md", is_complete=False)
+        return session.follow(folder / "page.md", is_complete=False, heading=heading)
 
     def test_correct_page(self):
         left_out = self.follow_text(
@@ -298,6 +295,12 @@ class RunnerTest(Case):
             "```console retry\n$ echo >>count; wc -l <count\n3\n```\n"
             '```sh fails\nfalse\n```\n```sh skip="a reason"\nfalse\n```\n')
         self.assertEqual(left_out, ["page.md:22: a reason"])
+
+    def test_section(self):
+        text = "# Page\n" + "".join(f'{heading}\n```sh skip="{heading[-1]}"\nfalse\n```\n'
+                                    for heading in ("## a", "## b", "### c", "## d"))
+        self.assertEqual(self.follow_text(text, "b"), ["page.md:7: b", "page.md:11: c"])
+        self.assertEqual(self.follow_text(text, "d"), ["page.md:15: d"])
 
     def test_wrong_pages(self):
         for block in ("sh\nfalse | cat", "sh\nexit", "sh fails\ntrue", "console\n$ echo a\nb",

@@ -44,11 +44,14 @@ class Block:
         return found
 
 
-def blocks_of(page):
-    """Returns the blocks of a page. A block that is neither run nor marked is an error."""
+def blocks_of(page, heading=""):
+    """Returns the blocks of a page, or of its section with that second-level heading. A block that
+    is neither run nor marked is an error."""
     text = page.read_text(encoding="utf-8")
+    start = text.index(f"\n## {heading}\n") + 1 if heading else 0
+    end = f"{text}\n## ".index("\n## ", start) if heading else len(text)
     blocks = []
-    for match in FENCE.finditer(text):
+    for match in FENCE.finditer(text, start, end):
         place = f"{page.name}:{text.count(chr(10), 0, match.start()) + 1}"
         language, *words = shlex.split(match[2]) or [""]
         marks = dict(word.partition("=")[::2] for word in words)
@@ -125,11 +128,11 @@ class Session:
             if not is_background:
                 status = shell.run(command, log)
 
-    def follow(self, page, is_complete):
-        """Runs the page and returns a line for each block that was left out. Blocks that need
-        other tools run only if is_complete."""
+    def follow(self, page, is_complete, heading=""):
+        """Runs the page or one section, and returns a line for each block that was left out. Blocks
+        that need other tools run only if is_complete."""
         left_out = []
-        for block in blocks_of(page):
+        for block in blocks_of(page, heading):
             if "skip" in block.marks:
                 left_out.append(f"{block.place}: {block.marks['skip']}")
             elif "needs" in block.marks and not is_complete:
