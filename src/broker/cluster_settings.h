@@ -24,8 +24,9 @@ void broker_cluster_settings_add(struct core *core, struct settings_version *ver
 
 /* Records that the configuration names this setting. Call before the reactor runs. */
 void broker_settings_written(struct broker *broker, const char *name);
-/* Returns ERR_INVALID with a message in alter->call.diag if the changes would make an internal
- * topic of the cluster delete its state. The controller checks everything else. Any core. */
+/* Returns ERR_INVALID with a message in alter->call.diag if the changes would make a topic of
+ * the cluster delete the server's state or a table's rows. The controller checks everything else.
+ * Any core. */
 NODISCARD enum err broker_settings_check_state(struct core *core, const struct broker_topic *topic,
                                                struct broker_settings_alter *alter);
 /* Checks the changes of a cluster stream's topic as a standalone server does, with a message in

@@ -9,9 +9,26 @@
 
 struct settings_version;
 
-/* Whether the server has chosen the topic's settings, and keeps them all: those of a stream, of the
- * topics that a continuous query has created, and of the topics with the server's state. */
-bool broker_owned_settings_are_all(const struct broker_topic *topic);
+/* Replaces the stored names of the topics of keyed sources on all cores. Core 0 only. Errors:
+ * ERR_NO_MEMORY. */
+NODISCARD enum err broker_owned_settings_announce(struct core *core, const struct slice *names,
+                                                  size_t count);
+/* Whether the topic keeps all its settings: it belongs to a stream, a continuous query or a keyed
+ * source, or has the server's state. */
+bool broker_owned_settings_are_all(const struct core *core, const struct broker_topic *topic);
 /* Returns the settings that remain after a reset, or NULL if out of memory. */
-struct topic_settings *broker_owned_settings_copy(const struct broker_topic *topic,
+struct topic_settings *broker_owned_settings_copy(const struct core *core,
+                                                  const struct broker_topic *topic,
                                                   const struct settings_version *base);
+
+#define BROKER_OWNED_SETTINGS_LIMITS 2
+/* Counts and names the limits by which the topic deletes records, although it does not set them. */
+size_t broker_owned_settings_inherited(const struct broker_topic *topic,
+                                       const char *out[static BROKER_OWNED_SETTINGS_LIMITS]);
+/* Returns ERR_INVALID and a message if the topic of a query or a keyed source would get such a
+ * limit with the settings after. Any core. */
+NODISCARD enum err broker_owned_settings_check(const struct core *core,
+                                               const struct broker_topic *topic,
+                                               const struct topic_settings *before,
+                                               const struct topic_settings *after,
+                                               struct diag *diag);

@@ -48,7 +48,7 @@ static bool is_new_limit(int64_t before, int64_t after)
 
 /* Internal topics other than the audit log hold state: the newest record of each key must stay. A
  * cluster's __share_group_state is not compacted, and only its coordinator may delete records. */
-static enum err check_state_topic(const struct broker_topic *topic,
+static enum err check_state_topic(const struct core *core, const struct broker_topic *topic,
                                   const struct topic_settings *now,
                                   const struct topic_settings *settings,
                                   struct broker_settings_alter *alter)
@@ -64,7 +64,7 @@ static enum err check_state_topic(const struct broker_topic *topic,
         broker_topic_config_check_tier(now, settings, &alter->call.diag))
         return ERR_INVALID;
     if (!broker_topic_name_is_internal(topic->name) || slice_equal_text(topic->name, "__audit_log"))
-        return ERR_OK;
+        return broker_owned_settings_check(core, topic, now, settings, &alter->call.diag);
     bool has_limit = is_new_limit(before->retention_ms, after->retention_ms) ||
                      is_new_limit(before->retention_bytes, after->retention_bytes);
     bool is_whole = slice_equal_text(topic->name, "__share_group_state") && !before->compact;
@@ -92,7 +92,7 @@ enum err broker_settings_check_state(struct core *core, const struct broker_topi
             err = ERR_NO_MEMORY;
     if (!err) {
         broker_topic_config_resolve(settings, base);
-        err = check_state_topic(topic, now, settings, alter);
+        err = check_state_topic(core, topic, now, settings, alter);
     }
     broker_topic_config_unref(now);
     broker_topic_config_unref(settings);
@@ -105,8 +105,9 @@ static enum err alter_topic_settings(struct core *core, const struct broker_topi
 {
     const struct settings_version *base = broker_core(core)->settings;
     const struct topic_settings *now = broker_topic_version_of(topic)->settings;
-    struct topic_settings *settings = alter->replace_all ? broker_owned_settings_copy(topic, base)
-                                                         : broker_topic_config_copy(now, base);
+    struct topic_settings *settings = alter->replace_all
+                                          ? broker_owned_settings_copy(core, topic, base)
+                                          : broker_topic_config_copy(now, base);
     enum err err = settings ? ERR_OK : ERR_NO_MEMORY;
     for (size_t i = 0; i < alter->change_count && !err; i++)
         err = !alter->is_from_hook &&
@@ -118,7 +119,7 @@ static enum err alter_topic_settings(struct core *core, const struct broker_topi
         err = broker_topic_config_check(settings, &alter->call.diag);
     }
     if (!err)
-        err = check_state_topic(topic, now, settings, alter);
+        err = check_state_topic(core, topic, now, settings, alter);
     if (!err)
         err = broker_mask_letters_check_change(core, topic, alter);
     if (err) {

@@ -54,8 +54,8 @@ void cluster_alter(struct cluster *cluster, struct cluster_alter *alter)
             .config_operation = alter->settings[i].value.data ? OPERATION_SET : OPERATION_DELETE,
             .value = alter->settings[i].value};
     struct kafka_incremental_alter_configs_request_resource resource = {
-        .resource_type = CLUSTER_RESOURCE_BROKER,
-        .resource_name = SLICE_LITERAL(""),
+        .resource_type = alter->topic.data ? CLUSTER_RESOURCE_TOPIC : CLUSTER_RESOURCE_BROKER,
+        .resource_name = slice_or_empty(alter->topic),
         .configs = changes,
         .configs_count = (uint32_t)alter->setting_count};
     struct kafka_incremental_alter_configs_request settings = {.resources = &resource,

@@ -1,4 +1,4 @@
-// Changes cluster-wide settings or adds an ACL through the active controller, on behalf of a user.
+// Changes settings or adds an ACL through the active controller, on behalf of a user.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,7 +6,7 @@
 #include "lib/wire/kafka_create_acls.h"
 
 struct cluster_alter_setting {
-    struct slice name;  /* of a broker setting */
+    struct slice name;
     struct slice value; /* null deletes the setting */
 };
 
@@ -16,7 +16,8 @@ struct cluster_alter {
     struct slice user;                              /* the controller authorizes this user */
     struct slice address;                           /* the user's IP address; 16 bytes */
     struct kafka_create_acls_request_creation *acl; /* if NULL, the settings are changed */
-    const struct cluster_alter_setting *settings;   /* the controller stores all or none */
+    struct slice topic; /* that has the settings; if null, they are cluster-wide */
+    const struct cluster_alter_setting *settings; /* the controller stores all or none */
     size_t setting_count;
     /* Result: ACCESS, INVALID (see the error message), NO_MEMORY, CANCELLED (the node is leaving),
      * or TIMEOUT (no controller responded; the change may have been made). */

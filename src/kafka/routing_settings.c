@@ -158,7 +158,7 @@ static int16_t resource_check(struct kafka_settings_resource *one, struct diag *
     if (!topic)
         return KAFKA_NONE;
     enum err err = broker_mask_letters_check_change(one->request->core, topic, &one->alter);
-    if (!err && broker_topic_name_is_internal(one->name))
+    if (!err && broker_owned_settings_are_all(one->request->core, topic))
         err = broker_settings_check_state(one->request->core, topic, &one->alter);
     if (err)
         *diag = one->alter.call.diag;
@@ -208,7 +208,7 @@ static const struct broker_topic *owned_topic(const struct kafka_settings_resour
         one->alter.replace_all && one->type == KAFKA_RESOURCE_TOPIC && !one->code
             ? kafka_topic_find(one->request, one->name)
             : NULL;
-    return topic && broker_owned_settings_are_all(topic) ? topic : NULL;
+    return topic && broker_owned_settings_are_all(one->request->core, topic) ? topic : NULL;
 }
 
 /* Repeats the omitted settings in the resources that are not refused. Returns false if the request

@@ -10,9 +10,11 @@ import unittest
 import continuous
 import pipelines
 
+from lib import api
 from lib import case
 
 DAY_MS = 86400000
+DELETE, INVALID_CONFIG = 1, 40
 REMEDY = "leat topic config {} retention.ms=-1"
 
 
@@ -86,6 +88,45 @@ class RetentionTest(pipelines.PipelineCase):
             self.rows(f"CREATE SOURCE {name} (k TEXT)")
             self.accepted_after_its_remedy(f"CREATE OR REPLACE SOURCE {name} {definition}",
                                            f"leat topic config {name} {remedy}")
+
+    def setting(self, topic, name):
+        with api.Client(self.server.port) as kafka:
+            return kafka.describe_topic(topic)[name]
+
+    def test_a_table_never_inherits_a_retention(self):
+        self.make_topic(settings={"cleanup.policy": "compact"}, name="stock")
+        self.rows("CREATE SOURCE stock (k TEXT PRIMARY KEY)")
+        self.view("counted", "SELECT k, count(*) AS n FROM stock GROUP BY k")
+        with api.Client(self.server.port) as kafka:
+            for topic in "stock", "counted":
+                code, message = kafka.alter_topic(topic, "cleanup.policy", "delete")
+                self.assertEqual(code, INVALID_CONFIG)
+                self.assertIn("set retention.ms too", message)
+                self.assertEqual(kafka.alter_topic(topic, "cleanup.policy", None, DELETE)[0],
+                                 INVALID_CONFIG)
+            answer = kafka.ask("AlterConfigs", resources=[{
+                "resource_type": 2, "resource_name": "stock",
+                "configs": [{"name": "segment.ms", "value": "60000"}]}])
+            self.assertEqual(answer["responses"][0]["error_code"], 0)
+        case.eventually(lambda: self.setting("stock", "segment.ms") == "60000",
+                        continuous.TIMEOUT_S)
+        self.assertEqual(self.setting("stock", "cleanup.policy"), "compact")
+        self.run_command("leat topic config counted cleanup.policy=delete retention.ms=5000")
+
+    def test_a_source_lifts_the_default_retention_of_its_new_topic(self):
+        names = [f"again{n}" for n in range(5)]
+        for name in names:
+            self.make_topic(settings={"retention.ms": "-1"}, name=name)
+            self.rows(f"CREATE SOURCE {name} (k TEXT PRIMARY KEY)")
+        self.rows("CREATE OR REPLACE SOURCE again1 (k TEXT)")
+        with api.Client(self.server.port) as kafka:
+            for name in names:
+                self.assertEqual(kafka.delete_topic(name), 0)
+                chosen = {"retention.ms": "5000"} if name == "again0" else {}
+                self.assertEqual(kafka.create_topic(name, settings=chosen)[0], 0)
+        expected = ["5000", str(7 * DAY_MS), "-1", "-1", "-1"]
+        case.eventually(lambda: [self.setting(name, "retention.ms") for name in names] == expected,
+                        continuous.TIMEOUT_S)
 
     def test_the_max_age_of_a_stream_counts_from_the_write(self):
         client = self.nats_client()

@@ -15,6 +15,7 @@ from lib import leatd
 from upgrade import make
 from upgrade import views
 
+CENTURY_MS = 36500 * 86400000
 WAIT_S = 60 * case.SLOWER
 SOURCES = ("orders (id INTEGER, ts TIMESTAMP(6), o ROW<k STRING>, WATERMARK FOR ts AS ts)",
            "prices (id INTEGER PRIMARY KEY, ts TIMESTAMP(6), label AS to_char(id, '99'))")
@@ -105,6 +106,16 @@ class MeaningsTest(unittest.TestCase):
     def test_windows_keep_their_scope(self):
         _, kept = self.resume("1ba827e1-scopes-killed")
         self.assertEqual(kept, [name for name in SCOPES if not name.endswith("_each")])
+
+    def test_a_stored_keyed_source_loses_the_default_retention(self):
+        server = self.enterContext(contextlib.closing(views.Server()))
+        server.config = server.config.replace("log.retention.ms: -1",
+                                              f"log.retention.ms: {CENTURY_MS}")
+        make.unpack(server, "1ba827e1-meanings-killed")
+        with server.start().kafka("kate") as client:
+            case.eventually_equal(lambda: [client.describe_topic(topic)["retention.ms"]
+                                           for topic in ("orders", "prices")],
+                                  [str(CENTURY_MS), "-1"], WAIT_S, 0.05)
 
     def test_a_stored_query_continues_and_can_be_stated_again(self):
         server, kept = self.resume("1ba827e1-meanings-killed")

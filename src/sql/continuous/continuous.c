@@ -58,6 +58,7 @@ void continuous_define(struct continuous_query *query,
     struct continuous *continuous = query->continuous;
     struct budget *budget = reactor_budget(continuous->options.reactor);
     continuous_letters_define(query, take_definition);
+    continuous_expiry_define(continuous);
     if (query->definition)
         budget_release(budget, query->definition->arena.size_total);
     else
@@ -175,10 +176,12 @@ static void all_loaded(struct statelog *log, enum err err)
     struct continuous *continuous = CONTAINER_OF(log, struct continuous, log);
     continuous->is_reading = false;
     continuous->load_err = err;
-    if (err)
+    if (err) {
         retry_later(continuous);
-    else
+    } else {
         continuous_letters_confirm(continuous);
+        continuous_expiry_confirm(continuous);
+    }
     list_for_each (node, &continuous->queries)
         list_push_back(&continuous->unsettled,
                        &LIST_ENTRY(node, struct continuous_query, node)->work_node);
@@ -309,6 +312,7 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
         if (!before && continuous_settle_is_marked(after))
             continuous_shared_hurry(continuous->shared);
     }
+    continuous_expiry_notice(continuous, name);
     list_for_each (node, &continuous->queries)
         continuous_task_notice(LIST_ENTRY(node, struct continuous_query, node), name);
 }
@@ -316,7 +320,8 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
 /* A member leaves the queries of its time as a standalone server untouched. */
 static enum err load_begin(struct continuous *continuous)
 {
-    if (continuous->options.is_member && has_definitions(continuous))
+    bool is_ignored = continuous->options.is_member && has_definitions(continuous);
+    if (is_ignored)
         log_warn(core_logger(continuous->core), "continuous",
                  "the continuous queries of the standalone server are kept, but do not run while "
                  "this node is a member of a cluster");
@@ -325,10 +330,12 @@ static enum err load_begin(struct continuous *continuous)
         return continuous_shared_open(continuous);
     }
     broker_topic_listen(continuous->core, &continuous->listener);
-    if (!continuous->options.is_member && has_definitions(continuous)) {
+    if (!is_ignored && has_definitions(continuous)) {
         continuous->is_loading = true;
         continuous->load_err = ERR_LOADING;
         continuous_proceed(continuous);
+    } else {
+        continuous_expiry_confirm(continuous);
     }
     return ERR_OK;
 }
@@ -357,6 +364,7 @@ enum err continuous_open(const struct continuous_options *options, struct contin
     core_task_init(&continuous->next, next_run);
     core_timer_init(&continuous->retry, retry_run);
     continuous_letters_init(continuous);
+    continuous_expiry_init(continuous);
     continuous->listener.changed = topic_changed;
     enum err err = load_begin(continuous);
     if (err)
@@ -370,7 +378,7 @@ bool continuous_is_active(const struct continuous *continuous)
 {
     return continuous &&
            (continuous->change || continuous->active_count > 0 || continuous->is_reading ||
-            continuous_shared_is_active(continuous->shared));
+            continuous->expiry.is_altering || continuous_shared_is_active(continuous->shared));
 }
 
 void continuous_stop(struct continuous *continuous)
@@ -380,6 +388,7 @@ void continuous_stop(struct continuous *continuous)
     continuous->is_stopping = true;
     core_timer_cancel(continuous->core, &continuous->retry);
     core_timer_cancel(continuous->core, &continuous->letters.timer);
+    core_timer_cancel(continuous->core, &continuous->expiry.timer);
     loading_end(continuous);
     continuous_change_refuse_all(continuous);
     continuous_refresh_refuse_all(continuous);
@@ -402,6 +411,7 @@ void continuous_close(struct continuous *continuous)
     continuous_courier_deinit(&continuous->courier);
     forget_all(continuous);
     core_timer_cancel(continuous->core, &continuous->letters.timer);
+    core_timer_cancel(continuous->core, &continuous->expiry.timer);
     continuous_shared_close(continuous->shared);
     statelog_deinit(&continuous->log);
     map_deinit(&continuous->by_key);

@@ -7,6 +7,7 @@
 #include "broker/topic_name.h"
 #include "sql/continuous/courier.h"
 #include "sql/continuous/definition.h"
+#include "sql/continuous/expiry.h"
 #include "sql/continuous/threads.h"
 
 #define CONTINUOUS_TOPIC BROKER_QUERY_NAMES_TOPIC
@@ -62,6 +63,7 @@ struct continuous {
         bool is_due;       /* the broker lacks a change */
         bool is_outdated;  /* the lease of the definitions has ended */
     } letters;
+    struct continuous_expiry expiry;
     struct core_task next;    /* begins the next change */
     struct core_timer retry;  /* for delayed, and for a failed load */
     int64_t serial;           /* the greatest of all definitions that this node has seen */

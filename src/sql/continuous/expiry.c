@@ -1,0 +1,191 @@
+// Lifts the default retention from the topics of keyed sources and of views.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A row that never changes has only its first record, so a retention deletes it from the table.
+// CREATE refuses such a topic, but a stored source can still get one: an earlier release accepted
+// it, or the topic was deleted and created again. A limit that the topic only inherits is then set
+// to -1, which every replica respects. A limit that a user has set on the topic stays.
+#include "sql/continuous/expiry.h"
+
+#include <stdlib.h>
+
+#include "lib/base/units.h"
+#include "sql/continuous/state.h"
+
+#define RETRY_NS (5 * NS_PER_S)
+
+/* Returns the stored name of the topic of a keyed source, or null. */
+static struct slice keyed_topic(const struct continuous_query *query)
+{
+    const struct syntax_statement *statement = &query->definition->statement;
+    return statement->object == SYNTAX_SOURCE && statement->options.envelope
+               ? slice_make(query->key.data + 1, query->key.size - 1)
+               : SLICE_NULL;
+}
+
+static enum err announce(struct continuous *continuous)
+{
+    struct slice *names = calloc(continuous->by_key.count + 1, sizeof(*names));
+    size_t count = 0;
+    if (!names)
+        return ERR_NO_MEMORY;
+    list_for_each (node, &continuous->queries) {
+        names[count] = keyed_topic(LIST_ENTRY(node, struct continuous_query, node));
+        count += names[count].data != NULL;
+    }
+    enum err err = broker_owned_settings_announce(continuous->core, names, count);
+    free(names);
+    return err;
+}
+
+static void check_in(struct continuous *continuous, uint64_t delay_ns)
+{
+    struct core *core = continuous->core;
+    continuous->expiry.is_wanted = true;
+    if (!continuous->is_stopping && !continuous->expiry.is_altering)
+        core_timer_set(core, &continuous->expiry.timer, core_now_ns(core) + delay_ns);
+}
+
+/* --- lifting a limit -------------------------------------------------------------------------- */
+
+static void lift_next(struct continuous *continuous);
+
+static void lifted(struct continuous *continuous, enum err err)
+{
+    struct continuous_expiry *expiry = &continuous->expiry;
+    struct logger *logger = core_logger(continuous->core);
+    int size = (int)expiry->topic.size;
+    const char *name = (const char *)expiry->topic.data;
+    expiry->is_altering = false;
+    expiry->has_failed |= err != ERR_OK;
+    if (!err)
+        log_info(logger, "continuous",
+                 "the topic %.*s holds a table, so the default retention no longer applies", size,
+                 name);
+    else if (!continuous->is_stopping)
+        log_warn(logger, "continuous",
+                 "the default retention deletes rows of the table in the topic %.*s, and cannot be "
+                 "lifted: %s",
+                 size, name, err_text(err));
+    if (continuous->is_stopping)
+        continuous_proceed(continuous);
+    else
+        lift_next(continuous);
+}
+
+static void local_done(struct broker_call *call)
+{
+    lifted(CONTAINER_OF(call, struct continuous, expiry.local.call), call->err);
+}
+
+static void shared_done(struct cluster_alter *alter)
+{
+    lifted(CONTAINER_OF(alter, struct continuous, expiry.shared), alter->err);
+}
+
+static void lift(struct continuous *continuous, const struct broker_topic *topic)
+{
+    static const uint8_t loopback[16] = {[15] = 1};
+    struct continuous_expiry *expiry = &continuous->expiry;
+    const char *names[BROKER_OWNED_SETTINGS_LIMITS];
+    size_t count = broker_owned_settings_inherited(topic, names);
+    CHECK(count > 0 && !expiry->is_altering);
+    for (size_t i = 0; i < count; i++) {
+        struct slice name = slice_text(names[i]), none = SLICE_LITERAL("-1");
+        expiry->changes[i] = (struct broker_setting_change){.name = name, .value = none};
+        expiry->settings[i] = (struct cluster_alter_setting){name, none};
+    }
+    (void)slice_put(expiry->topic_bytes, topic->name);
+    expiry->topic = slice_make(expiry->topic_bytes, topic->name.size);
+    expiry->is_altering = true;
+    if (continuous->options.cluster) {
+        expiry->shared = (struct cluster_alter){.done = shared_done,
+                                                .address = slice_make(loopback, sizeof(loopback)),
+                                                .topic = expiry->topic,
+                                                .settings = expiry->settings,
+                                                .setting_count = count};
+        cluster_alter(continuous->options.cluster, &expiry->shared);
+        return;
+    }
+    expiry->local = (struct broker_settings_alter){.call.done = local_done,
+                                                   .topic_id = topic->id,
+                                                   .changes = expiry->changes,
+                                                   .change_count = count};
+    broker_settings_alter(continuous->core, &expiry->local);
+}
+
+/* Returns the topic of the definition's table if it inherits a retention, or NULL. */
+static const struct broker_topic *expiring_topic(const struct continuous_query *query)
+{
+    const struct continuous *continuous = query->continuous;
+    const char *names[BROKER_OWNED_SETTINGS_LIMITS];
+    bool is_view = query->definition->statement.object == SYNTAX_VIEW;
+    struct slice name = is_view ? query->definition->target.stored : keyed_topic(query);
+    const struct broker_topic *topic =
+        name.data ? broker_topic_find(continuous->core, BROKER_SCOPE_CLUSTER, name) : NULL;
+    return topic && (!is_view || continuous_view_of(continuous, topic)) &&
+                   broker_owned_settings_inherited(topic, names) > 0
+               ? topic
+               : NULL;
+}
+
+/* A round takes the topics in the order of their names, so it continues after a failure. */
+static void lift_next(struct continuous *continuous)
+{
+    struct continuous_expiry *expiry = &continuous->expiry;
+    const struct broker_topic *next = NULL;
+    list_for_each (node, &continuous->queries) {
+        const struct broker_topic *topic =
+            expiring_topic(LIST_ENTRY(node, struct continuous_query, node));
+        if (topic && slice_compare(topic->name, expiry->topic) > 0 &&
+            (!next || slice_compare(topic->name, next->name) < 0))
+            next = topic;
+    }
+    if (next)
+        lift(continuous, next);
+    else if (expiry->is_wanted || expiry->has_failed)
+        check_in(continuous, expiry->has_failed ? RETRY_NS : 0);
+}
+
+/* --- events ----------------------------------------------------------------------------------- */
+
+static void round_run(struct core *core, struct core_timer *timer)
+{
+    struct continuous *continuous = CONTAINER_OF(timer, struct continuous, expiry.timer);
+    struct continuous_expiry *expiry = &continuous->expiry;
+    expiry->is_wanted = false;
+    expiry->topic = SLICE_LITERAL("");
+    /* An earlier record of the definitions may describe a source that has since been dropped. */
+    if (!expiry->is_loaded)
+        return;
+    expiry->is_announced = expiry->is_announced || announce(continuous) == ERR_OK;
+    expiry->has_failed = !expiry->is_announced;
+    lift_next(continuous);
+}
+
+void continuous_expiry_init(struct continuous *continuous)
+{
+    core_timer_init(&continuous->expiry.timer, round_run);
+}
+
+void continuous_expiry_define(struct continuous *continuous)
+{
+    continuous->expiry.is_announced = false;
+    check_in(continuous, 0);
+}
+
+void continuous_expiry_confirm(struct continuous *continuous)
+{
+    if (!continuous->expiry.is_loaded)
+        check_in(continuous, 0);
+    continuous->expiry.is_loaded = true;
+}
+
+void continuous_expiry_notice(struct continuous *continuous, struct slice stored)
+{
+    const struct continuous_query *source =
+        continuous_find(continuous, CONTINUOUS_KEY_SOURCE, stored);
+    const struct continuous_query *view = continuous_find(continuous, CONTINUOUS_KEY_QUERY, stored);
+    if ((source && expiring_topic(source)) || (view && expiring_topic(view)))
+        check_in(continuous, 0);
+}
