@@ -204,7 +204,10 @@ class DeliveryTest(WebhookCase):
         self.put(range(1, 10))
         self.server.restart()
         case.eventually(lambda: len(self.receiver.requests) > 1, WAIT_S)
-        self.assertIn(self.status()["lag"], (None, 10))
+        sent = len(self.receiver.requests)
+        # Another node shows the status from before the restart until it has read the new one.
+        case.eventually(lambda: self.status()["lag"] in (None, 10), WAIT_S)
+        self.assertEqual(len(self.receiver.requests), sent, "the request no longer hangs")
 
     def test_a_conflict_confirms_only_a_repeated_request(self):
         answers = {1: [500, 409], 2: [409, 200], 3: [409] * 4, 4: [HANG, 409]}
