@@ -133,12 +133,12 @@ int cli_archive_pack(struct cli *cli, struct cli_backup_source *source,
     if (item->is_directory)
         return cli_archive_write(fd, CLI_ARCHIVE_FOLDER,
                                  slice_text(cli_words(cli, "%u\n%s", item->dir.mode, item->path)));
-    int in = openat(source->fd, item->link, O_RDONLY | O_CLOEXEC);
+    int in = cli_backup_source_read(source, item);
     if (in < 0)
         return errno;
     int error = fstat(in, &stat) == 0 ? 0 : errno;
     if (!error) {
-        uint64_t size = MIN(item->size, (uint64_t)stat.st_size);
+        uint64_t size = cli_backup_source_size(item, &stat);
         const char *fields =
             cli_words(cli, "%u\n%llu\n%lld\n%ld\n%s", stat.st_mode & 0777, (unsigned long long)size,
                       (long long)MAX(stat.st_mtim.tv_sec, 0), stat.st_mtim.tv_nsec, item->path);
@@ -146,7 +146,8 @@ int cli_archive_pack(struct cli *cli, struct cli_backup_source *source,
         error = error ? error : content_pack(source, in, size, fd, scratch);
     }
     close(in);
-    (void)unlinkat(source->fd, item->link, 0);
+    if (item->link)
+        (void)unlinkat(source->fd, item->link, 0);
     return error;
 }
 

@@ -17,6 +17,7 @@
 #include "cli/term/doc.h"
 #include "cli/term/stamp.h"
 #include "lib/base/data_format.h"
+#include "lib/base/data_resolver.h"
 
 static enum cli_exit fail_target(struct cli *cli, const struct cli_backup_target *target, int error)
 {
@@ -210,6 +211,10 @@ static enum cli_exit print_result(struct cli *cli, const struct cli_backup_sourc
         restore = "only this node, into its running cluster; leat cluster backup copies all nodes "
                   "and the cluster's metadata";
     cli_doc_add_text(cli, doc, "restore", slice_text(restore));
+    if (source->resolver)
+        cli_doc_add_text(
+            cli, doc, "resolver",
+            slice_text(cli_words(cli, DATA_RESOLVER_COPY " has the JWTs of %s", source->resolver)));
     return cli_doc_print(cli, doc);
 }
 

@@ -10,6 +10,7 @@
 struct cli_backup_item {
     const char *path; /* relative to the data directory, and to the backup */
     const char *link; /* hard link to read from, relative to the data directory; NULL: read path */
+    const char *from; /* instead, the absolute path of a file that may be replaced meanwhile */
     uint64_t size;    /* number of bytes to copy */
     uint64_t stored_size; /* bytes allocated on disk; less than size for a sparse file */
     bool is_directory;
@@ -23,11 +24,12 @@ struct cli_backup_item {
 /* A data directory whose listed files do not change during the copy. */
 struct cli_backup_source {
     bool is_encrypted;
-    const char *data; /* path of the data directory, as shown to the user */
-    int fd;           /* descriptor of the data directory */
-    int lock_fd;      /* keeps a stopped server from starting during the copy; otherwise -1 */
-    int server_fd;    /* socket to the running server; otherwise -1 */
-    char input[4096]; /* bytes received from the server */
+    const char *data;     /* path of the data directory, as shown to the user */
+    const char *resolver; /* path of the JWT resolver's directory, if it is outside; or NULL */
+    int fd;               /* descriptor of the data directory */
+    int lock_fd;          /* keeps a stopped server from starting during the copy; otherwise -1 */
+    int server_fd;        /* socket to the running server; otherwise -1 */
+    char input[4096];     /* bytes received from the server */
     size_t input_size;
     int64_t alive_ms; /* time of the last keepalive sent to the server */
     int links_fd;     /* the server's directory for hard links */
@@ -76,6 +78,17 @@ enum cli_exit cli_backup_source_ask(struct cli *cli, struct cli_backup_source *s
 /* Adds a "file", a "folder" or a "tree" that the server does not name, once it has sent "links". */
 enum cli_exit cli_backup_source_add(struct cli *cli, struct cli_backup_source *source,
                                     const char *kind, const char *path);
+/* Appends a file or a directory with these attributes. The result is valid until the next call. */
+struct stat;
+struct cli_backup_item *cli_backup_source_item(struct cli *cli, struct cli_backup_source *source,
+                                               const char *path, const struct stat *stat);
+/* Returns a descriptor to read the item from, or -1 with errno. */
+int cli_backup_source_read(const struct cli_backup_source *source,
+                           const struct cli_backup_item *item);
+/* Returns the number of bytes to copy, given the attributes of the opened file. */
+uint64_t cli_backup_source_size(const struct cli_backup_item *item, const struct stat *stat);
+/* Adds the files of the server's JWT resolver, if it has one. Call after the other files. */
+enum cli_exit cli_backup_resolver_add(struct cli *cli, struct cli_backup_source *source);
 /* Sends a keepalive; call it periodically. Returns false if the server, and with it the snapshot,
  * is gone. */
 bool cli_backup_source_keepalive(struct cli_backup_source *source);

@@ -207,9 +207,7 @@ static int file_copy(struct copy *copy, const struct cli_backup_item *item)
     struct stat stat;
     if (fstat(copy->in, &stat) != 0)
         return errno;
-    /* A segment that was sealed after it was listed is shorter, because its preallocated space was
-     * released. */
-    uint64_t size = MIN(item->size, (uint64_t)stat.st_size);
+    uint64_t size = cli_backup_source_size(item, &stat);
     copy->out = openat(copy->target_fd, item->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                        stat.st_mode & 0777);
     if (copy->out < 0)
@@ -247,7 +245,7 @@ bool cli_backup_can_reflink(const struct cli_backup_source *source, int target_f
         item = source->items[i].size > 0 ? &source->items[i] : NULL;
     if (!item)
         return false;
-    int in = openat(source->fd, item->link ? item->link : item->path, O_RDONLY | O_CLOEXEC);
+    int in = cli_backup_source_read(source, item);
     int out = openat(target_fd, probe, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     bool can = in >= 0 && out >= 0 && ioctl(out, FICLONE, in) == 0;
     if (in >= 0)
@@ -280,8 +278,7 @@ static enum cli_exit item_copy(struct copy *copy, const struct cli_backup_item *
         error = dir_copy(copy, item);
         return error ? fail_item(copy, item, error) : CLI_OK;
     }
-    const char *from = item->link ? item->link : item->path;
-    copy->in = openat(copy->source->fd, from, O_RDONLY | O_CLOEXEC);
+    copy->in = cli_backup_source_read(copy->source, item);
     error = copy->in < 0 ? errno : file_copy(copy, item);
     if (copy->in >= 0)
         close(copy->in);

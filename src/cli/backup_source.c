@@ -17,13 +17,11 @@
 
 #include "cli/backup.h"
 #include "lib/base/data_format.h"
+#include "lib/base/data_resolver.h"
 
 #define SOCKET_NAME  "leatd.socket"
 #define ALIVE_MS     5000 /* keepalive interval; the server times out after a minute */
 #define ATTEMPTS_MAX 1000
-
-/* Entries of the data directory that the server recreates at startup. */
-static const char *const excluded[] = {"lock", SOCKET_NAME, "backup.links", "private"};
 
 static enum cli_exit fail_file(struct cli *cli, const struct cli_backup_source *source,
                                const char *path, int error)
@@ -50,24 +48,47 @@ static struct cli_backup_item *item_add(struct cli *cli, struct cli_backup_sourc
     return item;
 }
 
+static void item_measure(struct cli_backup_item *item, const struct stat *stat)
+{
+    item->size = (uint64_t)stat->st_size;
+    item->stored_size = MIN(item->size, (uint64_t)stat->st_blocks * 512);
+}
+
+struct cli_backup_item *cli_backup_source_item(struct cli *cli, struct cli_backup_source *source,
+                                               const char *path, const struct stat *stat)
+{
+    struct cli_backup_item *item = item_add(cli, source, path);
+    item->is_directory = S_ISDIR(stat->st_mode);
+    item->dir.mode = stat->st_mode & 0777;
+    item->dir.uid = stat->st_uid;
+    item->dir.gid = stat->st_gid;
+    if (!item->is_directory)
+        item_measure(item, stat);
+    return item;
+}
+
 /* Returns 0 or an errno value. */
 static int dir_add(struct cli *cli, struct cli_backup_source *source, const char *path)
 {
     struct stat stat;
     if (fstatat(source->fd, path, &stat, 0) != 0)
         return errno;
-    struct cli_backup_item *item = item_add(cli, source, path);
-    item->is_directory = true;
-    item->dir.mode = stat.st_mode & 0777;
-    item->dir.uid = stat.st_uid;
-    item->dir.gid = stat.st_gid;
+    cli_backup_source_item(cli, source, path, &stat);
     return 0;
 }
 
-static void item_measure(struct cli_backup_item *item, const struct stat *stat, uint64_t size)
+int cli_backup_source_read(const struct cli_backup_source *source,
+                           const struct cli_backup_item *item)
 {
-    item->size = MIN(size, (uint64_t)stat->st_size);
-    item->stored_size = MIN(item->size, (uint64_t)stat->st_blocks * 512);
+    const char *path = item->from ? item->from : item->link ? item->link : item->path;
+    return openat(source->fd, path, O_RDONLY | O_CLOEXEC);
+}
+
+/* A segment that was sealed after it was listed is shorter, because its preallocated space was
+ * released. */
+uint64_t cli_backup_source_size(const struct cli_backup_item *item, const struct stat *stat)
+{
+    return MIN(item->from ? UINT64_MAX : item->size, (uint64_t)stat->st_size);
 }
 
 static void items_sum(struct cli_backup_source *source)
@@ -93,7 +114,7 @@ static int link_create(struct cli *cli, struct cli_backup_source *source, int di
         return errno;
     if (fstatat(source->links_fd, link, &stat, 0) != 0)
         return errno;
-    item_measure(item, &stat, UINT64_MAX);
+    item_measure(item, &stat);
     return 0;
 }
 
@@ -379,6 +400,19 @@ static bool server_connect(const struct cli *cli, struct cli_backup_source *sour
 
 /* --- without a server --- */
 
+/* The server recreates these entries of the data directory: continuous/ is a cache of the state
+ * topics, and the resolver's own directory is newer than a restored copy. */
+static bool is_excluded(const struct cli_backup_source *source, const char *name)
+{
+    static const char *const names[] = {"lock",  SOCKET_NAME,  "backup.links",    "private",
+                                        "stray", "continuous", DATA_RESOLVER_FILE};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (strcmp(name, names[i]) == 0)
+            return true;
+    return strcmp(name, DATA_RESOLVER_COPY) == 0 &&
+           faccessat(source->fd, DATA_RESOLVER_FILE, F_OK, 0) == 0;
+}
+
 static enum cli_exit tree_list(struct cli *cli, struct cli_backup_source *source, const char *path)
 {
     struct names files = {0}, dirs = {0};
@@ -388,20 +422,16 @@ static enum cli_exit tree_list(struct cli *cli, struct cli_backup_source *source
     enum cli_exit result = error ? fail_file(cli, source, path, error) : CLI_OK;
     for (size_t i = 0; i < files.count && !result; i++) {
         struct stat stat;
-        bool is_excluded = false;
-        for (size_t j = 0; j < COUNT_OF(excluded) && !*path; j++)
-            is_excluded = is_excluded || strcmp(files.names[i], excluded[j]) == 0;
         const char *name = cli_words(cli, "%s%s%s", path, between, files.names[i]);
+        if (!*path && is_excluded(source, files.names[i]))
+            continue;
         if (fstatat(fd, files.names[i], &stat, 0) != 0)
             result = fail_file(cli, source, name, errno);
-        else if (!is_excluded && S_ISREG(stat.st_mode))
-            item_measure(item_add(cli, source, name), &stat, UINT64_MAX);
+        else if (S_ISREG(stat.st_mode))
+            cli_backup_source_item(cli, source, name, &stat);
     }
     for (size_t i = 0; i < dirs.count && !result; i++) {
-        /* The state files in continuous/ are a cache of the state topics. */
-        if (!*path &&
-            (strcmp(dirs.names[i], "backup.links") == 0 || strcmp(dirs.names[i], "stray") == 0 ||
-             strcmp(dirs.names[i], "continuous") == 0))
+        if (!*path && is_excluded(source, dirs.names[i]))
             continue;
         const char *name = cli_words(cli, "%s%s%s", path, between, dirs.names[i]);
         error = dir_add(cli, source, name);
@@ -500,6 +530,7 @@ enum cli_exit cli_backup_source_open(struct cli *cli, struct cli_backup_source *
     } else {
         result = tree_list(cli, source, "");
     }
+    result = result ? result : cli_backup_resolver_add(cli, source);
     items_sum(source);
     return result;
 }

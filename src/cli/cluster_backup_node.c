@@ -102,6 +102,8 @@ static enum cli_exit step_take(struct cli *cli, struct cli_backup_source *source
         result = cli_backup_source_ask(cli, source, "resume", "ok", &rest);
     else
         return section_send(cli, source, strcmp(step, "metadata") == 0, record);
+    if (!result && strcmp(step, "resume") == 0)
+        result = cli_backup_resolver_add(cli, source);
     return result ? result : description_send(cli, source);
 }
 

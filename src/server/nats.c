@@ -1,11 +1,14 @@
-// Log lines, pid file and ports file in nats-server's form.
+// Log lines, pid file and ports file in nats-server's form, and the resolver's path for backups.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/nats.h"
 
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
+#include "lib/base/data_resolver.h"
 #include "lib/json/json.h"
 
 size_t server_nats_line(unsigned pid, struct slice line, char *out)
@@ -178,6 +181,25 @@ enum err server_nats_write_ports(const struct server_options *options,
 {
     return options->settings->ports_file_dir && places->nats ? write_ports(options, places, diag)
                                                              : ERR_OK;
+}
+
+void server_nats_write_resolver(const struct server_options *options, const char *dir)
+{
+    struct text path = {0}, content = {0};
+    struct diag why = {"the path is not known"};
+    char *base = dir && dir[0] != '/' ? getcwd(NULL, 0) : NULL;
+    text_add_format(&path, "%s/" DATA_RESOLVER_FILE, options->data_dir);
+    if (dir)
+        text_add_format(&content, "%s%s%s", base ? base : "", base ? "/" : "", dir);
+    if (!dir && !path.failed)
+        (void)options->os->ops->unlink(options->os, path.data);
+    if (dir && (path.failed || content.failed || content.data[0] != '/' ||
+                write_file(options, path.data, &content, &why) != ERR_OK))
+        log_warn(options->logger, "server", "backups will lack the resolver's directory: %s",
+                 why.text);
+    free(base);
+    text_deinit(&path);
+    text_deinit(&content);
 }
 
 void server_nats_remove_files(const struct server_options *options, struct text *pid_file)

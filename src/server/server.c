@@ -167,6 +167,7 @@ static enum err open_backup(struct server *server, struct diag *diag)
     if (err)
         log_warn(server->options.logger, "server", "leat backup cannot connect to this server: %s",
                  why.text[0] ? why.text : err_text(err));
+    server_nats_write_resolver(&server->options, server->options.settings->nats->resolver.dir);
     return ERR_OK;
 }
 
@@ -591,6 +592,7 @@ void server_reload(struct server *server, struct server_settings *take_settings)
         server_settings_nats_asks_names(take_settings);
     server->http.login.kafka_is_open = server_ports_kafka_is_open(server->options.settings) &&
                                        server_ports_kafka_is_open(take_settings);
+    server_nats_write_resolver(&server->options, take_settings->nats->resolver.dir);
     if (server->nats && nats_reload(server->nats, take_settings->nats) != ERR_OK)
         log_error(server->options.logger, "server", "NATS configuration not reloaded: %s",
                   err_text(ERR_NO_MEMORY));

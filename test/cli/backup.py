@@ -18,6 +18,8 @@ from confluent_kafka import admin
 from lib import case
 from lib import command
 from lib import leatd
+from lib import nkey
+from lib import pushes
 
 DEADLINE_S = 60 * case.SLOWER
 PARTITIONS = 4
@@ -429,6 +431,46 @@ class StoppedTest(command.CommandCase):
             self.addCleanup(copy.close)
             self.assertEqual(scan(copy.start().address, "a"), [(0, None, b"one")])
             self.assertEqual(copy.stop(), 0)
+
+
+class ResolverTest(command.CommandCase):
+    """A restored server must admit the users of the accounts that were pushed."""
+
+    SHOP, BANK = nkey.Key("A", 2), nkey.Key("A", 3)
+
+    def start(self, folder, place):
+        config = pushes.configuration(folder / place) + "kafka { listen: none }"
+        server = leatd.Server(folder=folder, nats=True, listens=False, config=config)
+        server.args = ["--nats-listen", f"127.0.0.1:{server.nats_port}"]
+        self.addCleanup(server.close)
+        return server.start()
+
+    def test_the_accounts_are_in_the_backup(self):
+        for place in "data/nats/jwt", "jwt":
+            top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="leat-")))
+            server = self.start(top, place)
+            with pushes.Client(server.nats_port) as system:
+                for key in self.SHOP, self.BANK:
+                    self.assertEqual(system.push(pushes.account(key)), "jwt updated")
+                system.delete(pushes.deletion([self.BANK], 1))
+            names = sorted(os.listdir(top / place))
+            self.assertEqual(len(names), 3, names)
+            for is_running in True, False:
+                if not is_running:
+                    self.assertEqual(server.stop(), 0)
+                target = top / f"{is_running}"
+                target.mkdir()
+                done = command.run("", "backup", str(target / "data"), "--data", str(server.data))
+                self.assertEqual(done.code, command.OK, done.err)
+                self.assertEqual("resolver.copy" in done.out, place == "jwt")
+                if place == "jwt":
+                    (target / "data/resolver.copy").rename(target / place)
+                self.assertEqual(sorted(os.listdir(target / place)), names)
+                self.assertFalse((target / "data/resolver.path").exists())
+                copy = self.start(target, place)
+                with pushes.Client(copy.nats_port, self.SHOP) as client:
+                    self.assertEqual(client.settle(), [])
+                self.assertEqual(copy.stop(), 0)
 
 
 if __name__ == "__main__":

@@ -56,6 +56,9 @@ class WholeTest(founding.QuorumCase):
         (self.home / "leat").symlink_to(command.BINARY)
         via = "--via", f"env HOST={{}} PATH={self.home}"
         self.leat("produce", "t", "before")
+        # cli/backup.py tests that a server with a resolver writes this file.
+        (self.home / "A.jwt").write_text("token")
+        (self.all[1].data / "resolver.path").write_text(str(self.home))
         done = self.leat("cluster", "backup", self.file, "--format", "json", *via,
                          *(f"{node.name}:{node.data}" for node in self.all))
         self.assertEqual(json.loads(done.out)["restore"], f"leat cluster restore {self.file}")
@@ -95,6 +98,9 @@ class WholeTest(founding.QuorumCase):
                          ["n2"] * 3)
         self.assertEqual(os.listdir(self.all[0].data / LOG), ["0.log"])
         self.assertFalse(self.all[3].controller.exists())
+        self.assertEqual([(each.name, each.read_text())
+                          for each in (self.all[1].data / "resolver.copy").iterdir()],
+                         [("A.jwt", "token")])
         for number in range(1, len(self.all) + 1):
             self.quorum.fence(number)
         for node in self.all:
