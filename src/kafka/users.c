@@ -191,8 +191,11 @@ bool kafka_users_is_revoked(const struct core *core, struct slice name,
                             const struct users_scram_stamp *stamp)
 {
     const struct kafka_users_ops *ops = kafka_core(core)->kafka->users_ops;
-    return (stamp->of[0] | stamp->of[1]) != 0 && ops && ops->has_stored_users(core) &&
-           !users_scram_stamp_is_current(core, name, stamp);
+    if ((stamp->of[0] | stamp->of[1]) == 0 || users_scram_stamp_is_current(core, name, stamp))
+        return false;
+    /* Kafka's users change a password first, and then the running clients one by one. */
+    const struct users_scram_stamp now = users_scram_stamp(core, name);
+    return (now.of[0] | now.of[1]) == 0 || (ops && ops->has_stored_users(core));
 }
 
 bool kafka_users_drop_if_removed(struct kafka_request *request)

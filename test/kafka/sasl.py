@@ -1,5 +1,6 @@
 """kcat, kafka-python, confluent-kafka and kafkajs log in with every SASL mechanism."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
 import hashlib
 import json
 import os
@@ -14,6 +15,7 @@ import confluent_kafka
 import kafka
 from kafka.oauth import AbstractTokenProvider
 
+from lib import api
 from lib import case
 from lib import leatd
 from lib import raw
@@ -154,6 +156,19 @@ class SaslTest(case.ServerCase):
         name, code, words = self.change_user("alice", b"mine")[0]
         self.assertEqual((name, code), ("alice", 93))
         self.assertIn("configuration", words)
+
+    def test_a_connection_ends_with_its_user_but_not_with_its_password(self):
+        def is_served():
+            with contextlib.suppress(raw.Closed, ConnectionResetError):
+                return bool(client.ask("Metadata", 9, topics=[]))
+            return False
+        self.assertEqual(self.change_user("erin", b"first")[0][1], 0)
+        client = self.enterContext(api.Client(self.port))
+        self.assertEqual(client.login("erin", "first")["error_code"], 0)
+        self.assertEqual(self.change_user("erin", b"second")[0][1], 0)
+        self.assertTrue(is_served())
+        self.assertEqual(self.change_user("erin")[0][1], 0)
+        case.eventually(lambda: not is_served(), 30 * case.SLOWER)
 
     @unittest.skipUnless("LEAT" in os.environ, "leat is not built")
     def test_leat(self):
