@@ -323,6 +323,17 @@ class Server:
         return len(os.listdir(f"/proc/{self.process.pid}/fd"))
 
 
+class NatsServer(Server):
+    """`leatd nats-server`, with a configuration that names all its ports."""
+
+    def __init__(self, config):
+        super().__init__(listens=False, cores=1, config=config)
+
+    def command(self):
+        program, *options = super().command()
+        return [program, "nats-server", *("-sd" if word == "--data" else word for word in options)]
+
+
 def run(arguments, timeout_s=START_TIMEOUT_S, cwd=None):
     """Runs leatd to its end: (exit code, everything it printed)."""
     done = subprocess.run(

@@ -2,24 +2,31 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The server must refuse a configuration, or serve such a party only where the file allows it.
+# Each visit also asks for records and names, without waiting to be admitted. All of these have MARK.
 import contextlib
+import json
 import os
 import pathlib
 import random
 import re
+import shutil
 import signal
 import socket
 import ssl
 import struct
 import tempfile
+import typing
 import unittest
 
 from lib import case
 from lib import gateways
+from lib import jetstream
 from lib import leatd
 from lib import nkey
 from lib import pki
 from lib import postgres
+from lib import pushes
+from lib import raw
 from lib import seed
 from lib import websocket
 
@@ -38,6 +45,12 @@ USERS = {
     "nkey": f"authorization {{ users: [{{ nkey: {nkey.Key('U', 1).public} }}] }}",
     "stored": "authorization { stored_users: true }",
     "accounts": "accounts { A { users: [{ user: u, password: p }] } }",
+    "operator": f"""operator: {pushes.OPERATOR.token(pushes.OPERATOR, "operator", {})}
+        resolver: MEMORY\nsystem_account: {pushes.SYSTEM.public}
+        resolver_preload {{ {pushes.SYSTEM.public}: {pushes.account(pushes.SYSTEM)} }}""",
+    # No service answers, so each client waits for the timeout.
+    "callout": f"""authorization {{ users: [{{ user: u, password: p }}], timeout: 0.02
+        auth_callout {{ issuer: {pushes.SYSTEM.public}, auth_users: [u] }} }}""",
 }
 WITHOUT_USERS = {"open", "system", "named"}
 KAFKA = {"none": [], "open": ["PLAINTEXT"], "sasl": ["SASL_PLAINTEXT"], "certificate": ["SSL"],
@@ -52,72 +65,119 @@ def http(path, body=""):
             f"Connection: close\r\nContent-Length: {len(body)}\r\n\r\n{body}").encode()
 
 
-def over_websocket(path, request):
-    fields = "".join(f"{name}: {value}\r\n" for name, value in websocket.HEADERS.items())
-    if path == "/mqtt":
-        fields += "Sec-WebSocket-Protocol: mqtt\r\n"
-    return f"GET {path} HTTP/1.1\r\n{fields}\r\n".encode(), websocket.frame(request)
+def mqtt(first, *parts):
+    body = b"".join(parts)
+    return bytes([first, len(body)]) + body
 
 
-CLIENT = b'CONNECT {"verbose":false}\r\nPING\r\n'
-SPOKE = b'CONNECT {"name":"other"}\r\nPING\r\n'
-DEVICE = b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01d"
-PEER = b'CONNECT {"cluster":"K"}\r\nINFO {"server_id":"N","server_name":"n"}\r\nPING\r\n'
-REGION = b'CONNECT {"gateway":"G"}\r\n' + gateways.info("G") + b"PING\r\n"
-# The port, the rules of which one must allow the visit, the request, and the sign of success.
+def requests(encode):
+    """Returns JetStream's requests for the names of the streams and for a message."""
+    return "".join(encode(f"$JS.API.{api}") for api in (
+        "STREAM.NAMES", "DIRECT.GET.ORDERS.orders")).encode()
+
+
+class Visit(typing.NamedTuple):
+    port: str
+    rules: list  # one of them must allow the visit
+    request: bytes
+    success: bytes  # the sign of admission
+    end: bytes = None  # the sign of the last response; without it, the server closes the connection
+    path: str = None  # for WebSocket
+
+
+MARK = "classified"
+PING, PONG, DONE = b"PING\r\n", b"PONG", b"DONE"
+CLIENT = (b'CONNECT {"verbose":false,"headers":true}\r\nSUB r 1\r\n' + PING
+          + requests(lambda subject: f"PUB {subject} r 0\r\n\r\n"))
+SPOKE = (b'CONNECT {"name":"other","headers":true}\r\nLS+ r\r\n' + PING
+         + requests(lambda subject: f"LMSG {subject} r 0\r\n\r\n"))
+ROUTED = PING + requests(lambda subject: f"RMSG $G {subject} r 0\r\n\r\n")
+PEER = (b'CONNECT {"cluster":"K","headers":true}\r\n'
+        b'INFO {"server_id":"N","server_name":"n","headers":true}\r\nRS+ $G r\r\n' + ROUTED)
+REGION = b'CONNECT {"gateway":"G"}\r\n' + gateways.info("G") + ROUTED
+CONNECT, CONNACK = mqtt(0x10, b"\0\x04MQTT\x04\x02\0\0\0\x01d"), b"\x20\x02\0\0"
+DEVICE = CONNECT + mqtt(0x82, b"DO\0\x04kept\0")
+SUBACK = b"\x90\x03DO"
+BROKER = (raw.frame(3, 0, 1, raw.array([]))
+          + raw.frame(1, 4, int.from_bytes(DONE), raw.Client.fetch_body("ORDERS", 0, 0, wait_ms=0)))
+RECORDS, NAMES = "SELECT _value FROM ORDERS", "SELECT name FROM sys.topics"
+SESSION = (postgres.startup(user="u") + postgres.query(RECORDS) + postgres.query(NAMES)
+           + postgres.message("X"))
+OK = b" 200 "
 VISITS = {
-    "KAFKA": ("KAFKA", ["KAFKA"], struct.pack(">ihhihi", 14, 3, 0, 1, 0, 0), b"127.0.0.1"),
-    "NATS": ("NATS", ["NATS"], CLIENT, b"PONG"),
-    "WEBSOCKET": ("WEBSOCKET", ["WEBSOCKET"], over_websocket("/", CLIENT), b"PONG"),
-    "MQTT": ("MQTT", ["MQTT"], DEVICE, b"\x20\x02\0\0"),
-    "LEAF": ("LEAF", ["LEAF"], SPOKE, b"PONG"),
-    "ROUTE": ("ROUTE", ["ROUTE"], PEER, b"PONG"),
-    "GATEWAY": ("GATEWAY", ["GATEWAY"], REGION, b"PONG"),
-    "HTTP": ("HTTP", ["HTTP"], http("/api/v1/sql", '{"sql": "SELECT 1"}'), b" 200 "),
-    "REGISTRY": ("REGISTRY", ["HTTP"], http("/subjects"), b" 200 "),
-    "POSTGRES": ("POSTGRES", ["HTTP"], postgres.startup(user="u") + postgres.message("X"),
-                 b"R\0\0\0\x08\0\0\0\0"),
-    "metrics": ("HTTP", ["HTTP"], http("/metrics"), b" 200 "),
-    "connz": ("HTTP", ["HTTP", "monitoring"], http("/connz"), b" 200 "),
-    "MQTT over WebSocket": ("WEBSOCKET", ["WEBSOCKET", "MQTT"], over_websocket("/mqtt", DEVICE),
-                            b"\x20\x02\0\0"),
-    "leaf over WebSocket": ("WEBSOCKET", ["WEBSOCKET", "LEAF"], over_websocket("/leafnode", SPOKE),
-                            b"PONG"),
+    "KAFKA": Visit("KAFKA", ["KAFKA"], BROKER, b"127.0.0.1", DONE),
+    "NATS": Visit("NATS", ["NATS"], CLIENT, PONG, PONG),
+    "WEBSOCKET": Visit("WEBSOCKET", ["WEBSOCKET"], CLIENT, PONG, PONG, "/"),
+    "MQTT": Visit("MQTT", ["MQTT"], DEVICE, CONNACK, SUBACK),
+    "LEAF": Visit("LEAF", ["LEAF"], SPOKE, PONG, PONG),
+    "ROUTE": Visit("ROUTE", ["ROUTE"], PEER, PONG, PONG),
+    "GATEWAY": Visit("GATEWAY", ["GATEWAY"], REGION, PONG, PONG),
+    "HTTP": Visit("HTTP", ["HTTP"], http("/api/v1/sql", json.dumps({"sql": NAMES})), OK),
+    "records": Visit("HTTP", ["HTTP"], http("/api/v1/sql", json.dumps({"sql": RECORDS})), OK),
+    "REGISTRY": Visit("REGISTRY", ["HTTP"], http("/subjects"), OK),
+    "POSTGRES": Visit("POSTGRES", ["HTTP"], SESSION, b"R\0\0\0\x08\0\0\0\0"),
+    "metrics": Visit("HTTP", ["HTTP"], http("/metrics"), OK),
+    "jsz": Visit("HTTP", ["HTTP", "monitoring"], http("/jsz?streams=1"), OK),
+    "MQTT over WebSocket": Visit("WEBSOCKET", ["WEBSOCKET", "MQTT"], DEVICE, CONNACK, SUBACK,
+                                 "/mqtt"),
+    "leaf over WebSocket": Visit("WEBSOCKET", ["WEBSOCKET", "LEAF"], SPOKE, PONG, PONG,
+                                 "/leafnode"),
 }
-# The server dials a remote. The other two need a controller; compat/founded.py visits them.
+# The server dials a remote. The other two need a cluster; cluster/ports.py visits them.
 NOT_VISITED = {"REMOTE", "REPLICATION", "CONTROLLER"}
-REFUSAL = re.compile(rb"-ERR|\x20\x02\0[^\0]")  # the server may linger after these
+REFUSAL = re.compile(rb"-ERR|\x20\x02\0[^\0]|HTTP/1.1 4")  # the server may linger after these
 CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 CONTEXT.check_hostname, CONTEXT.verify_mode = False, ssl.CERT_NONE
 
 
-def converse(port, request, success, tls=None):
-    """Returns the response up to the sign of success, a refusal or the end. tls is "first", or
-    "later" if the server greets before the handshake."""
-    response = b""
+def converse(port, visit, tls=None):
+    """Returns all that the server sends. tls is "first", or "later" if the server greets before the
+    handshake."""
+    response = bytearray()
+
+    def receive(is_enough):
+        while not is_enough() and (more := peer.recv(65536)):
+            response.extend(more)
+
+    def exchange(request, end, count=1):
+        peer.sendall(websocket.frame(request) if visit.path else request)
+        receive(lambda: end and (response.count(end) >= count or REFUSAL.search(response)))
+
     with contextlib.ExitStack() as stack, contextlib.suppress(ssl.SSLError, ConnectionError):
         peer = stack.enter_context(socket.create_connection(("127.0.0.1", port), TIMEOUT_S))
         if tls == "later":
             peer.recv(65536)
         if tls:
             peer = stack.enter_context(CONTEXT.wrap_socket(peer))
-        if isinstance(request, tuple):  # a handshake, and the frame that must wait for its answer
-            peer.sendall(request[0])
-            response, request = peer.recv(65536), request[1]
-        peer.sendall(request)
-        while success not in response and not REFUSAL.search(response) and (
-                more := peer.recv(65536)):
-            response += more
-    return response
+        if visit.path:
+            fields = "".join(f"{name}: {value}\r\n" for name, value in websocket.HEADERS.items())
+            fields += "Sec-WebSocket-Protocol: mqtt\r\n" * (visit.path == "/mqtt")
+            peer.sendall(f"GET {visit.path} HTTP/1.1\r\n{fields}\r\n".encode())
+            receive(lambda: response)
+        exchange(visit.request, visit.end)
+        if visit.end == PONG:  # the responses need further turns of the server
+            exchange(PING, PONG, 2)
+            exchange(PING, PONG, 3)
+        with contextlib.suppress(OSError):  # the server has already closed the connection
+            socket.socket.shutdown(peer, socket.SHUT_WR)
+        receive(lambda: False)
+    return bytes(response)
 
 
-def is_served(port, request, success):
-    response = converse(port, request, success)
+class Result(typing.NamedTuple):
+    is_admitted: bool
+    has_mark: bool
+    has_data: bool  # apart from the subjects that a link must learn
+
+
+def result_of(port, visit):
+    response = converse(port, visit)
     tls = "later" if b'"tls_required":true' in response else "first"
     is_plain = b"HTTP/1.1" in response or (response.startswith(b"INFO") and tls == "first")
-    if success not in response and not is_plain:
-        response = converse(port, request, success, tls)
-    return success in response
+    if visit.success not in response and not is_plain:
+        response += converse(port, visit, tls)
+    return Result(visit.success in response, MARK.encode() in response,
+                  MARK.encode() in re.sub(rb"[LR]S\+ .*", b"", response))
 
 
 def listening_ports(pid):
@@ -206,24 +266,17 @@ class Draw:
             *(self.block(name, ports, tls) for name in names), "kafka {", *kafka, "}"])
 
 
-class Server(leatd.Server):
-    def __init__(self, config, is_nats_server=False):
-        super().__init__(listens=False, cores=1, config=config)
-        self.is_nats_server = is_nats_server
+def server_of(config):
+    return leatd.Server(listens=False, cores=1, config=config)
 
-    def command(self):
-        program, *options = super().command()
-        if not self.is_nats_server:
-            return [program, *options]
-        return [program, "nats-server", *("-sd" if word == "--data" else word for word in options)]
 
-    def reload(self, config):
-        """Returns the log, once it has the result."""
-        self.config = config
-        self.command()
-        self.process.send_signal(signal.SIGHUP)
-        case.eventually(lambda: "reloaded" in self.tail(), TIMEOUT_S)
-        return self.tail()
+def reload(server, config):
+    """Returns the log, once it has the result."""
+    server.config = config
+    server.command()
+    server.process.send_signal(signal.SIGHUP)
+    case.eventually(lambda: "reloaded" in server.tail(), TIMEOUT_S)
+    return server.tail()
 
 
 class PortsTest(unittest.TestCase):
@@ -231,24 +284,45 @@ class PortsTest(unittest.TestCase):
         self.ports = {name: leatd.free_port() for name in (*VISITS, "second", "hub")}
 
     def visit(self, name):
-        port, _, request, success = VISITS[name]
-        return is_served(self.ports[port], request, success)
+        return result_of(self.ports[VISITS[name].port], VISITS[name])
 
-    def served(self, server):
+    def results(self, server):
         """Returns the result of each visit to a port that is open."""
         listening = listening_ports(server.process.pid)
         self.assertLessEqual(listening, {*self.ports.values()}, "a listener has no visit")
-        return {name: self.visit(name) for name, (port, *_) in VISITS.items()
-                if self.ports[port] in listening}
+        return {name: self.visit(name) for name, visit in VISITS.items()
+                if self.ports[visit.port] in listening}
+
+    def stored_data(self):
+        """Returns a data directory with a record, a stream, a schema and a retained message."""
+        server = leatd.Server(nats=True, cores=1, config=(
+            f"http: 127.0.0.1:{self.ports['HTTP']}\n"
+            f"mqtt {{ listen: 127.0.0.1:{self.ports['MQTT']} }}"))
+        self.enterContext(contextlib.closing(server)).start()
+        with jetstream.Client(server.nats_port) as client:
+            client.must(f"STREAM.CREATE.{MARK}", {"name": MARK})
+            client.must("STREAM.CREATE.ORDERS",
+                        {"name": "ORDERS", "subjects": ["orders"], "allow_direct": True})
+            self.assertEqual(client.request("orders", MARK).json()["seq"], 1)
+        for visit in (
+                Visit("HTTP", [], http(f"/subjects/{MARK}/versions", '{"schema": "\\"int\\""}'), OK),
+                Visit("MQTT", [], CONNECT + mqtt(0x33, b"\0\x04keptDO", MARK.encode()),
+                      b"\x40\x02DO", b"\x40\x02DO")):
+            self.assertIn(visit.success, converse(self.ports[visit.port], visit))
+        self.assertEqual(server.stop(), 0)
+        return server.data
 
     def test_no_port_serves_a_party_that_the_configuration_does_not_allow(self):
         authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory(prefix="leat-")))
         authority.sign("server")
-        rng, seen, refused = random.Random(seed.SEED), set(), 0
+        rng, data, seen, logins, refused = (
+            random.Random(seed.SEED), self.stored_data(), set(), set(), 0)
         for _ in range(DRAWS):
             draw = Draw(rng)
             text = draw.text(self.ports, authority)
-            with contextlib.closing(Server(text, draw.original == "nats-server")) as server:
+            start = leatd.NatsServer if draw.original == "nats-server" else server_of
+            with contextlib.closing(start(text)) as server:
+                shutil.copytree(data, server.data)
                 if draw.original == "Kafka":
                     path = server.folder / "server.properties"
                     path.write_text(f"listeners={draw.listeners(self.ports)}\n", encoding="ascii")
@@ -257,38 +331,47 @@ class PortsTest(unittest.TestCase):
                     server.start()
                 except leatd.ServerError as error:
                     self.assertRegex(str(error), "must authenticate, but|cannot be combined|"
-                                     "is not one of the users", text)
+                                     "is not a configured user", text)
                     self.assertTrue(draw.requires_login() or "must auth" not in str(error), text)
                     refused += 1
                     continue
-                served, allowed = self.served(server), draw.allowed()
+                results, allowed = self.results(server), draw.allowed()
+                health = Visit("HTTP", [], http("/healthz?details=true"), OK)
+                self.assertFalse(result_of(self.ports["HTTP"], health).has_mark, text)
             self.assertTrue(not draw.remote or "REMOTE" in allowed, text)
-            self.assertEqual([name for name, is_in in served.items()
-                              if is_in and not allowed & {*VISITS[name][1]}], [],
-                             f"{vars(draw)}\n{text}")
-            seen |= served.items()
-        # Each visit has both succeeded and failed, so its result depends on the configuration.
-        self.assertEqual(seen, {(name, is_in) for name in VISITS for is_in in (True, False)})
+            for name, result in results.items():
+                rules = allowed & {*VISITS[name].rules}
+                self.assertTrue(rules or not any(result), f"{name}: {result}\n{vars(draw)}\n{text}")
+                # No ACL grants anything. ACLs do not cover a retained message on a plain subject.
+                if draw.has_acls and "monitoring" not in rules and "MQTT" not in name:
+                    self.assertFalse(result.has_data, f"{name}\n{vars(draw)}\n{text}")
+            seen |= {(name, result[:2]) for name, result in results.items()}
+            logins.add(draw.users)
+        # Each visit has both got the mark and been refused, so the configuration decides. Local
+        # streams are not served over routes.
+        self.assertEqual({(name, (is_in, is_in and name != "ROUTE")) for name in VISITS
+                          for is_in in (True, False)} - seen, set())
+        self.assertEqual(logins, {*USERS})
         self.assertGreater(refused, 0)
 
     def test_each_row_of_the_table_has_a_visit(self):
         rows = re.findall(r"(?m)^PORT\((\w+),", TABLE.read_text(encoding="utf-8"))
-        self.assertEqual({*rows} - NOT_VISITED, {port for port, *_ in VISITS.values()})
+        self.assertEqual({*rows} - NOT_VISITED, {each.port for each in VISITS.values()})
 
     def test_a_reload_does_not_open_a_port_that_the_new_file_omits(self):
         kafka = (f'kafka {{ listen: "SASL_PLAINTEXT://127.0.0.1:{self.ports["KAFKA"]}"\n'
                  "users { k: p } }\n")
-        server = Server(f"{kafka}listen: 127.0.0.1:{self.ports['NATS']}\n{PASSWORD}")
+        server = server_of(f"{kafka}listen: 127.0.0.1:{self.ports['NATS']}\n{PASSWORD}")
         self.enterContext(contextlib.closing(server)).start()
         self.assertIn("not reloaded: Kafka clients must authenticate, but NATS",
-                      server.reload(kafka + "listen: none"))
-        self.assertFalse(self.visit("NATS"))
+                      reload(server, kafka + "listen: none"))
+        self.assertFalse(self.visit("NATS").is_admitted)
 
     def test_a_reload_does_not_add_logins_that_a_running_listener_would_bypass(self):
         nats = f"listen: 127.0.0.1:{self.ports['NATS']}\n"
-        server = Server(f'{nats}kafka {{ listen: "127.0.0.1:{self.ports["KAFKA"]}" }}')
+        server = server_of(f'{nats}kafka {{ listen: "127.0.0.1:{self.ports["KAFKA"]}" }}')
         self.enterContext(contextlib.closing(server)).start()
-        self.assertRegex(server.reload(f"{nats}{PASSWORD}\nkafka {{ listen: none }}"),
+        self.assertRegex(reload(server, f"{nats}{PASSWORD}\nkafka {{ listen: none }}"),
                          "not reloaded: NATS clients must .* Kafka clients .* restart the server")
 
     def test_a_reload_that_requires_kafkas_certificates_closes_the_other_ports(self):
@@ -298,11 +381,12 @@ class PortsTest(unittest.TestCase):
         vars(draw).update(original=None, kafka="certificate", users="open", has_nats=False,
                           verifies=False, anonymous=False, has_acls=False, blocks={}, remote=None)
         text = draw.text(self.ports, authority)
-        server = Server(text.replace("auth: required", "auth: none"))
+        server = server_of(text.replace("auth: required", "auth: none"))
         self.enterContext(contextlib.closing(server)).start()
-        self.assertEqual({*self.served(server).values()}, {True})
-        self.assertIn("configuration reloaded", server.reload(text))
-        self.assertEqual([name for name, is_in in self.served(server).items() if is_in], [])
+        self.assertEqual([name for name, result in self.results(server).items()
+                          if not result.is_admitted], ["records"])  # the topic does not exist
+        self.assertIn("configuration reloaded", reload(server, text))
+        self.assertEqual([name for name, result in self.results(server).items() if any(result)], [])
 
 
 if __name__ == "__main__":

@@ -514,7 +514,7 @@ static enum err finish_users(struct server_settings *settings, struct diag *diag
         return err;
     diag_set(
         diag,
-        "no_auth_user: \"ANONYMOUS\" is not one of the users: add { user: ANONYMOUS } to them");
+        "no_auth_user: \"ANONYMOUS\" is not a configured user: add { user: ANONYMOUS } to users");
     return ERR_INVALID;
 }
 
@@ -558,7 +558,7 @@ enum err server_settings_nats_finish(struct server_settings *settings, struct di
     config->no_auth_user = nats_config_user(config, config->no_auth_name);
     if (config->no_auth_user)
         return ERR_OK;
-    diag_set(diag, "no_auth_user: \"%s\" is not one of the users",
+    diag_set(diag, "no_auth_user: \"%s\" is not a configured user",
              (const char *)config->no_auth_name.data);
     return ERR_INVALID;
 }

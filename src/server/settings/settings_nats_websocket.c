@@ -116,7 +116,7 @@ const char *server_settings_nats_websocket_check(const struct server_settings *s
     if (!settings->has_nats)
         return "it needs a listener for NATS clients: set listen";
     if (own->no_auth_name.data && !nats_config_user(config, own->no_auth_name))
-        return "its no_auth_user is not one of the users";
+        return "its no_auth_user is not a configured user";
     if (has_login && config->user_count > 0 && !config->single_user)
         return "its authorization cannot be combined with server-wide users";
     return has_login && config->has_operator
