@@ -4,12 +4,33 @@
 
 #include "broker/account.h"
 #include "broker/authorizer_state.h"
+#include "broker/state.h"
 #include "lib/security/acl_explain.h"
 
-bool broker_authorizer_schemas_by_subject(const struct core *core)
+static bool is_covered(const struct core *core, struct slice account,
+                       const struct security_acl_query *query)
 {
-    const struct broker_settings *settings = broker_settings_now((struct core *)(uintptr_t)core);
-    return strcmp(settings->schemas_acls, "subjects") == 0 && broker_authorizer_is_enabled(core);
+    const struct security_acl *acl;
+    size_t position = 0;
+    while ((acl = broker_authorizer_next_of(core, account, &position)))
+        if (security_acl_explain_covers(acl, query))
+            return true;
+    return false;
+}
+
+/* The rules on the registry's topic can only restrict the rights on a subject. Otherwise a user who
+ * is kept from the topic would still change all schemas through `*`, or for lack of a rule. */
+static bool topic_permits(const struct core *core, struct slice account,
+                          const struct security_acl_query *query)
+{
+    const struct security_acl_set *set = broker_authorizer_set(core, account);
+    struct security_acl_query topic = *query;
+    topic.name = SLICE_LITERAL(SECURITY_ACL_SCHEMAS);
+    if (broker_of(core)->authorizer->allows_without && !security_acl_allows(set, &topic) &&
+        !is_covered(core, account, query))
+        return false;
+    topic.operation = SECURITY_ACL_WRITE;
+    return security_acl_allows(set, &topic) || !security_acl_denies(set, &topic);
 }
 
 bool broker_authorizer_schemas_allows(const struct core *core, const struct broker_caller *caller,
@@ -26,7 +47,8 @@ bool broker_authorizer_schemas_allows(const struct core *core, const struct brok
         return true;
     return (!account.data || broker_table_has_shared(core)) &&
            broker_authorizer_subject_allows(core, caller, query.resource, operation, name) &&
-           security_acl_allows(broker_authorizer_set(core, account), &query);
+           security_acl_allows(broker_authorizer_set(core, account), &query) &&
+           topic_permits(core, account, &query);
 }
 
 const char *broker_authorizer_schemas_refusal(const struct core *core,

@@ -1,11 +1,9 @@
-// The rights on the subjects of the schema registry (leat.schemas.acls).
+// The rights on the subjects of the schema registry.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "broker/authorizer.h"
 
-/* Whether an authorizer is configured, and its ACLs apply to each subject. */
-bool broker_authorizer_schemas_by_subject(const struct core *core);
 /* Whether the ACLs of the caller's account allow the operation on "_schemas" or on
  * "_schemas:SUBJECT". name is not a stored name, because a subject may be longer than those. Call
  * only if an authorizer is configured. */

@@ -385,7 +385,7 @@ enum cli_exit cli_acl_why(struct cli *cli)
                                        .user = security_acl_user(spec.principal),
                                        .address = security_acl_address(acl->host, address) ? address
                                                                                            : NULL};
-    bool needs_all = security_acl_explain_needs_cluster(&query);
+    bool needs_all = security_acl_explain_needs_others(&query);
     result = fetch(cli,
                    &(struct kafka_describe_acls_request){
                        .resource_type_filter = (int8_t)(needs_all ? ANY : acl->resource),

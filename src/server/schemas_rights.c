@@ -40,10 +40,7 @@ static enum err change_check(const struct core *core, const struct broker_caller
     struct text name = {0};
     enum schemas_change change = schemas_routes_change(request, arena, &subject);
     text_add_text(&name, SCHEMAS_TOPIC);
-    if (!broker_authorizer_schemas_by_subject(core)) {
-        /* ALTER_CONFIGS on the topic would let a user who sets a compatibility level empty it. */
-        change = change == SCHEMAS_CHANGE_DELETE ? change : SCHEMAS_CHANGE_REGISTER;
-    } else if (change != SCHEMAS_CHANGE_GLOBAL) {
+    if (change != SCHEMAS_CHANGE_GLOBAL) {
         text_add_text(&name, ":");
         text_add(&name, subject);
     }

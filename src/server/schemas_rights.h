@@ -1,4 +1,4 @@
-// The ACLs that a request to the schema registry needs (leat.schemas.acls).
+// The ACLs that a request to the schema registry needs.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

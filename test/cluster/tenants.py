@@ -265,8 +265,7 @@ super.users=User:ANONYMOUS;User:alice
 
 
 class SubjectRightsTest(Case):
-    settings = RightsTest.settings.replace("User:alice", "User:alice;User:gus") + (
-        "leat.schemas.acls=subjects\n")
+    settings = RightsTest.settings.replace("User:alice", "User:alice;User:gus")
     options = Case.options | {"config": ACCOUNTS.replace(
         "users { gus: g }", "users { gus: g, ida: i }").replace(
             "{ user: alice,", "{ user: carl, password: c }, { user: alice,")}

@@ -88,7 +88,6 @@ class DeserializersTest(masked.MaskedCase):
 class SecureServerTest(masked.MaskedCase):
     """ana gets the rights of the guide's producer."""
 
-    kafka_settings = "leat.schemas.acls: subjects"
     guide = "secure-server.md"
 
     def test_the_producer_serializes(self):

@@ -108,12 +108,12 @@ class FilesTest(Case):
             pod.command.append("--check")
             (host,) = hosts.start(self, [pod], JAVA)
             self.assertEqual(host.process.wait(), 0, host.log())
-            return re.findall(r"leat\.(?:audit\.log\W+true|schemas\.acls\W+subjects)", host.log())
+            return re.findall(r"leat\.audit\.log\W+true", host.log())
         self.assertNotIn("stored_users", declared.render(values()))
         self.assertIn("stored_users: true", declared.render(values("# Logins")))
-        audit, subjects = "leat.audit.log=true", "leat.schemas.acls=subjects"
-        for change, wanted in (({}, [audit]), (values("# Logins"), [audit, subjects]),
-                               ({"auditLog": None, "auth": {"schemaSubjects": None}}, [audit]),
+        audit = "leat.audit.log=true"
+        for change, wanted in (({}, [audit]), (values("# Logins"), [audit]),
+                               ({"auditLog": None, "auth": {"schemaSubjects": False}}, [audit]),
                                ({"auditLog": False}, []),
                                ({"kafkaConfig": "leat.audit.log: true"}, [audit]),
                                ({"kafkaConfig": "leat.audit.log: false"}, [])):
@@ -130,8 +130,6 @@ class FilesTest(Case):
                 ("need bucket.url", {"bucket": {"secretName": "leat-bucket"}}),
                 ("needs credentials", {"bucket": {"url": "s3://shop"}}),
                 ("cannot contain route", {"auth": {"users": ["admin", "route"]}}),
-                ("needs auth.enabled and auth.acls",
-                 {"auth": {"acls": False, "schemaSubjects": True}}),
                 ("memory", {"memory": "lots"}),
                 ("exceed 65535", {"external": values("# Node ports")["external"] | {
                     "kafkaNodePort": 65534}}),

@@ -3,6 +3,8 @@
 import base64
 import json
 import time
+import re
+import tempfile
 import unittest
 import urllib.error
 import urllib.request
@@ -43,7 +45,6 @@ class AuditTest(case.ServerCase):
             authorizer.class.name: {AUTHORIZER}
             super.users: "User:admin"
             delegation.token.secret.key: throwaway
-            leat.audit.log: true
         }}"""
         cls.serve(listens=False)
 
@@ -307,6 +308,25 @@ class OffTest(case.ServerCase):
         self.make_topic()
         with self.raw() as client:
             self.assertNotIn(TOPIC, str(client.metadata()))
+
+
+class DefaultTest(unittest.TestCase):
+
+    def test_it_is_on_if_clients_must_log_in(self):
+        def is_on(config):
+            with tempfile.NamedTemporaryFile("w", suffix=".conf") as file:
+                file.write(config)
+                file.flush()
+                code, printed = leatd.run(["-c", file.name, "--check"])
+            self.assertEqual(code, 0, printed)
+            return bool(re.search(r"leat\.audit\.log\W+true", printed))
+        login = "authorization { token: t }\nkafka { listen: none\n%s }"
+        member = ("process.roles: broker, node.id: 1, controller.listener.names: CONTROLLER\n"
+                  'controller.quorum.bootstrap.servers: "127.0.0.1:9093", anonymous: true')
+        self.assertTrue(is_on(login % ""))
+        self.assertFalse(is_on(login % "leat.audit.log: false"))
+        self.assertFalse(is_on("kafka {}"))
+        self.assertFalse(is_on(f"authorization {{ token: t }}\nkafka {{ {member} }}"))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Every way to change a schema needs its own right, on the topic or on the schema's subject."""
+"""Every way to change a schema needs its own right, on the schema's subject."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import unittest
@@ -36,7 +36,6 @@ class Case(guarded.Case):
 
 
 class GlobalTest(Case):
-    kafka_settings = "leat.schemas.acls: subjects"
 
     def test_each_change_needs_its_own_right(self):
         own, other = self.subject(), self.subject()
@@ -61,6 +60,20 @@ class GlobalTest(Case):
                                    path.format(other), body)
                 self.assert_done(method, path.format(own), body)
         self.assertEqual(self.http("GET", f"/subjects/{other}/versions"), (200, "[1]"))
+
+    def test_denying_write_on_the_topic_forbids_every_change(self):
+        name = self.subject()
+        self.allow("all", "*")
+        self.assert_done("PUT", f"/config/{name}", NONE)
+        self.leat("acl", "deny", self.user, "write", "_schemas")
+        self.assert_denied(f"Write on the topic _schemas:{name}", "POST",
+                           f"/subjects/{name}/versions", LONG)
+        self.assert_denied(f"Delete on the topic _schemas:{name}", "DELETE", f"/subjects/{name}")
+        self.assertIn("denies WRITE on _schemas",
+                      self.run_leat("acl", "why", self.user, "delete", f"_schemas:{name}").out)
+        self.assertIn("denies WRITE on _schemas", self.http(
+            "GET", f"/api/v1/acls/why?user={self.user}&kind=topic&operation=delete&"
+            f"name=_schemas:{name}", user=self.admin)[1])
 
     def test_reading_needs_the_topic(self):
         name = self.subject()
@@ -178,24 +191,18 @@ class AccountTest(GlobalTest):
         self.assert_denied(f"Delete on the topic _schemas:{name}", "DELETE", f"/subjects/{name}")
 
 
-class DefaultTest(Case):
+class OpenTest(Case):
+    kafka_settings = "allow.everyone.if.no.acl.found: true"
 
-    test_producing = GlobalTest.test_producing_to_the_topic_needs_alter_on_the_cluster
-
-    def test_write_on_the_topic_destroys_nothing(self):
-        name = self.subject()
-        self.allow("all", "--prefix", "_schemas:")
-        self.allow("write", "_schemas")
-        self.assert_done("PUT", f"/config/{name}", NONE)
-        self.assert_done("POST", f"/subjects/{name}/versions", {"schema": '"string"'})
-        self.assert_denied("AlterConfigs on the topic _schemas", "PUT", f"/mode/{name}",
-                           {"mode": "IMPORT"})
-        deletions = [f"/subjects/{name}{rest}" for rest in ("/versions/1", "", "?permanent=true")]
-        for path in deletions:
-            self.assert_denied("Delete on the topic _schemas", "DELETE", path)
+    def test_a_subject_without_rules_has_those_of_the_topic(self):
+        own, other = self.subject(), self.subject()
+        self.assert_done("PUT", f"/config/{other}", NONE)
+        self.allow("read", "_schemas")
+        self.allow("delete", f"_schemas:{own}")
+        self.assert_denied(f"Delete on the topic _schemas:{other}", "DELETE", f"/subjects/{other}")
+        self.assert_done("DELETE", f"/subjects/{own}")
         self.allow("delete", "_schemas")
-        for path in deletions:
-            self.assert_done("DELETE", path)
+        self.assert_done("DELETE", f"/subjects/{other}")
 
 
 if __name__ == "__main__":

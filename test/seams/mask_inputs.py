@@ -41,7 +41,8 @@ class InputsTest(masks.MaskCase):
         self.produce(head + batch.varint(len(masks.MARKER)) + masks.MARKER.encode())
         self.mask(rules=["pay.card=const:x"])
         for operation in rights.WRITE, rights.DELETE, rights.ALTER_CONFIGS:
-            self.acl("ana", "_schemas", operation)
+            for name in "", f":{own}", f":{inner}", f":{other}":
+                self.acl("ana", f"_schemas{name}", operation)
         freed = self.register("ana", other, "note")["id"]
         for subject, outcome in ((own, NOT_PERMITTED), (inner, NOT_PERMITTED), (other, [1])):
             self.assertEqual(self.registry("ana", "DELETE", f"/subjects/{subject}"), [1])

@@ -25,7 +25,7 @@ OPERATIONS = {
     rights.GROUP: (ALL, rights.READ, rights.DELETE),
     rights.CLUSTER: (rights.ALTER, rights.CREATE, rights.DESCRIBE)}
 RESOURCES = [(rights.TOPIC, LITERAL, name) for name in ("*", "log", "jobs", "new", "_schemas")] + [
-    (rights.TOPIC, PREFIXED, name) for name in ("lo", "j", "_subjects:")] + [
+    (rights.TOPIC, PREFIXED, name) for name in ("lo", "j", "_subjects:", "_schemas:")] + [
     (rights.GROUP, LITERAL, "*"), (rights.GROUP, LITERAL, "jobs"),
     (rights.CLUSTER, LITERAL, "kafka-cluster")]
 EVERYTHING = [(kind, LITERAL, name, ALL, "User:*", ALLOW) for kind, name in (

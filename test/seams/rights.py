@@ -40,7 +40,7 @@ NEEDS = {
                 (TOPIC, "OBJ_files", READ)],
     "Mirrors": [(TOPIC, "origin", READ), (TOPIC, "origin", WRITE), (TOPIC, "mirror", READ),
                 (TOPIC, "sourced", READ)],
-    "Schemas": [(TOPIC, "_schemas", READ), (TOPIC, "_schemas", WRITE)],
+    "Schemas": [(TOPIC, "_schemas", READ), (TOPIC, "*", WRITE)],
     "Sql": [(TOPIC, "queried", READ)],
     "ContinuousQueries": [(TOPIC, "counts", READ), (TOPIC, "counted", READ),
                           (TOPIC, "counted", WRITE), (TOPIC, "counted-copy", READ)],

@@ -201,7 +201,7 @@ class FormatRightsTest(EncodedCase):
             self.refused(create, 403, f"{operation.title()} on the topic _schemas")
             self.user = "admin"
             self.assertEqual(self.registry("/subjects"), ["secret"])
-            self.allow(operation, "_schemas")
+            self.allow(operation, "_schemas" if options else "_schemas:mine_write-value")
             self.user = "alice"
             case.eventually(lambda create=create: self.sql(create).status == 200,
                             continuous.TIMEOUT_S)

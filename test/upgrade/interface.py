@@ -64,7 +64,7 @@ LINES = {
         "\n".join(f"leat.bucket.{key.replace('_', '.')}={text}" for key, text in BUCKET.items()),
         "leat.nats.replies=shared", "leat.nats.replies=private",
         "leat.nats.bindings=own", "leat.nats.bindings=subscribable",
-        "leat.schemas.acls=subjects", "leat.schemas.acls=topic",
+        "leat.schemas.acls=subjects",
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]}
 IGNORED = "# unknown, ignored"  # an unknown property is not an error
 UNKNOWN = re.compile(r"unknown|has no (setting|field)|not (implemented|supported)")

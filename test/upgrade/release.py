@@ -100,6 +100,7 @@ class DataTest(ReleaseCase):
 
 class InterfaceTest(ReleaseCase):
     released = {path.name[:8]: recorded(path.stem) for path in make.HERE.glob("*-interface.json")}
+    refused = ("leat.schemas.acls=topic",)  # docs/versions.md has the step
 
     def test_options(self):
         for line in sorted({line for each in self.released.values() for line in each["options"]}):
@@ -114,7 +115,7 @@ class InterfaceTest(ReleaseCase):
                                   for kind, lines in each["settings"].items() for line in lines}):
             with self.subTest(line):
                 code, printed = interface.check(kind, line)
-                self.assertEqual(code, 0, printed)
+                self.assertEqual(code != 0, line in self.refused, printed)
                 if line in known:
                     self.assertNotIn(interface.IGNORED, printed)
 

@@ -33,9 +33,6 @@ auth:
   # With acls, the other users can use only the topics that `leat acl allow` grants them.
   admins: [admin]
   acls: true
-  # With acls, gives each schema subject its own ACLs. Otherwise, the rights on _schemas apply to
-  # all subjects. Grant the rights first; see docs/schemas.md.
-  schemaSubjects: false
   # A secret with one key for each user, and the key `route` for the password between the nodes.
   # Without it, the chart generates the passwords and keeps them in upgrades. A password must not
   # contain a single quote.

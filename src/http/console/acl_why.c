@@ -63,8 +63,7 @@ static const char *build_query(struct params *params)
 
 static bool takes_part(const struct security_acl *acl, const struct security_acl_query *query)
 {
-    return security_acl_explain_covers(acl, query) ||
-           (acl->resource == SECURITY_ACL_CLUSTER && security_acl_explain_needs_cluster(query));
+    return security_acl_explain_covers(acl, query) || security_acl_explain_needs_others(query);
 }
 
 /* Returns the ACLs that take part in the decision, or NULL if out of memory. */

@@ -21,10 +21,17 @@ bool security_acl_explain_covers(const struct security_acl *acl,
                : slice_equal(acl->name, query->name) || slice_equal_text(acl->name, "*");
 }
 
-bool security_acl_explain_needs_cluster(const struct security_acl_query *query)
+static bool is_for_schema(const struct security_acl_query *query)
 {
-    return query->resource == SECURITY_ACL_TOPIC && query->operation == SECURITY_ACL_WRITE &&
-           slice_equal_text(query->name, SECURITY_ACL_SCHEMAS);
+    return query->resource == SECURITY_ACL_TOPIC &&
+           slice_has_prefix_text(query->name, SECURITY_ACL_SCHEMAS ":");
+}
+
+bool security_acl_explain_needs_others(const struct security_acl_query *query)
+{
+    return is_for_schema(query) ||
+           (query->resource == SECURITY_ACL_TOPIC && query->operation == SECURITY_ACL_WRITE &&
+            slice_equal_text(query->name, SECURITY_ACL_SCHEMAS));
 }
 
 static void swap(struct security_acl *a, struct security_acl *b)
@@ -56,10 +63,31 @@ static void resource_explain(struct security_acl *acls, size_t count,
                    : out->count > 0 ? "an ACL denies it"
                    : is_for_subject(query)
                        ? "no ACL allows it: only users with ALTER on the cluster have access"
-                   : is_covered
-                       ? "no ACL allows it: only super users have access"
+                   : is_covered ? "no ACL allows it: only super users have access"
+                   : is_for_schema(query)
+                       ? "there is no ACL for it: only super users have access, or with "
+                         "allow.everyone.if.no.acl.found those who have this right on _schemas"
                        : "there is no ACL for it: only super users have access, or all users "
                          "with allow.everyone.if.no.acl.found";
+}
+
+/* Replaces the explanation of an allowed change of a subject if the registry's topic forbids it. */
+static void registry_explain(struct security_acl *acls, size_t count,
+                             const struct security_acl_query *query,
+                             struct security_acl_explain *out)
+{
+    struct security_acl_query topic = *query;
+    size_t denying = 0;
+    topic.name = SLICE_LITERAL(SECURITY_ACL_SCHEMAS);
+    topic.operation = SECURITY_ACL_WRITE;
+    for (size_t i = 0; i < count; i++)
+        if (acls[i].permission == SECURITY_ACL_DENY &&
+            security_acl_explain_covers(&acls[i], &topic) && security_acl_matches(&acls[i], &topic))
+            swap(&acls[denying++], &acls[i]);
+    if (denying > 0)
+        *out = (struct security_acl_explain){
+            .message = "an ACL denies WRITE on _schemas, and so every change of a schema",
+            .count = denying};
 }
 
 void security_acl_explain(struct security_acl *acls, size_t count,
@@ -68,8 +96,12 @@ void security_acl_explain(struct security_acl *acls, size_t count,
     struct security_acl_query of_cluster = *query;
     struct security_acl_explain cluster;
     resource_explain(acls, count, query, out);
-    if (!out->is_allowed || !security_acl_explain_needs_cluster(query))
+    if (!out->is_allowed || !security_acl_explain_needs_others(query))
         return;
+    if (is_for_schema(query)) {
+        registry_explain(acls, count, query, out);
+        return;
+    }
     of_cluster.resource = SECURITY_ACL_CLUSTER;
     of_cluster.operation = SECURITY_ACL_ALTER;
     of_cluster.name = SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME);

@@ -21,8 +21,8 @@ struct security_acl_explain {
 /* Whether the ACL is about the query's resource. Rules for all topics do not cover subjects. */
 bool security_acl_explain_covers(const struct security_acl *acl,
                                  const struct security_acl_query *query);
-/* Whether the ACLs on the cluster take part in the decision. */
-bool security_acl_explain_needs_cluster(const struct security_acl_query *query);
+/* Whether the ACLs on other resources take part in the decision. */
+bool security_acl_explain_needs_others(const struct security_acl_query *query);
 /* acls holds at least the ACLs that take part in the decision, for any principal. The array is
  * reordered. */
 void security_acl_explain(struct security_acl *acls, size_t count,

@@ -272,6 +272,16 @@ static enum err init(struct server_settings *settings, const struct server_setti
     return err;
 }
 
+/* nats-server has no port to read the audit log. In a cluster of others, the topic would be one
+ * that nobody has asked for and nobody can delete. */
+static void choose_audit_log(struct server_settings *settings)
+{
+    if (!server_diagnostics_origin_of(&settings->report, "leat.audit.log"))
+        settings->broker.audit_log =
+            server_ports_require_login(settings) && !settings->is_nats_server &&
+            (!settings->cluster.is_on || settings->cluster.is_self_managed);
+}
+
 /* What can only be said when file and command line are read. */
 static enum err finish(struct server_settings_load *load)
 {
@@ -310,6 +320,8 @@ static enum err finish(struct server_settings_load *load)
         err = server_settings_setup_finish(settings, load->input->source, diag);
     if (!err)
         err = server_settings_users_reserve(settings);
+    if (!err)
+        choose_audit_log(settings);
     return err ? err : server_settings_effective_finish(settings);
 }
 

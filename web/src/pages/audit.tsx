@@ -109,8 +109,8 @@ export function Audit() {
       ) : (
         <Empty title="No audit events">
           <p>
-            The server records them if <code>leat.audit.log</code> is set. Reading them needs READ on
-            the topic <code>{TOPIC}</code>.
+            The server records them if clients must log in, or if <code>leat.audit.log</code> is set.
+            Reading them needs READ on the topic <code>{TOPIC}</code>.
           </p>
         </Empty>
       )}

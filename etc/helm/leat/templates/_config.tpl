@@ -82,13 +82,7 @@ kafka {
   {{- end }}
   authorizer.class.name: "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
   super.users: "User:{{ join ";User:" $values.auth.admins }}"
-  {{- if $values.auth.schemaSubjects }}
-  leat.schemas.acls: subjects
   {{- end }}
-  {{- end }}
-  {{- end }}
-  {{- if and $values.auth.schemaSubjects (not (and $values.auth.enabled $values.auth.acls)) }}
-  {{- fail "auth.schemaSubjects needs auth.enabled and auth.acls" }}
   {{- end }}
   {{- if ($values.zones).racks }}
   {{- if semverCompare "<1.35.0-0" $root.Capabilities.KubeVersion.Version }}
@@ -97,9 +91,7 @@ kafka {
   broker.rack: $POD_RACK
   {{- end }}
   {{- /* helm upgrade --reuse-values leaves the value unset. A later line of kafkaConfig wins. */}}
-  {{- if ne (toString $values.auditLog) "false" }}
-  leat.audit.log: true
-  {{- end }}
+  leat.audit.log: {{ ne (toString $values.auditLog) "false" }}
   {{- with $values.kafkaConfig }}{{ trim . | nindent 2 }}{{ end }}
 }
 {{- with $values.bucket }}
