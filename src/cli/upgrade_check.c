@@ -36,6 +36,7 @@ static const struct rule {
 
 struct check {
     struct cli *cli;
+    struct cli_http first; /* of the addresses */
     struct cli_upgrade_survey survey;
     size_t asked_count; /* of different nodes */
     struct cli_doc *list;
@@ -177,6 +178,7 @@ static enum cli_exit ask_nodes(struct check *c)
     enum cli_exit result = cli_http_init(c->cli, &list);
     if (result)
         return result;
+    c->first = list;
     /* Each further address has at least one byte. */
     struct slice *ids = cli_alloc(c->cli, list.others.size + 1, sizeof(*ids));
     while (!result) {
@@ -211,10 +213,14 @@ enum cli_exit cli_upgrade_check(struct cli *cli)
                 cli_words(cli, "%s runs Leat %s, and this is leat %s.", subject, c.survey.version,
                           LEAT_VERSION));
     add_steps(&c, APPLIES);
-    if (is_ahead(&c, last))
+    if (is_ahead(&c, last) && !c.survey.lacks_login)
         add_unseen(&c);
-    add_steps(&c, MAY);
-    if (is_ahead(&c, last))
+    if (!c.survey.lacks_login)
+        add_steps(&c, MAY);
+    /* Users with only NKeys or JWTs cannot log in here, but the open pages show some steps. */
+    if (is_ahead(&c, last) && c.survey.lacks_login)
+        text_add_text(&c.text, "\nThe other steps of docs/versions.md could not be checked.\n");
+    else if (is_ahead(&c, last))
         text_add_format(&c.text,
                         "\n%zu step%s, and %zu could not be checked. Nothing was changed.\n"
                         "Continue with the procedure in docs/versions.md.\n",
@@ -229,5 +235,5 @@ enum cli_exit cli_upgrade_check(struct cli *cli)
     else
         result = cli_doc_print(cli, c.list);
     text_deinit(&c.text);
-    return result;
+    return result || !c.survey.lacks_login ? result : cli_http_fail_login(&c.first);
 }

@@ -35,6 +35,7 @@ struct cli_upgrade_survey {
     } findings[CLI_UPGRADE_FEATURE_COUNT];
     const char *version;  /* the oldest, such as "0.5.0" */
     int64_t node_count;   /* of the cluster; 0 if it is not known */
+    bool lacks_login;     /* a node has asked for one, and none was given */
     bool may_miss_topics; /* the user is not known to see all of its account */
 };
 

@@ -1,14 +1,16 @@
-// Finds out which features a server of an older release uses, through its HTTP port.
+// Finds out which features a server of an older release uses, mainly through its HTTP port.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Only a complete response shows that a feature is absent. After a refused request it is unknown,
 // so that a lack of rights does not hide an upgrade step.
+#include <inttypes.h>
 #include <string.h>
 
 #include "cli/upgrade_check.h"
 #include "lib/json/json.h"
 
 #define VERSION_PREFIX "leat "
+#define INFO_SIZE_MAX  65536
 #define JSZ            "GET /jsz?accounts=1&streams=1&consumers=1&config=1&limit=2000000000"
 
 static const struct {
@@ -61,8 +63,9 @@ static struct slice call(struct visit *visit, const char *request, struct slice 
     struct slice response = SLICE_NULL;
     if (!visit->result)
         visit->result = cli_http_call(visit->http, request, body, &response);
-    if (!visit->result && visit->http->status == 401)
+    if (!visit->result && visit->http->status == 401 && visit->http->authorization)
         visit->result = cli_http_fail_login(visit->http);
+    visit->survey->lacks_login |= !visit->result && visit->http->status == 401;
     return !visit->result && visit->http->status == 200 ? response : SLICE_NULL;
 }
 
@@ -196,6 +199,61 @@ static void read_accounts(struct visit *visit)
             note(visit, CLI_UPGRADE_ACCOUNTS, at->text);
 }
 
+/* No page shows the absence of logins on every port. auth_required alone proves none, because it is
+ * also set if only the system account has users. */
+static void read_logins(struct visit *visit, const struct json_node *varz)
+{
+    struct cli_http stranger = *visit->http;
+    struct slice ignored;
+    stranger.authorization = NULL;
+    if (!visit->result)
+        visit->result = cli_http_call(&stranger, "GET /api/v1/console", SLICE_NULL, &ignored);
+    bool has_accounts = visit->survey->findings[CLI_UPGRADE_ACCOUNTS].state == CLI_UPGRADE_PRESENT;
+    if (stranger.status == 401 || is_true(varz, "tls_verify") ||
+        (is_true(varz, "auth_required") && has_accounts))
+        note(visit, CLI_UPGRADE_LOGINS, SLICE_NULL);
+    else
+        note_unknown(visit, CLI_UPGRADE_LOGINS);
+}
+
+/* Returns the INFO with which a port greets other servers, or NULL. */
+static const struct json_node *greeting_of(struct visit *visit, struct slice host, int64_t port)
+{
+    struct cli *cli = visit->cli;
+    bool is_any =
+        host.size == 0 || slice_equal_text(host, "0.0.0.0") || slice_equal_text(host, "::");
+    const struct cli_ask_address address = {.host =
+                                                is_any ? visit->http->host : cli_string(cli, host),
+                                            .port = cli_words(cli, "%" PRId64, port)};
+    char *line = cli_alloc(cli, INFO_SIZE_MAX, 1);
+    struct cli_conn conn;
+    if (cli_conn_connect(&address, cli->timeout_ms, &conn, &(struct diag){""}))
+        return NULL;
+    enum err err =
+        cli_conn_read_line(&conn, cli_conn_now_ms() + cli->timeout_ms, line, INFO_SIZE_MAX);
+    cli_conn_close(&conn);
+    return err || strncmp(line, "INFO ", 5) != 0 ? NULL : parse(visit, slice_text(line + 5));
+}
+
+/* Only the greeting of the port for routes or gateways shows whether it needs a password. From
+ * another machine, the address may be closed or belong to another server. */
+static void read_link(struct visit *visit, const struct json_node *varz,
+                      enum cli_upgrade_feature feature)
+{
+    bool is_route = feature == CLI_UPGRADE_OPEN_ROUTES;
+    const struct json_node *block = json_get(varz, is_route ? "cluster" : "gateway");
+    int64_t port = json_get_int(block, is_route ? "cluster_port" : "port");
+    if (visit->result || (varz && (port <= 0 || is_true(block, "tls_required"))))
+        return;
+    const struct json_node *info =
+        varz ? greeting_of(visit, json_get_string(block, is_route ? "addr" : "host"), port) : NULL;
+    if (!info ||
+        !slice_equal(json_get_string(info, "server_id"), json_get_string(varz, "server_id")))
+        note_unknown(visit, feature);
+    else if (!is_true(info, "auth_required"))
+        note(visit, feature, json_get_string(varz, "server_name"));
+}
+
 static void read_masks(struct visit *visit)
 {
     const struct json_node *list =
@@ -254,6 +312,8 @@ enum cli_exit cli_upgrade_survey_add(struct cli_upgrade_survey *survey, struct c
         version = program + strlen(VERSION_PREFIX);
     if (visit.result)
         return visit.result;
+    if (!*version && survey->lacks_login)
+        return cli_http_fail_login(http);
     if (!*version)
         return cli_fail(http->cli, CLI_FAILED,
                         "check that --http names the HTTP port of leatd, and that the user may "
@@ -264,6 +324,9 @@ enum cli_exit cli_upgrade_survey_add(struct cli_upgrade_survey *survey, struct c
     read_rights(&visit, about);
     read_console(&visit, about);
     read_accounts(&visit);
+    read_logins(&visit, varz);
+    read_link(&visit, varz, CLI_UPGRADE_OPEN_ROUTES);
+    read_link(&visit, varz, CLI_UPGRADE_OPEN_GATEWAYS);
     read_masks(&visit);
     read_streams(&visit);
     read_tables(&visit);

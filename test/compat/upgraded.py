@@ -19,12 +19,16 @@ import placed
 import roaming
 import trio
 
+from lib import api
 from lib import barrier
 from lib import browser
 from lib import bucket
 from lib import case
+from lib import command
 from lib import controllers
+from lib import jetstream
 from lib import leatd
+from lib import raw
 from lib import rights
 from lib import tiered
 from nats import replies
@@ -257,6 +261,102 @@ class RollingTest(founded.FoundedCase):
         self.until(lambda: fields <= self.fields(), lambda: fields - self.fields())
         self.load_stop()
         self.judge()
+
+
+class SecuredTest(founded.FoundedCase):
+    """Clients must log in. Each cluster takes the way that leat upgrade check names."""
+
+    USERS = "authorization { users: [{ user: ann, password: a }] }"
+    ROUTES = "authorization { user: route, password: r }"
+    SASL = 'listen: "SASL_PLAINTEXT://KAFKA_ADDRESS", nats_users: true'
+    ACLS = ('authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer\n'
+            'super.users: "User:ann", leat.schemas.acls: subjects')
+
+    def configure(self, routes, kafka):
+        for node in self.nodes:
+            node.configure(self.nodes, routes, f"{self.USERS}\nkafka {{\n{kafka}\n"
+                           "broker.session.timeout.ms: 6000 }")
+
+    def ask(self, node, action):
+        def attempt():
+            with contextlib.suppress(AssertionError, KeyError), jetstream.Client(
+                    node.nats_port, timeout_s=10, user="ann", **{"pass": "a"}) as client:
+                return action(client)
+            return None
+        return self.until(attempt)
+
+    def store(self):
+        """Stores a message through each node, and expects no earlier one to be missing."""
+        for node in self.nodes:
+            self.count += 1
+            self.assertEqual(self.count, self.ask(node, lambda client: client.request(
+                "events", str(self.count), [("Nats-Msg-Id", self.count)]).json()["seq"]))
+
+    def start_release(self, routes, kafka):
+        """Returns whether the check asks for a full stop."""
+        self.nodes, self.count = [self.node(name) for name in ("n1", "n2", "n3")], 0
+        self.configure(routes, kafka)
+        with previous_program():
+            for node in self.nodes:
+                node.variables = controllers.variables() if shutil.which("javac") else {}
+                node.start()
+        self.wait_whole()
+        self.ask(self.nodes[0], lambda client: client.must("STREAM.CREATE.EVENTS", founded.STREAM))
+        self.store()
+        done = command.run("127.0.0.1:1", "upgrade", "check", "--format", "json", "--http",
+                           ",".join(f"ann:a@127.0.0.1:{node.http_port}" for node in self.nodes))
+        self.assertEqual(done.code, command.OK, done)
+        results = [step["result"] for step in json.loads(done.out)
+                   if "one stop of all nodes" in step["action"]]
+        self.assertIn(results, ([], ["applies"]))
+        return bool(results)
+
+    def open_ports(self):
+        def is_served(port):
+            with contextlib.suppress(raw.Closed, ConnectionResetError), api.Client(port) as client:
+                return bool(client.ask("DescribeCluster", 1))
+            return False
+        return sum(is_served(node.route_port + step) for node in self.nodes for step in (1, 2))
+
+    def stop_all(self):
+        self.assertEqual(self.open_ports(), 6)
+        for node in self.nodes:
+            self.assertEqual(node.stop(), 0)
+
+    def assert_upgraded(self):
+        self.wait_whole()
+        self.store()
+        self.assertEqual(self.open_ports(), 0)
+        for number in range(1, self.count + 1):
+            found = self.ask(self.nodes[0], lambda client, number=number: client.must(
+                "STREAM.MSG.GET.EVENTS", {"seq": number}))
+            self.assertEqual(int(base64.b64decode(found["message"]["data"])), number)
+
+    def test_unedited_files_of_nats_server_need_one_stop(self):
+        self.assertTrue(self.start_release("", ""))
+        self.stop_all()
+        for node in self.nodes:
+            node.start()
+        self.assert_upgraded()
+
+    def test_kafkas_logins_need_one_stop_and_a_password(self):
+        self.assertTrue(self.start_release("", self.SASL))
+        self.stop_all()
+        self.assertRaisesRegex(leatd.ServerError, "add authorization { user: route",
+                               self.nodes[0].start)
+        self.configure(self.ROUTES, self.SASL)
+        for node in self.nodes:
+            node.start()
+        self.assert_upgraded()
+
+    def test_routes_with_a_password_need_no_stop(self):
+        self.assertFalse(self.start_release(self.ROUTES, f"{self.SASL}\n{self.ACLS}"))
+        for node in self.nodes:
+            self.until(lambda node=node: node.report()["stop"]["safe"], node.report)
+            node.restart()
+            self.wait_whole()
+            self.store()
+        self.assert_upgraded()
 
 
 class TieredTest(founded.FoundedCase):

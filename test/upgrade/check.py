@@ -4,6 +4,7 @@
 #
 # The servers are the release in LEAT_RELEASED. Without it they are this version, behind a proxy
 # that reports 0.4 instead.
+import contextlib
 import csv
 import http.client
 import http.server
@@ -260,6 +261,37 @@ class LoginTest(Case):
                     of_05={"masks": None, "stored users": None, "PostgreSQL": "unchecked"})
         self.assertIn("requires a login", self.check(port, code=command.DENIED))
         self.assertIn("rejected", self.check(port, login="kate:x@", code=command.DENIED))
+
+    def test_users_who_register_schemas(self):
+        server = secured.Server()
+        self.addCleanup(server.close)
+        server.start().leat("acl", "allow", "shop", "write", "_schemas")
+        server.leat("acl", "allow", "reader", "read", "_schemas")
+        port, row = self.older(server.http_port), "ACLs, and users who register"
+        self.expect(self.check(port, login="kate:k@"), {}, of_06={row: (
+            "applies", "ACLs; rules for writing _schemas, and none for subjects (shop)")})
+        server.leat("acl", "allow", "shop", "write", "--prefix", "_schemas:")
+        self.expect(self.check(port, login="kate:k@"), {}, of_06={row: None})
+
+    def test_open_routes_and_gateways(self):
+        users = "authorization { user: a, password: a }"
+        system = "accounts { SYS { users: [{ user: a, password: a }] } }\nsystem_account: SYS"
+        for login, own, result in (users, "", "applies"), (users, users, None), (
+                system, "", "unchecked"):
+            nats, monitor, route, gateway = (leatd.free_port() for _ in range(4))
+            server = leatd.NatsServer(f"""server_name: n1\n{login}
+                listen: 127.0.0.1:{nats}\nhttp: 127.0.0.1:{monitor}
+                cluster {{ name: c, listen: 127.0.0.1:{route}\n{own}
+                    routes: ["nats://127.0.0.1:{leatd.free_port()}"] }}
+                gateway {{ name: c, listen: 127.0.0.1:{gateway}\n{own} }}""")
+            self.enterContext(contextlib.closing(server)).start()
+            self.expect(self.check(self.older(monitor), login="a:a@"), {}, of_06={
+                f"logins, and {kind}": (
+                    result, f"logins; {kind} without a password or TLS (n1)")
+                if result == "applies" else result for kind in ("routes", "gateways")})
+            if login == users:
+                printed = self.check(self.older(monitor), form="text", code=command.DENIED)
+                self.assertEqual("You have logins, and routes" in printed, result == "applies")
 
     def test_nats_permissions_hide_no_step(self):
         server = self.start("authorization { users: [{ user: a, password: a, permissions: {"
