@@ -44,7 +44,7 @@ static void dirs_add(struct cli *cli, struct cli_backup_source *source, const ch
     }
 }
 
-/* The suffixes are those of nats/resolver/resolver_dir.h. */
+/* nats/resolver/resolver_dir.h describes these files. */
 static bool is_of_resolver(const char *name)
 {
     const char *suffix = strchr(name, '.');

@@ -183,8 +183,10 @@ enum err server_nats_write_ports(const struct server_options *options,
                                                              : ERR_OK;
 }
 
-void server_nats_write_resolver(const struct server_options *options, const char *dir)
+void server_nats_write_resolver(const struct server_options *options,
+                                const struct server_settings *settings)
 {
+    const char *dir = settings->nats->resolver.dir;
     struct text path = {0}, content = {0};
     struct diag why = {"the path is not known"};
     char *base = dir && dir[0] != '/' ? getcwd(NULL, 0) : NULL;

@@ -20,7 +20,8 @@ NODISCARD enum err server_nats_write_pid(const struct server_options *options, c
 /* Writes the ports file, if the settings ask for one. */
 NODISCARD enum err server_nats_write_ports(const struct server_options *options,
                                            const struct server_places *places, struct diag *diag);
-/* Tells leat backup the directory of the JWT resolver, which may be NULL. Logs a failure. */
-void server_nats_write_resolver(const struct server_options *options, const char *dir);
+/* Stores the JWT resolver's directory for leat backup. Logs a failure. */
+void server_nats_write_resolver(const struct server_options *options,
+                                const struct server_settings *settings);
 /* Removes both files, and frees pid_file. */
 void server_nats_remove_files(const struct server_options *options, struct text *pid_file);

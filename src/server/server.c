@@ -157,17 +157,15 @@ static enum err open_store(struct server *server, struct diag *diag)
     return err;
 }
 
-/* Without it there is all but backups. */
 static enum err open_backup(struct server *server, struct diag *diag)
 {
-    struct core *core = reactor_core(server->reactor, 0);
     struct diag why = {""};
-    enum err err =
-        server_backup_open(&server->backup, core, server->store, server->options.data_dir, &why);
+    enum err err = server_backup_open(&server->backup, reactor_core(server->reactor, 0),
+                                      server->store, server->options.data_dir, &why);
     if (err)
         log_warn(server->options.logger, "server", "leat backup cannot connect to this server: %s",
                  why.text[0] ? why.text : err_text(err));
-    server_nats_write_resolver(&server->options, server->options.settings->nats->resolver.dir);
+    server_nats_write_resolver(&server->options, server->options.settings);
     return ERR_OK;
 }
 
@@ -592,7 +590,7 @@ void server_reload(struct server *server, struct server_settings *take_settings)
         server_settings_nats_asks_names(take_settings);
     server->http.login.kafka_is_open = server_ports_kafka_is_open(server->options.settings) &&
                                        server_ports_kafka_is_open(take_settings);
-    server_nats_write_resolver(&server->options, take_settings->nats->resolver.dir);
+    server_nats_write_resolver(&server->options, take_settings);
     if (server->nats && nats_reload(server->nats, take_settings->nats) != ERR_OK)
         log_error(server->options.logger, "server", "NATS configuration not reloaded: %s",
                   err_text(ERR_NO_MEMORY));

@@ -1,7 +1,7 @@
 """The replication and controller ports serve no party without a login; see also server/ports.py."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# The controllers are a mock, so the test reads what Java would be told. compat/founded.py and
+# The controllers are a mock, so the test reads their properties. compat/founded.py and
 # compat/upgraded.py visit real ones.
 import contextlib
 import http.client

@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import json
-import time
 import re
 import tempfile
+import time
 import unittest
 import urllib.error
 import urllib.request

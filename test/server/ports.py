@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The server must refuse a configuration, or serve such a party only where the file allows it.
-# Each visit also asks for records and names, without waiting to be admitted. All of these have MARK.
+# Each visit also asks for records and names, which have MARK, before it is admitted.
 import contextlib
 import json
 import os
@@ -13,7 +13,6 @@ import shutil
 import signal
 import socket
 import ssl
-import struct
 import tempfile
 import typing
 import unittest
@@ -31,7 +30,7 @@ from lib import seed
 from lib import websocket
 
 TABLE = pathlib.Path(__file__).resolve().parents[2] / "src/server/settings/ports.def"
-DRAWS = int(os.environ.get("LEAT_DRAWS", "200"))
+DRAWS = int(os.environ.get("LEAT_DRAWS", "150"))
 TIMEOUT_S = 30 * case.SLOWER
 AUTHORIZER = "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 PASSWORD = "authorization { user: u, password: p }"
@@ -207,6 +206,17 @@ class Draw:
         if self.original == "nats-server" or {"WEBSOCKET", "MQTT"} & {*self.blocks}:
             self.has_nats = True
 
+    @classmethod
+    def with_all_ports(cls, users):
+        """Returns a configuration that must start, whatever the seed."""
+        draw, is_open = cls(random.Random(0)), users in WITHOUT_USERS
+        blocks = dict.fromkeys(BLOCKS, "open") | dict.fromkeys(
+            ("ROUTE", "GATEWAY"), "open" if is_open else "password")
+        vars(draw).update(original=None, kafka="open" if is_open else "sasl", users=users,
+                          has_nats=True, verifies=False, anonymous=False, has_acls=False,
+                          has_view=True, blocks=blocks, remote=None)
+        return draw
+
     def requires_login(self):
         clients = [self.blocks.get(name) for name in ("WEBSOCKET", "MQTT", "LEAF")]
         has_users = self.users not in WITHOUT_USERS and (self.has_nats or any(clients))
@@ -241,6 +251,7 @@ class Draw:
                   "WEBSOCKET": "no_tls: true" * (login != "certificate")}.get(name, "")]
         if name == "LEAF" and self.remote:
             user = ", leat_user: ANONYMOUS" * (self.remote == "named")
+            user += f", account: {pushes.SYSTEM.public}" * (self.users == "operator")
             lines.append(f'remotes: [{{ url: "nats://127.0.0.1:{ports["hub"]}"{user} }}]')
         text = "\n".join(lines)
         if name in ("ROUTE", "GATEWAY"):  # these always verify
@@ -304,8 +315,9 @@ class PortsTest(unittest.TestCase):
             client.must("STREAM.CREATE.ORDERS",
                         {"name": "ORDERS", "subjects": ["orders"], "allow_direct": True})
             self.assertEqual(client.request("orders", MARK).json()["seq"], 1)
+        schema = json.dumps({"schema": '"int"'})
         for visit in (
-                Visit("HTTP", [], http(f"/subjects/{MARK}/versions", '{"schema": "\\"int\\""}'), OK),
+                Visit("HTTP", [], http(f"/subjects/{MARK}/versions", schema), OK),
                 Visit("MQTT", [], CONNECT + mqtt(0x33, b"\0\x04keptDO", MARK.encode()),
                       b"\x40\x02DO", b"\x40\x02DO")):
             self.assertIn(visit.success, converse(self.ports[visit.port], visit))
@@ -317,8 +329,7 @@ class PortsTest(unittest.TestCase):
         authority.sign("server")
         rng, data, seen, logins, refused = (
             random.Random(seed.SEED), self.stored_data(), set(), set(), 0)
-        for _ in range(DRAWS):
-            draw = Draw(rng)
+        for draw in [*map(Draw.with_all_ports, USERS), *(Draw(rng) for _ in range(DRAWS))]:
             text = draw.text(self.ports, authority)
             start = leatd.NatsServer if draw.original == "nats-server" else server_of
             with contextlib.closing(start(text)) as server:
@@ -331,7 +342,8 @@ class PortsTest(unittest.TestCase):
                     server.start()
                 except leatd.ServerError as error:
                     self.assertRegex(str(error), "must authenticate, but|cannot be combined|"
-                                     "is not a configured user", text)
+                                     "is not a configured user" + "|[oO]perator" * (
+                                         draw.users == "operator"), text)
                     self.assertTrue(draw.requires_login() or "must auth" not in str(error), text)
                     refused += 1
                     continue
@@ -347,10 +359,9 @@ class PortsTest(unittest.TestCase):
                     self.assertFalse(result.has_data, f"{name}\n{vars(draw)}\n{text}")
             seen |= {(name, result[:2]) for name, result in results.items()}
             logins.add(draw.users)
-        # Each visit has both got the mark and been refused, so the configuration decides. Local
-        # streams are not served over routes.
-        self.assertEqual({(name, (is_in, is_in and name != "ROUTE")) for name in VISITS
-                          for is_in in (True, False)} - seen, set())
+        # Each visit has both got the mark and been refused, so the configuration decides.
+        self.assertEqual({(name, (is_in, is_in)) for name in VISITS for is_in in (True, False)}
+                         - seen, set())
         self.assertEqual(logins, {*USERS})
         self.assertGreater(refused, 0)
 

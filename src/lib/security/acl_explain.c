@@ -66,7 +66,7 @@ static void resource_explain(struct security_acl *acls, size_t count,
                    : is_covered ? "no ACL allows it: only super users have access"
                    : is_for_schema(query)
                        ? "there is no ACL for it: only super users have access, or with "
-                         "allow.everyone.if.no.acl.found those who have this right on _schemas"
+                         "allow.everyone.if.no.acl.found the users with this right on _schemas"
                        : "there is no ACL for it: only super users have access, or all users "
                          "with allow.everyone.if.no.acl.found";
 }

@@ -272,8 +272,8 @@ static enum err init(struct server_settings *settings, const struct server_setti
     return err;
 }
 
-/* nats-server has no port to read the audit log. In a cluster of others, the topic would be one
- * that nobody has asked for and nobody can delete. */
+/* nats-server has no port to read the audit log. Under other controllers, a trial of Leat would
+ * leave a topic that no client can delete. */
 static void choose_audit_log(struct server_settings *settings)
 {
     if (!server_diagnostics_origin_of(&settings->report, "leat.audit.log"))
