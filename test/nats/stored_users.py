@@ -334,8 +334,9 @@ class StoredUsersTest(client.Case):
             self.assertEqual(device.ending(), client.NOT_AUTHORIZED)
             self.assert_refused("fay")
             self.assertEqual(self.streams_page("fay").status, 403)
+            kafka.metadata()
             self.delete("fay")
-            kafka.metadata()  # as in Kafka
+            self.assertRaises((raw.Closed, ConnectionError), kafka.metadata)
 
     def test_a_configured_user_hides_a_stored_one(self):
         self.create("gus")
