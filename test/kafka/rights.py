@@ -391,7 +391,7 @@ class RightsTest(case.ServerCase):
         """Queries, the console and the schema registry."""
         has_console = self.ask_http("/api/v1/console", None) == 200
         w = World(self.admin)
-        w.schemas = "_schemas"
+        w.schemas, w.subject = "_schemas", "_schemas:s"
         names = {"topic": w.topic, "group": "unused"}
         for path, body, need, status in rights.HTTP:
             if path.startswith("/api/v1/") and "sql" not in path and not has_console:

@@ -367,5 +367,5 @@ HTTP = (
     ("/api/v1/topics/create?topic={topic}", "", topic(CREATE), 409),
     ("/api/v1/topics/delete?topic={topic}", "", topic(DELETE), 200),
     ("/subjects", None, topic(READ, name="schemas"), 200),
-    ("/subjects/s/versions", '{{"schema": "\\"int\\""}}', topic(WRITE, name="schemas"), 200),
+    ("/subjects/s/versions", '{{"schema": "\\"int\\""}}', topic(WRITE, name="subject"), 200),
 )
