@@ -132,7 +132,8 @@ class Sharing(Case):
                 count = (16 << 20) // size
                 writer.send(b"PUB shared.%d %d\r\n%s\r\n" % (size, size, bytes(size)) * count)
                 writer.flush()
-                self.assertLess(self.server.anonymous_bytes() - before, 48 << 20)
+                if not leatd.SANITIZER:  # its shadow memory counts too
+                    self.assertLess(self.server.anonymous_bytes() - before, 48 << 20)
                 waiting = self.get("/connz?sort=pending&limit=10")["connections"]
                 self.assertGreater(min(each["pending_bytes"] for each in waiting), 8 << 20)
                 self.assertTrue(all(each["pending_memory"] for each in waiting))
