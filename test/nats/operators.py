@@ -269,6 +269,30 @@ class Life(unittest.TestCase):
         with nats.Client(program.port) as client:
             self.assertEqual(client.until_closed(), VIOLATION)
 
+    def test_nobody_logs_in_while_the_operator_is_not_valid(self):
+        def config(*times):
+            tokens = ", ".join(OPERATOR.token(OPERATOR, "operator", {}, **t) for t in times)
+            return f"operator: [{tokens}]\n" + configuration().partition("\n")[2]
+
+        now = int(time.time())
+        program = self.start(config({"exp": now - 1}, {"exp": now + 3600}))
+        earlier = self.client(program, user(USER), USER)
+        program.configure(config({"exp": now - 1}, {"nbf": now + 3600}))
+        program.signal(signal.SIGHUP)
+        program.until("Reloaded server configuration")
+        with log_in(program.port, user(SECOND), SECOND) as client:
+            self.assertEqual(client.until_closed(), VIOLATION)
+        self.assertEqual(earlier.flush(), b"")
+
+    def test_keys_without_an_effect_and_other_algorithms(self):
+        program = self.start(
+            "max_connect_line: 8192, allowed_algorithms: [ML-DSA-44, ed25519-nkey]\n"
+            f"accounts {{ A {{ nkey: {ACCOUNT.public}, "
+            "jetstream { cluster_traffic: owner } } }")
+        program.configure("allowed_algorithms: [ML-DSA-44]")
+        program.signal(signal.SIGHUP)
+        program.until("verifies only Ed25519")
+
     def test_a_token_expires(self):
         program = self.start(configuration())
         client = self.client(program, user(USER, exp=int(time.time()) + 2), USER)

@@ -71,7 +71,8 @@ struct nats_mapping {
 struct nats_operator_key {
     const struct nats_operator_key *next;
     struct slice key;
-    bool is_strict; /* users of its accounts must be signed by a signing key */
+    bool is_strict;              /* users of its accounts must be signed by a signing key */
+    int64_t starts_s, expires_s; /* of the operator's JWT; 0: no limit */
 };
 
 /* The JWT of a trusted operator. */

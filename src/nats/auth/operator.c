@@ -16,13 +16,17 @@
 
 /* --- operators -------------------------------------------------------------------------------- */
 
-static bool add_trusted(struct nats_config *config, struct slice key, bool is_strict)
+static bool add_trusted(struct nats_config *config, struct slice key, bool is_strict,
+                        const struct security_jwt *jwt)
 {
     struct nats_operator_key *added = arena_alloc_array(&config->arena, 1, sizeof(*added));
     if (!added)
         return false;
-    *added = (struct nats_operator_key){
-        .next = config->operator_keys, .key = key, .is_strict = is_strict};
+    *added = (struct nats_operator_key){.next = config->operator_keys,
+                                        .key = key,
+                                        .is_strict = is_strict,
+                                        .starts_s = jwt->starts_s,
+                                        .expires_s = jwt->expires_s};
     config->operator_keys = added;
     return true;
 }
@@ -62,9 +66,9 @@ enum err nats_operator_trust(struct nats_config *config, struct slice token, str
     const struct json_node *keys = json_get(jwt.nats, "signing_keys");
     bool is_strict = json_is(json_get(jwt.nats, "strict_signing_key_usage"), JSON_TRUE);
     bool is_added = keep_token(config, token, jwt.json) &&
-                    (is_strict || add_trusted(config, jwt.subject, false));
+                    (is_strict || add_trusted(config, jwt.subject, false, &jwt));
     for (const struct json_node *key = keys ? keys->first : NULL; key; key = key->next)
-        is_added &= add_trusted(config, key->text, is_strict);
+        is_added &= add_trusted(config, key->text, is_strict, &jwt);
     config->has_operator = true;
     struct slice server = json_get_string(jwt.nats, "account_server_url");
     if (server.size > 4 && memcmp(server.data, "http", 4) == 0 && !keep_server(config, server))
@@ -87,7 +91,8 @@ enum err nats_operator_trust_key(struct nats_config *config, struct slice key, s
     }
     struct slice copy = arena_copy(&config->arena, key);
     config->has_operator = true;
-    return copy.data && add_trusted(config, copy, false) ? ERR_OK : ERR_NO_MEMORY;
+    return copy.data && add_trusted(config, copy, false, &(struct security_jwt){0}) ? ERR_OK
+                                                                                    : ERR_NO_MEMORY;
 }
 
 static const struct nats_operator_key *find_trusted(const struct nats_config *config,
@@ -97,6 +102,16 @@ static const struct nats_operator_key *find_trusted(const struct nats_config *co
     while (key && !slice_equal(key->key, issuer))
         key = key->next;
     return key;
+}
+
+/* Several JWTs may have the key, such as an old and a renewed one. */
+static bool has_lapsed(const struct nats_config *config, struct slice issuer, int64_t now_s)
+{
+    for (const struct nats_operator_key *key = config->operator_keys; key; key = key->next)
+        if (slice_equal(key->key, issuer) && key->starts_s <= now_s &&
+            (key->expires_s <= 0 || key->expires_s > now_s))
+            return false;
+    return find_trusted(config, issuer) != NULL;
 }
 
 bool nats_operator_trusts(const struct nats_config *config, struct slice issuer)
@@ -412,6 +427,10 @@ static const char *check_chain(struct attempt *attempt, enum nats_error *out_err
     if (!find_signer(attempt->account, user->issuer, &scope))
         return "the account does not have the key that signed the token";
     const struct nats_operator_key *signer = find_trusted(attempt->config, account->issuer);
+    /* As in nats-server, the clients that have logged in stay. */
+    if (!(attempt->trusts & NATS_OPERATOR_KNOWN) &&
+        has_lapsed(attempt->config, account->issuer, now_s))
+        return "the operator's JWT is not valid at this time";
     if (signer && signer->is_strict && slice_equal(user->issuer, attempt->name))
         return "the operator requires that a signing key of the account signs the token";
     if (scope && has_own_rules(user->nats))

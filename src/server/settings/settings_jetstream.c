@@ -232,7 +232,7 @@ enum err server_settings_jetstream(const struct server_field_walk *walk,
     const struct server_field fields[] = {
         {{"enabled", "enable"}, .flag = &settings->jetstream.is_on},
         {{"strict"}, .flag = &is_strict},
-        {{"store_dir", "storedir"}, .read = server_settings_jetstream_store_dir},
+        {{"store_dir", "storedir", "store"}, .read = server_settings_jetstream_store_dir},
         {{"max_memory_store", "max_mem_store", "max_mem"},
          .number64 = &settings->jetstream.memory_size_max,
          .range = &size},
@@ -279,6 +279,7 @@ enum err server_settings_jetstream_account(const struct server_field_walk *walk,
          .number64 = &out->storage_stream_max,
          .range = &size},
         {{"max_bytes_required", "max_stream_bytes", "max_bytes"}, .flag = &out->needs_stream_max},
+        {{"cluster_traffic"}, .read = server_field_skip}, /* replication uses no account */
         {.names = {NULL}},
     };
     const struct server_field_block block = {"jetstream", fields, .naming = SERVER_FIELD_AS_WRITTEN,

@@ -77,6 +77,7 @@ static enum err read_account(const struct server_field_walk *walk, const struct 
         {{"limits"}, .read = read_limits, .target = out},
         {{"jetstream"}, .read = server_settings_jetstream_account, .target = &out->jetstream},
         {{"msg_trace", "trace_dest"}, .read = server_settings_nats_imports_trace, .target = out},
+        {{"nkey"}, .read = server_field_skip},               /* only operators use account keys */
         {{"exports", "imports"}, .read = server_field_skip}, /* read once all accounts are known */
         {.names = {NULL}},
     };

@@ -21,6 +21,25 @@ static enum err save_unless_false(const struct server_field_walk *walk,
     return ERR_OK;
 }
 
+static enum err note_algorithm(const struct server_field_walk *walk, const struct conf_value *value)
+{
+    bool *has_own = walk->target;
+    *has_own |= value->type == CONF_STRING && (conf_key_equal(value->text, "ed25519-nkey") ||
+                                               conf_key_equal(value->text, "ed25519"));
+    return ERR_OK;
+}
+
+static enum err check_algorithms(const struct server_field_walk *walk,
+                                 const struct conf_value *value)
+{
+    bool has_own = false;
+    enum err err = server_field_read_each(walk, value, note_algorithm, &has_own);
+    return err || has_own ? err
+                          : conf_complain(walk->diag, &value->place,
+                                          "allowed_algorithms must have ed25519-nkey, because Leat "
+                                          "verifies only Ed25519 signatures");
+}
+
 enum err server_settings_nats_operator(const struct server_field_walk *walk,
                                        const struct conf_pair *pair)
 {
@@ -34,6 +53,7 @@ enum err server_settings_nats_operator(const struct server_field_walk *walk,
         {{"resolver_tls"}, .later = &mode->tls},
         {{"default_sentinel"}, .read = save_unless_false, .target = &mode->sentinel},
         {{"resolver_pinned_accounts"}, .read = save_unless_false, .target = &mode->pins},
+        {{"allowed_algorithms"}, .read = check_algorithms},
         {.names = {NULL}},
     };
     return server_field_read_pair(walk, fields, pair);
