@@ -300,9 +300,7 @@ class Console(unittest.TestCase):
                 return error.code, error.read().decode()
 
         read = "SELECT count(*) AS n FROM O"
-        names = "SELECT name FROM sys.topics"
-        if leatd.IS_FOUNDED:  # This cluster has created its internal topics in advance.
-            names += " WHERE name NOT GLOB '__*'"
+        names = "SELECT name FROM sys.topics WHERE name NOT GLOB '__*'"  # such as the audit log
         self.assertEqual(status(url, b'{"sql": "select 1"}'), 401)
         self.assertEqual(ask(b"eve", "SELECT 1")[0], 401)
         self.assertEqual(ask(b"zoe", names), (200, ""), "another account")
