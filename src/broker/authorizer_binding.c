@@ -5,14 +5,14 @@
 // subscribers under the topic's ACLs. Rights on the topic alone are therefore not enough.
 #include "broker/authorizer_binding.h"
 
-#include <stdlib.h>
-
 #include "broker/account.h"
+#include "broker/authorizer_state.h"
 #include "broker/run_as.h"
 #include "broker/state.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
 #include "lib/security/acl_explain.h"
+#include "lib/security/acl_namespace.h"
 
 #define SHOWN_SIZE_MAX ((size_t)80)
 
@@ -49,34 +49,25 @@ static bool gets_all(const struct security_permissions *permissions, struct slic
            !security_permissions_filters(permissions, subject, SLICE_NULL);
 }
 
-/* The ACLs on subjects that match a user. */
+/* The ACLs of an account, and the user who asks. */
 struct broker_authorizer_binding_grants {
-    const struct security_acl **acls;
-    size_t count;
+    const struct security_acl_set *acls;
+    struct slice user;
+    uint8_t address[SECURITY_ACL_ADDRESS_SIZE];
 };
 
-/* Returns false if out of memory. */
-static bool grants_collect(const struct core *core, const struct broker_authorizer_binding *binding,
-                           struct broker_authorizer_binding_grants *grants)
+/* Returns false if the user is unknown. */
+static bool grants_find(const struct core *core, const struct broker_authorizer_binding *binding,
+                        struct broker_authorizer_binding_grants *out)
 {
-    uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX], address[SECURITY_ACL_ADDRESS_SIZE];
-    struct slice account =
-        broker_account_prefix(&(struct security_principal){.account = binding->account}, prefix);
-    const struct security_acl *acl;
+    uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+    const struct security_principal owner = {.account = binding->account};
     struct broker_run_as user;
-    size_t position = 0;
-    if (!broker_run_as_parse(binding->run_as, &user) ||
-        !security_acl_address(user.address, address))
-        return true;
-    const struct security_acl_query query = {
-        .operation = SECURITY_ACL_CREATE, .user = user.name, .address = address};
-    grants->acls =
-        reallocarray(NULL, broker_table_count(core, BROKER_TABLE_ACL) + 1, sizeof(*grants->acls));
-    while (grants->acls && (acl = broker_authorizer_next_of(core, account, &position)))
-        if (slice_has_prefix_text(acl->name, SECURITY_ACL_SUBJECTS) &&
-            security_acl_matches(acl, &query))
-            grants->acls[grants->count++] = acl;
-    return grants->acls != NULL;
+    if (!broker_run_as_parse(binding->run_as, &user))
+        return false;
+    out->acls = broker_authorizer_set(core, broker_account_prefix(&owner, prefix));
+    out->user = user.name;
+    return security_acl_address(user.address, out->address);
 }
 
 static bool is_granted(const struct broker_authorizer_binding_grants *grants, struct slice subject)
@@ -85,14 +76,12 @@ static bool is_granted(const struct broker_authorizer_binding_grants *grants, st
     text_add_text(&name, SECURITY_ACL_SUBJECTS);
     text_add(&name, subject);
     const struct security_acl_query query = {.resource = SECURITY_ACL_TOPIC,
-                                             .name = text_slice(&name)};
-    bool is_allowed = false, is_denied = name.failed;
-    for (size_t i = 0; i < grants->count && !is_denied; i++) {
-        if (!security_acl_explain_covers(grants->acls[i], &query))
-            continue;
-        is_denied = grants->acls[i]->permission == SECURITY_ACL_DENY;
-        is_allowed = !is_denied;
-    }
+                                             .operation = SECURITY_ACL_CREATE,
+                                             .name = text_slice(&name),
+                                             .user = grants->user,
+                                             .address = grants->address};
+    bool is_allowed = !name.failed && security_acl_namespace_allows(grants->acls, &query,
+                                                                    strlen(SECURITY_ACL_SUBJECTS));
     text_deinit(&name);
     return is_allowed;
 }
@@ -139,13 +128,11 @@ enum err broker_authorizer_binding_check(struct core *core,
         strcmp(broker_settings_now(core)->nats_bindings, "subscribable") == 0
             ? broker_core(core)->check_subscriber
             : NULL;
-    binding->grants = &grants;
-    enum err err = !grants_collect(core, binding, &grants)                ? ERR_NO_MEMORY
-                   : broker_authorizer_binding_permits(binding, &nothing) ? ERR_OK
+    binding->grants = grants_find(core, binding, &grants) ? &grants : NULL;
+    enum err err = broker_authorizer_binding_permits(binding, &nothing) ? ERR_OK
                    : check_subscriber ? check_subscriber(core, binding)
                                       : ERR_ACCESS;
     binding->grants = NULL;
-    free(grants.acls);
     if (err == ERR_NO_MEMORY)
         diag_set(diag, "%s", err_text(err));
     else if (err)

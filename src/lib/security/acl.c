@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 
+#include "lib/security/acl_namespace.h"
 #include "lib/security/acl_size.h"
 #include "lib/security/acl_state.h"
 
@@ -464,6 +465,7 @@ struct result {
     unsigned deny;
     unsigned deny_network; /* the part of deny from hosts that contain '/' */
     bool has_pattern;
+    size_t name_size_min; /* shorter patterns are ignored */
 };
 
 static inline void masks_read(const struct security_acl_set *set, const struct masks *masks,
@@ -487,7 +489,7 @@ static inline void masks_read(const struct security_acl_set *set, const struct m
 static inline void pattern_read(const struct security_acl_set *set, uint32_t index,
                                 struct result *result)
 {
-    if (index == NONE)
+    if (index == NONE || set->patterns[index].name_size < result->name_size_min)
         return;
     result->has_pattern = true;
     masks_read(set, &set->patterns[index].all, result);
@@ -558,9 +560,9 @@ bool security_acl_allows(const struct security_acl_set *set, const struct securi
 }
 
 static struct result rules_read(const struct security_acl_set *set,
-                                const struct security_acl_query *query)
+                                const struct security_acl_query *query, size_t name_size_min)
 {
-    struct result result = {.query = query};
+    struct result result = {.query = query, .name_size_min = name_size_min};
     for (; set; set = set->base) {
         result.user = user_of(set, query);
         name_read(set, true, &result);
@@ -571,13 +573,20 @@ static struct result rules_read(const struct security_acl_set *set,
 
 bool security_acl_denies(const struct security_acl_set *set, const struct security_acl_query *query)
 {
-    return rules_read(set, query).deny >> query->operation & 1;
+    return rules_read(set, query, 0).deny >> query->operation & 1;
 }
 
 bool security_acl_denies_network(const struct security_acl_set *set,
                                  const struct security_acl_query *query)
 {
-    return rules_read(set, query).deny_network >> query->operation & 1;
+    return rules_read(set, query, 0).deny_network >> query->operation & 1;
+}
+
+bool security_acl_namespace_allows(const struct security_acl_set *set,
+                                   const struct security_acl_query *query, size_t prefix_size)
+{
+    const struct result result = rules_read(set, query, prefix_size);
+    return (result.allow & ~result.deny) >> query->operation & 1;
 }
 
 /* Returns whether a rule that covers the whole pattern denies the operation. */
