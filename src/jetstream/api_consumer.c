@@ -20,20 +20,18 @@
 #include "jetstream/retention/retention_scan.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/advisory.h"
+#include "jetstream/stream/audit.h"
 #include "jetstream/stream/loss.h"
 #include "jetstream/stream/mask.h"
 #include "jetstream/stream/sharing.h"
 #include "jetstream/stream/stream.h"
-#include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
 #include "lib/wire/nats_headers.h"
-#include "state/audit/audit.h"
 
 #define NAMES_MAX 1024
 #define LIST_MAX  256
 
 #define IDENTITY_HEADER "Nats-Stream-Identity"
-#define IPV4_MAPPED     "::ffff:" /* begins an IPv4 address in a run-as identity */
 
 /* --- CONSUMER.CREATE -------------------------------------------------------------------------- */
 
@@ -552,36 +550,14 @@ void jetstream_api_consumer_why(struct jetstream_request *request, struct slice 
     jetstream_api_send(request);
 }
 
-/* A request from another account or from a nats-server names no user. */
-static void audit_deletion(const struct jetstream_request *request,
-                           const struct jetstream_dispatcher *dispatcher)
-{
-    struct broker_run_as user;
-    struct slice account = request->account->name;
-    if (!jetstream_consumer_config_of(dispatcher->consumer)->is_durable ||
-        !audit_is_on(request->js->core))
-        return;
-    if (!request->run_as.data || !broker_run_as_parse(request->run_as, &user))
-        user = (struct broker_run_as){.address = SLICE_LITERAL(""), .name = SLICE_LITERAL("")};
-    size_t mapped = slice_has_prefix_text(user.address, IPV4_MAPPED) ? strlen(IPV4_MAPPED) : 0;
-    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
-    audit_begin(w, "change", "CONSUMER.DELETE", user.name);
-    if (!slice_equal_text(account, SECURITY_ACCOUNT_GLOBAL))
-        json_string_nonempty(w, "account", account);
-    json_string_nonempty(w, "address",
-                         slice_make(user.address.data + mapped, user.address.size - mapped));
-    json_string(w, "stream", dispatcher->stream->config->name);
-    json_string(w, "consumer", dispatcher->name);
-    audit_change(request->js->core, AUDIT_CONSUMER_DELETE, w);
-}
-
 void jetstream_api_consumer_delete(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_dispatcher *dispatcher =
         dispatcher_to_use(request, rest, JETSTREAM_API_CONSUMER_CHANGES);
     if (!dispatcher || !settle(dispatcher->stream, request))
         return;
-    audit_deletion(request, dispatcher);
+    if (jetstream_consumer_config_of(dispatcher->consumer)->is_durable)
+        jetstream_audit_consumer_delete(dispatcher->stream, dispatcher->name, request->run_as);
     json_bool(jetstream_api_begin(request), "success", true);
     jetstream_dispatcher_record_write(dispatcher, record_durable, request);
     jetstream_lifecycle_delete_consumer(dispatcher);

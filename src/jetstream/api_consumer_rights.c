@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/api_consumer_rights.h"
 
+#include "jetstream/stream/audit.h"
 #include "jetstream/stream/mask.h"
 #include "jetstream/stream/sharing.h"
 
@@ -34,6 +35,15 @@ static bool refuse(struct jetstream_request *request, const char *reason)
     return false;
 }
 
+/* The user lacks the operation on the stream's group. Always returns false. */
+static bool refuse_shared(struct jetstream_request *request, const struct jetstream_stream *stream,
+                          struct slice consumer, enum security_acl_operation operation)
+{
+    jetstream_audit_refuse(stream, consumer, request->run_as, operation);
+    return refuse(request, operation == SECURITY_ACL_READ ? JETSTREAM_SHARING_CONSUME
+                                                          : JETSTREAM_SHARING_CHANGE);
+}
+
 bool jetstream_api_consumer_rights_may_use(struct jetstream_request *request,
                                            const struct jetstream_dispatcher *dispatcher,
                                            enum jetstream_api_consumer_use use)
@@ -44,15 +54,15 @@ bool jetstream_api_consumer_rights_may_use(struct jetstream_request *request,
         return refuse(request, OTHER_MASK);
     if ((use & JETSTREAM_API_CONSUMER_CHANGES) &&
         !jetstream_sharing_may_change(stream, creator, request->run_as))
-        return refuse(request, JETSTREAM_SHARING_CHANGE);
+        return refuse_shared(request, stream, dispatcher->name, SECURITY_ACL_DELETE);
     return !(use & JETSTREAM_API_CONSUMER_CONSUMES) ||
            jetstream_sharing_may_consume(stream, creator, request->run_as) ||
-           refuse(request, JETSTREAM_SHARING_CONSUME);
+           refuse_shared(request, stream, dispatcher->name, SECURITY_ACL_READ);
 }
 
 bool jetstream_api_consumer_rights_may_create(struct jetstream_request *request,
                                               const struct jetstream_stream *stream)
 {
     return jetstream_sharing_may_consume(stream, request->run_as, request->run_as) ||
-           refuse(request, JETSTREAM_SHARING_CONSUME);
+           refuse_shared(request, stream, SLICE_NULL, SECURITY_ACL_READ);
 }

@@ -33,11 +33,12 @@ leat.audit.log=true
 SHARED = "leat_shared_users: true\nauthorization { user: gateway, password: secret }"
 ALL, READ, WRITE = 2, 3, 4
 DENY, ALLOW = 2, 3
+TOPIC, GROUP = 2, 3
 PULL, GET = "$JS.API.CONSUMER.MSG.NEXT.S.c", "$JS.API.DIRECT.GET.S.s.k"
 
 
-def grant(place, user, operation, topic="S", permission=ALLOW):
-    creations = [{"resource_type": 2, "resource_name": topic, "resource_pattern_type": 3,
+def grant(place, user, operation, topic="S", permission=ALLOW, kind=TOPIC):
+    creations = [{"resource_type": kind, "resource_name": topic, "resource_pattern_type": 3,
                   "principal": f"User:{user}", "host": "*", "operation": operation,
                   "permission_type": permission}]
     if place.cluster:
@@ -114,6 +115,8 @@ class Tests:
         trio.until(lambda: admin.must("STREAM.NAMES")["streams"] == ["M", "S"])
         self.assertTrue(is_denied(admin.request(PULL)))
         grant(self.west, "ANONYMOUS", READ)
+        trio.until(lambda: "READ on the group" in admin.request(PULL).status)
+        grant(self.west, "ANONYMOUS", READ, kind=GROUP)
         trio.until(lambda: admin.request(PULL).subject == "s.x")
         trio.until(lambda: admin.must("STREAM.INFO.M")["state"]["messages"] == 2,
                    lambda: admin.api("STREAM.WHY.M"))
@@ -144,6 +147,7 @@ class Tests:
         for user in "ana", "bob":
             for topic in "S", "T":
                 grant(self.east, user, ALL, topic)
+        grant(self.west, "ana", READ, kind=GROUP)
         grant(self.west, "ana", READ)
         grant(self.west, "ana", WRITE)
         ana, bob = self.client(self.east, "ana"), self.client(self.east, "bob", 0)

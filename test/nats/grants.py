@@ -1,5 +1,6 @@
 """A right gives only what it says: none is implied by a missing ACL, and READ destroys nothing."""
 # SPDX-License-Identifier: Apache-2.0
+import json
 import unittest
 
 from lib import case
@@ -62,6 +63,38 @@ class GrantsTest(binding_rights.Case):
                 self.assertEqual(self.consumer(reader, name, "c"), "")
                 reader.request(job.reply, b"+ACK")
                 case.eventually_equal(lambda a=admin, n=name: self.count(a, n), 0, TIMEOUT_S)
+
+    def refusals(self, user):
+        """Returns the operation, the group and the consumer of the user's refusals on groups."""
+        if "__audit_log" not in self.leat("admin", "topic", "list", "--internal"):
+            return set()
+        lines = self.leat("admin", "consume", "__audit_log", "--exit", "--quiet").splitlines()
+        return {(event["operation"], event["name"], event.get("consumer"))
+                for event in map(json.loads, lines)
+                if (event["event"], event.get("resource"), event.get("principal"))
+                == ("refusal", "group", f"User:{user}")}
+
+    def test_a_reader_takes_nothing_from_the_consumer_of_another_user(self):
+        for admin, _, user in ACCOUNTS:
+            name, owner = self.stream(admin), self.dial(admin)
+            for consumer in "pulled", "acked", "changed":
+                self.assertEqual(self.consumer(owner, name, consumer), "")
+            self.leat(admin, "acl", "allow", user, "read", name)
+            (job,), reader = owner.pull(name, "acked", 1, TIMEOUT_S)[0], self.dial(user)
+            self.assertIn(CONSUME, reader.pull(name, "pulled", 1)[1])
+            reader.publish(job.reply, b"+ACK")
+            self.assertIn(CHANGE, str(reader.api(f"CONSUMER.DELETE.{name}.changed")))
+            expected = {("read", name, "pulled"), ("read", name, "acked"),
+                        ("delete", name, "changed")}
+            case.eventually(lambda e=expected, u=user: e <= self.refusals(u), TIMEOUT_S)
+            self.assertEqual(owner.must(f"CONSUMER.INFO.{name}.pulled")["num_pending"], 1)
+            self.assertEqual(owner.must(f"CONSUMER.INFO.{name}.acked")["num_ack_pending"], 1)
+
+            self.assertEqual(self.consumer(reader, name, "own"), "")
+            (job,) = reader.pull(name, "own", 1, TIMEOUT_S)[0]
+            self.assertEqual(reader.request(job.reply, b"+ACK").status, "")
+            self.leat(admin, "acl", "allow", user, "read", f"group:{name}")
+            self.assertEqual(len(reader.pull(name, "pulled", 1, TIMEOUT_S)[0]), 1)
 
     def test_a_copy_does_not_empty_a_work_queue(self):
         for admin, _, user in ACCOUNTS:

@@ -8,6 +8,7 @@
 #include "jetstream/config/request.h"
 #include "jetstream/consumer/consumer_busy.h"
 #include "jetstream/delivery/dispatcher.h"
+#include "jetstream/stream/audit.h"
 #include "jetstream/stream/mask.h"
 #include "jetstream/stream/sharing.h"
 #include "jetstream/stream/stream.h"
@@ -151,8 +152,12 @@ static bool is_forgotten(const struct jetstream_dispatcher *dispatcher,
 static bool may_acknowledge(const struct jetstream_dispatcher *dispatcher, struct slice run_as)
 {
     struct slice creator = jetstream_consumer_config_of(dispatcher->consumer)->run_as;
-    return jetstream_mask_may_use(dispatcher->stream, dispatcher->consumer, run_as) &&
-           jetstream_sharing_may_consume(dispatcher->stream, creator, run_as);
+    if (!jetstream_mask_may_use(dispatcher->stream, dispatcher->consumer, run_as))
+        return false;
+    if (jetstream_sharing_may_consume(dispatcher->stream, creator, run_as))
+        return true;
+    jetstream_audit_refuse(dispatcher->stream, dispatcher->name, run_as, SECURITY_ACL_READ);
+    return false;
 }
 
 bool jetstream_acks_receive(struct bus_service *service, struct bus_message *message)

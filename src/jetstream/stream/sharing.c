@@ -23,9 +23,9 @@ static bool allows(const struct jetstream_stream *stream, struct slice user,
 bool jetstream_sharing_may_consume(const struct jetstream_stream *stream, struct slice creator,
                                    struct slice user)
 {
-    /* With interest retention, a message stays until the consumers of others have it too. */
-    return user.size == 0 || stream->config->retention == JETSTREAM_RETENTION_LIMITS ||
-           (stream->config->retention == JETSTREAM_RETENTION_INTEREST &&
+    /* Only in a work queue does a user's own consumer take messages from others. */
+    return user.size == 0 ||
+           (stream->config->retention != JETSTREAM_RETENTION_WORKQUEUE &&
             is_creator(creator, user)) ||
            allows(stream, user, SECURITY_ACL_READ);
 }

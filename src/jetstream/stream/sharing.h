@@ -9,8 +9,8 @@
 #include "jetstream/stream/state.h"
 
 #define JETSTREAM_SHARING_CONSUME                                                                  \
-    "acknowledging would remove messages that others wait for, so it needs READ on the group "     \
-    "with the stream's name"
+    "consuming from a work queue or from another user's consumer needs READ on the group with "    \
+    "the stream's name"
 #define JETSTREAM_SHARING_CHANGE                                                                   \
     "changing or deleting another user's consumer needs DELETE on the group with the stream's "    \
     "name"
