@@ -163,7 +163,7 @@ static void say_idle(struct program *program, const struct server_settings *sett
 /* Users of the system account alone look like a lock to who reads the file, and are none. */
 static void say_open(struct program *program, const struct server_settings *settings)
 {
-    if (settings->has_nats && settings->nats->is_open)
+    if (settings->has_nats && settings->nats->is_open && !settings->nats_anonymous)
         log_warn(&program->logger, "server",
                  "only the system account has users: NATS clients without credentials have all "
                  "rights in the account $G; add authorization { users: [...] } to require a login");

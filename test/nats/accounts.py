@@ -6,6 +6,7 @@ import unittest
 
 from lib import case
 from lib import jetstream
+from lib import leatd
 from lib import nats
 
 SLOWER = case.SLOWER
@@ -320,6 +321,20 @@ class SystemAlone(AccountCase):
                          b"-ERR 'Authorization Violation'\r\n")
         with open(self.server.log, encoding="utf-8") as log:
             self.assertIn("clients without credentials have all rights", log.read())
+
+    def test_other_machines_are_admitted_only_by_a_line_that_says_so(self):
+        def check(lines, *command):
+            path = self.server.folder / "checked.conf"
+            path.write_text(f"{self.config}\n{lines}\n", encoding="utf-8")
+            return leatd.run([*(command or ["--check"]), "-c", str(path)])[:2]
+        for block in 'listen: "{}:4222"', 'websocket {{ listen: "{}:8080", no_tls: true }}':
+            code, words = check(block.format("0.0.0.0"))
+            self.assertNotEqual(code, 0)
+            self.assertRegex(words, "only the system account has users.*no_auth_user: ANONYMOUS")
+            for accepted in (check(block.format("localhost")),
+                             check(block.format("0.0.0.0") + "\nno_auth_user: ANONYMOUS"),
+                             check(block.format("0.0.0.0"), "nats-server", "-t")):
+                self.assertEqual(accepted[0], 0, accepted)
 
 
 class Sharing(AccountCase):

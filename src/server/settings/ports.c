@@ -186,6 +186,39 @@ static enum err refuse(const struct port *port, const struct port *login, struct
     return ERR_INVALID;
 }
 
+static bool is_local(const struct server_address *address)
+{
+    return address->host[0] ? strcmp(address->host, "localhost") == 0
+                            : server_address_is_loopback(&address->socket);
+}
+
+/* A file in which only the system account has users looks closed, but admits any client to $G. */
+static enum err check_system_only(const struct server_settings *settings, struct diag *diag)
+{
+    const struct {
+        enum server_port id;
+        const struct server_address *address;
+    } clients[] = {{SERVER_PORT_NATS, &settings->nats_address},
+                   {SERVER_PORT_WEBSOCKET, &settings->websocket.address},
+                   {SERVER_PORT_MQTT, &settings->mqtt.address},
+                   {SERVER_PORT_LEAF, &settings->leaf.address}};
+    if (!settings->nats->is_open || server_ports_is_nats_server(settings))
+        return ERR_OK;
+    for (size_t i = 0; i < COUNT_OF(clients); i++) {
+        const struct port *port = &ports[clients[i].id];
+        if (!(port->rule((struct versions){settings, settings}) & ACCESS_OPEN) ||
+            is_local(clients[i].address))
+            continue;
+        diag_set(diag,
+                 "only the system account has users, so %s from other machines would need no "
+                 "login: configure users in authorization { users: [...] }, or allow anonymous "
+                 "clients with no_auth_user: ANONYMOUS",
+                 port->parties);
+        return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
 enum err server_ports_check(struct server_settings *settings, struct diag *diag)
 {
     const struct versions versions = {settings, settings};
@@ -200,7 +233,9 @@ enum err server_ports_check(struct server_settings *settings, struct diag *diag)
             err =
                 server_diagnostics_absorb(&settings->report, refuse(&ports[i], login, diag), diag);
     }
-    return err;
+    return err ? err
+               : server_diagnostics_absorb(&settings->report, check_system_only(settings, diag),
+                                           diag);
 }
 
 /* The file has passed server_ports_check, so only a listener of the start can be open. Applying a
