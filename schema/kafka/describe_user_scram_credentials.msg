@@ -19,6 +19,8 @@ response
     credential_infos  []credential
       mechanism       int8
       iterations      int32
+      # Leat's own, with wants_configured: the user's other credential was set later, on its own.
+      is_older        bool  tag=10000
     # Leat's own, with wants_configured: that of the first credential. Every SCRAM login gets it too.
     salt              bytes   tag=10000
   # Leat's own: the users of the client's account in this node's configuration. A name may repeat.

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "broker/account.h"
+#include "broker/authorizer_accounts.h"
 #include "broker/authorizer_network.h"
 #include "broker/authorizer_schemas.h"
 #include "broker/authorizer_state.h"
@@ -541,12 +542,26 @@ static enum err acl_add(struct broker_table_change *change, struct slice account
     return ERR_OK;
 }
 
+/* Takes the account off the list of open ones, so that removing its last ACL cannot open it. */
+static enum err account_close(struct broker_table_change *change, struct slice account)
+{
+    uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+    struct broker_authorizer_accounts_entry entry;
+    CHECK(account.size <= sizeof(memory));
+    broker_authorizer_accounts_entry(broker_table_change_core(change),
+                                     broker_account_of(account, memory), &entry);
+    return slice_equal(account, entry.account) ? ERR_OK /* a change of the list itself */
+                                               : acl_remove(change, entry.account, &entry.acl);
+}
+
 static enum err alter_prepare(struct broker_table_change *change, struct broker_call *call)
 {
     const struct broker_authorizer_alter *alter =
         CONTAINER_OF(call, struct broker_authorizer_alter, call);
-    enum err err = ERR_OK;
-    for (size_t i = 0; i < alter->remove_count + alter->add_count && !err; i++) {
+    size_t count = alter->remove_count + alter->add_count;
+    enum err err =
+        alter->account.size > 0 && count > 0 ? account_close(change, alter->account) : ERR_OK;
+    for (size_t i = 0; i < count && !err; i++) {
         bool is_added = i >= alter->remove_count;
         struct security_acl acl = is_added ? alter->add[i - alter->remove_count] : alter->remove[i];
         struct text memory = {0};

@@ -1,9 +1,11 @@
-// Applies ACLs to all accounts, once a directory from before 0.7 has been upgraded.
+// Applies ACLs to every account, unless it was open before 0.7 and still has no ACL.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Before 0.7, the NATS clients of an account without ACLs had every right. The first start on such
-// a directory stores these rights as ACLs (broker/registry/registry_grants.c). Until they are
-// stored, the earlier rule stays in effect.
+// Before 0.7, the NATS clients of an account without ACLs had every right, and its other clients
+// had none. No ACL can express that, because an ACL applies on every port. The first start on such
+// a directory therefore lists these accounts as open (broker/registry/registry_grants.c); until
+// then, the earlier rule stays in effect. The first change of an account's ACLs takes it off the
+// list, and nothing puts it back.
 #pragma once
 
 #include "broker/account.h"
@@ -12,6 +14,25 @@
 /* Whether the principal is in an account other than $G, and ACLs apply to its NATS clients. */
 bool broker_authorizer_accounts_restricts(const struct core *core,
                                           const struct security_principal *principal);
+
+/* --- The list of open accounts --- */
+
+/* An account with a longer name has no room for streams. */
+#define BROKER_AUTHORIZER_ACCOUNTS_NAME_SIZE_MAX BROKER_TOPIC_NAME_SIZE_MAX
+
+/* The list is part of the ACL table. This is the entry of one account, in the table's terms. */
+struct broker_authorizer_accounts_entry {
+    struct slice account;
+    struct security_acl acl;
+    uint8_t memory[3 * BROKER_AUTHORIZER_ACCOUNTS_NAME_SIZE_MAX];
+};
+void broker_authorizer_accounts_entry(const struct core *core, struct slice name,
+                                      struct broker_authorizer_accounts_entry *out);
+bool broker_authorizer_accounts_is_listed(const struct core *core, struct slice name);
+/* Iterates over the names of the open accounts. Start with *position 0; returns null at the end.
+ * memory must hold SECURITY_ACL_NAME_SIZE_MAX bytes. */
+struct slice broker_authorizer_accounts_next_open(const struct core *core, size_t *position,
+                                                  uint8_t *memory);
 
 /* --- The upgrade, on core 0 --- */
 
@@ -23,11 +44,5 @@ bool broker_authorizer_accounts_is_upgrading(const struct core *core);
 void broker_authorizer_accounts_add(struct core *core, struct slice name);
 /* Returns those names, each followed by a zero byte. */
 const struct text *broker_authorizer_accounts_added(const struct core *core);
-/* Fills in the change that stores the account's rights, in the arena. Returns false if out of
- * memory. */
-NODISCARD bool broker_authorizer_accounts_rules(struct core *core,
-                                                const struct broker_account *account,
-                                                struct arena *arena,
-                                                struct broker_authorizer_alter *out);
-/* Applies ACLs to every account, now and after each later start. */
+/* Ends the upgrade, if it is pending: from now on, only the listed accounts are open. */
 void broker_authorizer_accounts_close(struct broker *broker);

@@ -86,12 +86,12 @@ bool broker_run_as_may_receive(const struct core *core, struct slice run_as, str
             broker_mask_may_receive(core, &caller, topic_id, 0) != ERR_ACCESS);
 }
 
-bool broker_run_as_allows(const struct core *core, struct slice run_as, struct slice account,
-                          enum security_acl_operation operation, struct slice topic)
+bool broker_run_as_authorize(const struct core *core, struct slice run_as, struct slice account,
+                             enum security_acl_operation operation, struct slice topic)
 {
     struct security_principal principal;
     struct broker_caller caller;
-    if (!broker_run_as_is_restricted(core, run_as, account))
+    if (!run_as.data || !broker_authorizer_is_enabled(core))
         return true;
     if (!caller_fill(run_as, account, &principal, &caller))
         return false;
@@ -99,6 +99,13 @@ bool broker_run_as_allows(const struct core *core, struct slice run_as, struct s
         return broker_authorizer_allows(core, &caller, SECURITY_ACL_CLUSTER, operation,
                                         SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
     return broker_authorizer_allows(core, &caller, SECURITY_ACL_TOPIC, operation, topic);
+}
+
+bool broker_run_as_allows(const struct core *core, struct slice run_as, struct slice account,
+                          enum security_acl_operation operation, struct slice topic)
+{
+    return !broker_run_as_is_restricted(core, run_as, account) ||
+           broker_run_as_authorize(core, run_as, account, operation, topic);
 }
 
 bool broker_run_as_allows_group(const struct core *core, struct slice run_as, struct slice account,

@@ -42,6 +42,10 @@ bool broker_run_as_may_write(const struct core *core, struct slice run_as, struc
  * cluster. */
 bool broker_run_as_allows(const struct core *core, struct slice run_as, struct slice account,
                           enum security_acl_operation operation, struct slice topic);
+/* Like broker_run_as_allows(), but also consults the authorizer in an open account, as it does for
+ * Kafka clients (broker/authorizer_accounts.h). */
+bool broker_run_as_authorize(const struct core *core, struct slice run_as, struct slice account,
+                             enum security_acl_operation operation, struct slice topic);
 /* Like broker_run_as_allows(), for the group with this name in the account. */
 bool broker_run_as_allows_group(const struct core *core, struct slice run_as, struct slice account,
                                 enum security_acl_operation operation, struct slice group);

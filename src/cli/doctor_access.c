@@ -29,6 +29,13 @@ static void finding_report(struct review *review, const struct json_node *findin
                                name, subject, cli_string(cli, json_get_string(finding, "user"))),
                      "remove the subject unless you intend it: the topic stores its messages, and "
                      "the topic's ACLs apply to its clients (docs/acls.md)");
+    else if (slice_equal_text(kind, "open"))
+        review->warn(review->arg,
+                     cli_words(cli,
+                               "the account %s has had no ACLs since before 0.7, so its NATS "
+                               "clients have every right on its streams",
+                               name),
+                     "grant its users their rights; its first ACL closes it (docs/accounts.md)");
     else if (slice_equal_text(kind, "passwords") && review->user_count++ < NAMED_MAX)
         review->users = review->users ? cli_words(cli, "%s, %s", review->users, name) : name;
 }

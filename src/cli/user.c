@@ -63,6 +63,23 @@ static void configured_add(struct cli *cli, struct cli_doc *list,
     }
 }
 
+static const char *mechanism_name(int8_t mechanism)
+{
+    return mechanism == SECURITY_SCRAM_SHA_512 ? "SCRAM-SHA-512" : "SCRAM-SHA-256";
+}
+
+static void older_say(struct cli *cli,
+                      const struct kafka_describe_user_scram_credentials_response_result *user)
+{
+    const char *name = cli_string(cli, user->user);
+    for (size_t i = 0; i < user->credential_infos_count; i++)
+        if (user->credential_infos[i].is_older)
+            cli_note(cli,
+                     "The %s credential of %s is older than the other one, and may accept an old "
+                     "password; leat user create %s sets both.",
+                     mechanism_name(user->credential_infos[i].mechanism), name, name);
+}
+
 enum cli_exit cli_user_list(struct cli *cli)
 {
     struct kafka_describe_user_scram_credentials_response response;
@@ -78,9 +95,7 @@ enum cli_exit cli_user_list(struct cli *cli)
             struct cli_doc *row = cli_doc_row(cli, list);
             cli_doc_add_text(cli, row, "user", user->user);
             cli_doc_add_text(cli, row, "mechanism",
-                             user->credential_infos[j].mechanism == SECURITY_SCRAM_SHA_512
-                                 ? SLICE_LITERAL("SCRAM-SHA-512")
-                                 : SLICE_LITERAL("SCRAM-SHA-256"));
+                             slice_text(mechanism_name(user->credential_infos[j].mechanism)));
             cli_doc_add(cli, row, "iterations", CLI_DOC_NUMBER,
                         user->credential_infos[j].iterations);
             if (is_table)
@@ -89,7 +104,10 @@ enum cli_exit cli_user_list(struct cli *cli)
     }
     if (!result)
         configured_add(cli, list, &response);
-    return result ? result : cli_doc_print(cli, list);
+    result = result ? result : cli_doc_print(cli, list);
+    for (size_t i = 0; !result && i < response.results_count; i++)
+        older_say(cli, &response.results[i]);
+    return result;
 }
 
 /* --- create and delete ------------------------------------------------------------------------ */

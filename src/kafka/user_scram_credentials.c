@@ -12,7 +12,7 @@
 #include "lib/base/map.h"
 #include "lib/wire/kafka_alter_user_scram_credentials.h"
 #include "lib/wire/kafka_describe_user_scram_credentials.h"
-#include "state/users/scram.h"
+#include "state/users/password.h"
 
 #define TAKEN "This username is taken: usernames must be unique on the server"
 
@@ -53,8 +53,13 @@ static void credential_add(struct description *state, struct slice name, int8_t 
     size_t at = out->credential_infos_count++;
     for (; at > 0 && out->credential_infos[at - 1].mechanism > mechanism; at--)
         out->credential_infos[at] = out->credential_infos[at - 1];
+    const struct security_scram_keys *older =
+        state->asked.wants_configured ? users_password_find_older(state->listing.data.core, name)
+                                      : NULL;
     out->credential_infos[at] = (struct kafka_describe_user_scram_credentials_response_credential){
-        .mechanism = mechanism, .iterations = iterations};
+        .mechanism = mechanism,
+        .iterations = iterations,
+        .is_older = older && (int8_t)older->hash == mechanism};
     if (at == 0 && state->asked.wants_configured)
         out->salt = broker_listing_copy(&state->listing.data, salt);
 }

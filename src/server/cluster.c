@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "broker/authorizer.h"
+#include "broker/authorizer_accounts.h"
 #include "broker/cluster.h"
 #include "broker/cluster_settings.h"
 #include "broker/features.h"
@@ -14,6 +15,7 @@
 #include "broker/registry/registry.h"
 #include "broker/selector.h"
 #include "cluster/create.h"
+#include "cluster/describe.h"
 #include "cluster/leaving.h"
 #include "cluster/names.h"
 #include "kafka/kafka.h"
@@ -73,6 +75,14 @@ static void registry_attach(struct cluster *cluster, struct reactor *reactor)
     cluster_leaving_set(cluster, is_node_leaving);
     cluster_names_set(cluster, node_name);
     broker_registry_local_guard(reactor_core(reactor, 0));
+}
+
+static void broker_attach(struct broker *broker, struct cluster *cluster)
+{
+    /* Only the directory of an earlier member may upgrade the cluster's accounts. */
+    if (!cluster_describe_id(cluster)[0])
+        broker_authorizer_accounts_close(broker);
+    broker_cluster_join(broker, cluster, &cluster_ops);
 }
 
 enum err server_cluster_open(const struct server_options *options,
@@ -140,7 +150,7 @@ enum err server_cluster_open(const struct server_options *options,
     creation_prepare(*out, wanted);
     if (!wanted->holds_partitions)
         return ERR_OK;
-    broker_cluster_join(parts->broker, *out, &cluster_ops);
+    broker_attach(parts->broker, *out);
     registry_attach(*out, cluster.reactor);
     return ERR_OK;
 }

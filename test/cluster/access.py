@@ -15,6 +15,8 @@ from lib import nkey
 from nats import access_reports
 from nats import binding_rights
 from nats import grants
+from upgrade import accounts
+from upgrade import make
 
 ISSUER = nkey.Key("A", 1)
 
@@ -53,6 +55,24 @@ class SubscribableTest(OnCluster, binding_rights.SubscribableTest):
 
 class GrantsTest(OnCluster, grants.GrantsTest):
     pass
+
+
+class JoiningTest(unittest.TestCase):
+    def test_a_directory_from_before_0_7_opens_no_account_of_the_cluster(self):
+        cluster = trio.Trio(
+            config=f"accounts {{ {accounts.SHOP} }}\nkafka {{ anonymous: true }}",
+            settings=f"authorizer.class.name={binding_rights.AUTHORIZER}\n"
+                     "super.users=User:ANONYMOUS;User:ann\nleat.cluster.member=broker")
+        self.addCleanup(cluster.close)
+        trio.show_on_failure(self, cluster)
+        make.unpack(cluster[1], accounts.SAMPLE)
+        cluster.start()
+        with jetstream.Client(cluster[2].nats_port, user="ann", **{"pass": "n"}) as client:
+            trio.until(lambda: "error" not in client.api("STREAM.CREATE.S", {"name": "S"}))
+        cluster.barrier()
+        for node in cluster:
+            with jetstream.Client(node.nats_port, user="mia", **{"pass": "m"}) as client:
+                self.assertFalse(accounts.is_open(client), node)
 
 
 class ReportsTest(OnCluster, access_reports.ReportsTest):

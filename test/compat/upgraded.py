@@ -158,7 +158,7 @@ class OpenAccountTest(placed.Case):
         client.publish("$JS.API.STREAM.MSG.GET.S")
         return b"Permissions Violation" not in client.flush()
 
-    def test_the_first_upgraded_node_stores_its_rights_once(self):
+    def test_the_first_upgraded_node_keeps_it_open_until_its_first_acl(self):
         with previous_program():
             self.start(config=MixedRepliesTest.CONFIG, settings=MixedRepliesTest.SETTINGS)
         self.client(1, "ana").must("STREAM.CREATE.S",
@@ -171,10 +171,20 @@ class OpenAccountTest(placed.Case):
         for node in self.cluster.nodes:
             self.assertEqual(self.client(node, "ana").store("in.a", b"x"), node)
         self.client(1, "ana").must("STREAM.CREATE.T", {"name": "T", "subjects": ["other.>"]})
+        self.cluster.restart(2)
+        self.cluster.wait_in_sync()
+        self.cluster.barrier()
+        self.assertEqual([self.may_read(node) for node in self.cluster.nodes], 3 * [True])
+        # The release does not take the account off the list, so the removal has to.
+        browser.Client(self.cluster[3].http_port, "boss", "boss").kafka(
+            "alter", "CreateAcls", creations=[{
+                "resource_type": 2, "resource_name": "S", "resource_pattern_type": 3, "host": "*",
+                "principal": "User:clerk", "operation": 2, "permission_type": 3}])
+        self.cluster.barrier()
+        self.assertEqual([self.may_read(node) for node in self.cluster.nodes], 3 * [False])
         console.kafka("alter", "DeleteAcls", filters=[every])
-        for node in 2, 3:
-            self.cluster.restart(node)
-            self.cluster.wait_in_sync()
+        self.cluster.restart(3)
+        self.cluster.wait_in_sync()
         self.cluster.barrier()
         self.assertEqual([self.may_read(node) for node in self.cluster.nodes], 3 * [False])
 

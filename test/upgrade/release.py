@@ -4,7 +4,6 @@ import json
 import tempfile
 import unittest
 
-from lib import case
 from lib import leatd
 from upgrade import encrypted
 from upgrade import interface
@@ -13,8 +12,6 @@ from upgrade import outputs
 from upgrade import replica
 from upgrade import secured
 from upgrade import views
-
-TOPIC_DENIED = 29
 
 
 def recorded(name):
@@ -46,30 +43,6 @@ class DataTest(ReleaseCase):
                 server.restart(kill=True)
                 self.assert_same(secured.see(server), recorded(name))
                 self.assertEqual(server.stop(), 0)
-
-    def test_an_account_without_acls_gets_its_rights_once(self):
-        server = self.unpacked(secured.Server, make.samples("secured")[-1])
-        server.config = server.config.replace("password: n }", "password: n }, "
-                                              "{ user: mia, password: m }")
-
-        def may_read():
-            with server.nats("mia") as client:
-                client.publish("$JS.API.STREAM.MSG.GET.jobs")
-                return b"Permissions Violation" not in client.flush()
-        server.start()
-        self.assertTrue(may_read())
-        case.eventually(lambda: "_subjects:" in server.leat("acl", "list", user="ann"),
-                        secured.TIMEOUT_S)
-        server.restart(kill=True)
-        with server.nats("mia") as client:
-            client.must("STREAM.CREATE.more", {"name": "more", "subjects": ["other.>"]})
-            self.assertEqual(client.request("jobs.mia", "x").json()["stream"], "jobs")
-        with server.kafka("mia") as client:  # NATS never reached this topic
-            self.assertEqual(client.fetch("private", 0, 0)[0], TOPIC_DENIED)
-        server.leat("acl", "delete", "*", "--yes", user="ann")
-        self.assertFalse(may_read())
-        server.restart(kill=True)
-        self.assertFalse(may_read())
 
     def test_an_encrypted_directory(self):
         server = self.unpacked(encrypted.Server, "5a6f1e22-encrypted").start()

@@ -280,6 +280,7 @@ static void tick(struct core *core, struct core_timer *timer)
         if (!registry->is_loaded)
             catalogue_load(registry);
         broker_registry_write_proceed(registry);
+        broker_registry_grants_update(registry);
         return;
     }
     tick_in(registry, registry->is_loaded ? TICK_MS : TICK_MS / 5);
@@ -294,6 +295,7 @@ static void tick(struct core *core, struct core_timer *timer)
     broker_registry_notify(registry);
     broker_registry_write_proceed(registry);
     broker_registry_tables_update(registry);
+    broker_registry_grants_update(registry);
     broker_registry_local_update(registry);
     broker_registry_replicas_update(registry);
 }

@@ -1,8 +1,8 @@
-// Stores, once, the rights that accounts without ACLs had before 0.7.
+// Lists, once, the accounts that were open before 0.7 because they had no ACLs.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The first node of a cluster to be upgraded stores the ACLs, and then the entry DONE_KEY. A later
-// node finds that entry, and so does not restore a grant that has been revoked meanwhile.
+// The first node of a cluster to be upgraded stores the list, and then the entry DONE_KEY. A later
+// node finds that entry, and so does not open an account that has been closed meanwhile.
 #include <stdlib.h>
 
 #include "broker/account.h"
@@ -11,39 +11,38 @@
 #include "broker/state.h"
 #include "lib/base/units.h"
 
-#define DONE_KEY      "upgraded/accounts"
-#define STREAM_PREFIX "stream/"
-#define WAIT_MS       50
-#define RETRY_MS      1000
+#define DONE_KEY "upgraded/accounts"
+#define RETRY_MS 1000
 
 struct broker_registry_grants {
     struct broker_registry *registry;
     struct broker_registry_listener listener;
     struct core_timer timer;
-    bool has_all_accounts; /* the owners of streams have been added */
-    size_t position;       /* of the next name in broker_authorizer_accounts_added() */
-    struct arena arena;    /* of alter */
-    struct broker_account account;
+    bool has_begun;  /* the owners of topics have been added */
+    size_t position; /* of the next name in broker_authorizer_accounts_added() */
+    struct broker_authorizer_accounts_entry entry;
     struct broker_authorizer_alter alter;
     struct broker_registry_call write;
     enum err err; /* as last logged */
 };
 
-static void run_in(struct broker_registry_grants *grants, uint64_t delay_ms)
-{
-    struct core *core = grants->registry->core;
-    if (!grants->registry->is_stopping)
-        core_timer_set(core, &grants->timer, core_now_ns(core) + delay_ms * NS_PER_MS);
-}
-
 static void run_after(struct broker_registry_grants *grants, enum err err)
 {
-    if (err && err != grants->err && !grants->registry->is_stopping)
-        log_warn(core_logger(grants->registry->core), "broker",
-                 "cannot store the rights of the accounts without ACLs yet, so they stay open: %s",
+    struct core *core = grants->registry->core;
+    if (grants->registry->is_stopping)
+        return;
+    if (err && err != grants->err)
+        log_warn(core_logger(core), "broker",
+                 "cannot store the list of the accounts without ACLs yet, so all stay open: %s",
                  err_text(err));
     grants->err = err;
-    run_in(grants, err ? RETRY_MS : 0);
+    core_timer_set(core, &grants->timer, core_now_ns(core) + (err ? RETRY_MS * NS_PER_MS : 0));
+}
+
+static struct slice next_name(const struct broker_registry_grants *grants)
+{
+    const struct text *names = broker_authorizer_accounts_added(grants->registry->core);
+    return grants->position < names->size ? slice_text(names->data + grants->position) : SLICE_NULL;
 }
 
 /* --- one account ------------------------------------------------------------------------------ */
@@ -52,42 +51,38 @@ static void alter_done(struct broker_call *call)
 {
     struct broker_registry_grants *grants =
         CONTAINER_OF(call, struct broker_registry_grants, alter.call);
-    struct slice name = grants->account.name;
+    struct slice name = next_name(grants);
     if (!call->err) {
         grants->position += name.size + 1;
         log_warn(core_logger(grants->registry->core), "broker",
-                 "the account %.*s had no ACLs, and now has ACLs that give all its users every "
-                 "right on its streams; grant each user's rights, and run leat acl delete '*'",
+                 "the account %.*s had no ACLs, so its NATS clients keep every right on its "
+                 "streams until it gets its first ACL",
                  (int)name.size, (const char *)name.data);
     }
     run_after(grants, call->err);
 }
 
-static void account_grant(struct broker_registry_grants *grants, struct slice name)
+static void account_list(struct broker_registry_grants *grants, struct slice name)
 {
-    arena_deinit(&grants->arena);
-    arena_init(&grants->arena, 0);
-    name = arena_copy(&grants->arena, name);
-    grants->alter = (struct broker_authorizer_alter){.call.done = alter_done};
-    if (name.data && broker_account_init(&grants->account, name, &grants->arena) &&
-        broker_authorizer_accounts_rules(grants->registry->core, &grants->account, &grants->arena,
-                                         &grants->alter))
-        broker_authorizer_alter(grants->registry->core, &grants->alter);
-    else
-        run_after(grants, ERR_NO_MEMORY);
+    broker_authorizer_accounts_entry(grants->registry->core, name, &grants->entry);
+    grants->alter = (struct broker_authorizer_alter){.call.done = alter_done,
+                                                     .account = grants->entry.account,
+                                                     .add = &grants->entry.acl,
+                                                     .add_count = 1};
+    broker_authorizer_alter(grants->registry->core, &grants->alter);
 }
 
 /* --- all accounts ----------------------------------------------------------------------------- */
 
 /* A resolver may not have loaded these accounts yet. */
-static void stream_owners_add(struct core *core)
+static void topic_owners_add(struct core *core)
 {
     const size_t start = strlen(BROKER_TOPIC_NAME_HIDDEN);
     const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_BOTH, SLICE_NULL);
     uint8_t memory[BROKER_TOPIC_NAME_SIZE_MAX];
     struct slice last = SLICE_NULL;
     for (; topic; topic = broker_topic_after(core, BROKER_SCOPE_BOTH, topic->name)) {
-        if (!topic->stream_config || !broker_topic_name_is_hidden(topic->name))
+        if (!broker_topic_name_is_hidden(topic->name))
             continue;
         const uint8_t *first = topic->name.data + start;
         const uint8_t *dot = memchr(first, '.', topic->name.size - start);
@@ -100,42 +95,29 @@ static void stream_owners_add(struct core *core)
     }
 }
 
-/* A node without JetStream cannot tell streams from topics, so another node stores the ACLs. */
-static bool knows_topics(const struct broker_registry *registry)
-{
-    const struct broker *broker = broker_of(registry->core);
-    return registry->is_current && broker_cluster_is_known(registry->core) &&
-           broker_table_has_shared(registry->core) &&
-           !(broker->cluster && registry->stale_tables) &&
-           (!broker->cluster || broker->cluster_changes.streams ||
-            !broker_registry_after(registry, SLICE_LITERAL(STREAM_PREFIX), SLICE_NULL));
-}
-
 static void write_done(struct broker_registry_call *call)
 {
     run_after(CONTAINER_OF(call, struct broker_registry_grants, write), call->err);
 }
 
-static void accounts_grant(struct broker_registry_grants *grants)
+static void run(struct core *core, struct core_timer *timer)
 {
     static const struct broker_registry_change done = {SLICE_LITERAL(DONE_KEY), SLICE_LITERAL("1")};
-    struct core *core = grants->registry->core;
+    struct broker_registry_grants *grants =
+        CONTAINER_OF(timer, struct broker_registry_grants, timer);
     const struct text *names = broker_authorizer_accounts_added(core);
-    if (!grants->has_all_accounts)
-        stream_owners_add(core);
-    grants->has_all_accounts = true;
+    if (grants->registry->is_stopping || !broker_authorizer_accounts_is_upgrading(core))
+        return;
     if (names->failed) {
         run_after(grants, ERR_NO_MEMORY);
         return;
     }
-    while (grants->position < names->size) {
-        const struct security_principal user = {
-            .account = slice_text((const char *)names->data + grants->position)};
-        if (!broker_authorizer_has_acls(core, &user)) {
-            account_grant(grants, user.account);
+    for (struct slice name; (name = next_name(grants)).data; grants->position += name.size + 1) {
+        if (!broker_authorizer_has_acls(core, &(struct security_principal){.account = name}) &&
+            !broker_authorizer_accounts_is_listed(core, name)) {
+            account_list(grants, name);
             return;
         }
-        grants->position += user.account.size + 1;
     }
     if (names->size > 0 && broker_cluster_is_on(core))
         broker_registry_write(grants->registry, 0, &done, 1, &grants->write);
@@ -143,29 +125,34 @@ static void accounts_grant(struct broker_registry_grants *grants)
         broker_authorizer_accounts_close(broker_of(core));
 }
 
-static void run(struct core *core, struct core_timer *timer)
+static bool knows_acls(const struct broker_registry *registry)
 {
-    struct broker_registry_grants *grants =
-        CONTAINER_OF(timer, struct broker_registry_grants, timer);
-    struct broker *broker = broker_of(core);
-    if (grants->registry->is_stopping || !broker_authorizer_accounts_is_upgrading(core))
+    return !broker_cluster_is_on(registry->core) ||
+           (registry->is_current && broker_cluster_is_known(registry->core) &&
+            broker_table_has_shared(registry->core) && !registry->stale_tables);
+}
+
+void broker_registry_grants_update(struct broker_registry *registry)
+{
+    struct broker_registry_grants *grants = registry->grants;
+    struct broker *broker = broker_of(registry->core);
+    if (!grants || grants->has_begun)
         return;
-    if (!broker->authorizer || broker->authorizer->allows_without)
+    if (!broker->authorizer || broker->authorizer->allows_without) {
         broker_authorizer_accounts_close(broker);
-    else if (knows_topics(grants->registry))
-        accounts_grant(grants);
-    else
-        run_in(grants, WAIT_MS);
+    } else if (knows_acls(registry)) {
+        grants->has_begun = true;
+        topic_owners_add(registry->core);
+        run_after(grants, ERR_OK);
+    }
 }
 
 /* This runs before the registry's ACLs are adopted, so no account is open in between. */
 static void entry_changed(struct broker_registry_listener *listener,
                           const struct broker_registry_entry *entry)
 {
-    struct core *core =
-        CONTAINER_OF(listener, struct broker_registry_grants, listener)->registry->core;
-    if (broker_authorizer_accounts_is_upgrading(core))
-        broker_authorizer_accounts_close(broker_of(core));
+    broker_authorizer_accounts_close(
+        broker_of(CONTAINER_OF(listener, struct broker_registry_grants, listener)->registry->core));
 }
 
 enum err broker_registry_grants_init(struct broker_registry *registry)
@@ -180,10 +167,8 @@ enum err broker_registry_grants_init(struct broker_registry *registry)
     grants->listener.prefix = DONE_KEY;
     grants->listener.changed = entry_changed;
     grants->write.done = write_done;
-    arena_init(&grants->arena, 0);
     core_timer_init(&grants->timer, run);
     broker_registry_listen(registry, &grants->listener);
-    run_in(grants, 0);
     return ERR_OK;
 }
 
@@ -194,6 +179,5 @@ void broker_registry_grants_deinit(struct broker_registry *registry)
         return;
     list_remove(&grants->listener.node);
     core_timer_cancel(registry->core, &grants->timer);
-    arena_deinit(&grants->arena);
     free(grants);
 }

@@ -166,6 +166,8 @@ void broker_registry_tables_update(struct broker_registry *registry);
 
 /* --- registry_grants.c --- */
 NODISCARD enum err broker_registry_grants_init(struct broker_registry *registry);
+/* Begins the upgrade if it is pending, and this node knows the ACLs and the topics. */
+void broker_registry_grants_update(struct broker_registry *registry);
 void broker_registry_grants_deinit(struct broker_registry *registry);
 
 /* --- registry_local.c --- */

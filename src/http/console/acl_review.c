@@ -5,15 +5,15 @@
 //
 // A topic does not record who has bound its subjects. A binding is therefore doubtful if a user who
 // may create or configure the topic could not add it now.
+#include "broker/authorizer_accounts.h"
 #include "broker/authorizer_binding.h"
 #include "broker/binding.h"
 #include "broker/run_as.h"
 #include "broker/stream_config.h"
-#include "broker/table.h"
 #include "broker/topic_name.h"
 #include "http/console/state.h"
 #include "lib/base/slice_prefix.h"
-#include "state/users/scram.h"
+#include "state/users/password.h"
 
 /* The work of one response, in units of one comparison with an ACL. */
 #define WORK_MAX   500000
@@ -64,8 +64,7 @@ static bool user_review(struct review *review, struct broker_authorizer_binding 
     binding.run_as = text_slice(&run_as);
     bool is_doubtful = broker_authorizer_binding_check(review->core, &binding, NULL) != ERR_OK;
     review->w->out->failed |= run_as.failed;
-    review->work +=
-        CHECK_WORK + binding.subject_count + broker_table_count(review->core, BROKER_TABLE_ACL);
+    review->work += CHECK_WORK + binding.subject_count;
     text_deinit(&run_as);
     if (!is_doubtful)
         return false;
@@ -160,21 +159,30 @@ static struct slice topics_review(struct review *review, struct slice after)
 
 /* --- users ------------------------------------------------------------------------------------ */
 
-/* The keys do not show whether they come from the same password. But leat and the console give
- * both the same salt, which a later change of one of them replaces. */
 static void users_review(const struct review *review)
 {
     struct slice account = review->prefix.data ? review->account : SLICE_NULL;
     struct users_scram_user user;
     for (size_t position = 0; users_scram_next(review->core, &position, &user);) {
-        if (user.keys->hash != SECURITY_SCRAM_SHA_512 || !slice_equal(user.account, account))
-            continue;
-        const struct security_scram_keys *other =
-            users_scram_find(review->core, user.name, SECURITY_SCRAM_SHA_256);
-        if (!other || slice_equal(slice_make(other->salt, other->salt_size),
-                                  slice_make(user.keys->salt, user.keys->salt_size)))
+        if (!slice_equal(user.account, account) ||
+            user.keys != users_password_find_older(review->core, user.name))
             continue;
         finding_begin(review->w, "passwords", user.name);
+        json_end(review->w);
+    }
+}
+
+/* --- accounts --------------------------------------------------------------------------------- */
+
+static void accounts_review(const struct review *review)
+{
+    uint8_t memory[SECURITY_ACL_NAME_SIZE_MAX];
+    struct slice name;
+    size_t position = 0;
+    while ((name = broker_authorizer_accounts_next_open(review->core, &position, memory)).data) {
+        if (review->prefix.data && !slice_equal(name, review->account))
+            continue;
+        finding_begin(review->w, "open", name);
         json_end(review->w);
     }
 }
@@ -199,8 +207,10 @@ void console_acl_review(void *arg, struct slice query, struct admin_call *call)
     }
     json_object(review.w, NULL);
     json_array(review.w, "findings");
-    if (!admin_http_query(query, "after", &after)) /* a stored name needs no escapes */
+    if (!admin_http_query(query, "after", &after)) { /* a stored name needs no escapes */
         users_review(&review);
+        accounts_review(&review);
+    }
     struct slice next = topics_review(&review, after);
     json_end(review.w);
     json_string_nonempty(review.w, "next", next);

@@ -22,8 +22,8 @@ static bool may_adopt(const struct jetstream_adopt_options *options)
     struct bus *bus = request->js->bus;
     struct slice account = request->account->name;
     for (size_t i = 0; i < COUNT_OF(needed); i++)
-        if (!broker_run_as_allows(request->js->core, request->run_as, account, needed[i],
-                                  options->topic->name))
+        if (!broker_run_as_authorize(request->js->core, request->run_as, account, needed[i],
+                                     options->topic->name))
             return false;
     return bus->ops->may_adopt(bus, account, request->run_as, options->topic->name);
 }

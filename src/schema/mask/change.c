@@ -6,6 +6,7 @@
 // so version.c orders the writes to it.
 #include "schema/mask/change.h"
 
+#include "broker/authorizer_accounts.h"
 #include "broker/query_names.h"
 #include "lib/security/acl_host.h"
 #include "schema/mask/rules.h"
@@ -129,6 +130,12 @@ static enum err allow_prepare(struct mask_change *change)
         return ERR_NOT_FOUND;
     if (!security_principal_name_is_valid(change->user))
         return refuse(change, ERR_INVALID, "The request needs the name of a single user.");
+    /* The grant comes with an ACL, which would close the account to all its other users. */
+    if (request->account.data &&
+        !broker_authorizer_accounts_restricts(request->masks->core, request->caller.principal))
+        return refuse(change, ERR_EXISTS,
+                      "The account has no ACLs, so all its NATS users read in clear. Create its "
+                      "ACLs first.");
     enum err err = users_change(change, old, true);
     if (err)
         return err;

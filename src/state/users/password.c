@@ -67,6 +67,20 @@ const struct security_scram_keys *users_password_find(const struct core *core, s
     return old && memcmp(old->stored_key, sha256->stored_key, KEY_SIZE) == 0 ? sha512 : sha256;
 }
 
+/* The keys do not show whether they come from the same password. But leat and the console use
+ * one salt for both, and a later change of one credential replaces its salt. */
+const struct security_scram_keys *users_password_find_older(const struct core *core,
+                                                            struct slice name)
+{
+    const struct security_scram_keys *sha256 = users_scram_find(core, name, SECURITY_SCRAM_SHA_256);
+    const struct security_scram_keys *sha512 = users_scram_find(core, name, SECURITY_SCRAM_SHA_512);
+    if (!sha256 || !sha512 ||
+        slice_equal(slice_make(sha256->salt, sha256->salt_size),
+                    slice_make(sha512->salt, sha512->salt_size)))
+        return NULL;
+    return users_password_find(core, name) == sha256 ? sha512 : sha256;
+}
+
 bool users_password_is_current(const struct core *core, struct slice name,
                                const struct users_scram_stamp *stamp)
 {

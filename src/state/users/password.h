@@ -13,7 +13,11 @@ extern const struct broker_module users_password_module;
 
 /* Returns the newer credential, or NULL if the user has none. Valid for this turn. */
 const struct security_scram_keys *users_password_find(const struct core *core, struct slice name);
-/* Whether the user had that credential when the stamp was taken. */
+/* Returns the other credential, or NULL unless the two were set separately, and so may have
+ * different passwords. */
+const struct security_scram_keys *users_password_find_older(const struct core *core,
+                                                            struct slice name);
+/* Whether the user had the newer credential when the stamp was taken. */
 bool users_password_is_current(const struct core *core, struct slice name,
                                const struct users_scram_stamp *stamp);
 
