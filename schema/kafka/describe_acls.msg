@@ -10,6 +10,8 @@ request
   host_filter           string  null
   operation             int8
   permission_type       int8
+  # Leat's own: the name of a user, whom the tagged fields of the response are to describe.
+  explained_user        string  null  is=none  tag=10000
 
 response
   throttle_time_ms     int32
@@ -24,3 +26,8 @@ response
       host             string
       operation        int8
       permission_type  int8
+  # Leat's own, with explained_user: what gives that user access without an ACL.
+  is_super             bool  tag=10000
+  allows_without       bool  tag=10001
+  # The account's NATS clients are exempt from ACLs (broker/authorizer_accounts.h).
+  is_open              bool  tag=10002

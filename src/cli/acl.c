@@ -29,6 +29,7 @@
 struct rules {
     struct security_acl *acls;
     size_t count;
+    struct security_acl_explain_exemptions exemptions; /* if the request names a user */
 };
 
 /* --- the command line ------------------------------------------------------------------------- */
@@ -89,6 +90,8 @@ static enum cli_exit fetch(struct cli *cli, const struct kafka_describe_acls_req
     for (size_t i = 0; i < response.resources_count; i++)
         count += response.resources[i].acls_count;
     out->acls = cli_alloc(cli, count, sizeof(*out->acls));
+    out->exemptions = (struct security_acl_explain_exemptions){
+        response.is_super, response.allows_without, response.is_open};
     for (size_t i = 0; i < response.resources_count; i++) {
         const struct kafka_describe_acls_response_resource *resource = &response.resources[i];
         for (size_t j = 0; j < resource->acls_count; j++)
@@ -361,6 +364,28 @@ static enum cli_exit masks_explain(struct cli *cli, const struct security_acl *a
     return result;
 }
 
+/* In a cluster, only a node knows the exemptions, and only a controller has the latest ACLs. */
+static enum cli_exit fetch_deciding(struct cli *cli, const struct security_acl_query *query,
+                                    struct rules *out)
+{
+    bool needs_all = security_acl_explain_needs_others(query);
+    struct kafka_describe_acls_request request = {
+        .resource_type_filter = (int8_t)(needs_all ? ANY : query->resource),
+        .resource_name_filter = needs_all ? SLICE_NULL : query->name,
+        .pattern_type_filter = needs_all ? ANY : MATCH,
+        .operation = ANY,
+        .permission_type = ANY,
+        .explained_user = query->user};
+    enum cli_exit result = fetch(cli, &request, out);
+    const struct security_acl_explain_exemptions exemptions = out->exemptions;
+    if (result || exemptions.is_super)
+        return result;
+    request.explained_user = SLICE_NULL;
+    result = fetch(cli, &request, out);
+    out->exemptions = exemptions;
+    return result;
+}
+
 enum cli_exit cli_acl_why(struct cli *cli)
 {
     struct spec spec;
@@ -385,18 +410,10 @@ enum cli_exit cli_acl_why(struct cli *cli)
                                        .user = security_acl_user(spec.principal),
                                        .address = security_acl_address(acl->host, address) ? address
                                                                                            : NULL};
-    bool needs_all = security_acl_explain_needs_others(&query);
-    result = fetch(cli,
-                   &(struct kafka_describe_acls_request){
-                       .resource_type_filter = (int8_t)(needs_all ? ANY : acl->resource),
-                       .resource_name_filter = needs_all ? SLICE_NULL : acl->name,
-                       .pattern_type_filter = needs_all ? ANY : MATCH,
-                       .operation = ANY,
-                       .permission_type = ANY},
-                   &rules);
+    result = fetch_deciding(cli, &query, &rules);
     if (result)
         return result;
-    security_acl_explain(rules.acls, rules.count, &query, &why);
+    security_acl_explain(rules.acls, rules.count, &query, rules.exemptions, &why);
     if (acl->resource == SECURITY_ACL_TOPIC && acl->operation == SECURITY_ACL_READ)
         result = masks_explain(cli, acl, &why);
     if (result)

@@ -4,7 +4,10 @@
 
 #include <stdlib.h>
 
+#include "broker/asker.h"
 #include "broker/authorizer.h"
+#include "broker/authorizer_accounts.h"
+#include "broker/user_rights.h"
 #include "kafka/account.h"
 #include "kafka/acls_filter.h"
 #include "kafka/error.h"
@@ -144,6 +147,15 @@ static bool describe_fill(struct kafka_request *request, struct security_acl *ac
     return true;
 }
 
+static void exemptions_fill(const struct kafka_request *request, struct slice user,
+                            struct kafka_describe_acls_response *response)
+{
+    response->is_super = broker_asker_is_super(request->core, user);
+    response->allows_without = broker_user_rights_protect_resources(request->core);
+    response->is_open = request->account && !broker_authorizer_accounts_restricts(
+                                                request->core, request->caller.principal);
+}
+
 void kafka_describe_acls_handle(struct kafka_request *request)
 {
     struct kafka_describe_acls_request asked;
@@ -170,6 +182,8 @@ void kafka_describe_acls_handle(struct kafka_request *request)
     } else if (!matches_collect(request, &filter, 1, &matches) ||
                !describe_fill(request, matches.copies, matches.count, &response)) {
         return;
+    } else if (asked.explained_user.data) {
+        exemptions_fill(request, asked.explained_user, &response);
     }
     kafka_request_answer(request, &kafka_describe_acls_response_codec, &response);
 }

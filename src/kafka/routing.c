@@ -529,7 +529,7 @@ static void route_global_acls(struct kafka_request *request, int16_t code)
     const struct kafka_describe_acls_request *asked = route->asked;
     bool is_valid = asked->resource_type_filter > 0 && asked->pattern_type_filter > 0 &&
                     asked->operation > 0 && asked->permission_type > 0;
-    (is_valid ? route_relay : route_lead)(request, code);
+    (is_valid && !asked->explained_user.data ? route_relay : route_lead)(request, code);
 }
 
 static void route_acls(struct kafka_request *request, int16_t code)

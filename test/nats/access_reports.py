@@ -2,7 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import unittest
+import urllib.request
 
+from lib import browser
 from lib import case
 from nats import binding_rights
 from nats.binding_rights import ACCOUNTS
@@ -32,6 +34,26 @@ class ReportsTest(binding_rights.Case):
                      metadata={"filler": "x" * 60000})
         self.assertEqual(self.warnings("admin").count("t-long"), 12)
 
+    def assert_why(self, admin, user, is_allowed, why):
+        """leat and the HTTP API must give this answer."""
+        port = next(self.nodes).http
+        request = urllib.request.Request(
+            f"http://127.0.0.1:{port}/api/v1/acls/why?user={user}&operation=write&kind=topic"
+            "&name=no",
+            headers=browser.Client(port, admin, "p").headers)
+        with urllib.request.urlopen(request, timeout=TIMEOUT_S) as response:
+            answers = [json.load(response), json.loads(
+                self.leat(admin, "acl", "why", user, "write", "no", "--format=json"))]
+        for answer in answers:
+            self.assertEqual(answer["allowed"], is_allowed)
+            self.assertIn(why, answer["why"])
+
+    def test_why_knows_the_super_users(self):
+        for admin, _, _ in ACCOUNTS:
+            self.leat(admin, "acl", "deny", "*", "write", "no")
+            self.assert_why(admin, admin, True, "is a super user")
+        self.assert_why("boss", "ana", False, "an ACL denies it")
+
     def test_a_password_of_one_mechanism(self):
         for admin, _, _ in ACCOUNTS:
             self.leat(admin, "user", "create", f"of-{admin}", stdin="old\n")
@@ -40,7 +62,10 @@ class ReportsTest(binding_rights.Case):
                 {"name": f"of-{admin}", "mechanism": 2, "iterations": 4096, "salt": b"salt",
                  "salted_password": bytes(64)}])
             self.assertRegex(self.warnings(admin), f"1 user may have different .*: of-{admin}")
+            self.assertIn(f"SCRAM-SHA-256 credential of of-{admin} is older",
+                          self.leat(admin, "user", "list", is_refused=True))
         self.leat("admin", "user", "create", "of-admin", stdin="new\n")
+        self.assertNotIn("older", self.leat("admin", "user", "list", is_refused=True))
         self.assertNotIn("passwords", self.warnings("admin"))
 
     def withheld(self, user, client):

@@ -89,7 +89,7 @@ class Case(unittest.TestCase):
         done = command.run(f"127.0.0.1:{ports.kafka}", "-Xsecurity.protocol=sasl_plaintext",
                            "-Xsasl.mechanism=PLAIN", f"-Xsasl.username={user}", "-Xsasl.password=p",
                            *args, *(places if is_doctor else ()), stdin=stdin)
-        assert done.code == command.OK or is_doctor or is_refused, done.err
+        assert done.code == command.OK or is_doctor or is_refused or "why" in args, done.err
         cls.settle()
         return done.err if is_refused else done.out
 

@@ -6,9 +6,12 @@
 
 #include <stdlib.h>
 
+#include "broker/asker.h"
+#include "broker/authorizer_accounts.h"
 #include "broker/mask.h"
 #include "broker/mask_letters.h"
 #include "broker/tenant.h"
+#include "broker/user_rights.h"
 #include "http/console/state.h"
 
 /* Parsed query parameters. */
@@ -134,8 +137,13 @@ static void respond(const struct core *core, const struct params *params, struct
     struct security_acl *acls = collect(core, account, &params->query, &count);
     struct broker_caller caller;
     console_caller(call, &caller);
+    const struct security_acl_explain_exemptions exemptions = {
+        .is_super = broker_asker_is_super(core, params->query.user),
+        .allows_without = broker_user_rights_protect_resources(core),
+        .is_open = account.data && broker_authorizer_is_enabled(core) &&
+                   !broker_authorizer_accounts_restricts(core, caller.principal)};
     if (acls)
-        security_acl_explain(acls, count, &params->query, &why);
+        security_acl_explain(acls, count, &params->query, exemptions, &why);
     if (!acls || !masks_explain(core, params, caller.principal, &why)) {
         free(acls);
         console_fail(call, ERR_NO_MEMORY, "");

@@ -90,7 +90,7 @@ static void registry_explain(struct security_acl *acls, size_t count,
             .count = denying};
 }
 
-void security_acl_explain(struct security_acl *acls, size_t count,
+static void rules_explain(struct security_acl *acls, size_t count,
                           const struct security_acl_query *query, struct security_acl_explain *out)
 {
     struct security_acl_query of_cluster = *query;
@@ -111,4 +111,34 @@ void security_acl_explain(struct security_acl *acls, size_t count,
     if (!cluster.is_allowed)
         out->message = "an ACL allows WRITE, but producing to Leat's schema registry also needs "
                        "ALTER on the cluster";
+}
+
+static bool has_rules(const struct security_acl *acls, size_t count,
+                      const struct security_acl_query *query)
+{
+    for (size_t i = 0; i < count; i++)
+        if (security_acl_explain_covers(&acls[i], query))
+            return true;
+    return false;
+}
+
+void security_acl_explain(struct security_acl *acls, size_t count,
+                          const struct security_acl_query *query,
+                          struct security_acl_explain_exemptions exemptions,
+                          struct security_acl_explain *out)
+{
+    bool is_plain = !is_for_subject(query) && !security_acl_explain_needs_others(query);
+    if (exemptions.is_super)
+        *out = (struct security_acl_explain){
+            .is_allowed = true, .message = "the user is a super user, to whom ACLs do not apply"};
+    else if (exemptions.allows_without && is_plain && !has_rules(acls, count, query))
+        *out = (struct security_acl_explain){
+            .is_allowed = true,
+            .message = "there is no ACL for it, and allow.everyone.if.no.acl.found is true"};
+    else if (exemptions.is_open && !exemptions.allows_without)
+        *out = (struct security_acl_explain){
+            .message = "the account has no ACLs: only super users have access, but its NATS "
+                       "clients have every right on its streams until it gets one"};
+    else
+        rules_explain(acls, count, query, out);
 }

@@ -18,6 +18,13 @@ struct security_acl_explain {
     size_t count; /* the deciding ACLs are acls[0] to acls[count - 1] */
 };
 
+/* The exemptions from ACLs that apply to the user. Apache Kafka reports none. */
+struct security_acl_explain_exemptions {
+    bool is_super;
+    bool allows_without; /* allow.everyone.if.no.acl.found */
+    bool is_open;        /* ACLs do not apply to the NATS clients of the account yet */
+};
+
 /* Whether the ACL is about the query's resource. Rules for all topics do not cover subjects. */
 bool security_acl_explain_covers(const struct security_acl *acl,
                                  const struct security_acl_query *query);
@@ -26,4 +33,6 @@ bool security_acl_explain_needs_others(const struct security_acl_query *query);
 /* acls holds at least the ACLs that take part in the decision, for any principal. The array is
  * reordered. */
 void security_acl_explain(struct security_acl *acls, size_t count,
-                          const struct security_acl_query *query, struct security_acl_explain *out);
+                          const struct security_acl_query *query,
+                          struct security_acl_explain_exemptions exemptions,
+                          struct security_acl_explain *out);
