@@ -183,12 +183,12 @@ class PagesTest(Case):
     def test_sizing(self):
         self.follow("sizing.md")
 
+    def test_accounts(self):
+        self.follow("accounts.md")
+
 
 class ReferenceTest(Case):
     """The examples in the reference."""
-
-    def test_accounts(self):
-        self.follow("reference/accounts.md")
 
     def test_acls(self):
         self.follow("reference/acls.md")
