@@ -88,11 +88,9 @@ class DeserializersTest(masked.MaskedCase):
 class SecureServerTest(masked.MaskedCase):
     """ana gets the rights of the guide's producer."""
 
-    guide = "secure-server.md"
-
     def test_the_producer_serializes(self):
         self.leat("topic", "create", "orders")
-        text = (api.ROOT / "docs" / self.guide).read_text(encoding="utf-8")
+        text = (api.ROOT / "docs/secure-server.md").read_text(encoding="utf-8")
         for grant in re.findall(r"^leat acl allow shop ([^#\n]*)", text, re.M):
             self.leat("acl", "allow", "ana", *grant.split())
         registry = SchemaRegistryClient({"url": f"http://{self.http}",
@@ -104,10 +102,6 @@ class SecureServerTest(masked.MaskedCase):
         self.leat("produce", "orders", "--schema", "orders-value", '"two"', user="ana")
         found = self.leat("sql", "--format", "csv", "SELECT _value ->> '$' AS v FROM orders").out
         self.assertCountEqual(found.split(), ["v", "one", "two"])
-
-
-class SecureClusterTest(SecureServerTest):
-    guide = "secure-cluster.md"
 
 
 if __name__ == "__main__":

@@ -124,7 +124,7 @@ class PagesTest(Case):
         self.follow("quickstart.md")
 
     def test_secure_server(self):
-        self.follow("secure-server.md")
+        self.follow("secure-server.md#One server")
 
     def test_privacy(self):
         self.follow("privacy.md")
@@ -253,11 +253,10 @@ class MirrorMakerTest(Case):
         return self.edited("mirror-kafka.md", heading, ABORTED + heading)
 
     def test_to_a_server_and_back(self):
-        self.follow("secure-server.md", self.migration())
+        self.follow("secure-server.md#One server", self.migration())
 
     def test_to_a_cluster_and_back(self):
-        running = self.edited("secure-cluster.md", "kill $(jobs -p); wait", "true")
-        self.follow(running, self.migration(), LEAT_KAFKA_JARS=CONTROLLER_JARS)
+        self.follow("secure-server.md", self.migration(), LEAT_KAFKA_JARS=CONTROLLER_JARS)
 
 
 class ToolsTest(Case):
@@ -268,7 +267,7 @@ class ToolsTest(Case):
 
     @mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # three JVMs must start
     def test_secure_cluster(self):
-        self.follow("secure-cluster.md", LEAT_KAFKA_JARS=CONTROLLER_JARS)
+        self.follow("secure-server.md", LEAT_KAFKA_JARS=CONTROLLER_JARS)
 
 
 class ConnectorsTest(Case):
