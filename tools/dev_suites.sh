@@ -50,7 +50,7 @@ Suites, which test/SUITES assigns to CI or to the rotation:
                            TEST can be "sample", which is short and needs no Java
   downgrade-test           the releases 0.2 to 0.5, built from git, on this version's directories
   docs-test [TEST]         run all examples of the quick start and the task pages, with Go, Java,
-                           Kafka, MinIO and nats-server; read masked records with Java and nats.go
+                           Kafka and nats-server; read masked records with Java and nats.go
   deploy-test [TEST]       lint the Dockerfile, the compose files and the Helm chart, and found a
                            cluster in each way; the test DockerfileTest builds in a clean Debian
   life                     install packages, image and sources, use, upgrade and remove them

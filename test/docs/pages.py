@@ -222,18 +222,19 @@ class MigrationTest(Case):
     """Only ./dev docs-test runs these, because every block needs Kafka or nats-server."""
 
     def test_from_kafka(self):
-        self.follow("migrate-kafka.md")
+        self.follow("migrate-kafka.md#Replace a single broker")
 
     def test_from_nats(self):
-        self.follow("migrate-nats.md")
+        self.follow("migrate-nats.md#Replace a single server")
 
     @mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # two JVMs must start
     def test_joining_and_replacing_java_brokers(self):
-        self.follow("join-kafka.md", "migrate-kafka-cluster.md")
+        self.follow("migrate-kafka.md#Join a Kafka cluster",
+                    "migrate-kafka.md#Replace the brokers of a cluster")
 
     @mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # three JVMs must start
     def test_from_a_jetstream_cluster_and_losing_a_node(self):
-        self.follow("migrate-nats-cluster.md", "cluster-monitoring.md",
+        self.follow("migrate-nats.md#Replace a JetStream cluster", "cluster-monitoring.md",
                     LEAT_KAFKA_JARS=CONTROLLER_JARS)
 
 
@@ -248,9 +249,10 @@ class MirrorMakerTest(Case):
         return self.folder / page
 
     def migration(self):
-        """Returns the page with an aborted transaction, which also shifts the offsets."""
-        heading = "## 2. Start the copy\n"
-        return self.edited("mirror-kafka.md", heading, ABORTED + heading)
+        """Returns the section with an aborted transaction, which also shifts the offsets."""
+        heading = "### 2. Start the copy\n"
+        page = self.edited("migrate-kafka.md", heading, ABORTED + heading)
+        return f"{page}#Copy with MirrorMaker"
 
     def test_to_a_server_and_back(self):
         self.follow("secure-server.md#One server", self.migration())
