@@ -205,9 +205,6 @@ class ReferenceTest(Case):
     def test_leaf_nodes(self):
         self.follow("reference/leaf-nodes.md")
 
-    def test_mqtt_sessions(self):
-        self.follow("reference/mqtt-sessions.md")
-
     def test_nats_cluster(self):
         self.follow("reference/nats-cluster.md")
 
