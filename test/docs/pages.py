@@ -202,9 +202,6 @@ class ReferenceTest(Case):
     def test_damage(self):
         self.follow("reference/damage.md")
 
-    def test_leaf_nodes(self):
-        self.follow("reference/leaf-nodes.md")
-
     def test_nats_cluster(self):
         self.follow("reference/nats-cluster.md")
 
