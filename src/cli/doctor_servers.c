@@ -52,8 +52,8 @@ void cli_doctor_servers(struct cli *cli, cli_doctor_warn_fn warn, cli_doctor_war
              cli_words(cli, "the JetStream of the region %s does not answer",
                        cli_string(cli, at->text)),
              "run leat doctor in that region; new streams are refused meanwhile "
-             "(docs/supercluster.md)");
+             "(docs/gateways.md)");
     if (member_of(cli, "GET /jsz", "region_conflicts"))
         warn(arg, "streams of this region and of another have the same name or subject",
-             "leat gateway conflicts lists them (docs/supercluster.md)");
+             "leat gateway conflicts lists them (docs/gateways.md)");
 }

@@ -177,9 +177,6 @@ class PagesTest(Case):
     def test_gateways(self):
         self.follow("gateways.md")
 
-    def test_supercluster(self):
-        self.follow("supercluster.md")
-
     def test_sizing(self):
         self.follow("sizing.md")
 
