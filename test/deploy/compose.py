@@ -66,14 +66,14 @@ class ComposeTest(features.Case):
             ports={("127.0.0.1", 32768): 9092, ("127.0.0.1", 32769): 4222})], {})
         for line in ("Transitioning from RECOVERY to RUNNING", "Kafka Server started"):
             self.until(lambda line=line: line in self.hosts[0].log())
-        page = (ROOT / "docs/testcontainers.md").read_text()
+        page = (ROOT / "docs/containers.md").read_text()
         self.inside(re.search(r"execInContainer\((.*?)\)", page)[1].replace(",", ""))
         node = features.Node("localhost:32768", "localhost:32769", "", "")
         self.request(node, "kafka.orders", "nats")
         self.assertEqual(self.leat(node, "consume", "orders", "-e", "-q"), "nats\n")
 
     def test_the_registry_of_testcontainers(self):
-        text = declared.block("testcontainers.md", "# leat.conf")
+        text = declared.block("containers.md", "# leat.conf")
         self.hosts = hosts.start(self, [hosts.Container(
             ["leat"], ["leatd", "--config", "/etc/leat/test.conf"], {},
             {"/etc/leat/test.conf": text}, {("127.0.0.1", 32768): 8081})], {})
