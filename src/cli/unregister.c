@@ -54,7 +54,7 @@ enum cli_exit cli_unregister_run(struct cli *cli)
         return cli_fail(
             cli, CLI_FAILED,
             "try again in two minutes, in which a founded cluster restarts its controllers from "
-            "new snapshots (docs/reference/cluster-recovery.md)",
+            "new snapshots (docs/recovery.md)",
             "the active controller failed with an internal error, and %s is still registered",
             name);
     if (response.error_code)

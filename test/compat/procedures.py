@@ -19,7 +19,7 @@ from lib import case
 from lib import command
 
 CLUSTER, NATS, REPAIR = "cluster.md", "nats-cluster.md", "repair.md"
-RECOVERY = "reference/cluster-recovery.md"
+RECOVERY = "recovery.md"
 METADATA = "Back up and restore the metadata"
 WHOLE = "Restore from the backups of single nodes"
 ID_BASE = 1_000_000

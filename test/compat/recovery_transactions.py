@@ -31,7 +31,7 @@ class HangingTest(recovery.Case):
         self.found()
         (first, *others), promised = self.nodes, self.work.snapshot()
         backup, restore, (elect,), *_ = manual.blocks(RECOVERY, WHOLE)
-        hanging, resolve = manual.blocks("reference/operation.md", "End hanging transactions")[0]
+        hanging, resolve = manual.blocks(RECOVERY, "End hanging transactions")[0]
         self.work.stop()
         producer = self.begin(first)
         first.run(*backup)

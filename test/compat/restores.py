@@ -20,7 +20,7 @@ from lib import bucket
 from lib import case
 from lib import tiered
 
-SINGLE = "operation.md", "Back up and restore"
+SINGLE = RECOVERY, "Back up and restore a server"
 HTTP = " --http 127.0.0.1:8222"
 HELD, OVERTAKEN = "is held", "the bucket has a later history than this data"
 RECOVER = "--recover", "bucket"

@@ -149,7 +149,7 @@ static void refusal_explain(struct cluster_lifecycle *lifecycle, int16_t code)
                  "wait two minutes, in which a founded cluster restarts its controllers from new "
                  "snapshots, and otherwise "
                  "see \"A node that the controllers cannot register\" in "
-                 "docs/reference/cluster-recovery.md");
+                 "docs/recovery.md");
         break;
     default:
         diag_set(why, "the controller returned error %d", code);

@@ -85,7 +85,7 @@ enum err tier_owner_check(const struct tier_scope *scope, const struct tier_owne
     if (fences(scope->ledger, &owner, self)) {
         atomic_store(&scope->ledger->is_doubted, true);
         diag_set(scope->diag, "another server has restored it from the bucket, so this one neither "
-                              "copies nor deletes its records (docs/object-storage.md#conflicts)");
+                              "copies nor deletes its records (docs/recovery.md#conflicts)");
         return ERR_FENCED;
     }
     if (!self->has_ledger || owner.has_ledger)

@@ -98,7 +98,7 @@ static enum err unclaimed_check(const struct survey *survey, int32_t epoch, int6
         return ERR_OK; /* from a server that has continued to write after the restore */
     diag_set(scope->diag,
              "the bucket has records from offset %" PRId64 " on that this data directory has not "
-             "written; choose which to keep (docs/object-storage.md#conflicts)",
+             "written; choose which to keep (docs/recovery.md#conflicts)",
              offset);
     return ERR_FENCED;
 }
