@@ -177,6 +177,9 @@ class PagesTest(Case):
     def test_gateways(self):
         self.follow("gateways.md")
 
+    def test_damage(self):
+        self.follow("troubleshooting.md#Damaged data")
+
     def test_sizing(self):
         self.follow("sizing.md")
 
@@ -195,9 +198,6 @@ class ReferenceTest(Case):
 
     def test_continuous_queries(self):
         self.follow("reference/continuous-queries.md")
-
-    def test_damage(self):
-        self.follow("reference/damage.md")
 
     def test_nats_cluster(self):
         self.follow("reference/nats-cluster.md")

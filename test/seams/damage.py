@@ -83,7 +83,7 @@ class DamageTest(contexts.ContextCase):
             return len(failed) <= (is_reported and name.parts[0] == "logs")
         case.eventually(is_local_and_reported, capabilities.TIMEOUT_S, what=failed)
         self.assertEqual(server.stop(), 0)
-        # The group coordinator continues without damaged offsets (docs/reference/damage.md).
+        # The group coordinator continues without damaged offsets (docs/troubleshooting.md).
         if failed and failed != ["Groups"]:
             (server.data / name).write_bytes(data)
             self.each(server.start(), "check")
