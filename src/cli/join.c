@@ -433,7 +433,7 @@ static enum cli_exit mqtt_check(struct cli *cli, const struct cli_join_plan *pla
         !cli_flags_has(&cli->flags, CLI_FLAG_DRY_RUN))
         return cli_fail(
             cli, CLI_FAILED,
-            "save it as nats-cluster.md describes, or give it up; then add "
+            "save it as docs/cluster.md describes, or give it up; then add "
             "--without-mqtt",
             "the node's MQTT state cannot move into the cluster, and would be lost (%s)", what);
     cli_note(cli, "The node's MQTT state does not move into the cluster (%s).", what);

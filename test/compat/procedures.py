@@ -292,7 +292,7 @@ class NodesTest(ProcedureCase):
 class BackupsTest(ProcedureCase):
 
     def scale(self, count):
-        (line,) = [each for each in manual.inline(NATS, "From a single server to a cluster")
+        (line,) = [each for each in manual.inline(CLUSTER, "Local streams")
                    if each.startswith("nats stream edit")]
         self.nodes[0].run(line.replace("3", f"{count} EVENTS --force"))
         self.until(lambda: len(info := json.loads(self.nodes[0].run(
@@ -372,7 +372,7 @@ class StreamsTest(ProcedureCase):
 
     def test_leaders_backups_and_peer_remove(self):
         def peer_remove(_):
-            line, _ = manual.inline(f"reference/{CLUSTER}", "Remove a node with the nats tool")
+            line, _ = manual.inline(CLUSTER, "Remove a node with the nats tool")
             node.run(line.replace("NAME", f"{self.all[4].name} --force"), **system)
         system = {"NATS_USER": "sys", "NATS_PASSWORD": "s"}
         self.found("anonymous: true", SYSTEM)
@@ -383,7 +383,7 @@ class StreamsTest(ProcedureCase):
         for line, variables in (stream, {}), (consumer, {}), (meta, system):
             self.wait_whole()
             node.run(f"{line} --force", **variables)
-        backup, restore, *_ = manual.inline(f"reference/{NATS}", "Backup and restore")
+        backup, restore, *_ = manual.inline(NATS, "Backup and restore")
         node.run(f"{backup} ORDERS saved", "nats stream rm ORDERS --force", f"{restore} saved")
         self.assertIn("one", node.run("nats consumer next ORDERS WORKER"))
         self.remove(self.all[4], peer_remove)
@@ -404,7 +404,7 @@ class StreamsTest(ProcedureCase):
             node.install(KAFKA)
             node.run("systemctl restart leat")
         self.wait_whole()
-        single.run(*manual.blocks(NATS, "From a single server to a cluster")[0])
+        single.run(*manual.blocks(CLUSTER, "From a single server to a cluster")[0])
         self.cluster = single.confirmed()
         self.load_start(1)
         self.finish()

@@ -174,6 +174,9 @@ class PagesTest(Case):
     def test_leaf_nodes(self):
         self.follow("leaf-nodes.md")
 
+    def test_nats_cluster(self):
+        self.follow("nats-cluster.md")
+
     def test_gateways(self):
         self.follow("gateways.md")
 
@@ -199,9 +202,6 @@ class ReferenceTest(Case):
     def test_continuous_queries(self):
         self.follow("reference/continuous-queries.md")
 
-    def test_nats_cluster(self):
-        self.follow("reference/nats-cluster.md")
-
     def test_privacy(self):
         self.follow("reference/privacy.md")
 
@@ -225,7 +225,7 @@ class MigrationTest(Case):
 
     @mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # three JVMs must start
     def test_from_a_jetstream_cluster_and_losing_a_node(self):
-        self.follow("migrate-nats.md#Replace a JetStream cluster", "cluster-monitoring.md",
+        self.follow("migrate-nats.md#Replace a JetStream cluster", "cluster.md#Monitor a cluster",
                     LEAT_KAFKA_JARS=CONTROLLER_JARS)
 
 
