@@ -29,7 +29,7 @@ The HTTP port serves these pages in the text format of Prometheus
 ([operation.md](../operation.md#monitor)). A metric of a topic, group, stream or consumer appears
 only while such an object exists. A group in an account other than `$G` also has the label
 `account`. Metrics that Kafka clients push appear on `/metrics` with the prefix `leat_client_`
-([operation.md](operation.md#client-metrics)).
+([operation.md](../operation.md#client-metrics)).
 """
 
 
