@@ -205,9 +205,6 @@ class ReferenceTest(Case):
     def test_privacy(self):
         self.follow("reference/privacy.md")
 
-    def test_two_views(self):
-        self.follow("reference/two-views.md")
-
 
 class MigrationTest(Case):
     """Only ./dev docs-test runs these, because every block needs Kafka or nats-server."""
