@@ -191,7 +191,7 @@ class PagesTest(Case):
 
 
 class ReferenceTest(Case):
-    """The examples in the reference."""
+    """Only ./dev docs-test runs the examples in the reference."""
 
     def test_acls(self):
         self.follow("reference/acls.md")
@@ -300,6 +300,6 @@ class RunnerTest(Case):
 
 
 if __name__ == "__main__":
-    OTHERS = (["MigrationTest", "MirrorMakerTest", "ToolsTest", "ConnectorsTest"] if NATS_TOOLS
-              else ["RunnerTest"])
+    OTHERS = (["ReferenceTest", "MigrationTest", "MirrorMakerTest", "ToolsTest", "ConnectorsTest"]
+              if NATS_TOOLS else ["RunnerTest"])
     unittest.main(defaultTest=["PagesTest", *OTHERS])
