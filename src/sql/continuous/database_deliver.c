@@ -145,10 +145,10 @@ static enum err search_run(struct continuous_task *task)
         task, CONTINUOUS_HALT_ERROR,
         DATABASE_PROGRESS_TABLE
         " has the batch %" PRId64 " for this sink, and the sink's history does not continue there. "
-        "The database is older than the history, the history is damaged, or this server is older "
-        "than the database. Remove the sink's rows from %s, and create it again. If it updates "
-        "rows by key, you can instead repair the table, set that batch to %" PRId64
-        " and refused to '[]', and resume it.",
+        "The database is older than the history or newer than this server, or the history is "
+        "damaged. Remove the sink's rows from %s, and create it again. If it updates rows by key, "
+        "you can instead stop its inputs' writers, repair the table, set that batch to %" PRId64
+        " and refused to '[]', and resume it. Start them when its lag is 0.",
         writer->search.previous_id, (const char *)definition->statement.target.data,
         writer->wanted_id);
 }
