@@ -165,7 +165,7 @@ components:
         prefix: *string
         rules: {type: array, items: *string, description: Each has the form FIELD=METHOD.}
         others: {enum: [keep, 'null'], default: 'null',
-                 description: 'What happens to the fields, headers and key without a rule.'}
+                 description: What happens to the fields and headers without a rule.}
         unparsable: {enum: [omit, stop], description: What happens at a record that is unreadable.}
         users: {type: array, items: *string, readOnly: true}
     Load: &load

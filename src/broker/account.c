@@ -95,13 +95,26 @@ struct slice broker_account_prefix_of(struct slice name,
     return slice_make(memory, size);
 }
 
+/* Returns the unescaped start of the text before its first dot, or null if it has none. */
+static struct slice name_read(struct slice text, uint8_t *memory)
+{
+    const uint8_t *dot = memchr(text.data, '.', text.size);
+    if (!dot)
+        return SLICE_NULL;
+    text.size = (size_t)(dot - text.data);
+    return slice_make(memory, broker_account_unescape(text, memory));
+}
+
 struct slice broker_account_of(struct slice id, uint8_t *memory)
 {
-    const uint8_t *dot = id.size > 0 ? memchr(id.data, '.', id.size) : NULL;
-    if (!dot || id.data[0] != BROKER_ACCOUNT_MARK)
-        return SLICE_NULL;
-    struct slice name = slice_make(id.data + 1, (size_t)(dot - id.data) - 1);
-    return slice_make(memory, broker_account_unescape(name, memory));
+    return id.size > 0 && id.data[0] == BROKER_ACCOUNT_MARK ? name_read(skip_prefix(id, 1), memory)
+                                                            : SLICE_NULL;
+}
+
+struct slice broker_account_of_topic(struct slice topic, uint8_t *memory)
+{
+    return broker_topic_name_is_hidden(topic) ? name_read(skip_prefix(topic, TOPICS.size), memory)
+                                              : SLICE_NULL;
 }
 
 /* --- names ------------------------------------------------------------------------------------ */

@@ -41,6 +41,8 @@ struct slice broker_account_prefix_of(struct slice name,
                                       uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX]);
 /* Returns "SHOP" for "\1SHOP.<name>", or null for $G. memory must be as large as the id. */
 struct slice broker_account_of(struct slice id, uint8_t *memory);
+/* The same for the stored name of a topic. A hidden topic of $G gives "$G". */
+struct slice broker_account_of_topic(struct slice topic, uint8_t *memory);
 
 /* Returns the stored name of a topic, allocated in the arena. An invalid name stays invalid.
  * Returns null if out of memory or if name is null. */

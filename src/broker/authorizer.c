@@ -10,8 +10,8 @@
 #include "broker/authorizer_network.h"
 #include "broker/authorizer_schemas.h"
 #include "broker/authorizer_state.h"
+#include "broker/derived.h"
 #include "broker/mask.h"
-#include "broker/mask_letters.h"
 #include "broker/query_names.h"
 #include "broker/state.h"
 #include "broker/tenant.h"
@@ -324,7 +324,7 @@ uint64_t broker_authorizer_generation(const struct core *core)
         return 0;
     /* Generations are odd, so the sum is not 0. */
     return broker_table_now(core, BROKER_TABLE_ACL)->generation +
-           2 * broker_mask_letters_generation(core);
+           2 * broker_derived_generation(core);
 }
 
 bool broker_authorizer_is_in_account(struct slice account, enum security_acl_resource resource,
@@ -440,7 +440,7 @@ bool broker_authorizer_allows(const struct core *core, const struct broker_calle
     bool is_write = resource == SECURITY_ACL_TOPIC && operation == SECURITY_ACL_WRITE;
     bool is_read = resource == SECURITY_ACL_TOPIC && operation == SECURITY_ACL_READ;
     return broker_authorizer_grants(core, caller, resource, operation, name) &&
-           !(is_read && broker_mask_letters_judge(core, caller, name)) &&
+           !(is_read && broker_derived_judge(core, caller, name)) &&
            !(is_write && broker_authorizer_schemas_refusal(core, caller, name));
 }
 

@@ -7,7 +7,7 @@
 #include "broker/account.h"
 #include "broker/authorizer_schemas.h"
 #include "broker/authorizer_state.h"
-#include "broker/mask_letters.h"
+#include "broker/derived.h"
 #include "broker/state.h"
 
 /* One of the masks of the users with a given name, in any account. */
@@ -177,8 +177,8 @@ enum broker_mask_verdict broker_mask_judge(const struct core *core,
     if (!(*out_mask)->is_usable)
         return BROKER_MASK_UNUSABLE;
     /* A query can rename a field, so even the source's rules may miss it. */
-    if ((*out_mask)->is_prefix && broker_mask_letters_judge(core, caller, topic))
-        return BROKER_MASK_LETTERS;
+    if ((*out_mask)->is_prefix && broker_derived_judge(core, caller, topic))
+        return BROKER_MASK_DERIVED;
     return (*out_mask)->has_key_rule && has_subjects_as_keys(core, topic) ? BROKER_MASK_KEYS
                                                                           : BROKER_MASK_APPLIES;
 }

@@ -46,7 +46,7 @@ enum broker_mask_verdict {
     BROKER_MASK_SEVERAL,
     BROKER_MASK_UNUSABLE,
     BROKER_MASK_KEYS,    /* the mask has a key rule, but the topic's keys are subjects */
-    BROKER_MASK_LETTERS, /* the mask only has a prefix of dead letters; see mask_letters.h */
+    BROKER_MASK_DERIVED, /* the mask only has a prefix of a derived topic; see derived.h */
 };
 /* The decision of broker_mask_find() with its reason. Sets *out_mask unless the verdict is
  * BROKER_MASK_NONE; the mask is valid for this turn. */

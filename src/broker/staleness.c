@@ -21,6 +21,7 @@ void broker_staleness_update(struct core *core, uint64_t registry_ns)
     uint64_t lease_ns = MAX(cluster_admin_session_ms(broker->cluster), LEASE_MS_MIN) * NS_PER_MS;
     if (fresh_ns == 0)
         return;
+    atomic_store_explicit(&broker->metadata_fresh_ns, fresh_ns, memory_order_relaxed);
     atomic_store_explicit(&broker->metadata_until_ns, fresh_ns + lease_ns, memory_order_relaxed);
     /* The registry has no leader for one lease after that node has died. */
     if (registry_ns > 0)
@@ -43,6 +44,13 @@ bool broker_staleness_is_current(const struct core *core)
 {
     return core_now_ns(core) <
            atomic_load_explicit(&broker_of(core)->metadata_until_ns, memory_order_relaxed);
+}
+
+uint64_t broker_staleness_age_ns(const struct core *core)
+{
+    uint64_t fresh_ns =
+        atomic_load_explicit(&broker_of(core)->metadata_fresh_ns, memory_order_relaxed);
+    return core_now_ns(core) - MIN(fresh_ns, core_now_ns(core));
 }
 
 bool broker_staleness_refuses(const struct core *core, const struct security_principal *principal)

@@ -22,6 +22,8 @@ void broker_staleness_update(struct core *core, uint64_t registry_ns);
 bool broker_staleness_is_stale(const struct core *core);
 /* Whether the node has had metadata within its lease. */
 bool broker_staleness_is_current(const struct core *core);
+/* Returns the time since the metadata was last known to be current. For cluster members only. */
+uint64_t broker_staleness_age_ns(const struct core *core);
 /* Whether the principal depends on ACLs that are too old. A super user depends on none. */
 bool broker_staleness_refuses(const struct core *core, const struct security_principal *principal);
 /* Whether this member has lost its metadata image and reads it again. It keeps its partitions

@@ -311,6 +311,8 @@ struct topic_view {
     struct tree names;
     struct list listeners;
     size_t partition_count;
+    uint64_t states_digest; /* these two are sums over the topics; see derived.h */
+    uint64_t origins_digest;
 };
 void broker_topic_view_init(struct topic_view *view, struct core *core);
 /* Frees the core's copy of the topics only. */
@@ -461,6 +463,7 @@ struct broker {
     _Atomic unsigned features_disabled; /* by the cluster; one bit for each broker_feature */
     unsigned protocols_disabled;        /* likewise, by this member's settings */
     /* staleness.c; 0 until the first metadata has arrived */
+    _Atomic uint64_t metadata_fresh_ns;
     _Atomic uint64_t metadata_until_ns;
     _Atomic uint64_t registry_until_ns;
     /* space */

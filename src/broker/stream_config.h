@@ -25,6 +25,7 @@ enum broker_stream_config_phase {
 struct broker_stream_config {
     _Atomic uint32_t refs;
     enum broker_stream_config_phase phase;
+    struct slice origins; /* the names of the mirror and the sources, each with a final NUL */
     size_t size;
     char text[]; /* NUL-terminated */
 };

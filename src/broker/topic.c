@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/derived.h"
 #include "broker/state.h"
 
 /* --- versions --------------------------------------------------------------------------------- */
@@ -120,9 +121,17 @@ static void topic_settings_spread(struct core *core, const struct broker_topic *
     }
 }
 
-static void listeners_call(struct topic_view *view, const struct broker_topic *before,
-                           const struct broker_topic *after)
+static void change_announce(struct topic_view *view, const struct broker_topic *before,
+                            const struct broker_topic *after)
 {
+    if (before) {
+        view->states_digest -= broker_derived_digest_of_state(before->name);
+        view->origins_digest -= broker_derived_digest_of_origins(before);
+    }
+    if (after) {
+        view->states_digest += broker_derived_digest_of_state(after->name);
+        view->origins_digest += broker_derived_digest_of_origins(after);
+    }
     list_for_each_safe (node, following, &view->listeners) {
         struct broker_topic_listener *listener =
             LIST_ENTRY(node, struct broker_topic_listener, node);
@@ -156,7 +165,7 @@ void broker_topic_view_put(struct core *core, struct topic_view *view,
             view->map_incomplete = true;
     }
     view->partition_count += take_topic->partition_count;
-    listeners_call(view, old, take_topic);
+    change_announce(view, old, take_topic);
     broker_topic_unref(old);
 }
 
@@ -177,7 +186,7 @@ void broker_topic_view_remove(struct core *core, struct topic_view *view,
         if (broker_partition_is_here(core, last->partitions[i]))
             broker_partition_close(core, last->partitions[i]);
     }
-    listeners_call(view, last, NULL);
+    change_announce(view, last, NULL);
     broker_topic_unref(last);
 }
 

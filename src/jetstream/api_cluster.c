@@ -18,6 +18,7 @@
 #include "jetstream/restore.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/advisory.h"
+#include "jetstream/stream/mask.h"
 #include "jetstream/stream/reserved.h"
 #include "jetstream/topic_limits.h"
 #include "lib/bus/peers.h"
@@ -613,6 +614,9 @@ static void decide_deletion(struct jetstream_call *call)
         call->then(call);
     } else if (uuid_is_zero(&row->stream.entry->topic_id)) {
         jetstream_api_call_wait(call, jetstream_api_call_decide_again);
+    } else if (call->then == jetstream_api_call_succeed && /* a purge also deletes the copies */
+               !jetstream_mask_may_change(call->request->account, call->name, NULL, &call->error)) {
+        jetstream_api_call_refuse(call);
     } else {
         struct jetstream_entry entry = *row->stream.entry;
         entry.state = JETSTREAM_ENTRY_DELETING;

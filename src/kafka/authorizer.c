@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/authorizer.h"
 
+#include "broker/derived.h"
 #include "broker/mask.h"
-#include "broker/mask_letters.h"
 #include "broker/tenant.h"
 #include "kafka/account.h"
 #include "kafka/audit.h"
@@ -139,8 +139,7 @@ int16_t kafka_authorizer_read(const struct kafka_request *request, struct slice 
     if (out_mask)
         *out_mask = mask;
     /* A refusal would end the consumer, whereas clients retry after this error. */
-    if (broker_mask_letters_blame(request->core, &request->caller, name) ==
-        BROKER_MASK_LETTERS_PENDING)
+    if (broker_derived_blame(request->core, &request->caller, name) == BROKER_DERIVED_PENDING)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     return mask ? KAFKA_NONE : kafka_authorizer_topic(request, SECURITY_ACL_READ, name);
 }

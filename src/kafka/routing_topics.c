@@ -171,16 +171,39 @@ static bool changes_private(const struct kafka_settings_resource *one)
            broker_query_names_is_private(one->name);
 }
 
+static bool names_mask(const struct kafka_settings_resource *one)
+{
+    for (size_t i = 0; i < one->alter.change_count; i++)
+        if (broker_mask_setting_name(one->alter.changes[i].name).size > 0)
+            return true;
+    return false;
+}
+
+/* AlterConfigs deletes the settings that it omits, and the default account's masks are settings. */
+static bool resets_masks(const struct kafka_settings_resource *one)
+{
+    const struct broker_mask *mask;
+    if (one->type != KAFKA_RESOURCE_BROKER || one->name.size > 0 || !one->alter.replace_all)
+        return false;
+    for (size_t at = 0; (mask = broker_table_next(one->request->core, BROKER_TABLE_MASK, &at));)
+        if (!mask->account.data)
+            return true;
+    return false;
+}
+
+/* The controller would store a change of a mask without its checks and its lock. */
+static void masks_protect(struct kafka_settings_resource *one)
+{
+    if (!one->code && names_mask(one))
+        kafka_settings_refuse(one, KAFKA_POLICY_VIOLATION,
+                              "Change masks with leat mask, the console or the HTTP API.");
+    else if (!one->code && resets_masks(one))
+        kafka_settings_refuse(one, KAFKA_POLICY_VIOLATION,
+                              "AlterConfigs would delete the masks. Use IncrementalAlterConfigs.");
+}
+
 int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *settings)
 {
-    bool changes_mask = false;
-    for (size_t i = 0; i < settings->count; i++)
-        for (size_t j = 0; j < settings->ones[i].alter.change_count; j++)
-            changes_mask |=
-                broker_mask_setting_name(settings->ones[i].alter.changes[j].name).size > 0;
-    /* A mask grants access, so it needs the right to change ACLs. The controller does not know. */
-    if (changes_mask && !kafka_authorizer_allows_cluster(settings->request, SECURITY_ACL_ALTER))
-        return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     for (size_t i = 0; i < settings->count; i++) {
         const struct kafka_settings_resource *one = &settings->ones[i];
         if (!allows_resource(settings->request, one->type, one->name) || changes_private(one))
@@ -188,6 +211,8 @@ int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *setti
                    : one->type == KAFKA_RESOURCE_GROUP ? KAFKA_GROUP_AUTHORIZATION_FAILED
                                                        : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     }
+    for (size_t i = 0; i < settings->count; i++)
+        masks_protect(&settings->ones[i]);
     return KAFKA_NONE;
 }
 

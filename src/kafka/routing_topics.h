@@ -9,7 +9,7 @@
 /* asked is a decoded CreateTopics, CreatePartitions or DeleteTopics. Returns the error code with
  * which the whole request is refused, or 0. */
 int16_t kafka_routing_topics_refusal(const struct kafka_request *request, const void *asked);
-/* The same for a request that changes settings. */
+/* The same for a request that changes settings. Also refuses each resource that changes masks. */
 int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *settings);
 /* Whether the deletion of this topic may be forwarded. */
 bool kafka_routing_topics_may_delete(const struct kafka_request *request, struct slice name);

@@ -261,6 +261,21 @@ class OwnerTest(tables.TableCase):
 class RightsTest(tables.TableCase):
     has_nats, user, config = True, "admin", tables.RightsTest.config
 
+    def test_the_catalogue_needs_read_on_a_masked_source(self):
+        tables_path = "namespaces/default/tables"
+        self.server.intruders.enter("SHOP", self.server.port, "carol", "carol")
+        self.make_topic()
+        self.create()
+        self.commit()
+        self.leat("acl", "allow", "ana", "read", "t")
+        self.leat("mask", "create", "source", "orders", "--http", f"127.0.0.1:{self.http_port}")
+        self.assertEqual(self.catalogue(tables_path, user="ana"), (200, {"identifiers": []}))
+        self.assertEqual(self.catalogue(f"{tables_path}/t", user="ana")[0], 403)
+        self.refused("DROP SINK lake", 400, "could then read t")
+        self.leat("acl", "allow", "ana", "read", "orders")
+        self.assertEqual(self.catalogue(f"{tables_path}/t", user="ana")[0], 200)
+        self.rows("DROP SINK lake")
+
     def test_masked_partitions_are_merged_only_with_the_rights_of_the_creator(self):
         http = ("--http", f"127.0.0.1:{self.http_port}")
         self.server.intruders.enter("SHOP", self.server.port, "carol", "carol")

@@ -38,6 +38,7 @@ class MasksTest(masked.MaskedCase):
         self.assertEqual(json.loads(self.read("pay")),
                          {"card": "****1111", "email": digest[:32], "n": 1})
         (row,) = (row for row in self.leat_json("mask", "list") if row["name"] == "support")
+        rules.append("key=null")
         self.assertEqual((row["topic"], row["users"], row["rules"]), ("pay", ["ana"], rules))
         self.assertEqual(self.leat_json("mask", "test", "support")["rules"],
                          [{"rule": rule, "matched": 1} for rule in rules])
@@ -149,7 +150,8 @@ class MasksTest(masked.MaskedCase):
 
         self.leat("produce", "clean", '{"id": 1}')
         self.assertEqual(self.leat_json("mask", "scan", "clean"), [])
-        self.leat("mask", "create", "loose", "--prefix", "lea", "$.key=last:12", "--others", "keep")
+        self.leat("mask", "create", "loose", "--prefix", "lea", "$.key=last:12", "key=keep",
+                  "--others", "keep")
         rows = [row for row in json.loads(self.leat("mask", "scan", "--json").out)
                 if row["topic"] == "leaky"]
         self.assertEqual([row["shown_by"] for row in rows], [["loose"]] * 6)

@@ -366,7 +366,7 @@ class GuardsTest(tenants.Case):
         self.allow(DESCRIBE)
         self.cluster.ask("IncrementalAlterConfigs", resources=[{"resource_type": 4, "configs": [
             {"name": "leat.mask.m", "value": json.dumps(
-                {"topic": "pay", "rules": ["card=last:4"], "users": ["gus"]})}]}])
+                {"topic": "pay", "rules": ["card=last:4"], "others": "keep", "users": ["gus"]})}]}])
         self.wait_read(2, "gus", [b'{"card":"****1234"}'])
         case.eventually_equal(lambda: racks.fetch(
             self.connect(1, "gus"), racks.topics("pay"), rack_id="r2")["preferred_read_replica"], 2,

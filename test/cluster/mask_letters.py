@@ -8,6 +8,7 @@ import tenants
 import trio
 
 from lib import api
+from lib import batch
 from lib import browser
 from lib import case
 from lib import racks
@@ -25,15 +26,32 @@ class LettersTest(tenants.Case):
             node, "gus", "Fetch", 12, session_epoch=-1, topics=racks.topics(topic)
         )["responses"][0]["partitions"][0]), wanted, trio.WAIT_S, 0.1)
 
-    def mask(self, topic):
+    def fill(self, topic, nodes):
+        self.cluster.create_topic(topic, [nodes])
+        with api.Client(self.cluster[1].port, trio.WAIT_S) as client:
+            trio.until(lambda: client.produce(topic, 0, followers.records(CARD))[0] == 0)
+
+    def mask(self, topic, **definition):
         self.cluster.ask("IncrementalAlterConfigs", resources=[{"resource_type": 4, "configs": [
             {"name": f"leat.mask.{topic}",
-             "value": json.dumps({"topic": topic, "rules": ["card=null"]})}]}])
+             "value": json.dumps({"topic": topic, "rules": ["card=null"]} | definition)}]}])
+
+    def test_a_mask_from_another_broker_hides_what_it_does_not_name(self):
+        self.fill("pay", [1, 2, 3])
+        with api.Client(self.cluster[1].port, trio.WAIT_S) as client:
+            client.produce("pay", 0, batch.build([(b"4111", b'{"id":1,"pin":7}', [])], 1))
+        self.cluster.ask("CreateAcls", creations=[
+            {"resource_type": 2, "resource_name": "pay", "resource_pattern_type": 3,
+             "principal": "User:gus", "host": "*", "operation": 8, "permission_type": 3}])
+        self.mask("pay", rules=["id=keep", "card=null"], users=["gus"])
+        part = self.ask(1, "gus", "Fetch", 12, session_epoch=-1,
+                        topics=racks.topics("pay", 1))["responses"][0]["partitions"][0]
+        self.assertEqual([record[1:3] for each in batch.split(part["records"])
+                          for record in each.records()], [(None, b'{"id":1,"pin":null}')])
 
     def test_a_follower_that_loses_the_definitions(self):
-        self.cluster.create_topic("pay", [[1, 2, 3]])
-        with api.Client(self.cluster[1].port, trio.WAIT_S) as client:
-            trio.until(lambda: client.produce("pay", 0, followers.records(CARD))[0] == 0)
+        self.fill("pay", [1, 2, 3])
+        self.fill("plain", [1, 2])
         self.cluster.ask("CreateAcls", creations=[
             {"resource_type": 2, "resource_name": "*", "resource_pattern_type": 3,
              "principal": "User:gus", "host": "*", "operation": 2, "permission_type": 3}])
@@ -54,8 +72,13 @@ class LettersTest(tenants.Case):
         self.cluster.freeze(3, fence=False)
         self.wait_read(2, RETRY)
         self.wait_read(2, RETRY, "report")
+        self.wait_read(2, [CARD], "plain")
+        # Node 2 sees only this of a new sink, which could write to any topic.
+        self.cluster.create_topic("__queries.state.new", [[1]])
+        self.wait_read(2, RETRY, "plain")
         self.cluster.thaw(3)
         self.wait_read(2, [CARD])
+        self.wait_read(2, [CARD], "plain")
         self.mask("pay")
         for node in self.cluster:
             self.wait_read(node.id, DENIED)

@@ -62,7 +62,7 @@ class Races:
         self.barrier()
         for node in self.nodes:
             (mask,) = json.loads(self.post(node, admin, "masks")[1])["masks"]
-            self.assertEqual(mask["definition"]["rules"], rules)
+            self.assertEqual(mask["definition"]["rules"], [*rules, "key=null"])
             self.assertCountEqual(mask["definition"]["users"], users)
 
     def race(self, admin):

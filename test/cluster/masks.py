@@ -15,7 +15,7 @@ from lib import leatd
 
 WAIT_S = 20 * leatd.SLOWER
 TOPIC_ID, REGISTRY_ID = b"\5" * 16, b"\6" * 16
-ALTER_CONFIGS, REFUSED, CLUSTER_REFUSED = 11, 29, 31
+ALTER_CONFIGS, REFUSED, POLICY_VIOLATION = 11, 29, 44
 # The nodes read from each other without a login.
 SETTINGS = """
 listeners=INTERNAL://{address},CLIENT://127.0.0.1:{port}
@@ -109,14 +109,16 @@ class MasksTest(queries.Case):
         self.wait_running(self.other)
         self.assertTrue(case.eventually(lambda: self.selected() == {"card": "****1234"}, WAIT_S))
 
-        # ALTER_CONFIGS satisfies the controller, but not a Leat node.
+        # The controller would accept these changes of the masks, but a Leat node does not.
         self.controller.add(controller.record(
             18, "access_control_entry", 0, id=b"\7" * 16, resource_type=4,
             resource_name="kafka-cluster", pattern_type=3, principal="User:ops", host="*",
             operation=ALTER_CONFIGS, permission_type=3))
         answer = self.kafka("ops").ask("IncrementalAlterConfigs", resources=[
             {"resource_type": 4, "configs": [{"name": "leat.mask.m", "value": "{}"}]}])
-        self.assertEqual(browser.error_codes(answer), {CLUSTER_REFUSED})
+        self.assertEqual(browser.error_codes(answer), {POLICY_VIOLATION})
+        answer = self.kafka("ops").ask("AlterConfigs", resources=[{"resource_type": 4}])
+        self.assertEqual(browser.error_codes(answer), {POLICY_VIOLATION})
 
         # A second mask, which was stored through another broker, ends the access.
         self.controller.set("leat.mask.second", json.dumps(

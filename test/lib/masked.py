@@ -59,6 +59,8 @@ class MaskedCase(unittest.TestCase):
         return json.loads(self.leat(*args, "--json", code=code).out)
 
     def mask(self, topic, *rules):
-        """Lets ana read the topic through a mask with its name, which shows other fields."""
+        """Lets ana read the topic through a mask with its name, which shows all else."""
+        if not any(rule.startswith("key=") for rule in rules):
+            rules += ("key=keep",)
         self.leat("mask", "create", topic, topic, *rules, "--others", "keep", "--unchecked")
         self.leat("mask", "allow", topic, "ana")

@@ -1,5 +1,6 @@
 """Draws records, masks, derived topics and grants. No protocol may show a hidden value."""
 # SPDX-License-Identifier: Apache-2.0
+import base64
 import contextlib
 import json
 import os
@@ -28,7 +29,8 @@ ENVELOPES = {
     "payload.": lambda row: {"schema": {"type": "struct"}, "payload": row},
     "after.": lambda row: {"before": row, "after": row, "op": "u"},
     "payload.after.": lambda row: {"payload": {"before": row, "after": row, "op": "u"}}}
-KEYS = ("k", SECRET, f"eu:{SECRET}", json.dumps({"email": SECRET}))
+KEYS = ("k", SECRET, f"eu:{SECRET}", json.dumps({"email": SECRET}),
+        base64.b64encode(SECRET.encode()).decode())
 
 
 class DrawsTest(masks.MaskCase):
@@ -48,7 +50,6 @@ class DrawsTest(masks.MaskCase):
         self.assertEqual(self.admin.produce(self.name, 0, records)[0], 0)
 
     def draw_mask(self, draw, field, envelope):
-        """A mask without a trial has no added rule for the key, like one of an earlier version."""
         rules = [f"{draw.choice((envelope, ''))}{field}={draw.choice(('null', 'hash', 'last:4'))}"]
         body = draw.choice((
             {"definition": {"rules": [f"{envelope}id=keep"]}},
@@ -79,7 +80,11 @@ class DrawsTest(masks.MaskCase):
             sources += [] if subject else [start.split()[-1]]
         self.admin_sql(f"CREATE MATERIALIZED VIEW {view}3 WITH (commit = '5ms') AS SELECT "
                        f"json_extract('{{}}', _value) AS x FROM {draw.choice(sources)}")
-        return [*sources, out, stream, f"{view}3.dead", f"{view}_plain"]
+        mirror = f"{self.name}_mirror"
+        self.boss.must(f"STREAM.CREATE.{mirror}", {
+            "name": mirror, "allow_direct": True,
+            "mirror": {"name": draw.choice([stream] + [self.name] * self.is_stream)}})
+        return [*sources, out, mirror, stream, f"{view}3.dead", f"{view}_plain"]
 
     def admin_sql(self, query):
         status, text = self.http("admin").post("sql", json.dumps({"sql": query}))
@@ -106,7 +111,7 @@ class DrawsTest(masks.MaskCase):
                     {"sql": f"SELECT * FROM sys.columns WHERE table_name = '{name}'"})))
                 with contextlib.suppress(psycopg.Error):
                     seen.append(postgres.execute(query).fetchall())
-        for name in names[-3:-2] + names[:self.is_stream]:
+        for name in names[-4:-2] + names[:self.is_stream]:
             for api_name, body in (("DIRECT.GET", {"seq": 1}), ("STREAM.MSG.GET", {"seq": 1})):
                 if not nats.is_refused(subject := f"$JS.API.{api_name}.{name}", json.dumps(body)):
                     nats.request(subject, json.dumps(body))
@@ -165,12 +170,22 @@ class DrawsTest(masks.MaskCase):
             else:
                 self.masks("revoke", name=self.name, user=user)
             self.hidden(self.read(user, names))
+            self.http("admin").post("masks/delete", json.dumps({"name": self.name}))
+            for user in USERS:
+                self.hidden(self.read(user, names))
 
-    def test_no_clear_value_appears(self):
+    def rounds(self, numbers):
         self.boss, stem = self.nats("admin"), self.name
-        for number in range(ROUND_COUNT):
+        for number in numbers:
             self.name = f"{stem}r{number}"
             self.round(random.Random(SEED * 1000 + number))
+
+    def test_a_first_round(self):
+        """In a cluster each query waits for the other nodes, so its sample has only this round."""
+        self.rounds([0])
+
+    def test_no_clear_value_appears(self):
+        self.rounds(range(1, ROUND_COUNT))
 
 
 if __name__ == "__main__":

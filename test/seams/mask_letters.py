@@ -1,4 +1,4 @@
-"""Neither the output nor the dead letters of a query reveal the masked fields of its sources."""
+"""No view, sink, dead letter or mirror reveals the masked fields of its sources."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import re
@@ -17,7 +17,7 @@ REBUILD = ", rebuild = true, keep_old_rows = true"
 MARKER = masks.MARKER.encode()
 SIZE, TIME = "max.message.bytes", "message.timestamp.after.max.ms"
 SETTINGS = {SIZE: 2**31 - 1, TIME: 2**63 - 1}
-DELETE, INVALID_CONFIG = 1, 40
+DELETE, INVALID_CONFIG, POLICY_VIOLATION = 1, 40, 44
 
 
 class LettersCase(masks.MaskCase):
@@ -33,6 +33,10 @@ class LettersCase(masks.MaskCase):
         self.addCleanup(self.delete_masks)
 
     def delete_masks(self):
+        """No mask can be deleted while it keeps a user from a derived topic."""
+        self.kafka("admin").ask("DeleteAcls", filters=[
+            rights.any_acl(f"User:{self.start}{user}") | {"resource_type_filter": rights.TOPIC}
+            for user in ("ana", "bob", "eve")])
         for mask in self.masks("")["masks"]:
             self.masks("delete", name=mask["name"])
 
@@ -98,6 +102,21 @@ class LettersTest(LettersCase):
         self.wait_clear("bob")
         self.revoke_read("bob")
         self.wait_refused("READ on that source", user="bob")
+
+    def test_deleting_a_mask_gives_nobody_access(self):
+        self.mask()
+        self.mask(None, "second")
+        self.masks("delete", name="second")
+        self.masks("revoke", name=self.name, user="ana")
+        refusal = repr(self.masks("delete", 400, name=self.name))
+        self.assertIn(f"{self.start}ana could then read {self.dead}", refusal)
+        self.masks("create", 400, name=self.name, replace=True, definition={"topic": "other"})
+        self.mask(None, prefix=self.name)
+        self.wait_refused("READ on that source")
+        self.acl("ana", self.name, rights.READ)
+        self.mask("eve", "reports", ["id=null"], prefix=self.view)
+        self.assertIn("eve could then read", repr(self.masks("delete", 400, name=self.name)))
+        self.masks("revoke", name="reports", user="eve")
         self.masks("delete", name=self.name)
         self.wait_clear("ana")
 
@@ -233,10 +252,61 @@ class OutputTest(LettersCase):
                  "admin")
         self.wait_clear("bob", target)
         self.wait_refused("READ on that source", target)
-        status, text = self.http("admin").post("sql", drop)
-        self.assertEqual((status, b"create a mask for it" in text), (400, True))
         self.mask(None, "own", topic=target)
+        status, text = self.http("admin").post("sql", drop)
+        self.assertEqual((status, b"could then read" in text), (400, True))
+        self.revoke_read("ana")
         self.assertEqual(self.http("admin").post("sql", drop)[0], 200)
+
+
+class CopiesTest(masks.MaskCase):
+    def copy(self, name, **config):
+        """Creates a stream that ana and bob may read, and waits for its message."""
+        self.boss.must(f"STREAM.CREATE.{name}", {"name": name, "allow_direct": True, **config})
+        for user in ("ana", "bob"):
+            self.acl(user, name, rights.READ)
+        case.eventually(lambda: self.boss.must(f"STREAM.INFO.{name}")["state"]["messages"],
+                        masks.TIMEOUT_S)
+
+    def fetched(self, user, name):
+        return self.kafka(user).ask("Fetch", 12, session_epoch=-1, topics=[
+            {"topic": name, "partitions": [{"partition_max_bytes": 1 << 20}]}]
+        )["responses"][0]["partitions"][0]
+
+    def test_mirrors_and_sources_need_read_on_a_masked_origin(self):
+        self.boss, mirror, merged = self.stream(1), f"M_{self.name}", f"S_{self.name}"
+        self.acl("bob", self.name, rights.READ)
+        self.copy(mirror, mirror={"name": self.name})
+        self.assertIn(MARKER, self.fetched("ana", mirror)["records"])
+        self.mask()
+        self.copy(merged, sources=[{"name": mirror}])
+        ana = self.nats("ana")
+        for name in mirror, merged:
+            self.assertEqual(self.fetched("ana", name)["error_code"], masks.REFUSED)
+            self.assertTrue(ana.is_refused(f"$JS.API.DIRECT.GET.{name}", '{"seq": 1}'))
+            self.assertIn(MARKER, self.fetched("bob", name)["records"])
+
+        self.masks("delete", 400, name=self.name)
+        for subject, body in ((f"UPDATE.{merged}", {"name": merged, "allow_direct": True}),
+                              (f"DELETE.{mirror}", None)):
+            self.assertIn(f"could then read {merged}",
+                          self.boss.api(f"STREAM.{subject}", body)["error"]["description"])
+        self.assertEqual(browser.error_codes(self.admin.ask(
+            "DeleteTopics", topics=[{"name": mirror}], timeout_ms=30000)), {POLICY_VIOLATION})
+        self.boss.must(f"STREAM.UPDATE.{merged}", {
+            "name": merged, "allow_direct": True, "max_msgs": 9, "sources": [{"name": mirror}]})
+        self.boss.must(f"STREAM.DELETE.{self.name}")
+        self.assertEqual(self.fetched("ana", merged)["error_code"], masks.REFUSED)
+
+        self.mask("ana", "own", topic=merged)
+        self.assertIn(b"****0001", self.hidden(self.fetched("ana", merged)["records"]))
+        for name in merged, mirror:
+            self.boss.must(f"STREAM.DELETE.{name}")
+        self.masks("delete", name=self.name)
+
+
+class AccountCopiesTest(CopiesTest):
+    start = "shop-"
 
 
 class PathsTest(LettersCase):

@@ -172,6 +172,8 @@ class MaskCase(case.ServerCase):
         name = name or self.name
         if "prefix" not in definition:
             definition.setdefault("topic", self.name)
+        if not any(rule.startswith("key=") for rule in rules):
+            rules = [*rules, "key=keep"]
         self.masks("create", name=name, replace=True, unchecked=True,
                    definition={"rules": rules, "others": "keep", **definition})
         if user:

@@ -384,7 +384,8 @@ class RightsTest(RightsCase):
             self.leat("acl", "allow", "ana", operation, "--prefix", "seen")
         create = "CREATE MATERIALIZED VIEW seen AS SELECT id, card FROM cards"
         self.as_ana(self.refused, create, 403, "cards")
-        self.leat("mask", "create", "cards", "cards", "card=const:x", "--others", "keep")
+        self.leat("mask", "create", "cards", "cards", "card=const:x", "key=keep",
+                  "--others", "keep")
         self.leat("mask", "allow", "cards", "ana")
         self.as_ana(self.rows, create)
         self.becomes("SELECT id, card FROM seen", [(1, "x")])

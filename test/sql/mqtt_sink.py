@@ -189,6 +189,8 @@ class AclTest(masked.MaskedCase):
         refusal = self.leat("sql", f"CREATE OR REPLACE {self.statement('cards')}", user="ana",
                             code=command.DENIED)
         self.assertIn("in another form", refusal.err)
+        self.assertIn("would then publish cards_in in clear", self.leat(
+            "mask", "delete", "cards_in", "--yes", code=command.USAGE).err)
         self.leat("sql", "DROP SINK cards", user="ana")
         self.assertIn("would publish in clear", self.leat(
             "sql", f"CREATE {self.statement('cards')}", code=command.DENIED).err)

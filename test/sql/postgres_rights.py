@@ -230,9 +230,9 @@ class RightsTest(Case):
             self.rows("ana", by_key)
         self.leat("acl", "allow", "ana", "describe", "keyed")
         http = ("--http", f"127.0.0.1:{self.http}")
-        for rule, wanted in (("card=null", [[(None,)], [(None,)]]), ("id=null", [[], []]),
-                             ("key=last:0", [[], [("4111",)]])):
-            self.leat("mask", "create", "keyed", "keyed", rule, "--others", "keep", *http)
+        for rule, wanted in (("card=null key=keep", [[(None,)], [(None,)]]), ("id=null", [[], []]),
+                             ("card=null", [[], []]), ("key=last:0", [[], [("4111",)]])):
+            self.leat("mask", "create", "keyed", "keyed", *rule.split(), "--others", "keep", *http)
             self.leat("mask", "allow", "keyed", "ana", *http)
             leatd.settle()
             self.assertEqual([self.rows("ana", by_key), self.rows("ana", by_id)], wanted, rule)

@@ -34,7 +34,8 @@ class RegistryTest(unittest.TestCase):
         self.assertEqual(masks.see(server, seen), seen)
         for admin, rules in seen.items():
             masks.create(server, admin, "added", "email=null")
-            self.assertEqual(masks.rules(server, admin), {**rules, "added": ["email=null"]})
+            self.assertEqual(masks.rules(server, admin),
+                             {**rules, "added": ["email=null", "key=null"]})
 
     def test_a_standalone_server(self):
         for name in make.samples("registry"):

@@ -47,7 +47,7 @@ const MATCHES: Options = [
 ]
 const OTHERS: Options = [
   ['null', 'are hidden, and so are headers and the key'],
-  ['keep', 'are visible'],
+  ['keep', 'are visible, except for the key'],
 ]
 const UNMATCHED: Options = [
   ['refuse', 'are refused'],

@@ -8,8 +8,8 @@
 
 #include "broker/asker.h"
 #include "broker/authorizer_accounts.h"
+#include "broker/derived.h"
 #include "broker/mask.h"
-#include "broker/mask_letters.h"
 #include "broker/tenant.h"
 #include "broker/user_rights.h"
 #include "http/console/state.h"
@@ -115,10 +115,9 @@ static bool masks_explain(const struct core *core, const struct params *params,
     memcpy(user.address, params->address, sizeof(user.address));
     arena_init(&arena, 0);
     struct slice topic = broker_tenant_topic(asker, params->name, &arena);
-    const char *reason =
-        topic.data && why->is_allowed
-            ? broker_mask_letters_reason(broker_mask_letters_judge(core, &user, topic))
-            : NULL;
+    const char *reason = topic.data && why->is_allowed
+                             ? broker_derived_reason(broker_derived_judge(core, &user, topic))
+                             : NULL;
     if (topic.data && broker_mask_find(core, &user, topic))
         *why = (struct security_acl_explain){
             .is_allowed = true, .message = "only through a mask, which hides some fields"};

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "broker/derived.h"
 #include "broker/tenant.h"
 #include "lib/iceberg/iceberg.h"
 #include "lib/json/json.h"
@@ -85,8 +86,7 @@ static bool may_read(const struct iceberg_catalog *catalog, const struct admin_c
     broker_authorizer_caller(admin_principal(call), peer ? peer : &nowhere, &caller);
     caller.by_subjects = true;
     return broker_tenant_has_topic(caller.principal, name) &&
-           broker_authorizer_allows(catalog->core, &caller, SECURITY_ACL_TOPIC, SECURITY_ACL_READ,
-                                    name);
+           broker_derived_allows_table(catalog->core, &caller, name);
 }
 
 static void names_respond(const struct request *request)

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/stream/mask.h"
 
+#include "broker/derived.h"
 #include "broker/mask.h"
-#include "broker/mask_letters.h"
 #include "broker/run_as.h"
 #include "jetstream/stream/account.h"
 #include "lib/base/slice_prefix.h"
@@ -41,12 +41,12 @@ bool jetstream_mask_may_use(const struct jetstream_stream *stream,
 struct bus_origin jetstream_mask_origin(struct jetstream_stream *stream, uint64_t mask)
 {
     const struct core *core = stream->js->core;
-    uint64_t generation = broker_mask_letters_generation(core);
+    uint64_t generation = broker_derived_generation(core);
     if (generation == 0)
         return (struct bus_origin){.is_set = false};
     if (stream->mask_generation != generation) {
         stream->mask_generation = generation;
-        stream->is_masked = broker_mask_letters_is_protected(core, stream->topic->name);
+        stream->is_masked = broker_derived_is_protected(core, stream->topic->name);
     }
     return (struct bus_origin){
         .is_set = stream->is_masked, .mask = mask, .topic = stream->topic->id};
@@ -79,4 +79,42 @@ bool jetstream_mask_admits(const struct jetstream_account *account, struct slice
                                    "its keys as subjects; give the mask the rule key=keep",
                                    (int)mask->name.size, (const char *)mask->name.data);
     return !has_failed && !mask;
+}
+
+static void origin_add(const struct jetstream_source_config *origin, struct text *out)
+{
+    text_add(out, origin->name);
+    text_add(out, slice_make("", 1));
+}
+
+bool jetstream_mask_may_change(const struct jetstream_account *account, struct slice name,
+                               const struct jetstream_stream_config *config,
+                               struct jetstream_api_error *api_error)
+{
+    const struct jetstream_stream_config *old = jetstream_account_config(account, name);
+    struct text topic = {0}, origins = {0};
+    struct diag why;
+    if (!old || old->mirror_count + old->source_count == 0)
+        return true;
+    for (size_t i = 0; config && i < config->mirror_count; i++)
+        origin_add(&config->mirror[i], &origins);
+    for (size_t i = 0; config && i < config->source_count; i++)
+        origin_add(&config->sources[i], &origins);
+    bool is_named = jetstream_account_topic(account, name, &topic) && !topic.failed;
+    const struct broker_derived_removal removal = {.name = text_slice(&topic),
+                                                   .is_of_stream = true,
+                                                   .is_deleted = !config,
+                                                   .origins = text_slice(&origins)};
+    enum err err = is_named && !origins.failed
+                       ? broker_derived_removal_check(account->js->core, &removal, &why)
+                       : ERR_NO_MEMORY;
+    text_deinit(&topic);
+    text_deinit(&origins);
+    if (err == ERR_NO_MEMORY)
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+    else if (err)
+        jetstream_api_error_format(
+            api_error, config ? JETSTREAM_ERROR_STREAM_UPDATE : JETSTREAM_ERROR_STREAM_DELETE, "%s",
+            why.text);
+    return !err;
 }

@@ -314,25 +314,16 @@ static struct mask_change *change_new(struct masks *masks, struct admin_call *ca
 
 /* --- the trial of a new mask ------------------------------------------------------------------ */
 
-/* The key is hidden like any field without a rule. The stored mask has the rule, so that its users
- * get the same keys from every node and for every record. */
+/* A key can repeat a hidden field in any encoding, so it is hidden even if other fields are kept.
+ * The stored mask has the rule, so that its users get the same keys from every node. */
 static enum err key_rule_add(struct mask_change *change, const struct broker_mask *mask,
                              bool keys_repeat)
 {
-    struct mask_definition *definition = &change->definition;
-    if (definition->rules->key->rule || !(definition->rules->hides_others || keys_repeat))
-        return ERR_OK;
-    const char *rule = mask_check_key_rule(change->request, mask, keys_repeat);
-    struct slice *texts =
-        arena_alloc_array(&change->request->arena, definition->rule_count + 1, sizeof(*texts));
-    if (!texts)
-        return ERR_NO_MEMORY;
-    for (size_t i = 0; i < definition->rule_count; i++)
-        texts[i] = definition->rule_texts[i];
-    definition->rule_texts = texts;
-    if (rule)
-        texts[definition->rule_count++] = slice_text(rule);
-    return ERR_OK;
+    const char *rule = change->definition.rules->key->rule
+                           ? NULL
+                           : mask_check_key_rule(change->request, mask, keys_repeat);
+    return rule ? mask_definition_add_rule(&change->definition, rule, &change->request->arena)
+                : ERR_OK;
 }
 
 static void trial_done(struct mask_trial *trial, enum err err)

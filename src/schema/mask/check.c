@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
+#include "broker/derived.h"
 #include "broker/topic_config.h"
 #include "schema/mask/rules.h"
 #include "schema/mask/state.h"
@@ -90,6 +91,19 @@ bool mask_check_matches(struct mask_request *request, const struct mask_entry *e
         return false;
     }
     return true;
+}
+
+enum err mask_check_removal(struct mask_request *request, const struct mask_entry *entry)
+{
+    const struct mask_entry *old = mask_table_find(request->masks->core, request->key);
+    /* An invalid definition has no topic, and protects nothing. */
+    if (!old || !old->mask.topic.data ||
+        (entry && slice_equal(old->mask.topic, entry->mask.topic) &&
+         old->mask.is_prefix == entry->mask.is_prefix))
+        return ERR_OK;
+    const struct broker_derived_removal removal = {.mask = &old->mask,
+                                                   .replacement = entry ? &entry->mask : NULL};
+    return broker_derived_removal_check(request->masks->core, &removal, &request->diag);
 }
 
 /* Whether the other mask covers the mask's own name, or a name that starts with its prefix. */

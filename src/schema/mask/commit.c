@@ -168,7 +168,9 @@ static enum err acl_fill(struct mask_change *change)
 
 void mask_commit_start(struct mask_change *change)
 {
-    enum err err = change->adds_describe ? acl_fill(change) : ERR_OK;
+    enum err err = mask_check_removal(change->request, change->entry);
+    if (!err && change->adds_describe)
+        err = acl_fill(change);
     change->is_at_controller =
         change->request->masks->options.cluster && !change->request->account.data;
     if (!err && change->is_at_controller)

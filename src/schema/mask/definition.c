@@ -92,11 +92,24 @@ static enum err users_check(const struct mask_definition *definition, struct dia
     return ERR_OK;
 }
 
+enum err mask_definition_add_rule(struct mask_definition *definition, const char *rule,
+                                  struct arena *arena)
+{
+    struct slice *texts = arena_alloc_array(arena, definition->rule_count + 1, sizeof(*texts));
+    if (!texts)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < definition->rule_count; i++)
+        texts[i] = definition->rule_texts[i];
+    texts[definition->rule_count++] = slice_text(rule);
+    definition->rule_texts = texts;
+    return ERR_OK;
+}
+
 static enum err object_parse(const struct json_node *root, bool is_new, struct arena *arena,
                              struct mask_definition *out, struct diag *diag)
 {
     struct mask_rules *rules = arena_alloc(arena, sizeof(*rules));
-    bool hides_others = is_new;
+    bool hides_others = true;
     enum err err = rules ? members_check(root, diag) : ERR_NO_MEMORY;
     if (!err)
         err = topic_parse(root, out, diag);
@@ -113,6 +126,10 @@ static enum err object_parse(const struct json_node *root, bool is_new, struct a
             strings_parse(json_get(root, "rules"), arena, &out->rule_texts, &out->rule_count, diag);
     if (!err)
         err = mask_rules_compile(out, hides_others, arena, rules, diag);
+    if (!err && !is_new && !json_get(root, "others") && !rules->key->rule) {
+        err = mask_definition_add_rule(out, "key=null", arena);
+        err = err ? err : mask_rules_compile(out, hides_others, arena, rules, diag);
+    }
     if (err)
         return err;
     out->rules = rules;

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#define RULES(list) "{\"topic\":\"t\",\"rules\":[" list "]}"
+#define RULES(list) "{\"topic\":\"t\",\"others\":\"keep\",\"rules\":[" list "]}"
 
 static void expect_refusal(const char *json, const char *problem)
 {

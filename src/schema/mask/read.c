@@ -177,25 +177,16 @@ static enum err output_take(struct mask_job *job)
     return ERR_OK;
 }
 
-static struct mask_topic *topic_find(const struct mask_job *job)
+static struct mask_repeater repeater_of(const struct mask_job *job)
 {
-    struct mask_topic *known = job->entry->topics;
-    while (known && !uuid_equal(&known->id, &job->topic->id))
-        known = known->next;
-    return known;
+    return (struct mask_repeater){job->entry->mask.id, job->topic->id};
 }
 
-/* A tombstone can be the first record of the next read. */
-static void repeats_remember(struct mask_job *job)
+static bool repeater_exists(void *arg, const struct mask_repeater *repeater)
 {
-    struct mask_topic *known = topic_find(job);
-    if (!known && job->rewrite.keys_repeat &&
-        (known = arena_alloc(&job->entry->arena, sizeof(*known)))) {
-        *known = (struct mask_topic){.id = job->topic->id, .next = job->entry->topics};
-        job->entry->topics = known;
-    }
-    if (known)
-        known->keys_repeat = job->rewrite.keys_repeat;
+    const struct masks *masks = arg;
+    return broker_mask_get(masks->core, repeater->mask) &&
+           broker_topic_find_id(masks->core, BROKER_SCOPE_BOTH, &repeater->topic);
 }
 
 static void jobs_start(struct masks *masks);
@@ -215,7 +206,8 @@ static void job_end(struct mask_job *job, enum err err)
     }
     if (job->rewriter)
         rewriter_return(masks, job->rewriter);
-    repeats_remember(job);
+    if (job->rewrite.record_count > 0)
+        mask_repeaters_set(&masks->repeaters, repeater_of(job), job->rewrite.keys_repeat);
     codec_output_deinit(&job->rewrite.out);
     free(job->input);
     struct mask_entry *entry = job->entry;
@@ -367,14 +359,14 @@ void mask_read_apply(struct mask_job *job, const struct mask_entry *entry,
     job->topic = broker_topic_ref(topic);
     job->rewriter = NULL;
     job->input = NULL;
-    const struct mask_topic *known = topic_find(job);
+    bool keys_repeat = mask_repeaters_have(&job->masks->repeaters, repeater_of(job));
     job->rewrite = (struct mask_rewrite){.offset = read->offset,
                                          .size_max = MIN(read->size_max, OUTPUT_SIZE_MAX),
                                          .is_aborted = is_aborted,
                                          .arg = read,
                                          .rule_hits = job->rewrite.rule_hits,
                                          .has_subjects = topic->stream_config || topic->binding,
-                                         .keys_repeat = known && known->keys_repeat,
+                                         .keys_repeat = keys_repeat,
                                          .offset_next = read->offset};
     job->rewrite.plain_size_max = MAX(MIN(read->store.size, OUTPUT_SIZE_MAX), PLAIN_SIZE_MIN);
     codec_output_init(&job->rewrite.out, BATCH_SIZE_MAX);
@@ -448,6 +440,7 @@ void mask_read_init(struct masks *masks)
     masks->masker.apply = masker_apply;
     list_init(&masks->jobs);
     list_init(&masks->rewriters);
+    mask_repeaters_init(&masks->repeaters, core_random(masks->core), repeater_exists, masks);
     core_timer_init(&masks->rewriter_timer, rewriters_expire);
 }
 
@@ -455,4 +448,5 @@ void mask_read_deinit(struct masks *masks)
 {
     core_timer_cancel(masks->core, &masks->rewriter_timer);
     rewriters_trim(masks, 0);
+    mask_repeaters_deinit(&masks->repeaters);
 }

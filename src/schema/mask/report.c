@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "broker/mask_letters.h"
+#include "broker/derived.h"
 #include "schema/mask/state.h"
 
 /* --- the list --------------------------------------------------------------------------------- */
@@ -95,7 +95,7 @@ static const char *reason_of(enum broker_mask_verdict verdict, const struct brok
         return CONTAINER_OF(mask, struct mask_entry, mask)->problem;
     case BROKER_MASK_KEYS:
         return "The mask has a key rule, but the keys of the topic are subjects.";
-    case BROKER_MASK_LETTERS: /* has a reason of its own */
+    case BROKER_MASK_DERIVED: /* has a reason of its own */
     case BROKER_MASK_NONE:
         break;
     }
@@ -111,8 +111,8 @@ static void why_respond(struct mask_request *request, const struct broker_caller
     bool is_clear =
         broker_authorizer_allows(core, user, SECURITY_ACL_TOPIC, SECURITY_ACL_READ, topic);
     const char *access = verdict == BROKER_MASK_APPLIES ? "masked" : "refused";
-    enum broker_mask_letters_verdict letters = broker_mask_letters_blame(core, user, topic);
-    const char *reason = letters ? broker_mask_letters_reason(letters) : reason_of(verdict, mask);
+    enum broker_derived_verdict letters = broker_derived_blame(core, user, topic);
+    const char *reason = letters ? broker_derived_reason(letters) : reason_of(verdict, mask);
     if (is_clear && !mask)
         reason = broker_authorizer_is_enabled(core)
                      ? "The user has READ on the topic."

@@ -20,12 +20,13 @@ struct mask_fixture {
     struct mask_rewrite run;
 };
 
-/* `members` is the JSON of the definition after its topic. */
+/* `members` is the JSON of the definition after its topic. "others" defaults to "keep". */
 static inline void mask_fixture_init(struct mask_fixture *f, const char *members)
 {
     struct text json = {0};
     *f = (struct mask_fixture){.run.size_max = SIZE_MAX};
-    text_add_format(&json, "{\"topic\":\"t\",%s}", members);
+    text_add_format(&json, "{\"topic\":\"t\",%s%s}", members,
+                    strstr(members, "\"others\"") ? "" : ",\"others\":\"keep\"");
     CHECK(mask_definition_parse(text_slice(&json), &f->arena, &f->definition, NULL) == ERR_OK);
     text_deinit(&json);
     f->rewriter = mask_rewrite_new(&f->definition, SLICE_LITERAL("Jefe"));

@@ -8,18 +8,12 @@
 #include "cluster/cluster.h"
 #include "lib/json/json.h"
 #include "schema/mask/mask.h"
+#include "schema/mask/repeaters.h"
 #include "schema/mask/rewrite.h"
 
 #define MASK_COUNT_MAX     10000
 #define MASK_NAME_SIZE_MAX 128
 #define MASK_PAGE_COUNT    7
-
-/* A topic whose keys have repeated a hidden field. */
-struct mask_topic {
-    struct uuid id;
-    bool keys_repeat; /* see struct mask_rewrite */
-    struct mask_topic *next;
-};
 
 /* An entry of the broker's table. Its key is the account's prefix followed by the mask's name. */
 struct mask_entry {
@@ -31,7 +25,6 @@ struct mask_entry {
     /* These members change, on core 0. */
     uint64_t omitted_count;
     uint64_t warned_ns;
-    struct mask_topic *topics; /* in the arena */
 };
 
 struct masks {
@@ -45,6 +38,7 @@ struct masks {
     struct list rewriters; /* idle, the most recently used first */
     unsigned rewriter_count;
     struct core_timer rewriter_timer;
+    struct mask_repeaters repeaters;
     struct list changes; /* the first one is in progress */
     struct core_task change_task;
     bool is_stopping;
@@ -147,6 +141,9 @@ bool mask_check_matches(struct mask_request *request, const struct mask_entry *e
                         const struct mask_trial *trial);
 /* Whether the mask's key rule suits all topics that the mask covers. */
 bool mask_check_keys(struct mask_request *request, const struct broker_mask *mask);
+/* Checks that no user gains access if the entry replaces the mask of the request. The entry is NULL
+ * for a deletion. Fails as broker_derived_removal_check() does. */
+NODISCARD enum err mask_check_removal(struct mask_request *request, const struct mask_entry *entry);
 /* Whether the user has neither READ nor a second mask on the topics that the mask covers. */
 bool mask_check_user(struct mask_request *request, const struct broker_mask *mask,
                      struct slice user);

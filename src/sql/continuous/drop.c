@@ -112,12 +112,11 @@ enum err continuous_drop_prepare(struct continuous_change *change)
                                       (const char *)reader->statement.name.data);
     bool keeps_target = draft->statement.object == SYNTAX_SINK ||
                         !broker_settings_now(continuous->core)->delete_topic_enable;
-    if (keeps_target && continuous_letters_guards_target(continuous->core, draft))
-        return continuous_change_fail(
-            change, ERR_INVALID,
-            "The topic %s has clear data of a masked source, and would be open to every user with "
-            "READ on it. First delete it, or create a mask for it and review its ACLs.",
-            draft->target.name);
+    struct diag why;
+    enum err err =
+        keeps_target ? continuous_letters_check_drop(continuous->core, draft, &why) : ERR_OK;
+    if (err)
+        return continuous_change_fail(change, err == ERR_BUSY ? ERR_AGAIN : err, "%s", why.text);
     const struct broker_topic *letters =
         broker_topic_find_id(continuous->core, BROKER_SCOPE_BOTH, &draft->dead.id);
     bool keeps_letters = draft->dead.stored.data &&

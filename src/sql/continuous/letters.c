@@ -8,8 +8,8 @@
 
 #include <stdlib.h>
 
+#include "broker/derived.h"
 #include "broker/mask.h"
-#include "broker/mask_letters.h"
 #include "lib/base/units.h"
 #include "sql/continuous/shared.h"
 #include "sql/continuous/sink.h"
@@ -48,9 +48,16 @@ static bool has_source(const struct continuous_definition *definition, struct sl
     return false;
 }
 
-static bool has_topic_as_target(const struct continuous_definition *definition)
+/* Whether clients get the target from this server, as a topic or through the catalogue. */
+static bool has_served_target(const struct continuous_definition *definition)
 {
-    return definition->target.stored.data && continuous_sink_of(definition, NULL)->is_readable;
+    return definition->target.stored.data && !continuous_sink_of(definition, NULL)->is_external;
+}
+
+static enum broker_derived_kind target_kind(const struct continuous_definition *definition)
+{
+    return continuous_sink_of(definition, NULL)->is_readable ? BROKER_DERIVED_TOPIC
+                                                             : BROKER_DERIVED_TABLE;
 }
 
 bool continuous_letters_inherit(const struct core *core, struct continuous_definition *draft,
@@ -65,7 +72,7 @@ bool continuous_letters_inherit(const struct core *core, struct continuous_defin
         draft->former[draft->former_count++] = source;
         /* A view that is no longer read can be dropped, and its own sources with it. */
         draft->has_unknown_former |=
-            broker_mask_letters_judge(core, NULL, source) == BROKER_MASK_LETTERS_MASKED;
+            broker_derived_judge(core, NULL, source) == BROKER_DERIVED_MASKED;
     }
     draft->has_unknown_former |= draft->former_count > FORMER_MAX;
     return draft->former != NULL;
@@ -74,61 +81,76 @@ bool continuous_letters_inherit(const struct core *core, struct continuous_defin
 bool continuous_letters_has_masked_source(const struct continuous_query *query)
 {
     for (size_t i = 0; i < query->definition->input_count; i++)
-        if (broker_mask_letters_is_protected(query->continuous->core,
-                                             query->definition->inputs[i].stored))
+        if (broker_derived_is_protected(query->continuous->core,
+                                        query->definition->inputs[i].stored))
             return true;
     return false;
 }
 
-bool continuous_letters_guards_target(struct core *core,
-                                      const struct continuous_definition *definition)
+static bool has_clear_data(const struct core *core, const struct continuous_definition *definition)
 {
-    if (!has_topic_as_target(definition) ||
-        !broker_topic_find(core, BROKER_SCOPE_BOTH, definition->target.stored) ||
-        broker_mask_any(core, definition->target.stored, false) ||
-        !broker_mask_letters_judge(core, NULL, definition->target.stored))
-        return false;
     for (size_t i = 0; i < source_count(definition); i++)
         if (!broker_mask_get(core, mask_at(definition, i)) &&
-            broker_mask_letters_is_protected(core, source_at(definition, i)))
+            broker_derived_is_protected(core, source_at(definition, i)))
             return true;
     return definition->has_unknown_former;
 }
 
+enum err continuous_letters_check_drop(struct core *core,
+                                       const struct continuous_definition *definition,
+                                       struct diag *diag)
+{
+    const struct broker_derived_removal removal = {.name = definition->target.stored,
+                                                   .kind = target_kind(definition)};
+    return has_served_target(definition) && has_clear_data(core, definition)
+               ? broker_derived_removal_check(core, &removal, diag)
+               : ERR_OK;
+}
+
 /* --- announcing ------------------------------------------------------------------------------- */
 
-/* A topic that a query writes. */
+/* Something that a query writes, and that this server passes on. */
 struct output {
     const struct continuous_query *query;
-    const struct continuous_topic *topic;
+    enum broker_derived_kind kind;
+    const struct continuous_topic *topic; /* of MQTT: the input */
 };
 
-static int output_compare(const void *a, const void *b)
+static int output_compare(const void *left, const void *right)
 {
-    return slice_compare(((const struct output *)a)->topic->stored,
-                         ((const struct output *)b)->topic->stored);
+    const struct output *a = left, *b = right;
+    return a->kind != b->kind ? (int)a->kind - (int)b->kind
+                              : slice_compare(a->topic->stored, b->topic->stored);
+}
+
+static void source_add(struct slice stored, uint64_t mask, struct text *out)
+{
+    uint8_t end[1 + sizeof(mask)] = {0};
+    be64_put(end + 1, mask);
+    text_add(out, stored);
+    text_add(out, slice_make(end, sizeof(end)));
 }
 
 static void sources_add(const struct output *output, struct text *out)
 {
     const struct continuous_definition *definition = output->query->definition;
-    for (size_t i = 0; i < source_count(definition); i++) {
-        uint8_t end[1 + sizeof(uint64_t)] = {0};
-        /* Dead letters need READ, even if they were read through a mask. */
-        if (output->topic == &definition->target)
-            be64_put(end + 1, mask_at(definition, i));
-        text_add(out, source_at(definition, i));
-        text_add(out, slice_make(end, sizeof(end)));
+    if (output->kind == BROKER_DERIVED_MQTT) {
+        source_add(output->topic->stored, output->topic->mask, out);
+        return;
     }
+    /* Dead letters need READ, even if they were read through a mask. */
+    for (size_t i = 0; i < source_count(definition); i++)
+        source_add(source_at(definition, i),
+                   output->topic == &definition->target ? mask_at(definition, i) : 0, out);
 }
 
-/* Describes the topic of the first output, and returns the number of outputs that have it. */
-static size_t topic_fill(const struct output *outputs, size_t count, struct arena *arena,
-                         struct broker_mask_letters_topic *out)
+/* Describes the first output, and returns the number of outputs that equal it. */
+static size_t output_fill(const struct output *outputs, size_t count, struct arena *arena,
+                          struct broker_derived_output *out)
 {
     struct text sources = {0};
     size_t i = 0;
-    out->name = outputs->topic->stored;
+    *out = (struct broker_derived_output){.kind = outputs->kind, .name = outputs->topic->stored};
     for (; i < count && output_compare(outputs, &outputs[i]) == 0; i++) {
         const struct continuous_query *query = outputs[i].query;
         const struct continuous_definition *definition = query->definition;
@@ -145,28 +167,44 @@ static size_t topic_fill(const struct output *outputs, size_t count, struct aren
     return i;
 }
 
+/* Returns the number of the query's outputs, which is at most that of its inputs plus 2. */
+static size_t outputs_list(const struct continuous_query *query, struct output *out)
+{
+    const struct continuous_definition *definition = query->definition;
+    bool is_mqtt = definition->statement.options.connector == SYNTAX_CONNECTOR_MQTT;
+    size_t count = 0;
+    if (definition->dead.stored.data)
+        out[count++] = (struct output){query, BROKER_DERIVED_TOPIC, &definition->dead};
+    if (has_served_target(definition))
+        out[count++] = (struct output){query, target_kind(definition), &definition->target};
+    for (size_t i = 0; is_mqtt && i < definition->input_count; i++)
+        out[count++] = (struct output){query, BROKER_DERIVED_MQTT, &definition->inputs[i]};
+    return count;
+}
+
 static enum err announce(struct continuous *continuous, struct arena *arena)
 {
-    size_t count_max = 2 * continuous->by_key.count + 1, output_count = 0, count = 0;
+    struct broker_derived_queries queries = {.is_outdated = continuous->letters.is_outdated};
+    size_t count_max = 1, count = 0;
+    list_for_each (node, &continuous->queries)
+        count_max += 2 + LIST_ENTRY(node, struct continuous_query, node)->definition->input_count;
     struct output *outputs = arena_alloc_array(arena, count_max, sizeof(*outputs));
-    struct broker_mask_letters_topic *topics = arena_alloc_array(arena, count_max, sizeof(*topics));
-    if (!outputs || !topics)
+    struct broker_derived_output *merged = arena_alloc_array(arena, count_max, sizeof(*merged));
+    if (!outputs || !merged)
         return ERR_NO_MEMORY;
     list_for_each (node, &continuous->queries) {
         const struct continuous_query *query = LIST_ENTRY(node, struct continuous_query, node);
-        if (query->definition->dead.stored.data)
-            outputs[output_count++] = (struct output){query, &query->definition->dead};
-        if (has_topic_as_target(query->definition))
-            outputs[output_count++] = (struct output){query, &query->definition->target};
+        count += outputs_list(query, outputs + count);
+        queries.digest += broker_derived_digest_of_state(query->definition->state.stored);
     }
-    qsort(outputs, output_count, sizeof(*outputs), output_compare);
-    for (size_t i = 0; i < output_count; count++) {
-        i += topic_fill(outputs + i, output_count - i, arena, &topics[count]);
-        if (!topics[count].sources.data)
+    qsort(outputs, count, sizeof(*outputs), output_compare);
+    queries.outputs = merged;
+    for (size_t i = 0; i < count; queries.output_count++, merged++) {
+        i += output_fill(outputs + i, count - i, arena, merged);
+        if (!merged->sources.data)
             return ERR_NO_MEMORY;
     }
-    return broker_mask_letters_announce(continuous->core, topics, count,
-                                        continuous->letters.is_outdated);
+    return broker_derived_announce(continuous->core, &queries);
 }
 
 static void announce_at(struct continuous *continuous, uint64_t due_ns)
@@ -215,9 +253,11 @@ void continuous_letters_define(struct continuous_query *query,
     struct continuous *continuous = query->continuous;
     const struct continuous_definition *old = query->definition;
     bool has_output =
-        definition && (has_topic_as_target(definition) || (old && old->dead.stored.data));
+        definition && (has_served_target(definition) || (old && old->dead.stored.data));
+    /* A node without the definition learns of a new query only from its state topic. */
+    bool is_new = !old || old->phase == CONTINUOUS_CREATING;
     for (size_t i = 0; has_output && i < definition->input_count; i++)
-        if (!old || !has_source(old, definition->inputs[i].stored, definition->inputs[i].mask))
+        if (is_new || !has_source(old, definition->inputs[i].stored, definition->inputs[i].mask))
             query->letters_ns = core_now_ns(continuous->core) + continuous->letters.lease_ns;
     continuous->letters.is_due = true;
     announce_at(continuous, 0);

@@ -4,8 +4,8 @@
 
 #include <inttypes.h>
 
+#include "broker/derived.h"
 #include "broker/mask.h"
-#include "broker/mask_letters.h"
 #include "broker/subject.h"
 #include "broker/tenant.h"
 #include "sql/continuous/task.h"
@@ -111,7 +111,7 @@ static enum err check_broadcast(const struct continuous *continuous,
     for (size_t i = 0; i < definition->input_count; i++) {
         const struct continuous_topic *input = &definition->inputs[i];
         if (broker_mask_find(continuous->core, caller, input->stored) ||
-            !broker_mask_letters_is_protected(continuous->core, input->stored))
+            !broker_derived_is_protected(continuous->core, input->stored))
             continue;
         diag_set(diag,
                  "The topic %s has masked data, which an MQTT sink would publish in clear. Create "

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "broker/derived.h"
 #include "broker/mask.h"
-#include "broker/mask_letters.h"
 #include "broker/staleness.h"
 #include "broker/topic_config.h"
 #include "lib/base/nearest.h"
@@ -168,8 +168,7 @@ static void forbid(const struct core *core, struct source_open *open, struct sli
         broker_authorizer_subject_missing(core, open->source->caller, name, memory);
     open->status = QUERY_SOURCE_FORBIDDEN;
     open->err = ERR_ACCESS;
-    open->letters =
-        broker_mask_letters_reason(broker_mask_letters_blame(core, open->source->caller, name));
+    open->letters = broker_derived_reason(broker_derived_blame(core, open->source->caller, name));
     open->missing_size = MIN(subject.size, sizeof(open->missing));
     if (open->missing_size > 0)
         memcpy(open->missing, subject.data, open->missing_size);

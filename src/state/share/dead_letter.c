@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 #include "broker/account.h"
+#include "broker/derived.h"
 #include "broker/features.h"
-#include "broker/mask_letters.h"
 #include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
 #include "lib/reactor/core_work.h"
@@ -292,7 +292,7 @@ static void batch_start(struct share_letters *letters, const struct broker_topic
         return;
     }
     broker_hold(core);
-    if (is_copy && broker_mask_letters_is_protected(core, source->name)) { /* invariant 5 */
+    if (is_copy && broker_derived_is_protected(core, source->name)) { /* invariant 5 */
         letters_warn(letters, "writing dead letters without key and value",
                      "a mask covers the topic", runs_next(letters));
         is_copy = false;
