@@ -316,7 +316,7 @@ paths:
     get:
       operationId: reviewAccess
       tags: [server]
-      summary: List doubtful bindings, and users who may have two passwords
+      summary: List doubtful bindings, open accounts, and users who may have two passwords
       description: Needs Describe on the cluster, and omits the topics without DescribeConfigs.
       parameters:
         - {name: after, in: query, schema: *string, description: The `next` of the last response.}
@@ -335,7 +335,7 @@ paths:
                     items:
                       type: object
                       required: [kind, name]
-                      properties: {kind: {enum: [binding, passwords]}, name: *string,
+                      properties: {kind: {enum: [binding, passwords, open]}, name: *string,
                                    subject: *string, user: *string}
         default: *failure
   /api/v1/connections/disconnect:
