@@ -44,13 +44,18 @@ bool broker_authorizer_accounts_is_listed(const struct core *core, struct slice 
     return security_acl_denies(broker_authorizer_set(core, entry.account), &query);
 }
 
+void broker_authorizer_accounts_announce(struct core *core, bool has_operator)
+{
+    broker_core(core)->has_operator = has_operator;
+}
+
 /* A node of an earlier release creates ACLs without taking their account off the list. */
 bool broker_authorizer_accounts_restricts(const struct core *core,
                                           const struct security_principal *principal)
 {
     return broker_authorizer_is_enabled(core) && broker_tenant_is(principal) &&
            (broker_authorizer_has_acls(core, principal) ||
-            !(broker_authorizer_accounts_is_upgrading(core) ||
+            !(broker_core(core)->has_operator || broker_authorizer_accounts_is_upgrading(core) ||
               broker_authorizer_accounts_is_listed(core, principal->account)));
 }
 
@@ -77,8 +82,8 @@ bool broker_authorizer_accounts_is_upgrading(const struct core *core)
 
 void broker_authorizer_accounts_add(struct core *core, struct slice name)
 {
-    if (!broker_authorizer_accounts_is_upgrading(core) || name.size == 0 ||
-        name.size > BROKER_AUTHORIZER_ACCOUNTS_NAME_SIZE_MAX)
+    if (!broker_authorizer_accounts_is_upgrading(core) || broker_core(core)->has_operator ||
+        name.size == 0 || name.size > BROKER_AUTHORIZER_ACCOUNTS_NAME_SIZE_MAX)
         return;
     text_add(&broker_of(core)->open_accounts, name);
     text_add(&broker_of(core)->open_accounts, slice_make("", 1));

@@ -1,4 +1,4 @@
-// Applies ACLs to every account, unless it was open before 0.7 and still has no ACL.
+// Applies ACLs to every account, unless it is an operator's, or was open before 0.7 and has no ACL.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Before 0.7, the NATS clients of an account without ACLs had every right, and its other clients
@@ -14,6 +14,10 @@
 /* Whether the principal is in an account other than $G, and ACLs apply to its NATS clients. */
 bool broker_authorizer_accounts_restricts(const struct core *core,
                                           const struct security_principal *principal);
+
+/* Records on the core whether an operator's JWTs define the accounts. Their users log in only
+ * through NATS, and so cannot create ACLs. The permissions in their JWTs decide instead. */
+void broker_authorizer_accounts_announce(struct core *core, bool has_operator);
 
 /* --- The list of open accounts --- */
 

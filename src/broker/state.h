@@ -380,6 +380,7 @@ struct cluster_defaults {
 
 struct broker_core {
     bool has_tenants;                                /* broker/tenant.h */
+    bool has_operator;                               /* broker/authorizer_accounts.h */
     broker_authorizer_binding_fn check_subscriber;   /* NULL without the NATS room */
     struct broker_stream_config_guard *stream_guard; /* on core 0, or NULL */
     struct broker *broker;

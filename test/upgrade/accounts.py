@@ -112,7 +112,7 @@ class AccountsTest(unittest.TestCase):
         self.start(accounts)
         self.assert_has_streams(self.signed(nkey=USER.public))
 
-    def test_accounts_of_jwt_users(self):
+    def test_earlier_and_later_accounts_of_jwt_users(self):
         system, preloaded, pushed = (nkey.Key("A", number) for number in (3, 4, 5))
         unlimited = {"subs": -1, "payload": -1}
 
@@ -121,14 +121,14 @@ class AccountsTest(unittest.TestCase):
         storage = {"disk_storage": -1, "streams": -1, "consumer": -1}
         folder = self.server.folder / "jwt"
         folder.mkdir()
-        (folder / f"{pushed.public}.jwt").write_text(token(pushed, **storage), encoding="ascii")
         accounts = f"""
             operator: {OPERATOR.token(OPERATOR, "operator", {})}
             system_account: {system.public}
             resolver {{ type: full, dir: "{folder}" }}
             resolver_preload {{ {system.public}: {token(system)}
                                 {preloaded.public}: {token(preloaded, **storage)} }}"""
-        self.start(accounts, [preloaded.public, pushed.public])
+        self.start(accounts)
+        (folder / f"{pushed.public}.jwt").write_text(token(pushed, **storage), encoding="ascii")
         self.start(accounts)
         for account in preloaded, pushed:
             self.assert_has_streams(self.signed(jwt=account.token(USER, "user", unlimited)))

@@ -533,6 +533,7 @@ void nats_authorizer_configure(struct nats_core *home)
         config->system_account.data && nats_config_account(config, config->system_account);
     broker_tenant_announce(home->core,
                            config->has_operator || config->accounts.count > (size_t)has_system);
+    broker_authorizer_accounts_announce(home->core, config->has_operator);
     if (core_id(home->core) != 0 || !broker_authorizer_accounts_is_upgrading(home->core))
         return;
     const struct nats_account *account;
