@@ -356,7 +356,7 @@ static inline void step_acl(struct script *s)
     struct kafka_delete_acls_request_filter filter = {FILTER_ANY, name,      pattern,   user,
                                                       SLICE_NULL, operation, FILTER_ANY};
     struct kafka_describe_acls_request describe = {
-        SECURITY_ACL_TOPIC, name, pattern, user, host, operation, FILTER_ANY};
+        SECURITY_ACL_TOPIC, name, pattern, user, host, operation, FILTER_ANY, SLICE_NULL};
     if (has(s, "create")) {
         struct kafka_create_acls_request request = {&creation, 1};
         (void)code_print(s, CALL(&s->client, create_acls, &request)->results->error_code);
