@@ -50,7 +50,7 @@ class LossTest(HistoryCase):
         batches = self.grow(2)
         self.rewind(5, 2)
         self.put([2])
-        self.await_reason("paused", f"writers, repair the table, set that batch to {batches[1]} "
+        self.await_reason("paused", f"set that batch to {batches[1]} "
                           "and refused to '[]', and resume it. Start them when its lag is 0.")
         self.admin.execute(f"DELETE FROM leat_progress WHERE sink LIKE '{self.name}/%'")
         self.rows(f"ALTER SINK {self.name} RESUME")

@@ -146,9 +146,9 @@ static enum err search_run(struct continuous_task *task)
         DATABASE_PROGRESS_TABLE
         " has the batch %" PRId64 " for this sink, and the sink's history does not continue there. "
         "The database is older than the history or newer than this server, or the history is "
-        "damaged. Remove the sink's rows from %s, and create it again. If it updates rows by key, "
-        "you can instead stop its inputs' writers, repair the table, set that batch to %" PRId64
-        " and refused to '[]', and resume it. Start them when its lag is 0.",
+        "damaged. If it updates rows by key, stop its inputs' writers, repair its columns in %s, "
+        "set that batch to %" PRId64 " and refused to '[]', and resume it. Start them when its lag "
+        "is 0. If it only inserts, DROP it, delete its rows, and create it again.",
         writer->search.previous_id, (const char *)definition->statement.target.data,
         writer->wanted_id);
 }

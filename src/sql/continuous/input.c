@@ -55,10 +55,14 @@ static enum err position_check(struct continuous_task *task, struct continuous_p
         partition->position = MIN(partition->position, partition->restored_end);
     }
     if (is_new && !continuous_input_may_skip(task))
-        return continuous_task_fail(task, CONTINUOUS_HALT_LOSS,
-                                    "The source %s was deleted and created again. RESUME reads the "
-                                    "new topic from its beginning.",
-                                    input->stored->name);
+        return continuous_task_fail(
+            task, CONTINUOUS_HALT_LOSS,
+            "The source %s was deleted and created again. RESUME reads the "
+            "new topic from its beginning%s.",
+            input->stored->name,
+            input->planned->is_changing
+                ? ", and deletes from the query's target all rows that the new topic lacks"
+                : "");
     if (is_new && input->planned->is_changing)
         continuous_reread_begin(input);
     if (partition->position >= 0 && partition->position < partition->log_start &&
