@@ -89,15 +89,15 @@ struct topic_settings *broker_owned_settings_copy(const struct core *core,
 
 /* --- inherited limits ------------------------------------------------------------------------- */
 
-static size_t inherited(const struct topic_settings *settings,
+static size_t inherited(const struct topic_settings *settings, int64_t limit_min,
                         const char *out[static BROKER_OWNED_SETTINGS_LIMITS])
 {
     size_t count = 0;
     if (settings->stream_config || !settings->log.retain)
         return 0;
-    if (settings->config.retention_ms >= 0 && !is_set(settings, "retention.ms"))
+    if (settings->config.retention_ms >= limit_min && !is_set(settings, "retention.ms"))
         out[count++] = "retention.ms";
-    if (settings->config.retention_bytes >= 0 && !is_set(settings, "retention.bytes"))
+    if (settings->config.retention_bytes >= limit_min && !is_set(settings, "retention.bytes"))
         out[count++] = "retention.bytes";
     return count;
 }
@@ -105,7 +105,7 @@ static size_t inherited(const struct topic_settings *settings,
 size_t broker_owned_settings_inherited(const struct broker_topic *topic,
                                        const char *out[static BROKER_OWNED_SETTINGS_LIMITS])
 {
-    return inherited(broker_topic_version_of(topic)->settings, out);
+    return inherited(broker_topic_version_of(topic)->settings, INT64_MIN, out);
 }
 
 enum err broker_owned_settings_check(const struct core *core, const struct broker_topic *topic,
@@ -113,12 +113,25 @@ enum err broker_owned_settings_check(const struct core *core, const struct broke
                                      const struct topic_settings *after, struct diag *diag)
 {
     const char *names[BROKER_OWNED_SETTINGS_LIMITS];
-    size_t count = inherited(before, names);
-    if (inherited(after, names) <= count || !has_rows(core, topic))
+    size_t count = inherited(before, 0, names);
+    if (inherited(after, 0, names) <= count || !has_rows(core, topic))
         return ERR_OK;
     diag_set(diag,
              "the default %s would delete rows of the view or keyed source that this topic holds: "
              "set %s too, to -1 or to the limit that you want",
              names[0], names[0]);
+    return ERR_INVALID;
+}
+
+/* A key's tombstone would go to another partition than its row. Compaction would remove only the
+ * tombstone. */
+enum err broker_owned_settings_check_growth(const struct core *core,
+                                            const struct broker_topic *topic, struct diag *diag)
+{
+    if (!broker_topic_version_of(topic)->settings->log.compact ||
+        !broker_table_find(core, BROKER_TABLE_KEYED, topic->name))
+        return ERR_OK;
+    diag_set(diag, "the topic has the compacted table of a keyed source, whose deleted rows would "
+                   "return if keys moved to other partitions: copy it to a larger topic instead");
     return ERR_INVALID;
 }

@@ -22,13 +22,18 @@ struct topic_settings *broker_owned_settings_copy(const struct core *core,
                                                   const struct settings_version *base);
 
 #define BROKER_OWNED_SETTINGS_LIMITS 2
-/* Counts and names the limits by which the topic deletes records, although it does not set them. */
+/* Counts and names the limits of retention that the topic takes from the server, even if they are
+ * -1 now. retention.ms comes first. A topic that only compacts has none. */
 size_t broker_owned_settings_inherited(const struct broker_topic *topic,
                                        const char *out[static BROKER_OWNED_SETTINGS_LIMITS]);
-/* Returns ERR_INVALID and a message if the topic of a query or a keyed source would get such a
- * limit with the settings after. Any core. */
+/* Returns ERR_INVALID and a message if the topic of a query or a keyed source would delete
+ * records by such a limit with the settings after. Any core. */
 NODISCARD enum err broker_owned_settings_check(const struct core *core,
                                                const struct broker_topic *topic,
                                                const struct topic_settings *before,
                                                const struct topic_settings *after,
                                                struct diag *diag);
+/* Returns ERR_INVALID and a message if more partitions would revive rows of a keyed source. */
+NODISCARD enum err broker_owned_settings_check_growth(const struct core *core,
+                                                      const struct broker_topic *topic,
+                                                      struct diag *diag);

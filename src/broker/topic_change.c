@@ -5,6 +5,7 @@
 #include "broker/binding.h"
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
+#include "broker/owned_settings.h"
 #include "broker/owner.h"
 #include "broker/retire.h"
 #include "lib/base/text.h"
@@ -287,6 +288,8 @@ static enum err grow_check(struct core *core, const struct broker_topic *topic,
                  grow->partition_count);
         return ERR_INVALID;
     }
+    if (broker_owned_settings_check_growth(core, topic, diag))
+        return ERR_INVALID;
     return broker_topic_count_check(core, grow->partition_count, (int32_t)topic->partition_count,
                                     diag);
 }

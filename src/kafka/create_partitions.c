@@ -1,5 +1,6 @@
 // CreatePartitions: adds partitions to topics.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/owned_settings.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
@@ -84,8 +85,10 @@ static void growth_start(struct kafka_request *request,
     grow->out->error_code = request->refusal; /* routing.c may have refused the whole request */
     if (request->refusal == KAFKA_POLICY_VIOLATION)
         diag_set(&diag, KAFKA_ROUTING_STREAM_REFUSAL);
-    if (request->refusal == KAFKA_INVALID_PARTITIONS)
-        diag_set(&diag, "One request cannot add more than 10000 partitions.");
+    if (request->refusal == KAFKA_INVALID_PARTITIONS &&
+        !(topic && broker_owned_settings_check_growth(request->core, topic, &diag)))
+        diag_set(&diag, "One request cannot add more than 10000 partitions, or any to a compacted "
+                        "keyed source.");
     if (!grow->out->error_code)
         grow->out->error_code = kafka_authorizer_topic(request, SECURITY_ACL_ALTER, asked->name);
     if (!grow->out->error_code)

@@ -4,6 +4,7 @@
 
 #include "broker/authorizer_network.h"
 #include "broker/mask.h"
+#include "broker/owned_settings.h"
 #include "broker/query_names.h"
 #include "broker/tier.h"
 #include "broker/topic_name.h"
@@ -125,6 +126,19 @@ static bool grows_too_much(const struct kafka_request *request,
     return count > GROWTH_MAX;
 }
 
+/* The controller refuses a client without the right, which must not learn about the topic. */
+static bool grows_table(const struct kafka_request *request,
+                        const struct kafka_create_partitions_request *asked)
+{
+    for (size_t i = 0; i < asked->topics_count; i++) {
+        const struct broker_topic *topic = kafka_topic_find(request, asked->topics[i].name);
+        if (topic && broker_owned_settings_check_growth(request->core, topic, NULL) &&
+            !kafka_authorizer_topic(request, SECURITY_ACL_ALTER, asked->topics[i].name))
+            return true;
+    }
+    return false;
+}
+
 /* The controller has the same limit, but its sum overflows at 2^31. */
 static bool creates_too_much(const struct kafka_request *request,
                              const struct kafka_create_topics_request *asked)
@@ -151,7 +165,8 @@ int16_t kafka_routing_topics_refusal(const struct kafka_request *request, const 
         is_allowed &= allows(request, SECURITY_ACL_CREATE, create->topics[i].name);
     for (size_t i = 0; key == KAFKA_API_CREATE_PARTITIONS && i < grow->topics_count; i++)
         is_allowed &= allows(request, SECURITY_ACL_ALTER, grow->topics[i].name);
-    if (is_allowed && key == KAFKA_API_CREATE_PARTITIONS && grows_too_much(request, grow))
+    if (is_allowed && key == KAFKA_API_CREATE_PARTITIONS &&
+        (grows_too_much(request, grow) || grows_table(request, grow)))
         return KAFKA_INVALID_PARTITIONS;
     if (is_allowed && key == KAFKA_API_CREATE_TOPICS && creates_too_much(request, create))
         return KAFKA_POLICY_VIOLATION;

@@ -113,6 +113,25 @@ class RetentionTest(pipelines.PipelineCase):
         self.assertEqual(self.setting("stock", "cleanup.policy"), "compact")
         self.run_command("leat topic config counted cleanup.policy=delete retention.ms=5000")
 
+    def test_a_later_default_does_not_reach_a_keyed_source(self):
+        self.make_topic(settings={"retention.ms": "-1"}, name="sized")
+        self.rows("CREATE SOURCE sized (k TEXT PRIMARY KEY)")
+        self.becomes("SELECT value FROM sys.settings WHERE topic = 'sized' "
+                     "AND name = 'retention.bytes' AND NOT is_default", [("-1",)])
+
+    def test_a_compacted_table_cannot_grow(self):
+        self.make_topic(settings={"cleanup.policy": "compact"}, name="fixed")
+        self.rows("CREATE SOURCE fixed (k TEXT PRIMARY KEY)")
+
+        def grow():
+            with api.Client(self.server.port) as kafka:
+                topic = {"name": "fixed", "count": 3, "assignments": None}
+                return kafka.ask("CreatePartitions", topics=[topic], timeout_ms=30000,
+                                 validate_only=True)["results"][0]["error_message"] or ""
+        case.eventually(lambda: "deleted rows would return" in grow(), continuous.TIMEOUT_S)
+        self.rows("DROP SOURCE fixed")
+        case.eventually(lambda: not grow(), continuous.TIMEOUT_S)
+
     def test_a_source_lifts_the_default_retention_of_its_new_topic(self):
         names = [f"again{n}" for n in range(5)]
         for name in names:

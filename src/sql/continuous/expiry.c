@@ -3,8 +3,9 @@
 //
 // A row that never changes has only its first record, so a retention deletes it from the table.
 // CREATE refuses such a topic, but a stored source can still get one: an earlier release accepted
-// it, or the topic was deleted and created again. A limit that the topic only inherits is then set
-// to -1, which every replica respects. A limit that a user has set on the topic stays.
+// it, the topic was deleted and created again, or the server's default changes. A limit that the
+// topic only inherits is therefore set to -1 in advance, which every replica respects. A limit that
+// a user has set on the topic stays.
 #include "sql/continuous/expiry.h"
 
 #include <stdlib.h>
@@ -64,9 +65,8 @@ static void lifted(struct continuous *continuous, enum err err)
                  name);
     else if (!continuous->is_stopping)
         log_warn(logger, "continuous",
-                 "the default retention deletes rows of the table in the topic %.*s, and cannot be "
-                 "lifted: %s",
-                 size, name, err_text(err));
+                 "cannot lift the default retention from the table in the topic %.*s yet: %s", size,
+                 name, err_text(err));
     if (continuous->is_stopping)
         continuous_proceed(continuous);
     else
@@ -123,8 +123,10 @@ static const struct broker_topic *expiring_topic(const struct continuous_query *
     struct slice name = is_view ? query->definition->target.stored : keyed_topic(query);
     const struct broker_topic *topic =
         name.data ? broker_topic_find(continuous->core, BROKER_SCOPE_CLUSTER, name) : NULL;
-    return topic && (!is_view || continuous_view_of(continuous, topic)) &&
-                   broker_owned_settings_inherited(topic, names) > 0
+    if (!topic || broker_owned_settings_inherited(topic, names) == 0)
+        return NULL;
+    /* A view that only appends has no table. It sets retention.ms, and may inherit a size. */
+    return !is_view || (continuous_view_of(continuous, topic) && !strcmp(names[0], "retention.ms"))
                ? topic
                : NULL;
 }
