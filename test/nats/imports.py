@@ -23,6 +23,7 @@ accounts {
             {service: "slow", threshold: "1ms", latency: {subject: measured, sampling: 100%}}
             {service: "asked", latency: {subject: measured, sampling: headers}}
             {service: "own", latency: measured}, {stream: "id.{{account-hash()}}"}
+            {service: "quote.*"}, {stream: "quote.*", accounts: [PRESS]}
         ]
         imports: [{service: {account: SHOP, subject: own}}]
     }
@@ -30,6 +31,7 @@ accounts {
         users: [{user: web, password: web}
                 {user: shy, password: shy, permissions: {publish: {deny: parents}}}]
         trace_dest: {dest: parents, sampling: 100}
+        exports: [{stream: "quoted.*", accounts: [PRESS]}]
         imports: [
             {stream: {account: SHOP, subject: "temp.*.*.>"}, to: "t.$2.{{wildcard(1)}}.>",
              allow_trace: true}
@@ -48,7 +50,13 @@ accounts {
             {service: {account: SHOP, subject: absent}}
             {service: {account: SHOP, subject: slow}}
             {service: {account: SHOP, subject: asked}}
+            {service: {account: SHOP, subject: "quote.*"}}
         ]
+    }
+    PRESS {
+        users: [{user: press, password: press}]
+        imports: [{stream: {account: SHOP, subject: "quote.*"}}
+                  {stream: {account: WEB, subject: "quoted.*"}}]
     }
 }
 """
@@ -108,6 +116,23 @@ class Crossing:
                                 ("bill.BANK", "bill.WEB.BANK"), ("sum.3.4", "add.3.4"),
                                 ("turned.x.y.by.z", "turn.z.x.y")):
             self.assertEqual(self.call(self.listen(self.shop, exported), local).subject, exported)
+
+    def test_no_stream_export_passes_on_a_request_or_its_response(self):
+        press = self.client("press")
+        press.subscribe(">")
+        press.subscribe(">", "group")
+        press.settle()
+        service, answers = self.listen(self.shop, "quote.tea"), self.listen(self.web, "quoted.tea")
+        self.web.publish("quote.tea", "?", reply="quoted.tea")
+        self.shop.publish(self.shop.next(service).reply, "!")
+        self.assertEqual(self.web.next(answers).data, b"!")
+        for client, subject in (self.web, "quoted.end"), (self.shop, "quote.end"):
+            client.publish(subject)
+            self.assertEqual([press.read().subject for _ in range(2)], [subject] * 2)
+
+    def test_an_importer_of_a_stream_is_no_responder(self):
+        self.listen(self.client("press"), "quote.nothing")
+        self.assertEqual(self.web.next(self.web.ask("quote.nothing")).status, "503")
 
     def test_an_account_measures_its_own_service(self):
         requests, results = self.listen(self.shop, "own", "measured")

@@ -368,7 +368,7 @@ static void track(struct nats_core *home, const struct nats_message *message,
     changes->reply = reply->size > 0 ? text_slice(reply) : SLICE_NULL;
 }
 
-/* Publishes the copy in the receiving account, and follows the imports of that account. */
+/* Publishes the copy in the receiving account, where a request may meet further services. */
 static bool enter(struct nats_core *home, struct nats_message *copied,
                   const struct nats_import_route *route, struct chain chain)
 {
@@ -454,7 +454,7 @@ static bool forward_all(struct nats_core *home, struct nats_message *message,
     bool is_taken = false;
     for (const struct nats_import_route *at = import_routes; at; at = at->next)
         if (at != chain.last && !(at->is_service && (message->via & NATS_VIA_UNCHOSEN)) &&
-            nats_account_interest_matches(home, at, nats_conn_address(message)))
+            nats_account_interest_continues(home, at, nats_conn_address(message), chain.depth))
             is_taken |= forward(home, message, at, chain);
     return is_taken;
 }
