@@ -425,7 +425,7 @@ static void test_variables_in_blocks(void **state)
 
 static void test_refused(void **state)
 {
-    assert_refused("no_auth_user: x", "not one of the users");
+    assert_refused("no_auth_user: x", "not a configured user");
     assert_refused("authorization {user: a, pass: b, token: c}",
                    "only one of user, users and token");
     assert_refused("authorization {users: [{user: a}, {user: a}]}",

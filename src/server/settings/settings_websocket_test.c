@@ -100,7 +100,7 @@ static void refusals(void **state)
         {BLOCK("port: 1, no_tls: true, headers { A: \"b\\r\\nC: d\" }"), "invalid header"},
         {BLOCK("port: 1, no_tls: true, handshake_timeout: 0"),
          "'handshake_timeout' must be a duration"},
-        {BLOCK("port: 1, no_tls: true, no_auth_user: a"), "not one of the users"},
+        {BLOCK("port: 1, no_tls: true, no_auth_user: a"), "not a configured user"},
         {BLOCK("port: 1, no_tls: true, jwt_cookie: a"), "needs an operator"},
         {BLOCK("port: 1, no_tls: true, authorization { user: a, token: b }"), "not both"},
         {BLOCK("port: 1, no_tls: true, authorization { token: b }") "\nauthorization { users: "
