@@ -93,7 +93,7 @@ static size_t inherited(const struct topic_settings *settings, int64_t limit_min
                         const char *out[static BROKER_OWNED_SETTINGS_LIMITS])
 {
     size_t count = 0;
-    if (settings->stream_config || !settings->log.retain)
+    if (settings->stream_config)
         return 0;
     if (settings->config.retention_ms >= limit_min && !is_set(settings, "retention.ms"))
         out[count++] = "retention.ms";
@@ -113,8 +113,8 @@ enum err broker_owned_settings_check(const struct core *core, const struct broke
                                      const struct topic_settings *after, struct diag *diag)
 {
     const char *names[BROKER_OWNED_SETTINGS_LIMITS];
-    size_t count = inherited(before, 0, names);
-    if (inherited(after, 0, names) <= count || !has_rows(core, topic))
+    size_t count = before->log.retain ? inherited(before, 0, names) : 0;
+    if (!after->log.retain || inherited(after, 0, names) <= count || !has_rows(core, topic))
         return ERR_OK;
     diag_set(diag,
              "the default %s would delete rows of the view or keyed source that this topic holds: "

@@ -96,21 +96,25 @@ class RetentionTest(pipelines.PipelineCase):
     def test_a_table_never_inherits_a_retention(self):
         self.make_topic(settings={"cleanup.policy": "compact"}, name="stock")
         self.rows("CREATE SOURCE stock (k TEXT PRIMARY KEY)")
+        self.assertEqual(self.setting("stock", "retention.ms"), "-1")
         self.view("counted", "SELECT k, count(*) AS n FROM stock GROUP BY k")
         with api.Client(self.server.port) as kafka:
-            for topic in "stock", "counted":
-                code, message = kafka.alter_topic(topic, "cleanup.policy", "delete")
-                self.assertEqual(code, INVALID_CONFIG)
+            self.assertEqual(kafka.alter_topic("stock", "cleanup.policy", "compact,delete")[0], 0)
+            case.eventually(lambda: "delete" in self.setting("stock", "cleanup.policy"),
+                            continuous.TIMEOUT_S)
+            for change in (("stock", "retention.ms", None, DELETE),
+                           ("counted", "cleanup.policy", "delete"),
+                           ("counted", "cleanup.policy", None, DELETE)):
+                code, message = kafka.alter_topic(*change)
+                self.assertEqual(code, INVALID_CONFIG, change)
                 self.assertIn("set retention.ms too", message)
-                self.assertEqual(kafka.alter_topic(topic, "cleanup.policy", None, DELETE)[0],
-                                 INVALID_CONFIG)
             answer = kafka.ask("AlterConfigs", resources=[{
                 "resource_type": 2, "resource_name": "stock",
                 "configs": [{"name": "segment.ms", "value": "60000"}]}])
             self.assertEqual(answer["responses"][0]["error_code"], 0)
         case.eventually(lambda: self.setting("stock", "segment.ms") == "60000",
                         continuous.TIMEOUT_S)
-        self.assertEqual(self.setting("stock", "cleanup.policy"), "compact")
+        self.assertEqual(self.setting("stock", "retention.ms"), "-1")
         self.run_command("leat topic config counted cleanup.policy=delete retention.ms=5000")
 
     def test_a_later_default_does_not_reach_a_keyed_source(self):

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "lib/base/units.h"
-#include "sql/continuous/state.h"
+#include "sql/continuous/change.h"
 
 #define RETRY_NS (5 * NS_PER_S)
 
@@ -125,8 +125,11 @@ static const struct broker_topic *expiring_topic(const struct continuous_query *
         name.data ? broker_topic_find(continuous->core, BROKER_SCOPE_CLUSTER, name) : NULL;
     if (!topic || broker_owned_settings_inherited(topic, names) == 0)
         return NULL;
-    /* A view that only appends has no table. It sets retention.ms, and may inherit a size. */
-    return !is_view || (continuous_view_of(continuous, topic) && !strcmp(names[0], "retention.ms"))
+    /* A view that only appends sets retention.ms, and may inherit a size. Every node recognizes the
+     * topic of any other by its mark, and keeps it compacted, but an earlier release did not. */
+    return !is_view || (continuous_view_of(continuous, topic) &&
+                        strstr(topic->config->cleanup_policy, "delete") &&
+                        !strcmp(names[0], "retention.ms"))
                ? topic
                : NULL;
 }
@@ -155,6 +158,7 @@ static void round_run(struct core *core, struct core_timer *timer)
 {
     struct continuous *continuous = CONTAINER_OF(timer, struct continuous, expiry.timer);
     struct continuous_expiry *expiry = &continuous->expiry;
+    continuous_change_answer(continuous);
     expiry->is_wanted = false;
     expiry->topic = SLICE_LITERAL("");
     /* An earlier record of the definitions may describe a source that has since been dropped. */
@@ -183,11 +187,17 @@ void continuous_expiry_confirm(struct continuous *continuous)
     continuous->expiry.is_loaded = true;
 }
 
+bool continuous_expiry_is_pending(const struct continuous_query *query)
+{
+    return keyed_topic(query).data && expiring_topic(query);
+}
+
 void continuous_expiry_notice(struct continuous *continuous, struct slice stored)
 {
     const struct continuous_query *source =
         continuous_find(continuous, CONTINUOUS_KEY_SOURCE, stored);
     const struct continuous_query *view = continuous_find(continuous, CONTINUOUS_KEY_QUERY, stored);
-    if ((source && expiring_topic(source)) || (view && expiring_topic(view)))
+    if ((source && (expiring_topic(source) || !list_empty(&continuous->answers))) ||
+        (view && expiring_topic(view)))
         check_in(continuous, 0);
 }

@@ -7,6 +7,7 @@
 #include "cluster/alter.h"
 
 struct continuous;
+struct continuous_query;
 
 struct continuous_expiry {
     struct core_timer timer;
@@ -28,5 +29,8 @@ void continuous_expiry_init(struct continuous *continuous);
 void continuous_expiry_define(struct continuous *continuous);
 /* Call when the definitions have been read to their end. */
 void continuous_expiry_confirm(struct continuous *continuous);
+/* Whether the topic of a keyed source still inherits a limit. CREATE waits meanwhile, because other
+ * nodes do not know the source yet, and would accept a change that makes the limit apply. */
+bool continuous_expiry_is_pending(const struct continuous_query *query);
 /* Call when the topic with this stored name is created or changed. */
 void continuous_expiry_notice(struct continuous *continuous, struct slice stored);
