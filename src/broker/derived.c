@@ -113,8 +113,7 @@ static bool is_announced(const struct core *core, const struct broker_derived_qu
     for (size_t i = 0; i < queries->output_count; i++) {
         const struct broker_derived_output *output = &queries->outputs[i];
         const struct broker_derived_output *known = output_find(core, output->kind, output->name);
-        if (!known || !uuid_equal(&known->id, &output->id) ||
-            !slice_equal(known->sources, output->sources) ||
+        if (!known || !slice_equal(known->sources, output->sources) ||
             known->has_unknown_sources != output->has_unknown_sources)
             return false;
     }
@@ -312,7 +311,7 @@ static struct slice origin_topic(struct slice stream, struct slice origin, uint8
 static bool origins_admit(struct walk *walk, const struct broker_topic *topic)
 {
     uint8_t memory[4 * BROKER_TOPIC_NAME_SIZE_MAX];
-    bool is_changed = walk->removal->is_of_stream && slice_equal(walk->removal->name, topic->name);
+    bool is_changed = walk->removal->is_of_topic && slice_equal(walk->removal->name, topic->name);
     struct slice origins = is_changed ? walk->removal->origins : origins_of(topic);
     for (size_t at = 0; at < origins.size;) {
         struct slice origin = slice_text((const char *)origins.data + at);
@@ -346,15 +345,16 @@ static bool visit(struct walk *walk, enum broker_derived_kind kind, struct slice
     const struct broker_derived_output *output = output_find(walk->core, kind, name);
     const struct broker_topic *topic =
         kind == BROKER_DERIVED_TOPIC ? topic_find(walk->core, name) : NULL;
-    bool is_dropped =
-        !removal->is_of_stream && removal->kind == kind && slice_equal(removal->name, name);
+    bool is_deleted = kind == BROKER_DERIVED_TOPIC && broker_derived_removal_deletes(removal, name);
+    bool is_dropped = !removal->is_of_topic &&
+                      (is_deleted || (removal->kind == kind && slice_equal(removal->name, name)));
     walk->is_pending |= walk->knowledge == KNOWS_NOTHING;
     if (topic && !origins_admit(walk, topic))
         return false;
-    if (output && !is_dropped &&
-        (!topic || uuid_is_zero(&output->id) || uuid_equal(&output->id, &topic->id)))
+    if (output && !is_dropped)
         return inputs_admit(walk, output);
-    walk->has_unknown_sources |= topic && broker_mask_letters_are_in(topic);
+    /* An ordinary topic can take the name of deleted letters. */
+    walk->has_unknown_sources |= topic && !is_deleted && broker_mask_letters_are_in(topic);
     return true;
 }
 

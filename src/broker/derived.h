@@ -47,15 +47,16 @@ uint64_t broker_derived_generation(const struct core *core);
 
 /* --- removing a protection --- */
 
-/* The removal of a mask, a sink, a stream or the origins of a stream. */
+/* The removal of a mask, a query, a topic or the origins of a stream. */
 struct broker_derived_removal {
     const struct broker_mask *mask;        /* is deleted or replaced; may be NULL */
     const struct broker_mask *replacement; /* may be NULL */
-    /* A sink into this target is dropped, or the stream with this name changes; may be null. */
+    /* The query with this target is dropped, or the topic with this name changes; may be null. */
     struct slice name;
+    struct slice letters; /* of the dropped query, unless they remain; may be null */
     enum broker_derived_kind kind;
-    bool is_of_stream;
-    bool is_deleted;      /* the stream is deleted with its messages */
+    bool is_of_topic;     /* no query is dropped */
+    bool is_deleted;      /* no derived record remains under the name */
     struct slice origins; /* that the stream keeps, as in struct broker_stream_config */
 };
 /* Returns ERR_INVALID if a user could afterwards read data that a mask now keeps from that user.
@@ -64,7 +65,7 @@ struct broker_derived_removal {
 NODISCARD enum err broker_derived_removal_check(struct core *core,
                                                 const struct broker_derived_removal *removal,
                                                 struct diag *diag);
-/* The same for the deletion of any topic, which can be a stream between a source and its copies. */
+/* The same for the deletion of any topic, which can be the link between a source and its copies. */
 NODISCARD enum err broker_derived_removal_check_deletion(struct core *core,
                                                          const struct broker_topic *topic,
                                                          struct diag *diag);
@@ -73,8 +74,7 @@ NODISCARD enum err broker_derived_removal_check_deletion(struct core *core,
 
 struct broker_derived_output {
     enum broker_derived_kind kind;
-    struct slice name;
-    struct uuid id; /* zero if any topic with the name is meant */
+    struct slice name; /* counts even if the topic was deleted or created again, for its copies */
     /* For each source its stored name, a zero byte, and in 8 bytes, big-endian, the id of the mask
      * through which it was read, or 0. */
     struct slice sources;
@@ -105,6 +105,9 @@ enum broker_derived_verdict
 broker_derived_judge_after(const struct core *core, const struct broker_caller *caller,
                            enum broker_derived_kind kind, struct slice name,
                            const struct broker_derived_removal *removal);
+/* Whether the topic with this name has no derived records after the removal. */
+bool broker_derived_removal_deletes(const struct broker_derived_removal *removal,
+                                    struct slice topic);
 /* Whether the topic may have sources, masked or not. */
 bool broker_derived_is_possible(const struct core *core, struct slice topic);
 /* Whether this node knows the present sources of all queries. */

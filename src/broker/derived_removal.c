@@ -8,6 +8,7 @@
 #include "broker/authorizer_state.h"
 #include "broker/derived.h"
 #include "broker/mask.h"
+#include "broker/mask_letters.h"
 #include "broker/stream_config.h"
 #include "lib/security/acl_host.h"
 
@@ -119,6 +120,13 @@ static enum err output_check(struct check *check, enum broker_derived_kind kind,
     return ERR_OK;
 }
 
+bool broker_derived_removal_deletes(const struct broker_derived_removal *removal,
+                                    struct slice topic)
+{
+    return (removal->is_deleted && slice_equal(topic, removal->name)) ||
+           (removal->letters.data && slice_equal(topic, removal->letters));
+}
+
 static enum err outputs_check(struct check *check)
 {
     const struct broker_derived_removal *removal = check->removal;
@@ -130,7 +138,7 @@ static enum err outputs_check(struct check *check)
     const struct broker_topic *topic =
         broker_topic_after(check->core, BROKER_SCOPE_BOTH, SLICE_NULL);
     for (; !err && topic; topic = broker_topic_after(check->core, BROKER_SCOPE_BOTH, topic->name))
-        if (!(removal->is_deleted && slice_equal(topic->name, removal->name)) &&
+        if (!broker_derived_removal_deletes(removal, topic->name) &&
             broker_derived_is_possible(check->core, topic->name))
             err = output_check(check, BROKER_DERIVED_TOPIC, topic->name);
     return err;
@@ -139,8 +147,9 @@ static enum err outputs_check(struct check *check)
 /* memory must hold BROKER_TOPIC_NAME_SIZE_MAX bytes. */
 static struct slice account_of(const struct broker_derived_removal *removal, uint8_t *memory)
 {
+    struct slice topic = removal->name.data ? removal->name : removal->letters;
     struct slice name = removal->mask ? broker_account_of(removal->mask->account, memory)
-                                      : broker_account_of_topic(removal->name, memory);
+                                      : broker_account_of_topic(topic, memory);
     return name.data ? name : SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
 }
 
@@ -151,9 +160,8 @@ enum err broker_derived_removal_check(struct core *core,
     uint8_t name[BROKER_TOPIC_NAME_SIZE_MAX], prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
     const struct security_principal member = {.login = SECURITY_LOGIN_PASSWORD,
                                               .account = account_of(removal, name)};
-    if (!broker_authorizer_is_enabled(core) ||
-        (!removal->mask &&
-         !broker_derived_judge_after(core, NULL, removal->kind, removal->name, NULL)))
+    if (!broker_authorizer_is_enabled(core) || broker_table_count(core, BROKER_TABLE_MASK) == 0 ||
+        (removal->is_of_topic && !broker_derived_judge(core, NULL, removal->name)))
         return ERR_OK;
     if (!broker_derived_is_current(core)) {
         diag_set(diag, "%s", broker_derived_reason(BROKER_DERIVED_PENDING));
@@ -176,8 +184,9 @@ enum err broker_derived_removal_check_deletion(struct core *core, const struct b
                                                struct diag *diag)
 {
     const struct broker_derived_removal removal = {
-        .name = topic->name, .is_of_stream = true, .is_deleted = true};
-    return topic->stream_config && topic->stream_config->origins.size > 0
+        .name = topic->name, .is_of_topic = true, .is_deleted = true};
+    bool has_origins = topic->stream_config && topic->stream_config->origins.size > 0;
+    return has_origins || broker_mask_letters_are_in(topic)
                ? broker_derived_removal_check(core, &removal, diag)
                : ERR_OK;
 }

@@ -84,6 +84,16 @@ class LettersCase(masks.MaskCase):
         super().mask(*args, **options)
         leatd.settle()
 
+    def delete(self, topic):
+        codes = browser.error_codes(
+            self.admin.ask("DeleteTopics", topics=[{"name": topic}], timeout_ms=30000))
+        leatd.settle()
+        return codes
+
+    def refuse(self, statement, opened):
+        status, text = self.http("admin").post("sql", json.dumps({"sql": statement}))
+        self.assertEqual((status, f"could then read {opened}" in text.decode()), (400, True), text)
+
     def restart(self):
         self.server.restart(kill=True)
         self.connect()
@@ -143,7 +153,11 @@ class LettersTest(LettersCase):
             self.wait_refused("every masked topic", topic)
             self.wait_clear("bob", topic)
         self.assertEqual(self.fetched(self.ana, ordinary), b"")
-        self.admin.ask("DeleteTopics", topics=[{"name": self.dead}], timeout_ms=30000)
+        self.assertEqual(self.delete(self.dead), {POLICY_VIOLATION})
+        self.admin.ask("DeleteAcls", filters=[
+            rights.any_acl(f"User:{self.start}ana") | {"resource_name_filter": second}])
+        self.assertEqual(self.delete(self.dead), set())
+        self.acl("ana", second, rights.READ)
         self.wait_refused("every masked topic", second)
 
     def alter(self, settings, request="IncrementalAlterConfigs", **fields):
@@ -242,6 +256,47 @@ class OutputTest(LettersCase):
         self.copy(view, f"{self.name} WHERE id > 0", "ana", REBUILD)
         self.wait_refused("READ on that source", view)
 
+    def test_a_view_keeps_guarding_the_copies_of_its_deleted_topics(self):
+        middle = self.copy(f"{self.view}_middle", self.name)
+        self.mask()
+        for link, source, view in ((middle, f"(SELECT id, renamed AS card FROM {middle})", middle),
+                                   (self.dead, f"""(SELECT 1 AS id, _value ->> 'card' AS card
+                                                    FROM "{self.dead}")""", self.view)):
+            with self.subTest(link):
+                last = self.copy(f"{view}_last", source)
+                self.wait_clear("bob", last)
+                for change in self.delete, self.topic:
+                    self.assertFalse(change(link))
+                    self.wait_refused("READ on that source", last)
+                    for option in "", " CASCADE":
+                        self.refuse(f"DROP MATERIALIZED VIEW {view}{option}", last)
+                for each in last, view:
+                    self.sql(f"DROP MATERIALIZED VIEW {each}", "admin")
+
+    def test_a_view_keeps_guarding_a_former_reader(self):
+        middle, other = self.copy(f"{self.view}_middle", self.name), f"{self.name}_other"
+        last = self.copy(f"{self.view}_last", f"(SELECT id, renamed AS card FROM {middle})")
+        self.wait_clear("ana", last)
+        self.topic(other)
+        self.copy(last, other, options=REBUILD)
+        self.mask()
+        self.refuse(f"DROP MATERIALIZED VIEW {middle}", last)
+        self.assertEqual(self.delete(self.name), set())
+        self.wait_refused("READ on that source", last)
+
+    def test_a_sink_keeps_guarding_the_copies_of_its_deleted_target(self):
+        target, sink = f"{self.view}_out", f"{self.view}_sink"
+        self.topic(target)
+        self.sql(f"CREATE SINK {sink} INTO {target} AS SELECT id, card FROM {self.name}", "admin")
+        self.wait_clear("admin", target)
+        last = self.copy(f"{self.view}_last", target)
+        self.wait_clear("ana", last)
+        self.mask()
+        for change in self.delete, self.topic:
+            self.assertFalse(change(target))
+            self.wait_refused("READ on that source", last)
+            self.refuse(f"DROP SINK {sink}", last)
+
     def test_a_sink_keeps_guarding_its_target(self):
         target, drop = f"{self.view}_out", json.dumps({"sql": f"DROP SINK {self.view}_sink"})
         self.topic(target)
@@ -259,19 +314,35 @@ class OutputTest(LettersCase):
         self.assertEqual(self.http("admin").post("sql", drop)[0], 200)
 
 
-class CopiesTest(masks.MaskCase):
+class CopiesCase(masks.MaskCase):
     def copy(self, name, **config):
         """Creates a stream that ana and bob may read, and waits for its message."""
         self.boss.must(f"STREAM.CREATE.{name}", {"name": name, "allow_direct": True, **config})
         for user in ("ana", "bob"):
             self.acl(user, name, rights.READ)
-        case.eventually(lambda: self.boss.must(f"STREAM.INFO.{name}")["state"]["messages"],
-                        masks.TIMEOUT_S)
+        case.eventually(lambda: self.fetched("admin", name)["records"], masks.TIMEOUT_S)
 
     def fetched(self, user, name):
         return self.kafka(user).ask("Fetch", 12, session_epoch=-1, topics=[
             {"topic": name, "partitions": [{"partition_max_bytes": 1 << 20}]}]
         )["responses"][0]["partitions"][0]
+
+
+class CopiesTest(CopiesCase):
+    def test_a_memory_stream_between_a_source_and_a_copy_survives_a_restart(self):
+        self.boss, mirror, merged = self.stream(1), f"M_{self.name}", f"S_{self.name}"
+        self.copy(mirror, mirror={"name": self.name}, storage="memory")
+        self.copy(merged, sources=[{"name": mirror}])
+        self.mask()
+        self.server.restart()
+        self.connect()
+        self.boss = self.nats("admin")
+        case.eventually(lambda: "state" in self.boss.api(f"STREAM.INFO.{mirror}"), masks.TIMEOUT_S)
+        case.eventually_equal(lambda: self.fetched("ana", merged)["error_code"], masks.REFUSED,
+                              masks.TIMEOUT_S)
+        for name in merged, mirror:
+            self.boss.must(f"STREAM.DELETE.{name}")
+        self.masks("delete", name=self.name)
 
     def test_mirrors_and_sources_need_read_on_a_masked_origin(self):
         self.boss, mirror, merged = self.stream(1), f"M_{self.name}", f"S_{self.name}"
@@ -293,6 +364,8 @@ class CopiesTest(masks.MaskCase):
                           self.boss.api(f"STREAM.{subject}", body)["error"]["description"])
         self.assertEqual(browser.error_codes(self.admin.ask(
             "DeleteTopics", topics=[{"name": mirror}], timeout_ms=30000)), {POLICY_VIOLATION})
+        status, text = self.http("admin").post(f"topics/delete?topic={mirror}")
+        self.assertEqual((status, b"could then read" in text), (400, True), text)
         self.boss.must(f"STREAM.UPDATE.{merged}", {
             "name": merged, "allow_direct": True, "max_msgs": 9, "sources": [{"name": mirror}]})
         self.boss.must(f"STREAM.DELETE.{self.name}")
@@ -307,6 +380,28 @@ class CopiesTest(masks.MaskCase):
 
 class AccountCopiesTest(CopiesTest):
     start = "shop-"
+
+
+class PurgeTest(CopiesCase):
+    start = "shop-"
+    imports = ", SYS { users: [ { user: shop-system, password: p } ] }"
+    listeners = "system_account: SYS"
+
+    def test_a_purge_keeps_a_mirror_that_guards_a_view(self):
+        self.boss, mirror, view = self.stream(1), f"M_{self.name}", f"view{self.name}"
+        self.copy(mirror, mirror={"name": self.name})
+        self.copy(f"S_{self.name}", sources=[{"name": mirror}])
+        self.sql(f"CREATE MATERIALIZED VIEW {view} AS SELECT card FROM {mirror}", "admin")
+        self.acl("ana", view, rights.READ)
+        self.mask()
+        leatd.settle()
+        system = self.nats("system")
+        self.assertIn(f"could then read {view}", repr(system.api("ACCOUNT.PURGE.SHOP")))
+        self.assertEqual(self.fetched("ana", view)["error_code"], masks.REFUSED)
+        self.sql(f"DROP MATERIALIZED VIEW {view}", "admin")
+        self.copy(f"S_{self.name}", sources=[{"name": mirror}])
+        system.must("ACCOUNT.PURGE.SHOP")
+        self.assertEqual(self.boss.must("INFO")["streams"], 0)
 
 
 class PathsTest(LettersCase):

@@ -102,7 +102,7 @@ bool jetstream_mask_may_change(const struct jetstream_account *account, struct s
         origin_add(&config->sources[i], &origins);
     bool is_named = jetstream_account_topic(account, name, &topic) && !topic.failed;
     const struct broker_derived_removal removal = {.name = text_slice(&topic),
-                                                   .is_of_stream = true,
+                                                   .is_of_topic = true,
                                                    .is_deleted = !config,
                                                    .origins = text_slice(&origins)};
     enum err err = is_named && !origins.failed

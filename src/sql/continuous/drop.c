@@ -110,21 +110,21 @@ enum err continuous_drop_prepare(struct continuous_change *change)
                                       "The %s %s reads this view and must be dropped first.",
                                       continuous_change_noun(reader->statement.object),
                                       (const char *)reader->statement.name.data);
-    bool keeps_target = draft->statement.object == SYNTAX_SINK ||
-                        !broker_settings_now(continuous->core)->delete_topic_enable;
-    struct diag why;
-    enum err err =
-        keeps_target ? continuous_letters_check_drop(continuous->core, draft, &why) : ERR_OK;
-    if (err)
-        return continuous_change_fail(change, err == ERR_BUSY ? ERR_AGAIN : err, "%s", why.text);
+    bool can_delete = broker_settings_now(continuous->core)->delete_topic_enable;
+    bool keeps_target = draft->statement.object == SYNTAX_SINK || (has_topic && !can_delete);
     const struct broker_topic *letters =
         broker_topic_find_id(continuous->core, BROKER_SCOPE_BOTH, &draft->dead.id);
     bool keeps_letters = draft->dead.stored.data &&
                          (reader_of(continuous, &draft->dead) ||
                           !continuous_rights_allows(continuous, &change->caller,
                                                     SECURITY_ACL_DELETE, draft->dead.stored));
-    if ((keeps_letters || !broker_settings_now(continuous->core)->delete_topic_enable) && letters &&
-        broker_mask_letters_needs_query(continuous->core, letters))
+    bool letters_remain = letters && (keeps_letters || !can_delete);
+    struct diag why;
+    enum err err =
+        continuous_letters_check_drop(continuous->core, draft, keeps_target, letters_remain, &why);
+    if (err)
+        return continuous_change_fail(change, err == ERR_BUSY ? ERR_AGAIN : err, "%s", why.text);
+    if (letters_remain && broker_mask_letters_needs_query(continuous->core, letters))
         return continuous_change_fail(
             change, ERR_INVALID,
             "The topic %s would remain without the protection of its source's mask. First delete "

@@ -98,11 +98,17 @@ static bool has_clear_data(const struct core *core, const struct continuous_defi
 
 enum err continuous_letters_check_drop(struct core *core,
                                        const struct continuous_definition *definition,
-                                       struct diag *diag)
+                                       bool keeps_target, bool keeps_letters, struct diag *diag)
 {
-    const struct broker_derived_removal removal = {.name = definition->target.stored,
-                                                   .kind = target_kind(definition)};
-    return has_served_target(definition) && has_clear_data(core, definition)
+    struct broker_derived_removal removal = {.kind = target_kind(definition)};
+    if (has_served_target(definition) && has_clear_data(core, definition)) {
+        removal.name = definition->target.stored;
+        removal.is_deleted = !keeps_target;
+    }
+    if (!keeps_letters && definition->dead.stored.data &&
+        broker_derived_judge(core, NULL, definition->dead.stored))
+        removal.letters = definition->dead.stored;
+    return removal.name.data || removal.letters.data
                ? broker_derived_removal_check(core, &removal, diag)
                : ERR_OK;
 }
@@ -154,9 +160,6 @@ static size_t output_fill(const struct output *outputs, size_t count, struct are
     for (; i < count && output_compare(outputs, &outputs[i]) == 0; i++) {
         const struct continuous_query *query = outputs[i].query;
         const struct continuous_definition *definition = query->definition;
-        bool is_created =
-            definition->phase == CONTINUOUS_READY || definition->phase == CONTINUOUS_DROPPING;
-        out->id = is_created && i == 0 ? outputs[i].topic->id : (struct uuid){{0}};
         out->has_unknown_sources |= definition->has_unknown_former || definition->is_unreadable ||
                                     query->damage != continuous_damage(query->continuous);
         sources_add(&outputs[i], &sources);
