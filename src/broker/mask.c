@@ -228,6 +228,11 @@ void broker_mask_serve(struct broker *broker, struct broker_masker *masker)
     broker->masker = masker;
 }
 
+struct broker_masker *broker_mask_masker(const struct core *core)
+{
+    return broker_of(core)->masker;
+}
+
 static void read_arrives(struct core *core, struct core_message *message)
 {
     struct broker_read *read = CONTAINER_OF(message, struct broker_read, call.message);

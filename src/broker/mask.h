@@ -95,6 +95,8 @@ struct broker_masker {
 };
 /* Call before the reactor runs. Without a masker, masked reads fail with ERR_ACCESS. */
 void broker_mask_serve(struct broker *broker, struct broker_masker *masker);
+/* Returns NULL if the broker has none. */
+struct broker_masker *broker_mask_masker(const struct core *core);
 
 /* --- Private to the broker --- */
 

@@ -8,6 +8,7 @@
 #include "cluster/configs.h"
 #include "cluster/control/identity.h"
 #include "cluster/state.h"
+#include "cluster/verdict.h"
 #include "cluster/voters.h"
 #include "lib/base/units.h"
 #include "lib/wire/kafka_describe_cluster.h"
@@ -353,16 +354,20 @@ static void on_change(void *arg)
     }
 }
 
-static void on_stop(void *arg, const char *why)
+void cluster_verdict_set_halt(struct cluster *cluster, const char *state, const char *why)
 {
-    struct cluster *cluster = arg;
-    diag_set(&cluster->halt,
-             "this node has stopped reading the cluster's metadata, and refuses all clients: %s",
-             why);
+    if (cluster->halt.text[0])
+        return;
+    diag_set(&cluster->halt, "this node %s, and refuses all clients: %s", state, why);
     log_error(logger_of(cluster), "cluster", "%s", cluster->halt.text);
     fence(cluster);
     if (cluster->on_halt)
         cluster->on_halt(cluster->halt_arg, cluster->halt.text);
+}
+
+static void on_stop(void *arg, const char *why)
+{
+    cluster_verdict_set_halt(arg, "has stopped reading the cluster's metadata", why);
 }
 
 /* Records, before the first side log is created, that the directory may have some. */

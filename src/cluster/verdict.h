@@ -21,10 +21,13 @@ enum cluster_verdict cluster_verdict_stop(const struct cluster *cluster,
                                           struct cluster_safe_stop *out);
 /* Returns the known reason why the node does not have the cluster's metadata yet, or NULL. */
 const char *cluster_verdict_waiting(const struct cluster *cluster);
-/* Returns why the node has stopped reading the metadata for good, with the remedy, or NULL. It
- * would miss a revoked right, so it must serve no client. The text lives as long as the cluster,
- * which is NULL on a standalone server. */
+/* Returns why the node must serve no client until a restart, with the remedy, or NULL. For example,
+ * it has stopped reading the metadata, and would miss a revoked right. The text lives as long as
+ * the cluster, which is NULL on a standalone server. */
 const char *cluster_verdict_halt(const struct cluster *cluster);
+/* Halts and fences the node, unless it has halted. The text is "this node STATE, and refuses all
+ * clients: WHY", and a semicolon in `why` precedes the remedy. */
+void cluster_verdict_set_halt(struct cluster *cluster, const char *state, const char *why);
 /* Has fn called with that text, at most once. Call it before the reactor runs. */
 void cluster_verdict_on_halt(struct cluster *cluster, void (*fn)(void *arg, const char *why),
                              void *arg);

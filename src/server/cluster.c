@@ -31,6 +31,15 @@ static bool defaults_adopt(struct core *core, const struct cluster_image *image)
     return mask_table_adopt(core, image) && telemetry_adopt(core, image);
 }
 
+/* Only a standalone server uses the masks of its catalogue. */
+static enum err masks_check(struct reactor *reactor, struct diag *diag)
+{
+    const char *refusal = mask_table_refusal(reactor_core(reactor, 0));
+    if (refusal)
+        diag_set(diag, "cannot start: the data directory has masks, and %s", refusal);
+    return refusal ? ERR_INVALID : ERR_OK;
+}
+
 /* Certificates are read once; replacing them requires a restart. */
 static enum err tls_open(const struct server_tls *tls, struct os *os, struct security_tls **out,
                          struct diag *diag)
@@ -133,7 +142,7 @@ enum err server_cluster_open(const struct server_options *options,
     struct diag why = {""};
     broker_prepare(parts->broker, options->settings);
     if (!wanted->is_on)
-        return ERR_OK;
+        return masks_check(cluster.reactor, diag);
     enum err err =
         tls_open(wanted->controller_tls, options->os, &cluster.take_controller_tls, &why);
     if (!err)

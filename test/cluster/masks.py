@@ -1,5 +1,6 @@
 """Masks on cluster members: stored by the controller, and applied by the node that is asked."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
 import json
 import time
 import unittest
@@ -12,6 +13,7 @@ from lib import browser
 from lib import case
 from lib import controller
 from lib import leatd
+from lib import raw
 
 WAIT_S = 20 * leatd.SLOWER
 TOPIC_ID, REGISTRY_ID = b"\5" * 16, b"\6" * 16
@@ -50,11 +52,11 @@ class MasksTest(queries.Case):
         self.controller.add(*queries.topic("pay", TOPIC_ID, 7),
                             *queries.topic("__leat_metadata", REGISTRY_ID, 7))
 
-    def member(self, node_id):
+    def member(self, node_id, settings=SETTINGS):
         node = self.node(node=node_id)
         node.client_port = leatd.free_port()
         node.write(f"127.0.0.1:{self.controller.port}", "broker", node_id,
-                   SETTINGS.format(address=node.address, port=node.client_port))
+                   settings.format(address=node.address, port=node.client_port))
         lines = node.properties.read_text(encoding="utf-8").splitlines()
         last = {line.split("=")[0]: line for line in lines}
         node.properties.write_text("\n".join(last.values()), encoding="utf-8")
@@ -129,6 +131,43 @@ class MasksTest(queries.Case):
         self.change("delete")
         self.assertEqual(self.selected(), 403)
         self.assertNotIn("have no effect on this node: leat.mask", self.leader.log.read_text())
+
+    def test_a_node_without_the_authorizer_refuses_all_clients(self):
+        node = self.member(9, SETTINGS.partition("authorizer.class.name")[0])
+        self.assertFalse(node.report()["halted"])
+        self.change("create", definition={"topic": "pay", "rules": ["card=last:4"]})
+        for is_restarted in False, True:
+            if is_restarted:
+                node.restart()
+            case.eventually(lambda: node.report()["halted"], WAIT_S)
+            status, text = browser.Client(node.http_port, "ana", "p").post(
+                "sql", json.dumps({"sql": "SELECT card FROM pay"}))
+            self.assertEqual((status, b"add authorizer.class.name=" in text), (503, True), text)
+            with (self.assertRaises((raw.Closed, ConnectionError)),
+                  contextlib.closing(api.Client(node.client_port, timeout_s=WAIT_S)) as client):
+                client.login("ana", "p")
+
+
+class StandaloneTest(unittest.TestCase):
+    def test_a_server_with_masks_does_not_start_without_the_authorizer(self):
+        port = leatd.free_port()
+        line = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+        plain = f'http: "127.0.0.1:{port}"\nkafka {{ allow.everyone.if.no.acl.found: true\n%s }}'
+        server = self.enterContext(contextlib.closing(leatd.Server(config=plain % line))).start()
+
+        def change(verb, **body):
+            status, text = browser.Client(port).post(f"masks/{verb}",
+                                                     json.dumps({"name": "m", **body}))
+            self.assertEqual(status, 200, text)
+        change("create", definition={"topic": "pay", "rules": ["card=last:4"]})
+        server.config = plain % ""
+        with self.assertRaisesRegex(leatd.ServerError, f"has masks.*add {line}"):
+            server.restart()
+        server.config = plain % line
+        server.start()
+        change("delete")
+        server.config = plain % ""
+        server.restart()
 
 
 if __name__ == "__main__":

@@ -13,8 +13,6 @@ static const char *problem_of(struct mask_request *request, const struct mask_en
     const struct broker_mask *mask = &entry->mask;
     if (entry->problem)
         return entry->problem;
-    if (!broker_authorizer_is_enabled(request->masks->core))
-        return "The authorizer is off, so every user reads in clear.";
     bool is_sound = mask_check_keys(request, mask);
     for (size_t i = 0; is_sound && i < mask->user_count; i++)
         is_sound = mask_check_user(request, mask, mask->users[i]);

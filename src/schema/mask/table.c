@@ -6,6 +6,7 @@
 #include <openssl/sha.h>
 #include <stdlib.h>
 
+#include "cluster/verdict.h"
 #include "schema/mask/version.h"
 
 static void entry_release(struct table_entry *entry)
@@ -108,6 +109,27 @@ static bool entry_is_shared(struct core *core, const struct table_entry *entry)
     return !broker_account_has_id(NULL, entry->key);
 }
 
+const char *mask_table_refusal(const struct core *core)
+{
+    if (broker_table_count(core, BROKER_TABLE_MASK) == 0 || broker_authorizer_is_enabled(core))
+        return NULL;
+    return "masks need the authorizer; add authorizer.class.name="
+           "org.apache.kafka.metadata.authorizer.StandardAuthorizer to the Kafka settings, and "
+           "start the server again";
+}
+
+static void table_adopted(struct core *core)
+{
+    struct broker_masker *masker = broker_mask_masker(core);
+    const char *refusal = mask_table_refusal(core);
+    if (!masker || !refusal)
+        return;
+    struct masks *masks = CONTAINER_OF(masker, struct masks, masker);
+    if (core == masks->core)
+        cluster_verdict_set_halt(masks->options.cluster, "would show masked data in clear",
+                                 refusal);
+}
+
 static const struct broker_table_kind kind = {
     .id = BROKER_TABLE_MASK,
     .prefix = "mask/",
@@ -118,6 +140,7 @@ static const struct broker_table_kind kind = {
     .compile = broker_mask_compile,
     .release = broker_mask_release,
     .is_shared = entry_is_shared,
+    .adopted = table_adopted,
 };
 
 const struct broker_module mask_module = {.table = &kind};
