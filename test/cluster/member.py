@@ -224,7 +224,8 @@ class MemberTest(unittest.TestCase):
         users = client.ask("DescribeUserScramCredentials", users=[{"name": "a"}, {"name": "b"}])
         self.assertEqual([(each["user"], each["error_code"], each["credential_infos"])
                           for each in users["results"]],
-                         [("a", 0, [{"mechanism": 2, "iterations": 4096}]), ("b", 91, [])])
+                         [("a", 0, [{"mechanism": 2, "iterations": 4096, "is_older": False}]),
+                          ("b", 91, [])])
 
     def test_controllers_that_ask_for_a_certificate(self):
         folder = tempfile.TemporaryDirectory(prefix="leat-pki-")

@@ -254,6 +254,8 @@ NATS = within("plain", {
     "resolver_pinned_accounts": elsewhere("nats/operators.py::test_only_pinned_accounts_log_in"),
     "default_sentinel": elsewhere(
         "nats/operators.py::test_a_default_sentinel_stands_for_a_missing_jwt"),
+    "allowed_algorithms": elsewhere(
+        "nats/operators.py::test_keys_without_an_effect_and_other_algorithms"),
     "resolver": elsewhere("nats/resolver.py::test_a_reload_fetches_all_again"),
     "resolver_preload": elsewhere(OPERATORS), "resolver_tls": Row(None, None, proof=UNOBSERVED),
     "tls": alone(KEYS, OTHER_KEYS),
@@ -302,6 +304,7 @@ ACCOUNT = within("accounts", {
     "imports": Row(*([{"stream": {"account": "B", "subject": f"b.{name}"}}]
                      for name in ("one", "two")), probe=probes.imports),
     "msg_trace": Row("traces.one", "traces.two", probe=probes.trace_destination),
+    "nkey": Row(None, None, proof=UNOBSERVED),
     "jetstream": Row({"max_streams": 3}, {"max_streams": 4}, probe=probes.account_jetstream),
 })
 
