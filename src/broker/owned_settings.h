@@ -22,8 +22,8 @@ struct topic_settings *broker_owned_settings_copy(const struct core *core,
                                                   const struct settings_version *base);
 
 #define BROKER_OWNED_SETTINGS_LIMITS 2
-/* Counts and names the limits of retention that the topic takes from the server, even if they are
- * -1 now. They include those of a topic that only compacts. retention.ms comes first. */
+/* Names the retention limits that the topic inherits from the server, and returns their number. A
+ * limit counts even if it is -1, or if the topic is only compacted. retention.ms comes first. */
 size_t broker_owned_settings_inherited(const struct broker_topic *topic,
                                        const char *out[static BROKER_OWNED_SETTINGS_LIMITS]);
 /* Returns ERR_INVALID and a message if the topic of a query or a keyed source would delete
