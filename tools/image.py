@@ -26,7 +26,9 @@ DATA = "var/lib/leat"
 EXTRA_PACKAGES = ["busybox-static", "base-files", "ca-certificates", "tzdata", "ncurses-base",
                   "libc-bin"]
 COPIED = re.compile(r"usr/share/(common-licenses|zoneinfo(?!/right/|/posix/))/"
-                    r"|usr/lib/terminfo/|usr/lib/locale/C\.utf8/LC_CTYPE")
+                    r"|usr/lib/terminfo/|usr/lib/locale/C\.utf8/LC_CTYPE"
+                    # glibc loads these for the usual values of leat's --encoding.
+                    r"|usr/lib/[^/]+/gconv/(gconv-modules(?!\.cache)|UTF-|CP12|ISO8859-|MACINTOSH)")
 JAVA_PACKAGE = "openjdk-17-jre-headless"
 # The parts of Java that Kafka's controller does not load, and whose libraries the image lacks.
 JAVA_UNUSED = re.compile(r".*/(man|legal|docs|zero|bin/(?!java$)|lib/(ct|jexec|lib(awt|fontmanager"

@@ -157,7 +157,7 @@ static enum cli_exit original_check(struct cli *cli, const struct cli_backup_tar
     const char *path = cli_words(cli, "%s/" CLI_BACKUP_INCOMPLETE "/cluster.setup", target->path);
     struct json_node *setup;
     struct slice text;
-    enum cli_exit result = cli_file_load(cli, path, &text);
+    enum cli_exit result = cli_file_load(cli, path, NULL, &text);
     if (result || json_parse(text, JSON_TREE_UNIQUE, &cli->arena, &setup))
         return result; /* The server refuses a damaged file. */
     const struct json_node *voters = json_get(setup, "voters");

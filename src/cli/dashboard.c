@@ -92,7 +92,8 @@ enum cli_exit cli_dashboard_import(struct cli *cli)
     bool may_replace = cli_flags_has(&cli->flags, CLI_FLAG_REPLACE);
     struct slice document;
     enum cli_exit result =
-        cli_file_load(cli, cli->argument_count > 1 ? cli->arguments[1] : "-", &document);
+        cli_file_load(cli, cli->argument_count > 1 ? cli->arguments[1] : "-",
+                      cli_flags_text(&cli->flags, CLI_FLAG_ENCODING, ""), &document);
     if (!result && may_replace)
         result = call(cli, &exchange, "GET", SLICE_NULL);
     bool replaces = exchange.version.data != NULL;

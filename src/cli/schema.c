@@ -160,7 +160,8 @@ static enum cli_exit file_send(struct cli *cli, const char *request, struct json
     struct text body = {0};
     struct json_writer *w = JSON_WRITER(&body, JSON_PLAIN);
     struct slice text;
-    enum cli_exit result = cli_file_load(cli, cli->arguments[1], &text);
+    enum cli_exit result = cli_file_load(cli, cli->arguments[1],
+                                         cli_flags_text(&cli->flags, CLI_FLAG_ENCODING, ""), &text);
     if (result)
         return result;
     json_object(w, NULL);

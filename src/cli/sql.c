@@ -437,6 +437,7 @@ enum cli_exit cli_sql_run(struct cli *cli)
                     : run_script(&session, slice_text(cli->arguments[0]));
     if (!path && cli->in_is_terminal && cli->out_is_terminal)
         return run_interactive(&session);
-    result = cli_file_load(cli, path ? path : "-", &script);
+    result = cli_file_load(cli, path ? path : "-",
+                           cli_flags_text(&cli->flags, CLI_FLAG_ENCODING, ""), &script);
     return result ? result : run_script(&session, script);
 }

@@ -18,8 +18,7 @@ class InputsTest(sql.SqlCase, command.CommandCase):
         return self.leat_both(*args, "--http", f"127.0.0.1:{self.http_port}", **more)
 
     def test_csv_as_spreadsheets_save_it(self):
-        files = [TABLE, TABLE.encode("utf-8-sig"), TABLE.encode("cp1252"),
-                 TABLE.replace(",", "\t").encode("utf-16"), TABLE.encode("utf-16-be"),
+        files = [TABLE, TABLE.encode("utf-8-sig"), TABLE.replace(",", "\t"),
                  TABLE.replace(",", ";").replace(".", ",").replace("\n", "\r\n"),
                  "sep=:\r" + TABLE.replace(",", ":").replace("\n", "\r"), f"\n{TABLE},,,,\n \n"]
         for file in files:
@@ -90,12 +89,17 @@ class InputsTest(sql.SqlCase, command.CommandCase):
         self.assertIn("may be separated by ',' or by ';'", done.err)
 
     def test_other_code_pages(self):
-        """A file that could be Windows-1252 gets a warning, and any other is refused."""
-        for name, encoding, code in (("Иван", "cp1251", command.FAILED),
-                                     ("山田", "cp932", command.OK), ("Łoś", "cp1250", command.OK)):
+        for name, encoding, cause in (("Zoë €", "cp1252", "line 2 is not UTF-8"),
+                                      ("Иван", "cp1251", "line 2 is not UTF-8"),
+                                      ("山田", "cp932", "line 2 is not UTF-8"),
+                                      ("Łoś", "utf-16", "UTF-16"), ("Łoś", "utf-16be", "UTF-16")):
             file = f"a\n{name}\n".encode(encoding)
-            self.assertIn("--encoding", self.csv(file, code=code).err)
+            self.assertRegex(self.csv(file, code=command.FAILED).err, f"(?s){cause}.*--encoding")
             self.assertEqual(self.csv(file, "--encoding", encoding).out, f'{{"a":"{name}"}}')
+            script = f"\nSELECT '{name}'".encode(encoding)
+            done = self.over_http("sql", stdin=script, code=command.FAILED)
+            self.assertRegex(done.err, f"(?s){cause}.*--encoding")
+            self.assertIn(name, self.over_http("sql", "--encoding", encoding, stdin=script).out)
         done = self.csv(b"a\n\xff\n", "--encoding", "utf-8", code=command.FAILED)
         self.assertIn("line 2 is not valid utf-8", done.err)
         self.csv("a\n", "--encoding", "none", code=command.USAGE)

@@ -193,7 +193,7 @@ class SchemasTest(sql.SqlCase, command.CommandCase):
             self.assertEqual(self.encode(schema, value), value.encode().hex())
 
     def test_life_of_a_subject(self):
-        self.register("life/1", '"int"'.encode("utf-16"))
+        self.register("life/1", '"int"'.encode("utf-16"), "--encoding", "utf-16")
         self.run_leat("schema", "check", "life/1", "-", stdin='"long"')
         done = self.run_leat("schema", "check", "life/1", "-", stdin='"string"', code=1)
         self.assertIn("not compatible", done.out)

@@ -122,7 +122,7 @@ class UsersTest(SetupCase):
                 user_alice="a-secret" user_bob="${{bob}}" user_carol="{HASH}";\r
             }};\r
             Client {{ {PLAIN} user_zoo="z-secret"; }};"""
-        self.start("SASL_PLAINTEXT", **self.jaas(text, "utf-16"))
+        self.start("SASL_PLAINTEXT", **self.jaas(text, "utf-8-sig"))
         for user, password in (("alice", "a-secret"), ("bob", "b-secret"), ("carol", HASH)):
             self.assertTrue(self.logs_in(user, password), user)
         for user, password in (("alice", "wrong"), ("other", "o-secret"), ("zoo", "z-secret"),
@@ -154,6 +154,9 @@ class UsersTest(SetupCase):
                 (f'KafkaClient {{ {PLAIN} user_a="a-secret"; }};', "jaas.conf has no such entry"),
                 (f'KafkaServer {{ {PLAIN} user_a="${{a-secret}}"; }};', "user_a has a reference")):
             self.assert_refused(words, "SASL_PLAINTEXT", **self.jaas(text))
+        for encoding in "utf-16", "utf-16-le":
+            self.assert_refused("jaas.conf has a NUL byte, as in UTF-16", "SASL_PLAINTEXT",
+                                **self.jaas(f"KafkaServer {{ {PLAIN} user_a=a; }};", encoding))
         variables = self.jaas("")
         (self.folder / "my jaas.conf").unlink()
         self.assert_refused("jaas.conf does not exist", "SASL_PLAINTEXT", **variables)
@@ -259,7 +262,9 @@ class UsersTest(SetupCase):
         self.assert_no_secret(described)
 
     def test_an_unresolved_reference_is_no_password(self):
+        self.write("allowed/wide.properties", "eve=e-secret\n", "utf-16")
         for reference, words in (
+                (f"file:{self.folder}/allowed/wide.properties:eve", "UTF-16"),
                 ("env:MY_OTHER", "is not set"), ("env:PATH", "does not allow"),
                 (f"file:{self.folder}/allowed/users.properties:eve", "no such key"),
                 (f"file:{self.folder}/allowed/users.properties:other", "its value has quotes"),

@@ -50,8 +50,7 @@ FILES = {
 SAME = {
     "as it is": lambda text: text.encode(),
     "byte-order mark": lambda text: text.encode("utf-8-sig"),
-    "UTF-16, Windows": lambda text: text.replace("\n", "\r\n").encode("utf-16"),
-    "UTF-16, big end first": lambda text: b"\xfe\xff" + text.encode("utf-16-be"),
+    "any bytes in a comment": lambda text: b"# B\xfcro \xff\xfe\0\n" + text.encode(),
     "Windows line ends": lambda text: text.replace("\n", "\r\n").encode(),
     "old Mac line ends": lambda text: text.replace("\n", "\r").encode(),
     "no last line end": lambda text: text.rstrip("\n").encode(),
@@ -64,8 +63,9 @@ CAUSES = {
     "an old code page": (lambda text: text.encode("cp1252"), "old code page"),
     "typographic quotes": (lambda text: re.sub(r"([:=] ?)\"?(/srv|Büro)([^\"\n]*)\"?",
                                                "\\1“\\2\\3”", text).encode(), "typographic quote"),
-    "cut off in the middle of a character": (
-        lambda text: text.encode("utf-16")[:-1], "an incomplete character"),
+    "UTF-16": (lambda text: text.replace("\n", "\r\n").encode("utf-16"), "UTF-16"),
+    "UTF-16 without a mark": (lambda text: text.encode("utf-16-le"), "UTF-16"),
+    "UTF-16, big end first": (lambda text: text.encode("utf-16-be"), "UTF-16"),
 }
 
 

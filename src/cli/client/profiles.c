@@ -88,7 +88,7 @@ enum cli_exit cli_profiles_load(struct cli *cli, bool for_change, struct cli_pro
         if (status.st_mode & 077)
             return cli_fail(cli, CLI_FAILED, cli_words(cli, "run chmod 600 %s", out->path),
                             "%s may hold passwords, but other users have access to it", out->path);
-        result = cli_file_load(cli, out->path, &text);
+        result = cli_file_load(cli, out->path, NULL, &text);
     } else if (!result && out->path && errno != ENOENT && errno != EACCES && errno != ENOTDIR) {
         result = cli_fail(cli, CLI_FAILED, NULL, "cannot read %s: %s", out->path, strerror(errno));
     }

@@ -12,10 +12,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct text json = {0};
     struct arena arena;
     struct diag diag = {""};
-    bool is_guess;
     arena_init(&arena, 0);
     text_add(&text, slice_make(data, size));
-    bool is_text = cli_file_convert(&text, &is_guess, &diag);
+    bool is_text = cli_file_check(text_slice(&text), &diag);
     struct cli_csv csv = {.text = text_slice(&text)};
     CHECK(!is_text || text_is_utf8(csv.text));
     bool is_open = is_text && cli_csv_open(&csv, &arena, &diag);

@@ -5,6 +5,7 @@
 #include "cli/term/base64.h"
 #include "cli/term/template.h"
 #include "lib/base/endian.h"
+#include "lib/base/text_utf8.h"
 
 #define READ_SIZE ((size_t)64 << 10)
 
@@ -372,8 +373,7 @@ static enum err skip_mark(struct cli_template_input *input, struct diag *diag)
     input->is_begun = true;
     if (err && err != ERR_TRUNCATED)
         return err;
-    if (start.size >= 3 && memcmp(start.data, "\xef\xbb\xbf", 3) == 0)
-        input->start += 3;
+    input->start += start.size - text_utf8_skip_mark(start).size;
     if (start.size < 2 ||
         (memcmp(start.data, "\xff\xfe", 2) != 0 && memcmp(start.data, "\xfe\xff", 2) != 0))
         return ERR_OK;

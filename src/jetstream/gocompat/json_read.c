@@ -7,6 +7,7 @@
 
 #include "jetstream/gocompat/json.h"
 #include "jetstream/gocompat/time.h"
+#include "lib/base/text_utf8.h"
 #include "lib/json/json.h"
 
 #define LEVELS_MAX 4 /* maximum nesting of the tables */
@@ -484,13 +485,13 @@ static size_t skip_blanks(struct slice json, size_t at)
 /* Appends 'x' as Go quotes a byte, which it treats as a code point. */
 static void quote_byte(struct text *out, uint8_t byte)
 {
-    uint8_t utf8[2] = {(uint8_t)(0xc0 | byte >> 6), (uint8_t)(0x80 | (byte & 0x3f))};
+    uint8_t utf8[TEXT_UTF8_SIZE_MAX];
     if (byte == '"' || byte == '\'') {
         text_add_text(out, byte == '"' ? "'\"'" : "'\\''");
         return;
     }
     size_t start = out->size;
-    jetstream_json_quote(out, byte < 0x80 ? slice_make(&byte, 1) : slice_make(utf8, sizeof(utf8)));
+    jetstream_json_quote(out, slice_make(utf8, text_utf8_put(utf8, byte)));
     if (!out->failed)
         out->data[start] = out->data[out->size - 1] = '\'';
 }

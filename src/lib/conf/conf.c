@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "lib/base/map.h"
+#include "lib/base/text_utf8.h"
 #include "lib/conf/conf_cursor.h"
 #include "lib/conf/conf_encoding.h"
 #include "lib/conf/conf_scalar.h"
@@ -200,8 +201,7 @@ static enum err parse_text(struct parser *parser, const char *name, struct slice
     bool closed = false;
     conf_cursor_init(&cursor, name, bytes, parser->cursor);
     parser->cursor = &cursor;
-    if (conf_cursor_sees(&cursor, "\xef\xbb\xbf"))
-        conf_cursor_advance(&cursor, 3);
+    conf_cursor_advance(&cursor, bytes.size - text_utf8_skip_mark(bytes).size);
     conf_cursor_skip_blank(&cursor);
     bool opened = conf_cursor_peek(&cursor) == '{';
     if (opened)

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "lib/base/hex.h"
+#include "lib/base/text_utf8.h"
 #include "lib/conf/conf_encoding.h"
 
 #define SEED        UINT64_C(0x6c65617463666731)
@@ -226,7 +227,7 @@ static enum err unescape(struct arena *arena, struct slice text, const struct co
             return conf_complain(diag, place,
                                  "\\u needs the four hexadecimal digits of a character "
                                  "(a '\\' itself is written '\\\\')");
-        size += conf_encoding_put(bytes + size, (uint32_t)code);
+        size += text_utf8_put(bytes + size, (uint32_t)code);
     }
     while (size > 0 && bytes[size - 1] <= ' ')
         size--;
@@ -262,8 +263,9 @@ static enum err add_line(struct conf_properties *properties, const struct line *
     if (err)
         return err;
     const char *problem = conf_encoding_check(key);
-    if (!problem)
-        problem = conf_properties_check(value);
+    if (problem && !properties->is_shared)
+        return conf_complain(diag, &line->place, "the key has %s", problem);
+    problem = conf_properties_check(value);
     if (problem && !properties->is_shared)
         return conf_complain(diag, &line->place, "%.*s has %s", (int)MIN(key.size, KEY_SHOWN),
                              (const char *)key.data, problem);

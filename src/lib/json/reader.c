@@ -4,6 +4,8 @@
 #include "lib/base/hex.h"
 #include "lib/json/json.h"
 
+#include "lib/base/text_utf8.h"
+
 enum state {
     STATE_START, /* before the outermost value */
     STATE_FIRST, /* after '[' or '{' */
@@ -329,14 +331,8 @@ static int32_t read_code_point(struct json_reader *reader)
 /* Writes 1 to 4 bytes and returns their number. An invalid code point becomes U+FFFD. */
 static size_t put_utf8(uint8_t *out, int32_t point)
 {
-    static const uint8_t leads[] = {0, 0, 0xc0, 0xe0, 0xf0};
-    if (point < 0 || (point >= 0xd800 && point <= 0xdfff))
-        point = 0xfffd;
-    size_t size = point < 0x80 ? 1 : point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
-    for (size_t i = size - 1; i > 0; i--, point >>= 6)
-        out[i] = (uint8_t)(0x80 | (point & 0x3f));
-    out[0] = (uint8_t)(leads[size] | point);
-    return size;
+    bool is_valid = point >= 0 && (point < 0xd800 || point > 0xdfff);
+    return text_utf8_put(out, is_valid ? (uint32_t)point : 0xfffd);
 }
 
 enum err json_unescape(const struct json_token *token, struct arena *arena, struct slice *out)

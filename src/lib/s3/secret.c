@@ -3,11 +3,10 @@
 #include "lib/s3/secret.h"
 
 #include "lib/base/slice_prefix.h"
+#include "lib/base/text_utf8.h"
 #include "lib/http/head.h"
 #include "lib/json/json.h"
 #include "lib/s3/xml.h"
-
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 struct slice s3_secret_trim(struct slice text)
 {
@@ -47,7 +46,7 @@ bool s3_secret_parse_file(struct s3_secret *out, struct slice text, const char *
 {
     struct slice id = SLICE_NULL, key = SLICE_NULL, token = SLICE_NULL, name;
     bool is_inside = false;
-    size_t at = slice_has_prefix_text(text, BYTE_ORDER_MARK) ? strlen(BYTE_ORDER_MARK) : 0;
+    size_t at = text.size - text_utf8_skip_mark(text).size;
     for (size_t end = at; at < text.size; at = ++end) {
         while (end < text.size && text.data[end] != '\n' && text.data[end] != '\r')
             end++;

@@ -80,8 +80,7 @@ static enum err read_value(struct server_settings *settings, const char *path,
     if (conf_encoding_read(settings->java.source, path, &settings->arena, &text, &why) != ERR_OK)
         return conf_complain(diag, place, "%s", why.text);
     text = server_settings_listeners_trim(slice_or_empty(text));
-    const char *problem =
-        memchr(text.data, 0, text.size) ? "a NUL byte" : conf_encoding_check(text);
+    const char *problem = conf_encoding_check(text);
     if (problem)
         return conf_complain(diag, place, "%s has %s", path, problem);
     *out = (const char *)arena_copy(&settings->arena, text).data;

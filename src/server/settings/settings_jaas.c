@@ -93,7 +93,10 @@ static enum err load(struct server_settings *settings, struct diag *diag)
     diag_set(&jaas->why, "; the JAAS file %.200s has no such entry in a section " SECTION,
              jaas->path);
     err = security_jaas_parse_file(text, &settings->arena, &jaas->file, &why);
-    if (err == ERR_INVALID)
+    const char *problem = err == ERR_INVALID ? conf_encoding_check_nul(text) : NULL;
+    if (problem)
+        diag_set(diag, "%s has %s", jaas->path, problem);
+    else if (err == ERR_INVALID)
         diag_set(diag, "%s:%s", jaas->path, why.text);
     return err;
 }

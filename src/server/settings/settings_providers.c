@@ -23,7 +23,8 @@ struct walk {
     struct conf_properties *properties;
     const struct conf_source *source;
     struct arena scratch;
-    const char *file_path; /* of the file that was parsed last, or NULL */
+    const char *file_path;    /* of the file that was parsed last, or NULL */
+    const char *file_problem; /* why a key may be missing from that file, or NULL */
     struct conf_properties file;
     struct diag why;
 };
@@ -105,12 +106,16 @@ static enum err from_file(struct walk *walk, const struct reference *reference, 
         walk->file_path = reference->path;
         err = conf_encoding_read(walk->source, text.name, &walk->scratch, &text.bytes, &walk->why);
         err = err ? err : conf_properties_parse(&walk->file, &text, &walk->why);
+        walk->file_problem = conf_encoding_check_nul(text.bytes);
     }
     if (err)
         return err;
     *out = conf_properties_get(&walk->file, reference->key);
-    if (!out->data)
-        return refuse(walk, "the file has no such key");
+    if (!out->data) {
+        diag_set(&walk->why, "the file has %s",
+                 walk->file_problem ? walk->file_problem : "no such key");
+        return ERR_INVALID;
+    }
     const char *problem = conf_properties_check(*out);
     if (problem)
         diag_set(&walk->why, "its value has %s", problem);

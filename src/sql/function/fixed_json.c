@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "lib/base/text_utf8.h"
 #include "lib/json/json.h"
 #include "sql/function/call.h"
 #include "sql/function/fixed.h"
@@ -225,16 +226,6 @@ static uint32_t unit_read(const uint8_t *escape)
     return unit;
 }
 
-static size_t code_write(uint32_t code, uint8_t *out)
-{
-    static const uint8_t leads[] = {0, 0, 0xc0, 0xe0, 0xf0};
-    size_t size = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
-    for (size_t i = size - 1; i > 0; i--, code >>= 6)
-        out[i] = (uint8_t)(0x80 | (code & 0x3f));
-    out[0] = (uint8_t)(leads[size] | code);
-    return size;
-}
-
 /* Unlike in json_unescape(), \u0000 ends the text, and an unpaired surrogate is encoded. */
 static size_t escapes_decode(struct slice raw, uint8_t *out)
 {
@@ -257,7 +248,7 @@ static size_t escapes_decode(struct slice raw, uint8_t *out)
             code = 0x10000 + ((code & 0x3ff) << 10) + (unit_read(at) & 0x3ff);
             at += 6;
         }
-        size += code_write(code, out + size);
+        size += text_utf8_put(out + size, code);
     }
     return size;
 }

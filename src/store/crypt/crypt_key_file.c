@@ -24,6 +24,7 @@
 #include "lib/base/crc32c.h"
 #include "lib/base/endian.h"
 #include "lib/base/text.h"
+#include "lib/base/text_utf8.h"
 
 #define MAGIC "leatkey1"
 
@@ -65,8 +66,7 @@ struct slice store_crypt_key_file_master(struct slice contents)
 {
     if (!text_is_utf8(contents))
         return contents;
-    if (contents.size >= 3 && memcmp(contents.data, "\xef\xbb\xbf", 3) == 0)
-        contents = slice_make(contents.data + 3, contents.size - 3);
+    contents = text_utf8_skip_mark(contents);
     while (contents.size > 0 && memchr(" \t\r\n", contents.data[contents.size - 1], 4))
         contents.size--;
     return contents;
