@@ -11,6 +11,7 @@
 
 #include "cli/client/property.h"
 #include "cli/term/file.h"
+#include "store/disk/replace_file.h"
 
 #define FILE_NAME "profiles.json"
 
@@ -126,24 +127,15 @@ static void render(const struct cli_profiles *profiles, struct text *out)
 
 enum cli_exit cli_profiles_save(struct cli *cli, const struct cli_profiles *profiles)
 {
-    static const char draft[] = FILE_NAME ".new";
     struct text text = {0};
-    int directory = profiles->lock;
     render(profiles, &text);
     if (text.failed)
         cli_out_of_memory();
-    (void)unlinkat(directory, draft, 0);
-    int fd = openat(directory, draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
-    bool is_saved = file && fwrite(text.data, 1, text.size, file) == text.size &&
-                    fflush(file) == 0 && fsync(fd) == 0 &&
-                    renameat(directory, draft, directory, FILE_NAME) == 0 && fsync(directory) == 0;
-    enum cli_exit result = is_saved ? CLI_OK
-                                    : cli_fail(cli, CLI_FAILED, NULL, "cannot write %s: %s",
-                                               profiles->path, strerror(errno));
-    if (file)
-        (void)fclose(file);
-    (void)unlinkat(directory, draft, 0);
+    enum err err = replace_file_private(
+        os_posix(), profiles->path, cli_words(cli, "%s.new", profiles->path), text_slice(&text));
+    enum cli_exit result =
+        err ? cli_fail(cli, CLI_FAILED, NULL, "cannot write %s: %s", profiles->path, err_text(err))
+            : CLI_OK;
     text_deinit(&text);
     return result;
 }

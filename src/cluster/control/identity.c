@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "store/disk/write_all.h"
+#include "store/disk/replace_file.h"
 
 #define PATH_SIZE_MAX 4200
 #define FILE_SIZE_MAX 4096
@@ -76,18 +76,6 @@ enum err cluster_identity_read(struct os *os, const char *data_dir, struct clust
     return ERR_OK;
 }
 
-static enum err file_write(struct os *os, const char *path, struct slice bytes)
-{
-    int fd = os->ops->open(os, path, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
-    if (fd < 0)
-        return err_from_errno(-fd);
-    struct iovec part = {(void *)(uintptr_t)bytes.data, bytes.size};
-    enum err err = write_all(os, fd, &part, 1, 0);
-    int error = err ? 0 : os->ops->fsync(os, fd);
-    (void)os->ops->close(os, fd);
-    return error < 0 ? err_from_errno(-error) : err;
-}
-
 enum err cluster_identity_write(struct os *os, const char *data_dir,
                                 const struct cluster_identity *identity)
 {
@@ -99,14 +87,5 @@ enum err cluster_identity_write(struct os *os, const char *data_dir,
     int size = snprintf(
         bytes, sizeof(bytes), "version=%d\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
         identity->has_side_logs ? 2 : 1, identity->cluster_id, identity->node_id, directory_id);
-    enum err err = file_write(os, fresh, slice_make(bytes, (size_t)size));
-    if (err)
-        return err;
-    int error = os->ops->rename(os, fresh, path);
-    int fd = error < 0 ? error : os->ops->open(os, data_dir, OS_OPEN_READ | OS_OPEN_DIRECTORY);
-    if (fd < 0)
-        return err_from_errno(-fd);
-    error = os->ops->fsync(os, fd);
-    (void)os->ops->close(os, fd);
-    return error < 0 ? err_from_errno(-error) : ERR_OK;
+    return replace_file(os, path, fresh, slice_make(bytes, (size_t)size));
 }

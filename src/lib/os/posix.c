@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "lib/base/units.h"
+#include "lib/os/entry.h"
 #include "lib/os/os.h"
 
 #define FILE_MODE 0640
@@ -102,7 +103,7 @@ static int posix_open(struct os *os, const char *path, unsigned flags)
         mode |= O_DIRECTORY;
     if (flags & OS_OPEN_UNCACHED)
         mode |= O_DIRECT;
-    return RESULT_RETRIED(open(path, mode | O_CLOEXEC, FILE_MODE));
+    return RESULT_RETRIED(open(path, mode | O_CLOEXEC, flags & OS_OPEN_PRIVATE ? 0600 : FILE_MODE));
 }
 
 /* Linux frees the descriptor even when it reports EINTR. */

@@ -5,6 +5,8 @@
 #include <errno.h>
 
 #include "lib/security/jwt.h"
+#include "store/disk/replace_file.h"
+#include "store/disk/sync_dir.h"
 
 #define CHUNK_SIZE 8192
 
@@ -21,16 +23,6 @@ static struct text path_of(const struct nats_resolver_dir *dir, struct slice nam
     return path;
 }
 
-static enum err sync_directory(struct os *os, const char *path)
-{
-    int fd = os->ops->open(os, path, OS_OPEN_READ | OS_OPEN_DIRECTORY);
-    if (fd < 0)
-        return err_of(fd);
-    int result = os->ops->fsync(os, fd);
-    (void)os->ops->close(os, fd);
-    return err_of(result);
-}
-
 static enum err create_one(struct os *os, const char *path)
 {
     struct os_stat found;
@@ -40,7 +32,7 @@ static enum err create_one(struct os *os, const char *path)
     text_add_format(&parent, "%s/..", path);
     enum err err = parent.failed ? ERR_NO_MEMORY : err_of(os->ops->mkdir(os, path));
     if (!err)
-        err = sync_directory(os, parent.data);
+        err = err_of(sync_dir(os, parent.data));
     text_deinit(&parent);
     return err;
 }
@@ -60,37 +52,14 @@ enum err nats_resolver_dir_create(const struct nats_resolver_dir *dir)
     return err;
 }
 
-static enum err write_file(struct os *os, const char *path, struct slice token)
-{
-    int fd = os->ops->open(os, path, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
-    enum err err = err_of(fd);
-    for (size_t done = 0; !err && done < token.size;) {
-        const struct iovec part = {(void *)(uintptr_t)(token.data + done), token.size - done};
-        ssize_t size = os->ops->pwritev(os, fd, &part, 1, done);
-        err = size == 0 ? ERR_IO : err_of(size);
-        done += err ? 0 : (size_t)size;
-    }
-    if (!err)
-        err = err_of(os->ops->fsync(os, fd));
-    if (fd >= 0)
-        (void)os->ops->close(os, fd);
-    return err;
-}
-
 enum err nats_resolver_dir_write(const struct nats_resolver_dir *dir, struct slice name,
                                  const char *suffix, struct slice token)
 {
-    struct os *os = dir->os;
     struct text path = path_of(dir, name, suffix);
     struct text temporary = path_of(dir, slice_text(dir->writer), ".new");
-    enum err err =
-        path.failed || temporary.failed ? ERR_NO_MEMORY : write_file(os, temporary.data, token);
-    if (!err)
-        err = err_of(os->ops->rename(os, temporary.data, path.data));
-    if (!err)
-        err = sync_directory(os, dir->path);
-    else if (!temporary.failed)
-        (void)os->ops->unlink(os, temporary.data);
+    enum err err = path.failed || temporary.failed
+                       ? ERR_NO_MEMORY
+                       : replace_file(dir->os, path.data, temporary.data, token);
     text_deinit(&path);
     text_deinit(&temporary);
     return err;

@@ -7,7 +7,7 @@
 
 #include "broker/broker.h"
 #include "lib/security/ocsp.h"
-#include "store/disk/write_all.h"
+#include "store/disk/replace_file.h"
 
 #define PATH_SIZE 4096
 
@@ -16,6 +16,7 @@ struct save {
     char dir[PATH_SIZE];
     char path[PATH_SIZE];
     char temporary[PATH_SIZE];
+    enum err err;
     size_t size;
     uint8_t response[];
 };
@@ -31,21 +32,19 @@ static void save_run(struct core_work *work)
 {
     struct save *save = CONTAINER_OF(work, struct save, work);
     struct os *os = core_os(work->core);
-    struct iovec part = {.iov_base = save->response, .iov_len = save->size};
-    if (os->ops->mkdir(os, save->dir) < 0)
-        return;
-    int fd = os->ops->open(os, save->temporary, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
-    if (fd < 0)
-        return;
-    bool is_whole = write_all(os, fd, &part, 1, 0) == ERR_OK && os->ops->fdatasync(os, fd) == 0;
-    (void)os->ops->close(os, fd);
-    if (!is_whole || os->ops->rename(os, save->temporary, save->path) < 0)
-        (void)os->ops->unlink(os, save->temporary);
+    int error = os->ops->mkdir(os, save->dir);
+    save->err = error < 0 ? err_from_errno(-error)
+                          : replace_file(os, save->path, save->temporary,
+                                         slice_make(save->response, save->size));
 }
 
 static void save_done(struct core *core, struct core_work *work)
 {
-    free(CONTAINER_OF(work, struct save, work));
+    struct save *save = CONTAINER_OF(work, struct save, work);
+    if (save->err) /* the next start then asks the responder again */
+        log_debug(core_logger(core), "server", "cannot write %s: %s", save->path,
+                  err_text(save->err));
+    free(save);
     broker_release(core);
 }
 
@@ -55,6 +54,7 @@ void server_staple_file_write(struct core *core, const char *data_dir, size_t li
     struct save *save = malloc(sizeof(*save) + response.size);
     if (!save)
         return;
+    save->err = ERR_OK;
     int size = snprintf(save->dir, PATH_SIZE, "%s/ocsp", data_dir);
     if (size < 0 || size >= PATH_SIZE || !set_path(save->path, data_dir, listener, "") ||
         !set_path(save->temporary, data_dir, listener, ".new")) {

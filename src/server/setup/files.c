@@ -14,8 +14,8 @@
 #include "server/setup/properties.h"
 #include "server/setup/relocate.h"
 #include "server/setup/secrets.h"
+#include "store/disk/replace_file.h"
 #include "store/disk/sync_dir.h"
-#include "store/disk/write_all.h"
 
 #define PATH_SIZE        (PATH_MAX + 128) /* the data directory and a name in it */
 #define IN_CONTROLLER(x) SERVER_FILES_CONTROLLER "/" x
@@ -56,31 +56,21 @@ static enum err file_remove(const struct server_files *files, const char *name, 
     return error == -ENOENT ? ERR_OK : change_finish(files, name, error, diag);
 }
 
-static int file_write(struct os *os, const char *path, const struct text *text)
-{
-    struct iovec part = {text->data, text->size};
-    int fd = os->ops->open(os, path, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
-    if (fd < 0)
-        return fd;
-    enum err err = write_all(os, fd, &part, 1, 0);
-    int error = err == ERR_DISK_FULL ? -ENOSPC : err ? -EIO : os->ops->fsync(os, fd);
-    (void)os->ops->close(os, fd);
-    return error;
-}
-
 /* Replaces a file with the text, and erases the text, which may be secret. */
 static enum err file_replace(const struct server_files *files, const char *name, struct text *text,
                              struct diag *diag)
 {
     char path[PATH_SIZE], fresh[PATH_SIZE + sizeof(".new")];
     (void)snprintf(fresh, sizeof(fresh), "%s.new", path_of(files, name, path));
-    int error = text->failed ? -ENOMEM : file_write(files->os, fresh, text);
-    error = error < 0 ? error : files->os->ops->rename(files->os, fresh, path);
+    enum err err =
+        text->failed ? ERR_NO_MEMORY : replace_file(files->os, path, fresh, text_slice(text));
     if (text->data)
         explicit_bzero(text->data, text->size);
     text_deinit(text);
     text_init(text);
-    return change_finish(files, name, error, diag);
+    if (err)
+        diag_set(diag, "cannot write %s: %s", path, err_text(err));
+    return err;
 }
 
 static enum err directory_make(const struct server_files *files, struct diag *diag)
