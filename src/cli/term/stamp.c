@@ -5,23 +5,16 @@
 #include <inttypes.h>
 
 #include "lib/base/date.h"
+#include "lib/base/iso8601.h"
 
-#define DAY_MS   INT64_C(86400000)
-#define YEAR_MAX 9999
+#define DAY_MS INT64_C(86400000)
 /* Smaller numbers are no seconds since 1970, but a slip: an hour, an offset, a year. */
 #define SECONDS_MIN 100000000
 
-/* Days since 1970-01-01 of a date of the proleptic Gregorian calendar: years begin in March, so
- * that the leap day is their last. */
-static int64_t days_of(int64_t year, int month, int day)
-{
-    year -= month <= 2;
-    int64_t era = (year >= 0 ? year : year - 399) / 400;
-    int64_t year_of_era = year - era * 400;
-    int64_t day_of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-    int64_t day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    return era * 146097 + day_of_era - 719468;
-}
+static const struct iso8601_form FORM = {.digits_min = {4, 1, 1, 1, 1, 1},
+                                         .clock_marks = "T ",
+                                         .decimal_marks = ".",
+                                         .has_leap_second = true};
 
 void cli_stamp_add_time(struct text *out, int64_t time_ms)
 {
@@ -31,7 +24,7 @@ void cli_stamp_add_time(struct text *out, int64_t time_ms)
 
 static bool add_part(struct text *out, char letter, const struct date *c, int64_t time_ms)
 {
-    int64_t day_of_year = days_of(c->year, c->month, c->day) - days_of(c->year, 1, 1) + 1;
+    int64_t day_of_year = date_days(c->year, c->month, c->day) - date_days(c->year, 1, 1) + 1;
     const struct {
         char letter;
         int width;
@@ -161,73 +154,43 @@ bool cli_stamp_parse_duration(struct slice text, int64_t *out_ms)
     return true;
 }
 
-static bool take_zone(struct slice *rest, int64_t *out_offset_ms)
+/* Parses the fraction and the zone that may end a time, as the amount to add to its seconds. */
+static bool parse_end(struct slice rest, int64_t *out_ms)
 {
-    *out_offset_ms = 0;
-    if (rest->size == 0 || take_char(rest, 'Z') || take_char(rest, 'z'))
-        return true;
-    int64_t sign = take_char(rest, '+') ? 1 : take_char(rest, '-') ? -1 : 0;
-    int64_t hour, minute;
-    if (sign == 0 || !take_number(rest, 2, &hour) || hour > 23)
+    int32_t offset_s = 0;
+    int32_t ns = iso8601_take_fraction(&rest, &FORM);
+    bool is_utc = rest.size == 0 || take_char(&rest, 'Z') || take_char(&rest, 'z');
+    if ((!is_utc && !iso8601_take_offset(&rest, &FORM, &offset_s)) || rest.size > 0)
         return false;
-    take_char(rest, ':');
-    if (!take_number(rest, 2, &minute) || minute > 59)
-        return false;
-    *out_offset_ms = sign * (hour * 60 + minute) * 60000;
+    *out_ms = ns / 1000000 - offset_s * INT64_C(1000);
     return true;
 }
 
-static bool take_clock(struct slice *rest, int64_t *out_ms)
+static bool parse_date(struct slice rest, int64_t *out_ms)
 {
-    int64_t hour, minute, second = 0, ms = 0;
-    if (!take_number(rest, 2, &hour) || hour > 23 || !take_char(rest, ':') ||
-        !take_number(rest, 2, &minute) || minute > 59)
+    struct iso8601 time = iso8601_take(&rest, &FORM, ISO8601_YEAR);
+    int64_t local_s, more_ms = 0;
+    bool is_date = time.end == ISO8601_HOUR &&
+                   (rest.size == 0 || (rest.size == 1 && time.flaw == ISO8601_NO_DIGITS));
+    if (time.fields[ISO8601_YEAR] < 1970 || !iso8601_seconds(&time, &local_s) ||
+        (!is_date && (time.end <= ISO8601_MINUTE || !parse_end(rest, &more_ms))))
         return false;
-    if (take_char(rest, ':') && (!take_number(rest, 2, &second) || second > 60))
-        return false;
-    if (take_char(rest, '.')) {
-        size_t before = rest->size;
-        if (!take_number(rest, 9, &ms))
-            return false;
-        for (size_t digits = before - rest->size; digits != 3; digits += digits < 3 ? 1 : -1UL)
-            ms = digits < 3 ? ms * 10 : ms / 10;
-    }
-    *out_ms = ((hour * 60 + minute) * 60 + second) * 1000 + ms;
+    *out_ms = local_s * 1000 + more_ms;
     return true;
-}
-
-static bool parse_date(struct slice text, int64_t *out_ms)
-{
-    struct slice rest = text;
-    int64_t year, month, day, clock_ms = 0, zone_ms = 0;
-    if (!take_number(&rest, 4, &year) || !take_char(&rest, '-') || !take_number(&rest, 2, &month) ||
-        !take_char(&rest, '-') || !take_number(&rest, 2, &day))
-        return false;
-    if (year < 1970 || year > YEAR_MAX || month < 1 || month > 12 || day < 1 || day > 31)
-        return false;
-    int64_t days = days_of(year, (int)month, (int)day);
-    if (date_of(days * DAY_MS).day != day)
-        return false; /* the 30th of February */
-    if (rest.size > 0 && !take_char(&rest, 'T') && !take_char(&rest, ' '))
-        return false;
-    bool has_clock = rest.size > 0;
-    if (has_clock && (!take_clock(&rest, &clock_ms) || !take_zone(&rest, &zone_ms)))
-        return false;
-    *out_ms = days * DAY_MS + clock_ms - zone_ms;
-    return rest.size == 0;
 }
 
 /* "today", "yesterday", "15:00": the last time that it was that. */
 static bool parse_recent(struct slice text, int64_t now_ms, int64_t *out_ms)
 {
-    int64_t clock_ms, zone_ms, today_ms = now_ms - now_ms % DAY_MS;
+    int64_t more_ms, today_ms = now_ms - now_ms % DAY_MS;
     if (slice_equal_text(text, "today") || slice_equal_text(text, "yesterday")) {
         *out_ms = text.data[0] == 't' ? today_ms : today_ms - DAY_MS;
         return true;
     }
-    if (!take_clock(&text, &clock_ms) || !take_zone(&text, &zone_ms) || text.size > 0)
+    struct iso8601 time = iso8601_take(&text, &FORM, ISO8601_HOUR);
+    if (time.end <= ISO8601_MINUTE || !parse_end(text, &more_ms))
         return false;
-    int64_t time_ms = today_ms + clock_ms - zone_ms;
+    int64_t time_ms = today_ms + iso8601_clock_s(&time) * INT64_C(1000) + more_ms;
     while (time_ms > now_ms)
         time_ms -= DAY_MS;
     *out_ms = time_ms;

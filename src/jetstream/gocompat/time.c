@@ -3,12 +3,19 @@
 #include "jetstream/gocompat/time.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #include "jetstream/gocompat/json.h"
+#include "lib/base/iso8601.h"
 #include "lib/base/units.h"
 
-#define FORM "2006-01-02T15:04:05Z07:00"
+#define LAYOUT   "2006-01-02T15:04:05Z07:00"
+#define YEAR_1_S INT64_C(-62135596800) /* Go's zero time */
+
+/* Go accepts an hour of one digit. */
+static const struct iso8601_form FORM = {.digits_min = {4, 2, 2, 1, 2, 2},
+                                         .clock_marks = "T",
+                                         .decimal_marks = ".,",
+                                         .has_loose_offset = true};
 
 /* The position and cause of a parse error. */
 struct flaw {
@@ -18,96 +25,40 @@ struct flaw {
     bool is_extra;      /* or there is extra text after a complete time */
 };
 
-static bool read_digits(struct slice text, size_t at, size_t count, int *out)
+static bool read_digit(struct slice text, size_t at, int *out)
 {
-    int value = 0;
-    if (at > text.size || text.size - at < count)
+    if (at >= text.size || text.data[at] < '0' || text.data[at] > '9')
         return false;
-    for (size_t i = at; i < at + count; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return false;
-        value = value * 10 + text.data[i] - '0';
-    }
-    *out = value;
+    *out = text.data[at] - '0';
     return true;
 }
 
-/* 2006-01-02T15:04:05 */
-static bool read_clock(struct slice text, struct tm *out, size_t *out_size, struct flaw *flaw)
+/* Explains why the date and the clock, which were read up to `at`, are no time. */
+static struct flaw flaw_of(const struct iso8601 *time, size_t at)
 {
-    const struct {
-        const char *form;
-        const char *follows;
-        const char *name;
-        int min;
-        int max;
-        int *out;
-    } parts[] = {
-        {"2006", "-", NULL, 0, 9999, &out->tm_year}, {"01", "-", "month", 1, 12, &out->tm_mon},
-        {"02", "T", "day", 1, 31, &out->tm_mday},    {"15", ":", "hour", 0, 23, &out->tm_hour},
-        {"04", ":", "minute", 0, 59, &out->tm_min},  {"05", "", "second", 0, 59, &out->tm_sec},
-    };
-    size_t at = 0;
-    for (size_t i = 0; i < COUNT_OF(parts); i++) {
-        size_t size = strlen(parts[i].form);
-        *flaw = (struct flaw){.at = at, .wanted = parts[i].form};
-        if (parts[i].out == &out->tm_hour && !read_digits(text, at, size, parts[i].out))
-            size = 1; /* Go accepts a one-digit hour */
-        if (!read_digits(text, at, size, parts[i].out))
-            return false;
-        flaw->range = parts[i].name;
-        if (*parts[i].out < parts[i].min || *parts[i].out > parts[i].max)
-            return false;
-        at += size;
-        *flaw = (struct flaw){.at = at, .wanted = parts[i].follows};
-        if (parts[i].follows[0] && (at >= text.size || text.data[at] != (uint8_t)*parts[i].follows))
-            return false;
-        at += strlen(parts[i].follows);
-    }
-    *out_size = at;
-    int day = out->tm_mday;
-    out->tm_year -= 1900;
-    out->tm_mon--;
-    (void)timegm(out); /* normalizes June 31 to July 1 */
-    *flaw = (struct flaw){.at = at, .range = "day"};
-    return out->tm_mday == day;
-}
-
-/* Parses an optional fraction such as .123456789, which may also start with a comma. */
-static int64_t read_fraction(struct slice text, size_t *at)
-{
-    int digit = 0;
-    int64_t ns = 0;
-    int64_t unit = NS_PER_S_SIGNED / 10;
-    if (*at >= text.size || (text.data[*at] != '.' && text.data[*at] != ',') ||
-        !read_digits(text, *at + 1, 1, &digit))
-        return 0;
-    for (++*at; read_digits(text, *at, 1, &digit); ++*at) {
-        ns += digit * unit;
-        unit /= 10;
-    }
-    return ns;
+    static const struct {
+        const char *separator, *layout, *name;
+    } fields[] = {{"", "2006", NULL},  {"-", "01", "month"},  {"-", "02", "day"},
+                  {"T", "15", "hour"}, {":", "04", "minute"}, {":", "05", "second"}};
+    if (time->end == ISO8601_FIELD_COUNT)
+        return (struct flaw){.range = "day"};
+    if (time->flaw == ISO8601_OUT_OF_RANGE)
+        return (struct flaw){.range = fields[time->end].name};
+    const char *separator = fields[time->end].separator;
+    return time->flaw == ISO8601_NO_SEPARATOR
+               ? (struct flaw){.at = at, .wanted = separator}
+               : (struct flaw){.at = at + strlen(separator), .wanted = fields[time->end].layout};
 }
 
 /* Parses Z or +01:00, which must end the string. */
-static bool read_zone(struct slice text, size_t at, int64_t *out_s, struct flaw *flaw)
+static bool read_zone(struct slice rest, size_t at, int32_t *out_s, struct flaw *flaw)
 {
-    int hours = 0;
-    int minutes = 0;
-    *flaw = (struct flaw){.at = at, .wanted = "Z07:00"};
-    *out_s = 0;
-    if (text.size - at == 1 && text.data[at] == 'Z')
-        return true;
-    if (at < text.size && text.data[at] == 'Z') {
+    if (rest.size > 0 && rest.data[0] == 'Z') {
         *flaw = (struct flaw){.at = at + 1, .is_extra = true};
-        return false;
+        return rest.size == 1;
     }
-    if (text.size - at != 6 || (text.data[at] != '+' && text.data[at] != '-') ||
-        text.data[at + 3] != ':' || !read_digits(text, at + 1, 2, &hours) ||
-        !read_digits(text, at + 4, 2, &minutes) || hours > 24 || minutes > 60)
-        return false;
-    *out_s = (int64_t)(hours * 60 + minutes) * 60 * (text.data[at] == '-' ? -1 : 1);
-    return true;
+    *flaw = (struct flaw){.at = at, .wanted = "Z07:00"};
+    return rest.size == 6 && rest.data[3] == ':' && iso8601_take_offset(&rest, &FORM, out_s);
 }
 
 static void explain(struct slice text, const struct flaw *flaw, struct diag *diag)
@@ -122,7 +73,7 @@ static void explain(struct slice text, const struct flaw *flaw, struct diag *dia
         text_add_text(&message, ": extra text: ");
         jetstream_json_quote(&message, slice_make(text.data + flaw->at, text.size - flaw->at));
     } else {
-        text_add_text(&message, " as \"" FORM "\": cannot parse ");
+        text_add_text(&message, " as \"" LAYOUT "\": cannot parse ");
         jetstream_json_quote(&message, slice_make(text.data + flaw->at, text.size - flaw->at));
         text_add_format(&message, " as \"%s\"", flaw->wanted);
     }
@@ -132,18 +83,19 @@ static void explain(struct slice text, const struct flaw *flaw, struct diag *dia
 
 bool jetstream_time_read(struct slice text, int64_t *out_ns, struct diag *diag)
 {
-    struct flaw flaw;
-    struct tm date = {0};
-    int64_t zone_s = 0;
-    int64_t ns = 0;
-    size_t at = 0;
-    if (!read_clock(text, &date, &at, &flaw) ||
-        (ns = read_fraction(text, &at), !read_zone(text, at, &zone_s, &flaw))) {
+    struct slice rest = text;
+    struct iso8601 time = iso8601_take(&rest, &FORM, ISO8601_YEAR);
+    struct flaw flaw = flaw_of(&time, text.size - rest.size);
+    int64_t local_s = 0;
+    int32_t zone_s = 0;
+    int32_t ns = iso8601_take_fraction(&rest, &FORM);
+    if (time.end < ISO8601_FIELD_COUNT || !iso8601_seconds(&time, &local_s) ||
+        !read_zone(rest, text.size - rest.size, &zone_s, &flaw)) {
         explain(text, &flaw, diag);
         return false;
     }
-    int64_t seconds = (int64_t)timegm(&date) - zone_s;
-    bool is_zero = date.tm_year == 1 - 1900 && date.tm_yday == 0 && seconds % 86400 == 0 && ns == 0;
+    int64_t seconds = local_s - zone_s;
+    bool is_zero = local_s - iso8601_clock_s(&time) == YEAR_1_S && seconds % 86400 == 0 && ns == 0;
     if (is_zero)
         *out_ns = 0;
     else if (__builtin_mul_overflow(seconds, NS_PER_S_SIGNED, out_ns) ||
@@ -190,13 +142,13 @@ static bool read_amount(struct slice *rest, uint64_t *out_ns)
     size_t at = 0;
     size_t size = 0;
     int digit = 0;
-    for (; read_digits(*rest, at, 1, &digit); at++, digits++) {
+    for (; read_digit(*rest, at, &digit); at++, digits++) {
         if (__builtin_mul_overflow(whole, 10, &whole) ||
             __builtin_add_overflow(whole, (uint64_t)digit, &whole))
             return false;
     }
     if (at < rest->size && rest->data[at] == '.') {
-        for (at++; read_digits(*rest, at, 1, &digit); at++, digits++) {
+        for (at++; read_digit(*rest, at, &digit); at++, digits++) {
             if (scale > 1e15)
                 continue;
             fraction = fraction * 10 + digit;

@@ -36,6 +36,20 @@ struct date date_of(int64_t time_ms)
     };
 }
 
+int64_t date_days(int64_t year, int month, int day)
+{
+    int64_t years = year + 400 - (month <= 2);
+    int64_t in_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
+    return years * 365 + years / 4 - years / 100 + years / 400 + in_year - 719468 - DAYS_PER_ERA;
+}
+
+int date_month_days(int year, int month)
+{
+    if (month == 2)
+        return 28 + (year % 4 == 0 && (year % 100 != 0 || year % 400 == 0));
+    return 30 + (month + month / 8) % 2;
+}
+
 /* Writes the number, padded with zeros to at least width digits. Returns the end. */
 static char *put_number(char *at, int64_t number, size_t width)
 {

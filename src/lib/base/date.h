@@ -13,6 +13,9 @@ struct date {
 };
 
 struct date date_of(int64_t time_ms);
+/* Returns the days since 1970. The year is at least -399; the day may be outside the month. */
+int64_t date_days(int64_t year, int month, int day);
+int date_month_days(int year, int month);
 /* Writes "2026-11-22T08:00:00.120Z" and a NUL to out, and returns out. */
 const char *date_format_ms(int64_t time_ms, char out[DATE_TEXT_SIZE]);
 /* Appends "2026-11-22T08:00:00.12Z". As in Go's RFC3339Nano, trailing zeros are omitted. */

@@ -4,6 +4,7 @@
 
 #include "lib/base/date.h"
 #include "lib/base/digits.h"
+#include "lib/base/iso8601.h"
 #include "lib/base/slice_prefix.h"
 #include "lib/os/zones.h"
 #include "sql/function/scan.h"
@@ -13,28 +14,21 @@
 #define DAY_MS    INT64_C(86400000)
 #define RANGE_MS  ((FUNCTION_TIME_MAX_US - FUNCTION_TIME_MIN_US) / 1000)
 
+static const struct iso8601_form FORM = {.digits_min = {4, 1, 1, 1, 2, 2},
+                                         .clock_marks = "Tt ",
+                                         .decimal_marks = ".,",
+                                         .has_leap_second = true};
+
 /* --- zones ------------------------------------------------------------------------------------ */
 
 bool function_time_take_offset(struct slice *rest, int32_t *out_s)
 {
-    int hours = 0, minutes = 0, seconds = 0;
     if (function_scan_word(rest, "Z") || function_scan_word(rest, "UTC") ||
         function_scan_word(rest, "GMT")) {
         *out_s = 0;
         return true;
     }
-    bool is_west = function_scan_word(rest, "-");
-    if ((!is_west && !function_scan_word(rest, "+")) || !function_scan_number(rest, 2, 2, &hours))
-        return false;
-    if (!function_scan_word(rest, ":"))
-        (void)function_scan_number(rest, 2, 2, &minutes);
-    else if (!function_scan_number(rest, 2, 2, &minutes) ||
-             (function_scan_word(rest, ":") && !function_scan_number(rest, 2, 2, &seconds)))
-        return false;
-    if (hours > 23 || minutes > 59 || seconds > 59)
-        return false;
-    *out_s = (hours * 3600 + minutes * 60 + seconds) * (is_west ? -1 : 1);
-    return true;
+    return iso8601_take_offset(rest, &FORM, out_s);
 }
 
 bool function_time_zone_find(struct os *os, struct map *cache, struct slice name,
@@ -106,19 +100,9 @@ bool function_time_window(struct function_time_zone zone, int64_t time_ms, int64
 
 /* --- the calendar ----------------------------------------------------------------------------- */
 
-static int month_days(int year, int month)
-{
-    if (month == 2)
-        return 28 + (year % 4 == 0 && (year % 100 != 0 || year % 400 == 0));
-    return 30 + (month + month / 8) % 2;
-}
-
-/* Years start in March here, so that the leap day comes last. */
 int64_t function_time_days(int year, int month, int day)
 {
-    int64_t years = (int64_t)year + 400 - (month <= 2);
-    int64_t in_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    return years * 365 + years / 4 - years / 100 + years / 400 + in_year - 719468 - 146097;
+    return date_days(year, month, day);
 }
 
 struct function_time_fields function_time_split(int64_t local_us)
@@ -150,7 +134,7 @@ struct function_time_week function_time_week(int64_t local_us)
 bool function_time_join(const struct function_time_fields *fields, int64_t *out_local_us)
 {
     if ((unsigned)fields->year > 9999 || fields->month < 1 || fields->month > 12 ||
-        fields->day < 1 || fields->day > month_days(fields->year, fields->month) ||
+        fields->day < 1 || fields->day > date_month_days(fields->year, fields->month) ||
         (unsigned)fields->hour > 23 || (unsigned)fields->minute > 59 ||
         (unsigned)fields->second > 59 || (unsigned)fields->us >= SECOND_US)
         return false;
@@ -169,7 +153,7 @@ bool function_time_add_months(struct function_time_zone zone, int64_t time_us, i
     int64_t month = (int64_t)fields.year * 12 + fields.month - 1 + months, local_us = 0;
     fields.year = (int)function_time_floor(month, 12);
     fields.month = (int)(month - (int64_t)fields.year * 12) + 1;
-    fields.day = MIN(fields.day, month_days(fields.year, fields.month));
+    fields.day = MIN(fields.day, date_month_days(fields.year, fields.month));
     if (!function_time_join(&fields, &local_us))
         return false;
     int64_t result_us = months ? function_time_from_local(zone, local_us) : time_us;
@@ -181,46 +165,26 @@ bool function_time_add_months(struct function_time_zone zone, int64_t time_us, i
 
 /* --- text ------------------------------------------------------------------------------------- */
 
-static bool take_clock(struct slice *rest, struct function_time_fields *fields)
-{
-    if (!function_scan_number(rest, 1, 2, &fields->hour) || !function_scan_word(rest, ":") ||
-        !function_scan_number(rest, 2, 2, &fields->minute))
-        return false;
-    if (!function_scan_word(rest, ":"))
-        return true;
-    if (!function_scan_number(rest, 2, 2, &fields->second))
-        return false;
-    bool has_fraction = function_scan_word(rest, ".") || function_scan_word(rest, ",");
-    return !has_fraction || function_scan_fraction(rest, SIZE_MAX, &fields->us);
-}
-
 /* An offset in the text replaces *zone. */
 static bool parse_local(struct slice rest, struct function_time_zone *zone, int64_t *out_local_us)
 {
-    struct function_time_fields fields = {0};
+    int64_t local_s = 0;
     rest = function_scan_trim(rest);
-    if (!function_scan_number(&rest, 4, 4, &fields.year) || !function_scan_word(&rest, "-") ||
-        !function_scan_number(&rest, 1, 2, &fields.month) || !function_scan_word(&rest, "-") ||
-        !function_scan_number(&rest, 1, 2, &fields.day))
+    struct iso8601 time = iso8601_take(&rest, &FORM, ISO8601_YEAR);
+    if (time.end == ISO8601_MINUTE || !iso8601_seconds(&time, &local_s))
         return false;
     /* The JDBC driver writes a date with an offset. */
-    bool has_clock =
-        rest.size > 0 && !slice_has_prefix_text(rest, " +") && !slice_has_prefix_text(rest, " -");
-    if (has_clock && (!(function_scan_word(&rest, "T") || function_scan_word(&rest, " ")) ||
-                      !take_clock(&rest, &fields)))
+    if (time.end == ISO8601_HOUR && rest.size > 0 && !slice_has_prefix_text(rest, " +") &&
+        !slice_has_prefix_text(rest, " -"))
         return false;
+    int32_t ns = time.end > ISO8601_SECOND ? iso8601_take_fraction(&rest, &FORM) : 0;
     rest = function_scan_trim(rest);
     if (rest.size > 0) {
         zone->rules = NULL;
         if (!function_time_take_offset(&rest, &zone->offset_s) || rest.size > 0)
             return false;
     }
-    /* Unix time has no leap seconds, so one becomes the next second, as in PostgreSQL. */
-    bool is_leap = fields.second == 60;
-    fields.second -= is_leap;
-    if (!function_time_join(&fields, out_local_us))
-        return false;
-    *out_local_us += is_leap * SECOND_US;
+    *out_local_us = local_s * SECOND_US + ns / 1000;
     return true;
 }
 
