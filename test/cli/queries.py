@@ -28,6 +28,34 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
+class RawHandler(Handler):
+    """Sends the bytes that the test has set, and closes the connection."""
+
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.wfile.write(self.server.response)
+        self.close_connection = True
+
+
+class ResponsesTest(unittest.TestCase):
+
+    def test_responses_that_a_proxy_or_another_server_may_send(self):
+        server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), RawHandler))
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        self.addCleanup(server.shutdown)
+        chunked = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+        for server.response, code, words in (
+                (b"HTTP/1.0 200 OK\r\n\r\nn\n42\n", command.OK, "n\n42\n"),
+                (chunked + b"2;x=y\r\nn\n\r\n3\r\n42\n\r\n0\r\n\r\n", command.OK, "n\n42\n"),
+                (chunked + b"2\r\nn\n42\n\r\n0\r\n\r\n", command.UNREACHABLE, "is longer than"),
+                (chunked + b"2\r\nn\n\r\n", command.UNREACHABLE, "connection was closed"),
+                (b"INFO {}\r\n", command.UNREACHABLE, "the response is not HTTP")):
+            done = command.run("127.0.0.1:1", "sql", "SELECT 42 n", "--format", "csv", "--http",
+                               f"127.0.0.1:{server.server_port}")
+            self.assertEqual(done.code, code, done)
+            self.assertIn(words, done.out + done.err)
+
+
 class StatesTest(unittest.TestCase):
     """A stand-in for the server holds a query in states that a real one passes through."""
 

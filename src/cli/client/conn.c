@@ -164,8 +164,8 @@ enum err cli_conn_send(const struct cli_conn *conn, struct slice bytes, int64_t 
     return ERR_OK;
 }
 
-static enum err receive_some(const struct cli_conn *conn, void *data, size_t size,
-                             int64_t deadline_ms, size_t *out)
+enum err cli_conn_receive_some(const struct cli_conn *conn, void *data, size_t size,
+                               int64_t deadline_ms, size_t *out)
 {
     if (conn->ssl)
         ERR_clear_error();
@@ -194,7 +194,8 @@ enum err cli_conn_receive(const struct cli_conn *conn, uint8_t *data, size_t siz
     enum err err = ERR_OK;
     for (size_t done = 0; !err && done < size; done += got) {
         got = 0;
-        err = receive_some(conn, data + done, MIN(size - done, READ_SIZE), deadline_ms, &got);
+        err = cli_conn_receive_some(conn, data + done, MIN(size - done, READ_SIZE), deadline_ms,
+                                    &got);
     }
     return err;
 }

@@ -26,6 +26,9 @@ NODISCARD enum err cli_conn_send(const struct cli_conn *conn, struct slice bytes
                                  int64_t deadline_ms);
 NODISCARD enum err cli_conn_receive(const struct cli_conn *conn, uint8_t *data, size_t size,
                                     int64_t deadline_ms);
+/* Waits for at least one byte, and sets *out to the number received. */
+NODISCARD enum err cli_conn_receive_some(const struct cli_conn *conn, void *data, size_t size,
+                                         int64_t deadline_ms, size_t *out);
 /* Reads one line of at most size - 1 bytes and strips its terminator. Errors: as above, and
  * ERR_TOO_LARGE. */
 NODISCARD enum err cli_conn_read_line(const struct cli_conn *conn, int64_t deadline_ms, char *line,

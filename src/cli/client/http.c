@@ -1,19 +1,17 @@
-// An HTTP/1.1 client for leatd, with optional TLS and Basic authentication.
+// Finds leatd's HTTP port, logs in, and runs lib/http's exchange over a blocking connection.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/client/http.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "cli/client/profiles.h"
 #include "cli/client/property.h"
 #include "cli/client/tls.h"
 #include "lib/base/base64.h"
-#include "lib/http/head.h"
+#include "lib/http/request.h"
 #include "lib/json/json.h"
 
-#define LINE_SIZE_MAX  ((size_t)8 << 10)
-#define CHUNK_SIZE_MAX ((uint64_t)1 << 30)
+#define BODY_SIZE_MAX ((size_t)1 << 30) /* in memory at a time */
 
 /* --- address ---------------------------------------------------------------------------------- */
 
@@ -101,8 +99,10 @@ enum cli_exit cli_http_init_registry(struct cli *cli, struct cli_http *out)
 
 /* --- request ---------------------------------------------------------------------------------- */
 
-static enum cli_exit fail_unreachable(const struct cli_http *http, const char *why)
+static enum cli_exit fail_unreachable(struct cli_http *http, const char *why)
 {
+    if (http->on_progress)
+        http->on_progress(http, NULL);
     return cli_fail(http->cli, CLI_UNREACHABLE,
                     "leatd's http setting opens this port; specify another address with --http "
                     "HOST:PORT or LEAT_HTTP",
@@ -110,7 +110,7 @@ static enum cli_exit fail_unreachable(const struct cli_http *http, const char *w
                     http->port, why);
 }
 
-static enum cli_exit fail_io(const struct cli_http *http, enum err err)
+static enum cli_exit fail_io(struct cli_http *http, enum err err)
 {
     return fail_unreachable(http, err == ERR_TIMEOUT  ? "no response"
                                   : err == ERR_CLOSED ? "the connection was closed"
@@ -168,21 +168,22 @@ static enum cli_exit open_connection(struct cli_http *http)
 
 static enum cli_exit send_all(struct cli_http *http, const char *request, struct slice body)
 {
-    struct text text;
-    bool is_v6 = strchr(http->host, ':') != NULL;
-    text_init(&text);
-    text_add_format(&text, "%s HTTP/1.1\r\nHost: %s%s%s:%s\r\n", request, is_v6 ? "[" : "",
-                    http->host, is_v6 ? "]" : "", http->port);
-    if (http->authorization)
-        text_add_format(&text, "Authorization: %s\r\n", http->authorization);
-    if (http->on_progress)
-        text_add_text(&text, "Leat-Progress: ?1\r\n");
-    text_add_format(
-        &text,
-        "User-Agent: leat/" LEAT_VERSION "\r\nContent-Type: application/json\r\n"
-        "Content-Length: %zu\r\nTE: trailers\r\nConnection: TE\r\nConnection: close\r\n\r\n",
-        body.size);
-    text_add(&text, body);
+    struct text text = {0};
+    const char *login = http->authorization
+                            ? cli_words(http->cli, "Authorization: %s\r\n", http->authorization)
+                            : "";
+    struct http_request_parts parts = {
+        .url = {.is_secure = http->use_tls,
+                .port = (uint16_t)strtoul(http->port, NULL, 10),
+                .host = slice_text(http->host),
+                .path = slice_text(request)},
+        .fields = cli_words(http->cli, "%s%sTE: trailers\r\nConnection: TE\r\n", login,
+                            http->on_progress ? "Leat-Progress: ?1\r\n" : ""),
+        .content_type = "application/json",
+        .content = body,
+    };
+    CHECK(http_head_cut(&parts.url.path, " ", &parts.method));
+    http_request_write(&parts, &text);
     enum err err = text.failed ? ERR_NO_MEMORY
                                : cli_conn_send(&http->conn, text_slice(&text),
                                                cli_conn_now_ms() + http->cli->timeout_ms);
@@ -190,52 +191,70 @@ static enum cli_exit send_all(struct cli_http *http, const char *request, struct
     return err ? fail_io(http, err) : CLI_OK;
 }
 
-/* Reads an interim or the final head. A status below 100 means that it is not HTTP. */
-static enum err read_one_head(struct cli_http *http, char *line)
+/* --- response --------------------------------------------------------------------------------- */
+
+static void on_field(struct http_response *response, struct http_head_field field)
 {
-    enum err err = cli_conn_read_line(&http->conn, http->deadline_ms, line, LINE_SIZE_MAX);
-    http->status = !err && strncmp(line, "HTTP/1.1 ", 9) == 0 ? (int)strtol(line + 9, NULL, 10) : 0;
-    if (err || http->status < 100)
-        return err;
-    while (!(err = cli_conn_read_line(&http->conn, http->deadline_ms, line, LINE_SIZE_MAX)) &&
-           *line) {
-        struct http_head_field field = http_head_field(slice_text(line));
-        if (http_head_equal(field.name, "content-length"))
-            http->left = strtoull((const char *)field.value.data, NULL, 10);
-        else if (http_head_equal(field.name, "transfer-encoding"))
-            http->is_chunked = strcasestr(line, "chunked") != NULL;
-        else if (http_head_equal(field.name, "leat-progress") && http->on_progress)
-            http->on_progress(http, (const char *)field.value.data);
+    struct cli_http *http = CONTAINER_OF(response, struct cli_http, response);
+    bool is_error = http_head_equal(field.name, "leat-error");
+    if (is_error || http_head_equal(field.name, "leat-note")) {
+        const char *object =
+            cli_words(http->cli, "{\"text\":%s}", cli_string(http->cli, field.value));
+        *(is_error ? &http->error : &http->note) =
+            cli_http_json_member(http->cli, slice_text(object), "text");
+    } else if (http_head_equal(field.name, "leat-progress") && http->on_progress) {
+        response->head_size = 0; /* a long query sends any number of interim heads */
+        http->on_progress(http, cli_string(http->cli, field.value));
     }
-    return err;
 }
 
-static enum cli_exit read_head(struct cli_http *http)
+/* Receives until the parser has something to report. *out_part is valid until the next call. */
+static enum cli_exit read_next(struct cli_http *http, enum http_response_next *out,
+                               struct slice *out_part)
 {
-    char *line = cli_alloc(http->cli, LINE_SIZE_MAX, 1);
-    enum err err;
-    do
-        err = read_one_head(http, line);
-    while (!err && http->status >= 100 && http->status < 200);
-    if (http->on_progress)
-        http->on_progress(http, NULL);
-    if (err)
-        return fail_io(http, err);
-    return http->status < 100 ? fail_unreachable(http, "the response is not HTTP") : CLI_OK;
+    for (;;) {
+        struct slice input =
+            slice_make(http->input + http->input_begin, http->input_end - http->input_begin);
+        *out = http_response_next(&http->response, &input, out_part);
+        http->input_begin = http->input_end - input.size;
+        if (*out == HTTP_RESPONSE_INVALID)
+            return http->response.status ? fail_unreachable(http, http->response.why)
+                                         : fail_unreachable(http, "the response is not HTTP");
+        if (*out != HTTP_RESPONSE_MORE)
+            return CLI_OK;
+        size_t size = 0;
+        CHECK(input.size < sizeof(http->input));
+        memmove(http->input, http->input + http->input_begin, input.size);
+        enum err err =
+            cli_conn_receive_some(&http->conn, http->input + input.size,
+                                  sizeof(http->input) - input.size, http->deadline_ms, &size);
+        http->input_begin = 0;
+        http->input_end = input.size + size;
+        if (err == ERR_CLOSED && http_response_is_complete(&http->response))
+            http->response.stage = HTTP_RESPONSE_DONE;
+        else if (err)
+            return fail_io(http, err);
+    }
 }
 
 static enum cli_exit start(struct cli_http *http, const char *request, struct slice body,
                            bool has_deadline)
 {
-    http->status = 0;
-    http->left = 0;
-    http->is_chunked = false;
+    enum http_response_next next;
+    struct slice part;
+    http->response = (struct http_response){.on_field = on_field};
+    http->input_begin = http->input_end = 0;
     http->error = http->note = SLICE_NULL;
     enum cli_exit result = open_connection(http);
     if (!result)
         result = send_all(http, request, body);
     http->deadline_ms = has_deadline ? cli_conn_now_ms() + http->cli->timeout_ms : INT64_MAX;
-    return result ? result : read_head(http);
+    if (!result)
+        result = read_next(http, &next, &part);
+    if (http->on_progress)
+        http->on_progress(http, NULL);
+    http->status = (int)http->response.status;
+    return result;
 }
 
 enum cli_exit cli_http_post(struct cli_http *http, const char *path, struct slice body)
@@ -245,66 +264,23 @@ enum cli_exit cli_http_post(struct cli_http *http, const char *path, struct slic
                  cli_flags_has(&http->cli->flags, CLI_FLAG_TIMEOUT));
 }
 
-/* --- response --------------------------------------------------------------------------------- */
-
-static enum cli_exit read_bytes(struct cli_http *http, uint64_t size, struct text *out)
-{
-    uint8_t part[16384];
-    while (size > 0) {
-        size_t count = (size_t)MIN(size, sizeof(part));
-        enum err err = cli_conn_receive(&http->conn, part, count, http->deadline_ms);
-        if (err)
-            return fail_io(http, err);
-        text_add(out, slice_make(part, count));
-        size -= count;
-    }
-    if (out->failed)
-        cli_out_of_memory();
-    return CLI_OK;
-}
-
-static enum cli_exit read_trailer(struct cli_http *http)
-{
-    char *line = cli_alloc(http->cli, LINE_SIZE_MAX, 1);
-    enum err err;
-    while (!(err = cli_conn_read_line(&http->conn, http->deadline_ms, line, LINE_SIZE_MAX)) &&
-           *line) {
-        struct http_head_field field = http_head_field(slice_text(line));
-        bool is_error = http_head_equal(field.name, "leat-error");
-        if (is_error || http_head_equal(field.name, "leat-note")) {
-            const char *object =
-                cli_words(http->cli, "{\"text\":%s}", (const char *)field.value.data);
-            *(is_error ? &http->error : &http->note) =
-                cli_http_json_member(http->cli, slice_text(object), "text");
-        }
-    }
-    return err ? fail_io(http, err) : CLI_OK;
-}
-
 enum cli_exit cli_http_read(struct cli_http *http, struct text *out, bool *out_is_eof)
 {
-    char line[64];
-    char *end;
-    if (!http->is_chunked) {
-        uint64_t size = http->left;
-        *out_is_eof = size == 0;
-        http->left = 0;
-        return size > CHUNK_SIZE_MAX ? fail_unreachable(http, "the response is too long")
-                                     : read_bytes(http, size, out);
-    }
-    enum err err = cli_conn_read_line(&http->conn, http->deadline_ms, line, sizeof(line));
-    if (err)
-        return fail_io(http, err);
-    uint64_t size = strtoull(line, &end, 16);
-    if (end == line || size > CHUNK_SIZE_MAX)
-        return fail_unreachable(http, "the response is not HTTP");
-    *out_is_eof = size == 0;
-    if (size == 0)
-        return read_trailer(http);
-    enum cli_exit result = read_bytes(http, size, out);
-    if (!result)
-        err = cli_conn_read_line(&http->conn, http->deadline_ms, line, sizeof(line));
-    return err ? fail_io(http, err) : result;
+    enum http_response_next next;
+    struct slice part;
+    do {
+        enum cli_exit result = read_next(http, &next, &part);
+        if (result)
+            return result;
+        if (next == HTTP_RESPONSE_BODY)
+            text_add(out, part);
+        if (out->failed)
+            cli_out_of_memory();
+        if (out->size > BODY_SIZE_MAX)
+            return fail_unreachable(http, "the response is too long");
+    } while (http->response.left > 0 && next == HTTP_RESPONSE_BODY);
+    *out_is_eof = next == HTTP_RESPONSE_ENDS;
+    return CLI_OK;
 }
 
 enum cli_exit cli_http_call(struct cli_http *http, const char *request, struct slice body,
@@ -314,8 +290,7 @@ enum cli_exit cli_http_call(struct cli_http *http, const char *request, struct s
     bool is_eof = false;
     enum cli_exit result = start(http, request, body, true);
     while (!result && !is_eof)
-        result = text.size > CHUNK_SIZE_MAX ? fail_unreachable(http, "the response is too long")
-                                            : cli_http_read(http, &text, &is_eof);
+        result = cli_http_read(http, &text, &is_eof);
     cli_http_close(http);
     *out = slice_text(cli_string(http->cli, text_slice(&text)));
     text_deinit(&text);

@@ -4,6 +4,7 @@
 
 #include "cli/client/conn.h"
 #include "cli/term/cli.h"
+#include "lib/http/response.h"
 
 /* A client for the HTTP address from --http, LEAT_HTTP, the profile or the bootstrap host. */
 struct cli_http {
@@ -20,10 +21,11 @@ struct cli_http {
     struct cli_conn conn;
     int64_t deadline_ms;
     int status;
-    bool is_chunked;
     struct slice error; /* error from the trailer of a chunked response that ended early, or null */
     struct slice note;  /* from the trailer of a whole response, or null */
-    uint64_t left;      /* unread bytes of a body that is not chunked */
+    struct http_response response;
+    size_t input_begin, input_end; /* the bytes that the parser has not consumed */
+    uint8_t input[2 * HTTP_RESPONSE_HEAD_SIZE_MAX];
 };
 
 enum cli_exit cli_http_init(struct cli *cli, struct cli_http *out);
@@ -39,7 +41,7 @@ enum cli_exit cli_http_call(struct cli_http *http, const char *request, struct s
 enum cli_exit cli_http_fail_login(const struct cli_http *http);
 /* Connects and sends the JSON body. Returns after the response head, with the status set. */
 enum cli_exit cli_http_post(struct cli_http *http, const char *path, struct slice body);
-/* Appends the next part of the response body to out. Sets *out_is_eof at the end of the body. */
+/* Appends the next chunk of the response body to out. Sets *out_is_eof at the end of the body. */
 enum cli_exit cli_http_read(struct cli_http *http, struct text *out, bool *out_is_eof);
 void cli_http_close(struct cli_http *http);
 /* Returns the value of the first member with this name at any depth, or null if it is absent. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "lib/base/units.h"
+#include "lib/http/request.h"
 #include "lib/http/response.h"
 #include "lib/http/url.h"
 #include "lib/reactor/dial.h"
@@ -181,8 +182,11 @@ static const struct conn_limits limits = {0};
 static void on_connection(void *arg, struct conn *conn, const char *why)
 {
     struct http_request *request = arg;
-    struct http_url url;
-    struct text text;
+    const struct http_options *options = &request->options;
+    struct http_request_parts parts = {.method = slice_text(options->content_type ? "POST" : "GET"),
+                                       .content_type = options->content_type,
+                                       .content = options->content};
+    struct text text = {0};
     request->dial = NULL;
     if (!conn) {
         diag_set(&request->why, "%s", why);
@@ -191,21 +195,8 @@ static void on_connection(void *arg, struct conn *conn, const char *why)
     }
     request->conn = conn;
     conn_set_state(conn, request);
-    CHECK(http_url_parse(text_slice(&request->url), &url));
-    text_init(&text);
-    const struct http_options *options = &request->options;
-    text_add_text(&text, options->content_type ? "POST " : "GET ");
-    text_add_text(&text, url.path.size > 0 && url.path.data[0] == '/' ? "" : "/");
-    text_add(&text, url.path);
-    text_add_text(&text, " HTTP/1.1\r\nHost: ");
-    http_url_add_host(&url, &text);
-    if (options->content_type)
-        text_add_format(&text, "\r\nContent-Type: %s\r\nContent-Length: %zu", options->content_type,
-                        options->content.size);
-    text_add_text(&text, "\r\nUser-Agent: leat/" LEAT_VERSION
-                         "\r\nAccept: */*\r\nAccept-Encoding: identity"
-                         "\r\nConnection: close\r\n\r\n");
-    text_add(&text, options->content);
+    CHECK(http_url_parse(text_slice(&request->url), &parts.url));
+    http_request_write(&parts, &text);
     if (text.failed)
         finish(request, err_text(ERR_NO_MEMORY));
     else

@@ -4,7 +4,6 @@
 
 #include "lib/base/hex.h"
 #include "lib/base/text.h"
-#include "lib/http/head.h"
 
 #define LINE_END "\r\n"
 
@@ -80,6 +79,9 @@ static enum http_response_next read_head(struct http_response *response, struct 
     struct http_head head;
     struct http_head_field field;
     struct http_head_framing framing = {0};
+    /* A server of another protocol may never send an empty line. */
+    if (input->size > 0 && memcmp(input->data, "HTTP/", MIN(input->size, (size_t)5)) != 0)
+        return refuse(response, "not an HTTP/1.1 response");
     enum err err =
         http_head_parse(*input, HTTP_RESPONSE_HEAD_SIZE_MAX - response->head_size, &head);
     if (err)
@@ -93,6 +95,8 @@ static enum http_response_next read_head(struct http_response *response, struct 
         const char *why = read_field(response, &field, &framing);
         if (why)
             return refuse(response, why);
+        if (response->on_field)
+            response->on_field(response, field);
     }
     if (response->status == 101)
         return refuse(response, "unexpected protocol switch");
@@ -140,6 +144,8 @@ static enum http_response_next read_trailer(struct http_response *response, stru
         return refuse(response, "a trailer line is not a valid field");
     if (is_there && line.size == 0)
         response->stage = HTTP_RESPONSE_DONE;
+    else if (is_there && response->on_field)
+        response->on_field(response, http_head_field(line));
     return HTTP_RESPONSE_MORE;
 }
 

@@ -1,8 +1,8 @@
-// Incremental parser for the HTTP/1.1 response to a GET (RFC 9112).
+// Incremental parser for HTTP/1.1 responses, except to HEAD and CONNECT (RFC 9112).
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "lib/base/slice.h"
+#include "lib/http/head.h"
 
 enum http_response_limit {
     HTTP_RESPONSE_HEAD_SIZE_MAX = 16 << 10, /* total size of headers and trailers */
@@ -28,6 +28,8 @@ struct http_response {
     uint64_t left;         /* bytes remaining in the body or the current chunk */
     struct slice location; /* Location header, or null; valid until the next call */
     const char *why;       /* error message, set with HTTP_RESPONSE_INVALID */
+    /* If set, it gets every field of the heads and the trailer, inside http_response_next(). */
+    void (*on_field)(struct http_response *response, struct http_head_field field);
 };
 
 enum http_response_next {
