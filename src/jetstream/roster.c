@@ -1,5 +1,9 @@
-// Lists distant streams from the copies, and asks their regions for their current state.
+// Adds the streams of other regions to the responses of STREAM.NAMES and STREAM.LIST.
 // SPDX-License-Identifier: Apache-2.0
+//
+// A client expects one list of all its streams. This region has a copy of the names and subjects of
+// the other regions' streams, but neither their current state nor the ACLs that hide them. So the
+// request waits while this file asks the owning regions, and then runs again with their answers.
 //
 // The questions are ordinary API requests on behalf of the user, so the owner applies its own ACLs.
 #include "jetstream/roster.h"

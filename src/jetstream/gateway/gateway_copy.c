@@ -1,8 +1,13 @@
-// Keeps the copies of the other regions' directories current, and serves theirs.
+// Replicates each region's list of streams to the other regions.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A poll compares digests, so it repairs any copy, whatever was lost or restored at either end. A
-// push only makes a change known sooner: before the client that has made it gets its response.
+// Stream names and subjects are unique across regions, and a client may use a stream of any region.
+// So every region needs the list of the others' streams, called their directory, even while a
+// gateway is down. Each meta leader stores a copy of every other directory.
+//
+// A directory is split into shards, each with a digest. A poll sends the digests of the copy and
+// gets the shards that differ, so it repairs any copy, whatever was lost or restored at either end.
+// A push only makes a change known sooner: before the client that has made it gets its response.
 #include <stdlib.h>
 
 #include "jetstream/gateway/state.h"

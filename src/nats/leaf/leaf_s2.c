@@ -1,5 +1,10 @@
-// Negotiates the compression of a link, and carries its bytes in the frames of an S2 stream.
+// Compresses a leaf node connection with S2, as nats-server does.
 // SPDX-License-Identifier: Apache-2.0
+//
+// Leaf nodes often connect over slow or metered networks. Each side names a compression mode in its
+// INFO, and if they agree, all later bytes travel in the frames of S2, an extension of Snappy. This
+// file negotiates the mode, and adds a layer below the NATS parser that writes and reads the
+// frames.
 //
 // A link over WebSocket is never compressed here. nats-server would put the WebSocket frames inside
 // the S2 stream, which no HTTP proxy passes.

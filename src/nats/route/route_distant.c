@@ -1,5 +1,10 @@
-// Decides for whom a gateway's message to JetStream acts, and reports what the ACLs deny.
+// Identifies the user of a JetStream request from another region, and answers if it is refused.
 // SPDX-License-Identifier: Apache-2.0
+//
+// A stream's region applies its own ACLs, but the client has logged in elsewhere. The gateway's
+// frame therefore names the user, and that name counts only if the two regions share their users.
+// The client also cannot get an error on its own connection, so a denial or a missing responder
+// becomes a reply message.
 //
 // nats/delivery/gateways_jetstream.c writes these frames. Their other fields, such as the origin of
 // a masked message, have a meaning only within one cluster, and are ignored.

@@ -1,5 +1,9 @@
-// Applies the batches of the outbox to PostgreSQL, on the threads of the courier.
+// Writes a sink's rows to PostgreSQL exactly once, on worker threads.
 // SPDX-License-Identifier: Apache-2.0
+//
+// Leat and the database cannot commit together. The query therefore first commits its rows as a
+// batch in its own state, the outbox. This file applies each batch in one database transaction,
+// which also stores the batch's id, so that a batch is not applied twice after a crash.
 //
 // An unexpected id in the database means that it has lost commits, and the sink then writes the
 // batches of its history again. But a deposed task finds such an id too, when its successor has
