@@ -3,17 +3,26 @@
 #   docker build -t leat .                            one server
 #   docker build -t leat:cluster --target cluster .   a node of a cluster, with Kafka's controller
 
-FROM debian:12-slim AS build
+FROM node:26-bookworm-slim AS node
+
+FROM eclipse-temurin:25-jre AS java
+
+# Debian 12 has Clang 22, but neither GCC 16 nor CMake 4.4. Node.js needs libatomic.
+FROM python:3.14-slim-bookworm AS build
+COPY --from=node /usr/local /usr/local
+RUN python3 -m venv /opt/cmake \
+    && /opt/cmake/bin/pip install --no-cache-dir --only-binary :all: cmake==4.4.5 \
+    && ln -s /opt/cmake/bin/cmake /usr/local/bin
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends ca-certificates cmake gcc libc6-dev ninja-build \
-        nodejs npm pkg-config python3 libcrypt-dev libcurl4-openssl-dev libedit-dev liblz4-dev \
+    && apt-get install -y --no-install-recommends ca-certificates clang-22 libatomic1 libc6-dev \
+        ninja-build pkg-config libcrypt-dev libcurl4-openssl-dev libedit-dev liblz4-dev \
         libpq-dev librdkafka-dev libroaring-dev libsnappy-dev libsodium-dev libsqlite3-dev \
         libssl-dev libzstd-dev zlib1g-dev \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /leat
 COPY . .
 # A build continues without the console if npm fails, so its presence is checked.
-RUN cmake --preset release \
+RUN CC=clang-22 cmake --preset release \
     && cmake --build --preset release --target leatd leat \
     && test -s build/release/web/build/index.html
 # The scripts have the paths that Testcontainers expects in the images of Apache and Confluent.
@@ -50,27 +59,18 @@ VOLUME /var/lib/leat
 EXPOSE 9092 4222
 ENTRYPOINT ["/entrypoint"]
 
-# The slim image lacks the directory in which Java's package registers its manual pages.
-FROM runtime AS java
-RUN mkdir -p /usr/share/man/man1 \
-    && apt-get update \
-    && apt-get install -y --no-install-recommends openjdk-17-jre-headless \
-    && rm -rf /var/lib/apt/lists/*
-
-FROM java AS jars
-RUN apt-get update \
-    && apt-get install -y --no-install-recommends maven \
-    && rm -rf /var/lib/apt/lists/*
+FROM maven:3-eclipse-temurin-25 AS jars
 WORKDIR /leat
 COPY etc/controller-jars.txt etc/
 COPY tools/controller_jars tools/
 RUN sh tools/controller_jars /leat
 
-FROM java AS cluster
+FROM runtime AS cluster
+COPY --from=java /opt/java/openjdk /opt/java/openjdk
 COPY --from=jars /leat/controller-jars /usr/share/leat/controller
 COPY etc/debian/controller/copyright etc/controller-jars.txt /usr/share/doc/leat-controller/
 COPY --from=build /image /
-RUN chown -R leat:leat /etc/confluent/docker
+RUN ln -s /opt/java/openjdk/bin/java /usr/bin && chown -R leat:leat /etc/confluent/docker
 USER 65532:65532
 
 FROM runtime AS single

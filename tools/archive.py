@@ -58,7 +58,7 @@ def main() -> int:
             sysroot = image_packages.Sysroot(
                 work / "root", image_packages.download(architecture, names, work / "apt"))
             build = image.configure_cross(architecture, sysroot, work / "build")
-        image.run("cmake", "--build", str(build), "--target", *TARGETS)
+        image.compile_targets(build, *TARGETS)
         print(write(build, architecture, options.folder))
     except image_packages.PackagesError as error:
         print(f"archive: {error}", file=sys.stderr)

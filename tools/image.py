@@ -49,6 +49,12 @@ def run(*command: str, **environment: str) -> None:
         raise image_packages.PackagesError(f"{' '.join(command)} failed:\n{done.stdout[-5000:]}")
 
 
+def compile_targets(build: pathlib.Path, *targets: str) -> None:
+    """Shows its progress on standard error, because it takes minutes."""
+    if subprocess.call(["cmake", "--build", build, "--target", *targets], stdout=sys.stderr) != 0:
+        raise image_packages.PackagesError(f"the build in {build} has failed")
+
+
 def output(*command: str) -> str:
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
 
@@ -81,7 +87,7 @@ class Builder:
         build = self.options.build
         if self.architecture != self.options.native:
             build = configure_cross(self.architecture, self.sysroot, self.folder / "build")
-            run("cmake", "--build", str(build), "--target", "leatd", "leat")
+            compile_targets(build, "leatd", "leat")
         shutil.rmtree(self.stage, ignore_errors=True)
         run("cmake", "--install", str(build), "--prefix", "/usr", "--strip",
             DESTDIR=str(self.stage))

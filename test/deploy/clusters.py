@@ -68,7 +68,7 @@ class FilesTest(Case):
 
     def test_dockerfile_installs_what_dev_installs(self):
         script = ('. tools/dev_packages.sh; need_command() { echo "$2"; }; '
-                  'need_header() { echo "$2"; }; need_for_leat; need_for_console')
+                  'need_header() { echo "$2"; }; need_toolchains() { :; }; need_for_leat')
         stage = (ROOT / "Dockerfile").read_text().split("\nFROM ")[1]
         self.assertEqual(set(run("sh", "-c", script, cwd=ROOT).split()) - set(stage.split()), set())
 

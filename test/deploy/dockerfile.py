@@ -21,7 +21,9 @@ from hosts import run
 
 from lib import bucket
 
-BASE = "debian:12-slim"
+sys.path.append(str(ROOT / "test/package"))
+import bases
+
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 # A build uses this machine's resolver and its CA certificates, which a mirror may need.
 SHELL = """
@@ -35,7 +37,7 @@ cp /etc/ssl/certs/ca-certificates.crt mnt
 [ ! -e /etc/ssl/certs/java/cacerts ] || cp /etc/ssl/certs/java/cacerts mnt
 exec chroot . sh -c 'cd "$0" && exec sh -c "$1"' "$2" "$3"
 """
-TRUST = {"NODE_EXTRA_CA_CERTS": "/mnt/ca-certificates.crt",
+TRUST = {"NODE_EXTRA_CA_CERTS": "/mnt/ca-certificates.crt", "PIP_CERT": "/mnt/ca-certificates.crt",
          "MAVEN_OPTS": "-Djavax.net.ssl.trustStore=/mnt/cacerts"}
 
 
@@ -67,14 +69,12 @@ class Builder:
     def __init__(self, folder):
         self.folder, self.context = folder, folder / "context"
         self.stages = stages_of((ROOT / "Dockerfile").read_text())
-        self.built = {BASE: ([folder / "debian"], {"WORKDIR": "/"})}
+        self.built = {bases.DEBIAN: ([folder / "debian"], {"WORKDIR": "/"})}
         copy_context(self.context)
-        sources = run("apt-get", "indextargets", "--format", "$(ORIGIN) $(RELEASE) $(REPO_URI)",
-                      "Created-By: Packages").splitlines()
-        mirror = next(line.split()[2] for line in sources if line.startswith("Debian bookworm "))
-        run("debootstrap", "--variant=minbase", "bookworm", folder / "debian", mirror)
-        shutil.rmtree(folder / "debian/usr/share/man")
-        (folder / "debian/etc/hosts").touch()
+        bases.make_debian(folder / "debian")
+        for image, add_tools in bases.TOOLS.items():
+            add_tools(layer := folder / image.replace(":", "-"))
+            self.built[image] = ([layer, folder / "debian"], {"WORKDIR": "/"})
 
     def root(self, name):
         return self.folder / name / "root"

@@ -1,12 +1,12 @@
 """Podman builds the Dockerfile, and runs its image. It needs root."""
 # SPDX-License-Identifier: Apache-2.0
-#
-# The base image comes from debootstrap, so that no registry is needed.
 import json
 import resource
+import shutil
 import subprocess
 import unittest
 
+import bases
 import roots
 import systems
 from roots import ROOT
@@ -22,17 +22,21 @@ LIMITS = (f"--ulimit=nofile={resource.getrlimit(resource.RLIMIT_NOFILE)[1]}",
           "--ulimit=nproc=4096")
 
 
-def import_base():
-    """Like Debian's own image, it has no manual pages. A mirror may need this machine's CAs."""
-    base = roots.System(12, "base")
-    base.run("rm -r /usr/share/man")
-    FOLDER.mkdir(exist_ok=True)
-    run("tar", "-cf", FOLDER / "base.tar", "-C", base.folder, ".")
+def import_base(image):
+    """A mirror may need this machine's CAs."""
+    root = FOLDER / "base"
+    shutil.rmtree(root, ignore_errors=True)
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    bases.make_debian(root)
+    if image in bases.TOOLS:
+        bases.TOOLS[image](root)
+    shutil.copy("/etc/ssl/certs/ca-certificates.crt", root / "etc/mirror.crt")
+    run("tar", "-cf", FOLDER / "base.tar", "-C", root, ".")
     run(*PODMAN, "import", "--change", "ENV NODE_EXTRA_CA_CERTS=/etc/mirror.crt",
-        "--change", f"ENV PATH={roots.machine.PATH}", FOLDER / "base.tar",
-        "docker.io/library/debian:12-slim")
+        "--change", "ENV PIP_CERT=/etc/mirror.crt", "--change", f"ENV PATH={roots.machine.PATH}",
+        FOLDER / "base.tar", f"docker.io/library/{image}")
     (FOLDER / "base.tar").unlink()
-    base.remove()
+    shutil.rmtree(root)
 
 
 class EngineTest(unittest.TestCase):
@@ -49,7 +53,8 @@ class EngineTest(unittest.TestCase):
     def test_the_image_keeps_its_records_in_a_volume(self):
         self.addCleanup(run, *PODMAN, "rmi", "--all", "--force")
         self.addCleanup(run, *PODMAN, "volume", "rm", "--all", "--force")
-        import_base()
+        for image in bases.DEBIAN, *bases.TOOLS:
+            import_base(image)
         run(*PODMAN, "build", "--pull=never", "--network", "host", "--tag", "leat", ROOT,
             stdin=subprocess.DEVNULL)
         first = self.start()

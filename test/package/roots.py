@@ -36,11 +36,11 @@ def run(*command, **options):
     return done.stdout
 
 
-def mirror():
+def mirror(*releases):
     sources = run("apt-get", "indextargets", "--format", "$(ORIGIN) $(RELEASE) $(REPO_URI)",
                   "Created-By: Packages").splitlines()
     return next(words[2] for words in map(str.split, sources)
-                if words[0] == "Debian" and words[1] in RELEASES.values())
+                if words[0] == "Debian" and words[1] in (releases or RELEASES.values()))
 
 
 def minimal(version):

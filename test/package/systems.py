@@ -1,6 +1,7 @@
-"""The README's commands and the archive work on clean systems of Debian 12 and 13."""
+"""The archive works on clean systems of Debian 12 and 13, and the README's commands in a clone."""
 # SPDX-License-Identifier: Apache-2.0
 import re
+import tempfile
 import unittest
 
 import roots
@@ -81,46 +82,20 @@ class ArchiveTest(unittest.TestCase):
             system.remove()
 
 
-class SourceTest(unittest.TestCase):
-    def system(self, version):
-        system = roots.System(version, self.id().rpartition(".")[2])
-        system.install("sudo")
-        (system.folder / "etc/sudoers.d/user").write_text("user ALL=(ALL) NOPASSWD: ALL\n")
-        system.run("useradd --create-home user")
-        run("git", "clone", "--quiet", ROOT, system.folder / "home/user/leat")
-        system.run("chown -R user: /home/user")
-        return system
+class CloneTest(unittest.TestCase):
+    """The machine must have the toolchains of CONTRIBUTING.md."""
 
-    def check_commands(self, version):
-        system = self.system(version)
-        listed = system.run("leat/dev --packages run", "user").split()
-        self.assertIn("libsqlite3-dev", listed)
-        self.assertFalse((system.folder / "usr/bin/gcc").exists())
-        system.run("leat/dev run --version; leat/dev leat --version", "user")
-        self.assertEqual(system.run("leat/dev --packages run", "user"), "")
-        system.run("PATH=$HOME/leat/build/release:$PATH" + FILL + RETRACT + "start leat/dev run" +
-                   HAS_CONSOLE, "user", has_network=False)
-        system.run("leat/dev test", "user")
-        said = system.run("/home/user/leat/dev run --version; /home/user/leat/dev test")
+    def test_the_commands_of_the_readme(self):
+        home = self.enterContext(tempfile.TemporaryDirectory(prefix="leat-clone-"))
+        run("git", "clone", "--quiet", ROOT, "leat", cwd=home)
+        run("sh", "-ec", "leat/dev run --version; leat/dev leat --version", cwd=home)
+        self.assertEqual(run("leat/dev", "--packages", "run", cwd=home), "")
+        # The server has its default ports, so it gets a network of its own.
+        run("unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child", "sh", "-ec",
+            "ip link set lo up; PATH=$PWD/leat/build/release:$PATH" + FILL + RETRACT +
+            "start leat/dev run" + HAS_CONSOLE, cwd=home)
         # The time depends on the machine and its load, so it is reported and not asserted.
-        print(*re.findall(r"\d+% tests passed.*|Total Test time.*", said), sep="\n")
-        return system
-
-    def test_debian_12(self):
-        self.check_commands(12).remove()
-
-    def test_debian_13(self):
-        system = self.check_commands(13)
-        # These open the samples of earlier releases, and compare their views with an oracle.
-        system.run("/home/user/leat/dev test -R '^talk_(sql|upgrade)'")
-        system.remove()
-
-    def test_the_newest_clang(self):
-        system = self.system(13)
-        system.install("clang", *system.run("leat/dev --packages leat", "user").split())
-        system.run("cd leat; CC=clang cmake --preset release; cmake --build --preset release\n"
-                   "PATH=$PWD/build/release:$PATH" + FILL + RETRACT, "user", has_network=False)
-        system.remove()
+        print(*re.findall(r"dev: passed.*", run("leat/dev", "test", cwd=home)))
 
 
 if __name__ == "__main__":
