@@ -1,6 +1,14 @@
 # Builds leatd and its tests from the rooms that src/ROOMS lists.
-cmake_minimum_required(VERSION 3.25...4.4)
+cmake_minimum_required(VERSION 4.4)
 project(leat VERSION 0.7.0 LANGUAGES C)
+
+set(least_GNU 16)
+set(least_Clang 22)
+if(NOT DEFINED least_${CMAKE_C_COMPILER_ID}
+   OR CMAKE_C_COMPILER_VERSION VERSION_LESS least_${CMAKE_C_COMPILER_ID})
+  message(FATAL_ERROR "Leat needs GCC ${least_GNU} or Clang ${least_Clang}, or later, but "
+                      "${CMAKE_C_COMPILER} has version ${CMAKE_C_COMPILER_VERSION}.")
+endif()
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_EXTENSIONS ON)
@@ -19,7 +27,8 @@ include(cmake/flags.cmake)
 include(cmake/static.cmake)
 include(cmake/rooms.cmake)
 enable_testing()
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
+set(Python3_FIND_UNVERSIONED_NAMES FIRST)
+find_package(Python3 3.14 REQUIRED COMPONENTS Interpreter)
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 

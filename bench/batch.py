@@ -1,7 +1,7 @@
 """Measures ad-hoc queries over JSON records, beside DuckDB over a file with the same records."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# usage: LEATD=build/release/leatd PYTHONPATH=test build/sql/bin/python bench/batch.py [RECORDS]
+# usage: LEATD=build/release/leatd PYTHONPATH=test build/python/bin/python bench/batch.py [RECORDS]
 # ./dev sql-test installs that Python with DuckDB.
 import http.client
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A TCP proxy on loopback that delays each direction: delay.py MILLISECONDS PORT:TARGET..."""
 # SPDX-License-Identifier: Apache-2.0
 import asyncio

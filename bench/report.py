@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Generates the tables of the READMEs and the chart from bench/results.json."""
 # SPDX-License-Identifier: Apache-2.0
 import argparse

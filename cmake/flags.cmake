@@ -14,7 +14,7 @@ add_compile_options(
   -Wimplicit-fallthrough -Wpointer-arith -Wno-unused-parameter -fno-strict-aliasing -g)
 
 if(LEAT_FUZZ)
-  # clang 14 objects to null + 0, which every compiler takes for null, and the next C does, too.
+  # Pointer arithmetic is not checked, because an empty slice may have a null pointer.
   add_compile_options(-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize=pointer-overflow
                       -fno-sanitize-recover=all -fno-omit-frame-pointer -O1)
   add_link_options(-fsanitize=address,undefined)

@@ -99,9 +99,10 @@ def inputs_of(dependencies: str, build: pathlib.Path) -> dict[str, list[pathlib.
 
 
 def affected(dependencies: str, build: pathlib.Path, changed: set[pathlib.Path]) -> list[str]:
-    """The C files that are or include a changed file."""
-    return sorted(source for source, files in inputs_of(dependencies, build).items()
-                  if not changed.isdisjoint(files))
+    """The C files that have changed, followed by the includers of a changed file."""
+    found = (source for source, files in inputs_of(dependencies, build).items()
+             if not changed.isdisjoint(files))
+    return sorted(found, key=lambda source: (pathlib.Path(source) not in changed, source))
 
 
 def code_of(text: str) -> tuple[list[str], str]:

@@ -165,6 +165,11 @@ class TidyTest(unittest.TestCase):
                                   env={**os.environ, "XDG_CACHE_HOME": str(build)})
             self.assertEqual(done.returncode, code, done.stdout + done.stderr)
             self.assertEqual(len(list(build.glob("leat/tidy/*"))), passes)
+        # The limit counts only files that have not passed, so the missing one is left out.
+        done = subprocess.run([*done.args, "--limit", "0"], text=True, capture_output=True,
+                              input=f"{source}\n{build}/b.c", check=True,
+                              env={**os.environ, "XDG_CACHE_HOME": str(build)})
+        self.assertIn("has not read 1 more files", done.stdout)
 
 
 if __name__ == "__main__":

@@ -22,14 +22,11 @@ run_iceberg_test() {
     install_stores
     provide build talk
     build dev leatd leat
-    tools="$root/build/iceberg"
-    # The extensions must have DuckDB's version, and 2.0.0 is their latest.
-    pip_install "$tools" pyiceberg==0.12.0 pyarrow==27.0.0 confluent-kafka==2.16.2 duckdb==2.0.0 \
-        duckdb-extension-iceberg==2.0.0 duckdb-extension-avro==2.0.0 duckdb-extension-httpfs==2.0.0
+    provide_python "$root/test/compat/requirements.txt"
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     export AWS_EC2_METADATA_DISABLED=true LEAT_STORES="$stores"
     export LEAT_TABLE_KILLS="${LEAT_TABLE_KILLS:-100}"
-    "$tools/bin/python" -B -W ignore::ResourceWarning \
+    "$python" -B -W ignore::ResourceWarning \
         "$root/test/compat/iceberg_readers.py" -v "$@"
 }
 

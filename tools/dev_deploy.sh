@@ -3,7 +3,7 @@
 # shellcheck shell=sh disable=SC2154  # ./dev sets the variables
 
 run_cluster() {
-    have java || die "cluster needs java (default-jre-headless)"
+    require java mvn
     provide build console
     build release leatd
     LEAT_KAFKA_JARS=$(controller_jars)
@@ -14,14 +14,14 @@ run_cluster() {
 # Debian has neither helm nor a current Docker Compose.
 install_deploy_tools() {
     tools="$root/build/deploy"
-    PATH="$PATH:$tools/conda/bin:$tools/python/bin:$tools/node_modules/.bin"
+    PATH="$PATH:$tools/conda/bin:$root/build/python/bin:$tools/node_modules/.bin"
     if ! have helm || ! have docker-compose; then
         have micromamba ||
             die "deploy-test needs helm and docker-compose, or micromamba to fetch them"
         micromamba create --quiet --yes --prefix "$tools/conda" --override-channels \
             --channel conda-forge kubernetes-helm=4.2.0 docker-compose=5.5.1
     fi
-    have kubernetes-validate || pip_install "$tools/python" kubernetes-validate==1.37.0
+    provide_python "$root/test/compat/requirements.txt"
     have dockerfile-utils || npm install --prefix "$tools" --no-audit --no-fund --ignore-scripts \
         dockerfile-utils@0.16.3
 }

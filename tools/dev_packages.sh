@@ -16,8 +16,9 @@ need_header() {
     missing="$missing $2"
 }
 
-need_module() {
-    [ -x "$python" ] && "$python" -c "import $1" >/dev/null 2>&1 || missing="$missing $2"
+# need_toolchains PROGRAM...: Debian's are too old, so ./dev cannot install these.
+need_toolchains() {
+    [ -n "$only_lists" ] || require "$@"
 }
 
 # need_file PATTERN PACKAGE: programs of administrators are not on everybody's path.
@@ -27,16 +28,14 @@ need_file() {
 }
 
 need_fuzzer_runtime() {
-    have clang-14 && ls "$(clang-14 -print-resource-dir)"/lib/linux/libclang_rt.fuzzer-*.a \
-        >/dev/null 2>&1 || missing="$missing libclang-rt-14-dev"
+    have clang-22 && ls "$(clang-22 -print-resource-dir)"/lib/linux/libclang_rt.fuzzer-*.a \
+        >/dev/null 2>&1 || missing="$missing libclang-rt-22-dev"
 }
 
 need_for_build() {
-    need_command gcc gcc
-    need_command cmake cmake
+    need_toolchains cc cmake python3
     need_command ninja ninja-build
     need_command pkg-config pkg-config
-    need_command "$python" python3
     need_header stdio.h libc6-dev
     need_header zstd.h libzstd-dev
     need_header lz4.h liblz4-dev
@@ -51,10 +50,13 @@ need_for_build() {
     need_header postgresql/libpq-fe.h libpq-dev
 }
 
-# The pages of the console; without npm, leatd has none.
 need_for_console() {
-    need_command node nodejs
-    need_command npm npm
+    need_toolchains node
+}
+
+# The environment with the clients and the linters, which provide() fills.
+need_for_python() {
+    needs_python=1
 }
 
 need_for_leat() {
@@ -63,7 +65,7 @@ need_for_leat() {
     need_header histedit.h libedit-dev
 }
 
-# Snappy needs the C++ library, whose package has the version of gcc in its name.
+# Snappy needs the C++ library, and a cross build the runtime of GCC, which that package brings.
 cxx_package() {
     version=$(apt-cache depends gcc | sed -n 's/^ *Depends: gcc-\([0-9]*\)$/\1/p')
     echo "libstdc++-$version-dev"
@@ -78,9 +80,10 @@ need_for_package() {
 
 need_for_image() {
     need_for_package
+    need_command clang-22 clang-22
     case $(dpkg --print-architecture) in
-    amd64) need_command aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu ;;
-    arm64) need_command x86_64-linux-gnu-gcc gcc-x86-64-linux-gnu ;;
+    amd64) need_command aarch64-linux-gnu-ld binutils-aarch64-linux-gnu ;;
+    arm64) need_command x86_64-linux-gnu-ld binutils-x86-64-linux-gnu ;;
     *) die "image: build it on amd64 or arm64" ;;
     esac
 }
@@ -112,20 +115,20 @@ need_for_life() {
     need_for_filter
     need_for_debootstrap
     need_command lintian lintian
-    need_module yaml python3-yaml
     need_command unshare util-linux
     need_command ip iproute2
 }
 
 need_for_unit_tests() {
     need_for_leat
+    need_for_filter
     need_header cmocka.h libcmocka-dev
     need_command mold mold
 }
 
 need_for_fuzz() {
     need_for_leat
-    need_command clang-14 clang-14
+    need_command clang-22 clang-22
     need_fuzzer_runtime
 }
 
@@ -133,18 +136,22 @@ need_for_layout() {
     need_command ctags universal-ctags
 }
 
+need_for_format() {
+    need_command git git
+    need_command clang-format-22 clang-format-22
+}
+
 need_for_check() {
     need_for_unit_tests
     need_for_layout
-    need_command clang-format-14 clang-format-14
-    need_command clang-tidy-14 clang-tidy-14
+    need_for_format
+    need_command clang-tidy-22 clang-tidy-22
 }
 
 need_for_lint() {
+    need_for_python
     need_command shellcheck shellcheck
-    need_module ensurepip python3-venv
-    need_command node nodejs
-    need_command npm npm
+    need_toolchains node
 }
 
 need_for_talk() {
@@ -155,20 +162,12 @@ need_for_talk() {
     need_command jq jq
     need_command xz xz-utils
     need_command mosquitto_pub mosquitto-clients
-    need_module yaml python3-yaml
-    need_module jsonschema python3-jsonschema
     need_header librdkafka/rdkafka.h librdkafka-dev
     need_header nats/nats.h libnats-dev
-    need_module kafka python3-kafka
-    need_module confluent_kafka python3-confluent-kafka
-    need_module cryptography python3-cryptography
-    need_module paho.mqtt python3-paho-mqtt
     need_file "/usr/lib/*/libdlt.so.2" libdlt2 # these two are for the unpacked Mosquitto
     need_file "/usr/lib/*/libwrap.so.0" libwrap0
-    need_module psycopg python3-psycopg
     need_command psql postgresql-client
-    need_command node nodejs
-    need_command npm npm
+    need_toolchains node
     need_file /usr/sbin/krb5kdc krb5-kdc
     need_file /usr/sbin/kadmin.local krb5-admin-server
     need_command kinit krb5-user
@@ -176,13 +175,13 @@ need_for_talk() {
     need_command make make
     need_command ip iproute2
     need_command unshare util-linux
-    need_for_filter
 }
 
 # The system call filter of the service, under which the tests run the server.
 need_for_filter() {
+    need_for_python
     need_command systemd-analyze systemd
-    need_module seccomp python3-seccomp
+    need_file "/usr/lib/*/libseccomp.so.2" libseccomp2
 }
 
 # The server that sinks write to, and whose responses the PostgreSQL listener is compared with.
@@ -202,7 +201,7 @@ need_for_browser() {
 
 # provide NEED...: installs what the named needs miss. It never asks, not even for a password.
 provide() {
-    missing=
+    missing='' needs_python=''
     for need in "$@"; do "need_for_$need"; done
     # shellcheck disable=SC2086  # the list of packages is meant to be split
     packages=$(printf '%s\n' $missing | sort -u | paste -s -d ' ' -)
@@ -210,6 +209,7 @@ provide() {
         [ -z "$packages" ] || echo "$packages"
         exit 0
     fi
+    [ -z "$needs_python" ] || provide_python
     [ -n "$packages" ] || return 0
     line="apt-get install -y --no-install-recommends $packages"
     have apt-get ||

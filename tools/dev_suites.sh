@@ -54,7 +54,8 @@ Suites, which test/SUITES assigns to CI or to the rotation:
   deploy-test [TEST]       lint the Dockerfile, the compose files and the Helm chart, and found a
                            cluster in each way; the test DockerfileTest builds in a clean Debian
   life                     install packages, image and sources, use, upgrade and remove them
-  systems-test [TEST]      the README's commands and the archive on a clean Debian 12 and 13
+  systems-test [TEST]      the README's commands in a fresh clone, and the archive on a clean
+                           Debian 12 and 13
   arm-test                 the archive and the store's tests under QEMU, with pages of 16 KiB
   podman-test              build the Dockerfile with Podman, and run its image
 HELP
@@ -116,7 +117,7 @@ provide_cluster() {
     require java mvn
     provide build talk
     build "$preset" leatd leat
-    KAFKA_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.3.0)
+    KAFKA_JARS=$("$root/tools/kafka_jars" "$root/build/compat")
     export KAFKA_JARS LEATD="$root/build/$preset/leatd" LEAT="$root/build/$preset/leat"
     LEAT_KAFKA_JARS=$(controller_jars)
     export LEAT_KAFKA_JARS PYTHONDONTWRITEBYTECODE=1
@@ -143,7 +144,8 @@ run_cluster_test() {
     case " $* " in *" finalized"*)
         build_release 1ba827e1
         LEAT_04_JARS=$("$root/build/1ba827e1/tools/controller_jars" "$root/build/1ba827e1")
-        KAFKA_NEXT_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.4.0)
+        KAFKA_NEXT_JARS=$KAFKA_JARS
+        KAFKA_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.3.0)
         export LEAT_04="$root/build/1ba827e1/build/leatd" LEAT_04_JARS KAFKA_NEXT_JARS
         ;;
     esac
@@ -283,46 +285,33 @@ run_flink_test() {
         PYTHONDONTWRITEBYTECODE=1 "$python" "$root/test/compat/flink.py" -v
 }
 
-# Debian's client has no serializers.
 run_schemas_test() {
     provide talk # the preset dev has the tests' clients
     build dev leatd leat
-    tools="$root/build/schemas"
-    pip_install "$tools" 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2'
+    provide_python "$root/test/compat/requirements.txt"
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     export PYTHONDONTWRITEBYTECODE=1
-    "$tools/bin/python" -W ignore::ResourceWarning "$root/test/compat/schemas.py" -v "$@"
+    "$python" -W ignore::ResourceWarning "$root/test/compat/schemas.py" -v "$@"
     [ $# -gt 0 ] ||
-        "$tools/bin/python" -W ignore::ResourceWarning "$root/test/compat/masked_schemas.py" -v
+        "$python" -W ignore::ResourceWarning "$root/test/compat/masked_schemas.py" -v
 }
 
 run_sql_test() {
     require java mvn go
     provide talk lint postgres
     build dev leatd leat
-    tools="$root/build/sql"
-    pip_install "$tools" duckdb==2.0.1 pytz==2026.6 \
-        'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' asyncpg==0.32.0 \
-        psycopg==3.3.11 psycopg2-binary==2.9.13 SQLAlchemy==2.1.11 greenlet==3.5.6 pandas==3.1.2 \
-        adbc-driver-postgresql==1.13.0 connectorx==0.4.6 pyarrow==27.0.0 kafka-python==3.0.13
-    # dbt has an environment of its own, because it pins libraries that the clients above use.
-    # Version 1.11 does not start on Python 3.14, and the parser of 1.12 has no wheel on PyPI.
-    [ -x "$root/build/dbt/bin/python" ] || "$python" -m venv "$root/build/dbt"
-    "$root/build/dbt/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: \
-        dbt-core==1.11.17 dbt-postgres==1.11.0
+    provide_python "$root/test/compat/requirements.txt"
+    pip_install "$root/build/dbt" "$root/test/compat/requirements-dbt.txt"
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     for script in "$root/test/compat/sql_${1:-}"*.py; do
-        case $script in
-        */sql_expressions.py) runner=$python ;; # Its oracle must be the SQLite that leatd uses.
-        *) runner=$tools/bin/python ;;
-        esac
-        "$runner" -B -W ignore::ResourceWarning "$script" -v
+        "$python" -B -W ignore::ResourceWarning "$script" -v
         case $script in */sql_drivers.py | */sql_dbt.py)
             provide_cluster dev
             export PYTHONPATH="$root/test"
-            rm -rf "$tools/templates" && mkdir "$tools/templates"
-            LEAT_TEST_CLUSTER=founded LEAT_TEMPLATES="$tools/templates" \
-                "$tools/bin/python" -B -W ignore::ResourceWarning "$script" -v
+            templates="$root/build/sql-templates"
+            rm -rf "$templates" && mkdir "$templates"
+            LEAT_TEST_CLUSTER=founded LEAT_TEMPLATES="$templates" \
+                "$python" -B -W ignore::ResourceWarning "$script" -v
             ;;
         esac
     done
@@ -370,7 +359,7 @@ run_docs_test() {
     require go javac mvn
     provide lint
     install_nats_tools
-    KAFKA_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.3.0)
+    KAFKA_JARS=$("$root/tools/kafka_jars" "$root/build/compat")
     LEAT_KAFKA_JARS=$(controller_jars)
     export KAFKA_JARS LEAT_KAFKA_JARS
     export LEAT_NATS_TOOLS="$root/build/nats-server-2.15"

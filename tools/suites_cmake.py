@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import ci
 import suites
 
-PYTHON = "/usr/bin/python3"  # Debian's, which has the clients
+PYTHON = '"${Python3_EXECUTABLE}"'
 # ./dev gives ctest twelve slots for each CPU. A suite takes ten for each CPU that it keeps busy.
 SLOTS_PER_CPU = 10
 # A script that mostly waits still has bursts of work, so at most three run on each CPU.

@@ -16,10 +16,10 @@ echo "$1$WORD" >>build/calls
 [ "$1" != edit ] || echo more >>source
 [ "$1" != fail ]
 """
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(small NONE)
 enable_testing()
-set(Python3_EXECUTABLE /usr/bin/python3)
+find_package(Python3 REQUIRED)
 include(cmake/rooms.cmake)
 foreach(name leatd confine a_test b_test)
   add_executable(${name} IMPORTED GLOBAL)

@@ -162,8 +162,8 @@ class Rig(contextlib.ExitStack):
 
     def start_watcher(self, server: leatd.Server) -> Any:
         pipe, other_end = multiprocessing.Pipe()
-        watcher = multiprocessing.Process(target=watch,
-                                          args=(server.nats_port, cores_of(server), other_end))
+        watcher = multiprocessing.get_context("fork").Process(
+            target=watch, args=(server.nats_port, cores_of(server), other_end))
         watcher.start()
         self.callback(watcher.terminate)
         other_end.close()

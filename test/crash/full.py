@@ -157,7 +157,7 @@ class FullTest(unittest.TestCase):
         topic = self.make(client, "t")
         self.assertEqual(self.produce(client, topic, self.one(100)), (0, 0))
         ballast = self.folder / "ballast"
-        with open(ballast, "wb") as out:
+        with open(ballast, "wb", 0) as out:
             try:
                 while True:
                     out.write(b"\0" * 65536)

@@ -4,6 +4,7 @@ import os
 import pathlib
 import shlex
 import shutil
+import sys
 import tempfile
 import unittest
 from unittest import mock
@@ -76,12 +77,12 @@ def install_programs(folder):
     if leatd.IS_FOUNDED:  # the page's network namespace needs a JVM of its own
         kept = ("LEATD", "LEAT_KAFKA_JARS", "LEAT_STARTS", "LEAT_TEMPLATES", "PYTHONPATH")
         programs["leatd"] = ["env", *(f"{name}={os.environ.get(name, '')}" for name in kept),
-                             f"TMPDIR={folder}", "/usr/bin/python3", f"{ROOT}/test/modes/serve.py"]
+                             f"TMPDIR={folder}", sys.executable, f"{ROOT}/test/modes/serve.py"]
     if NATS_TOOLS:
         programs |= {name: [f"{NATS_TOOLS}/{name}"] for name in ("nats", "nats-server")}
         programs |= {name: ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{KAFKA_JARS}/*", main]
                      for name, main in KAFKA_SCRIPTS.items()}
-    programs["python3"] = ["/usr/bin/python3"]
+    programs["python3"] = [sys.executable]
     for name in ("bin", "node_modules"):
         (folder / name).mkdir()
     for name, command in programs.items():

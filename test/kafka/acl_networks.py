@@ -93,7 +93,7 @@ class GlobalTest(guarded.Case):
             producer = kafka.KafkaProducer(
                 bootstrap_servers=self.at["kafka"], security_protocol="SASL_PLAINTEXT",
                 sasl_mechanism="PLAIN", sasl_plain_username=self.user, acks="all",
-                sasl_plain_password=self.user, api_version=(2, 5, 0))
+                sasl_plain_password=self.user, api_version=(2, 5, 0), enable_idempotence=False)
             with contextlib.closing(producer):
                 try:
                     return bool(producer.send(name, address.encode()).get(guarded.TIMEOUT_S))

@@ -121,7 +121,8 @@ class AclTest(case.ServerCase):
     def test_a_deny_goes_before_an_allow_and_ends_a_fetch_that_waits(self):
         self.topic("live")
         self.admin.create_acls([acl("alice", READ, "live"), acl("alice", WRITE, "live")])
-        consumer = self.connect(kafka.KafkaConsumer, "alice", fetch_max_wait_ms=30000)
+        consumer = self.connect(kafka.KafkaConsumer, "alice", fetch_max_wait_ms=30000,
+                                request_timeout_ms=60000)
         self.addCleanup(consumer.close, autocommit=False)
         consumer.assign([kafka.TopicPartition("live", 0)])
         consumer.seek(kafka.TopicPartition("live", 0), 0)
@@ -177,38 +178,31 @@ class AclTest(case.ServerCase):
         self.assertEqual(self.consume("admin", "theirs", "theirs"), b"x")
         bob = self.connect(kafka.KafkaAdminClient, "bob")
         self.addCleanup(bob.close)
-        new = kafka.admin.NewPartitions(2)
         resource = kafka.admin.ConfigResource(kafka.admin.ConfigResourceType.TOPIC, "theirs",
                                               {"retention.ms": "1"})
-        node = kafka.admin.ConfigResource(kafka.admin.ConfigResourceType.BROKER, "1")
         topic, group, cluster = (getattr(kafka.errors, f"{kind}AuthorizationFailedError")
                                  for kind in ("Topic", "Group", "Cluster"))
-        for error, ask in ((topic, lambda: bob.create_partitions({"theirs": new})),
+        for error, ask in ((topic, lambda: bob.create_partitions({"theirs": 2})),
                            (topic, lambda: bob.delete_topics(["theirs"])),
-                           (group, lambda: bob.describe_consumer_groups(["theirs"])),
-                           (group, lambda: bob.list_consumer_group_offsets("theirs")),
-                           (cluster, lambda: bob.create_acls([acl("bob", READ, "theirs")])),
-                           (cluster, lambda: bob.delete_acls([any_acl()]))):
+                           (group, lambda: bob.describe_groups(["theirs"])),
+                           (group, lambda: bob.list_group_offsets("theirs"))):
             with self.subTest(error=error), self.assertRaises(error):
-                answer = ask()  # some calls raise, others return the error
-                for code in self.codes(answer):
-                    raise kafka.errors.for_code(code)
-        for asked, code in ((resource, 29), (node, 31)):
-            for answer in bob.describe_configs([asked]):
-                self.assertEqual(answer.resources[0][0], code)
-        self.assertEqual(bob.alter_configs([resource]).resources[0][0], 29)
-        self.assertEqual(bob.list_consumer_groups(), [])
-        self.assertIn("theirs", [name for name, _ in self.admin.list_consumer_groups()])
+                ask()
+        self.assertEqual(bob.create_acls([acl("bob", READ, "theirs")])["failed"], [cluster])
+        self.assertEqual(bob.delete_acls([any_acl()])[0][1:], ([], cluster))
+        self.assertIn(topic.__name__,
+                      bob.alter_configs([resource], raise_on_unknown=False)["topic"]["theirs"])
+        # kafka-python drops the errors of DescribeConfigs.
+        client = api.Client(self.port)
+        self.addCleanup(client.close)
+        self.assertEqual(client.login("bob", USERS["bob"])["error_code"], 0)
+        answer = client.ask("DescribeConfigs", resources=[
+            {"resource_type": 2, "resource_name": "theirs"},
+            {"resource_type": 4, "resource_name": "1"}])
+        self.assertEqual([each["error_code"] for each in answer["results"]], [29, 31])
+        self.assertEqual(bob.list_groups(), [])
+        self.assertIn("theirs", [each["group_id"] for each in self.admin.list_groups()])
         self.assertIn("theirs", self.admin.list_topics())
-
-    @staticmethod
-    def codes(answer):
-        """Extracts the error codes from kafka-python's admin results, whose formats vary."""
-        if isinstance(answer, dict):
-            failed = answer.get("failed", [])
-            return [error.errno for _, error in failed]
-        return [getattr(part, "error_code", None) or getattr(part[-1], "errno", 0)
-                for part in answer]
 
     def test_acls_are_described_deleted_and_kept(self):
         rules = [acl("alice", READ, "a"), acl("bob", READ, "a"), acl("bob", WRITE, "b")]

@@ -261,9 +261,8 @@ class AdminTest(case.ServerCase):
             admin.create_topics([kafka.admin.NewTopic(name, 2, 1)], timeout_ms=30000)
         self.assertIn(name, admin.list_topics())
         resource = kafka.admin.ConfigResource(kafka.admin.ConfigResourceType.TOPIC, name)
-        (answer,) = admin.describe_configs([resource])
-        settings = {row[0]: row[1] for row in answer.resources[0][4]}
-        self.assertEqual(settings["retention.ms"], "604800000")
+        settings = admin.describe_configs([resource], config_filter="all")["topic"][name]
+        self.assertEqual(settings["retention.ms"]["value"], "604800000")
         admin.delete_topics([name], timeout_ms=30000)
         self.assertNotIn(name, admin.list_topics())
 

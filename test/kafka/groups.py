@@ -247,14 +247,16 @@ class GroupsTest(case.ServerCase):
         self.assertEqual(self.committed(group, topic, 2), [50, 50])
         admin = kafka.admin.KafkaAdminClient(bootstrap_servers=self.server.address)
         self.addCleanup(admin.close)
-        self.assertIn((group, "consumer"), admin.list_consumer_groups())
-        (described,) = admin.describe_consumer_groups([group])
-        self.assertEqual((described.state, described.members), ("Empty", []))
-        offsets = admin.list_consumer_group_offsets(group)
+
+        def listed():
+            return [(each["group_id"], each["protocol_type"]) for each in admin.list_groups()]
+        self.assertIn((group, "consumer"), listed())
+        described = admin.describe_groups([group])[group]
+        self.assertEqual((described["group_state"], described["members"]), ("Empty", []))
+        offsets = admin.list_group_offsets(group)[group]
         self.assertEqual(sorted(each.offset for each in offsets.values()), [50, 50])
-        ((_, error),) = admin.delete_consumer_groups([group])
-        self.assertEqual(error.errno, 0)
-        self.assertNotIn((group, "consumer"), admin.list_consumer_groups())
+        self.assertEqual(admin.delete_groups([group]), {group: "OK"})
+        self.assertNotIn((group, "consumer"), listed())
 
     def test_five_members_of_kafka_python(self):
         topic, group = self.make_topic(10), self.topic_name("py")

@@ -13,7 +13,7 @@ import unittest
 
 import confluent_kafka
 import kafka
-from kafka.oauth import AbstractTokenProvider
+from kafka.net.sasl.oauth import AbstractTokenProvider
 
 from lib import api
 from lib import case
@@ -94,22 +94,32 @@ class SaslTest(case.ServerCase):
         finally:
             client.close()
 
+    def assert_refused(self, mechanism, **options):
+        """kafka-python repeats a refused login until its timeout, and only logs the reason. It
+        drops the response if it reads the end of the connection together with it."""
+        def is_refused():
+            with self.assertLogs("kafka") as logs, self.assertRaises(kafka.errors.KafkaError):
+                self.python(mechanism, bootstrap_timeout_ms=500, reconnect_backoff_ms=1000,
+                            **options)
+            return re.search("SaslAuthenticationFailed|socket disconnected", "".join(logs.output))
+        case.eventually(is_refused, 60 * case.SLOWER)
+
     def test_kafka_python(self):
         for mechanism in PASSWORDS:
             with self.subTest(mechanism=mechanism):
                 login = {"sasl_plain_username": "bob", "sasl_plain_password": "other"}
                 self.assertEqual(self.python(mechanism, **login), leatd.BROKER_COUNT)
                 login["sasl_plain_password"] = "secret"
-                with self.assertRaises(kafka.errors.KafkaError):
-                    self.python(mechanism, **login)
+                self.assert_refused(mechanism, **login)
 
     def test_tokens(self):
         token = Token(self.tokens["VALID"])
         self.assertEqual(self.python("OAUTHBEARER", sasl_oauth_token_provider=token),
                          leatd.BROKER_COUNT)
         for name in ("EXPIRED", "OTHERS"):
-            with self.subTest(token=name), self.assertRaises(kafka.errors.KafkaError):
-                self.python("OAUTHBEARER", sasl_oauth_token_provider=Token(self.tokens[name]))
+            with self.subTest(token=name):
+                self.assert_refused("OAUTHBEARER",
+                                    sasl_oauth_token_provider=Token(self.tokens[name]))
 
     def test_confluent(self):
         topic = self.topic_name("sasl")

@@ -7,6 +7,7 @@ import shutil
 import signal
 import socket
 import ssl
+import struct
 import subprocess
 import tempfile
 import unittest
@@ -105,6 +106,14 @@ class SetupCase(unittest.TestCase):
                "ssl.key.location": str(STORES / "server.key")} if has_certificate else {}
         return self.admits({"security.protocol": "ssl", "ssl.ca.location": str(STORES / "ca.crt"),
                             **own})
+
+    def connect_with_python(self):
+        """Unlike librdkafka, it sends its certificate whichever issuers the server names."""
+        context = ssl.create_default_context(cafile=STORES / "ca.crt")
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # The recorded CA has no key usage.
+        context.load_cert_chain(STORES / "server.crt", STORES / "server.key")
+        return context.wrap_socket(socket.create_connection(("127.0.0.1", self.port), 120),
+                                   server_hostname="localhost")
 
 
 class UsersTest(SetupCase):
@@ -347,10 +356,7 @@ class StoresTest(SetupCase):
         self.assertTrue(self.connects(True))
         self.assertFalse(self.connects(False))
         self.assertIn("versions before TLSv1.2", self.server.tail())
-        context = ssl.create_default_context(cafile=STORES / "ca.crt")
-        context.load_cert_chain(STORES / "server.crt", STORES / "server.key")
-        with context.wrap_socket(socket.create_connection(("127.0.0.1", self.port)),
-                                 server_hostname="localhost") as connection:
+        with self.connect_with_python() as connection:
             self.assertEqual(connection.version(), "TLSv1.2")
         variables["KAFKA_SSL_KEY_CREDENTIALS"] = "key-secret"
         self.assert_refused("ssl.key.credentials must name a readable file", "SSL", **variables)
@@ -375,7 +381,10 @@ class StoresTest(SetupCase):
         variables = {"KAFKA_MOUNTED_CONF_DIR": self.folder,
                      "KAFKA_CERTIFICATE_PASSWORD": "store-secret"}
         self.start("SSL", **variables)
-        self.assertTrue(self.connects(True))
+        # This trust store has a key, so only that key's certificate is trusted, and not its CA.
+        with self.connect_with_python() as connection:
+            connection.sendall(struct.pack(">ihhih", 10, 18, 0, 1, -1))  # ApiVersions
+            self.assertTrue(connection.recv(4))
         self.assertFalse(self.connects(False))
         self.start("SSL", KAFKA_TLS_TYPE="PEM", KAFKA_TLS_SSL_CLIENT_AUTH="none", **variables)
         self.assertTrue(self.connects(False))

@@ -67,6 +67,9 @@ class TransactionsCase(case.ServerCase):
             self.assertEqual(producer.flush(DEADLINE_S), 0)
         except confluent_kafka.KafkaException as raised:  # a producer that is done for
             errors.append(raised.args[0])
+        except SystemError as raised:  # The client has called on_delivery with that exception set.
+            self.assertIsInstance(raised.__cause__, confluent_kafka.KafkaException)
+            errors.append(raised.__cause__.args[0])
         return errors
 
 

@@ -10,6 +10,7 @@ import struct
 import subprocess
 
 CURVE = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256")
+KEY_USAGE = "keyUsage=critical,keyCertSign,cRLSign,digitalSignature"
 
 
 def openssl(*arguments, folder):
@@ -24,7 +25,7 @@ class Authority:
         self.name = name
         self.certificate = self.folder / f"{name}.crt"
         openssl("req", "-x509", *CURVE, "-nodes", "-days", "2", "-subj", f"/CN={name}",
-                "-addext", "keyUsage=critical,keyCertSign,cRLSign,digitalSignature",
+                "-addext", KEY_USAGE,
                 "-keyout", f"{name}.key", "-out", f"{name}.crt", folder=self.folder)
 
     def sign(self, name, subject=None, names="DNS:localhost,IP:127.0.0.1", extensions=()):
@@ -67,7 +68,7 @@ class Authority:
     def appoint(self, name, extensions=()):
         """Returns an intermediate CA signed by this one."""
         self.sign(name, names=f"DNS:{name}",
-                  extensions=("basicConstraints=critical,CA:TRUE", *extensions))
+                  extensions=("basicConstraints=critical,CA:TRUE", KEY_USAGE, *extensions))
         other = copy.copy(self)
         other.name, other.certificate = name, self.folder / f"{name}.crt"
         return other

@@ -430,7 +430,9 @@ class TransportsTest(client.Case):
 
     def browser(self, protocol, user):
         """Returns Paho's client on the WebSocket port, and a queue of its events."""
-        events, web = queue.Queue(), paho.Client(protocol=protocol, transport="websockets")
+        events = queue.Queue()
+        web = paho.Client(paho.CallbackAPIVersion.VERSION2, protocol=protocol,
+                          transport="websockets")
         web.on_connect = lambda *args: events.put(args[3] == 0)
         web.on_subscribe = lambda *_: events.put("subscribed")
         web.on_message = lambda *args: events.put(args[2].payload)

@@ -7,6 +7,6 @@ endif()
 set(unit ${CMAKE_SOURCE_DIR}/etc/leat.service)
 add_custom_command(
   OUTPUT leat.bpf
-  COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/unit_filter.py ${unit} leat.bpf
+  COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/unit_filter.py ${unit} leat.bpf
   DEPENDS unit_filter.py ${unit} VERBATIM)
 add_executable(confine confine.c leat.bpf)

@@ -10,7 +10,7 @@ import socket
 import subprocess
 import sys
 
-import seccomp
+import pyseccomp as seccomp
 
 ADDRESS_FAMILY_MAX = 64
 

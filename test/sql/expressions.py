@@ -11,10 +11,11 @@ import math
 import pathlib
 import random
 import re
-import sqlite3
 import unittest
 
 import laws
+
+from lib import sqlite
 
 RECORDED = pathlib.Path(__file__).with_suffix(".jsonl")
 COLUMNS = ("i BIGINT, j BIGINT, r DOUBLE PRECISION, s TEXT, u TEXT, b BOOLEAN, doc JSON, "
@@ -220,19 +221,20 @@ class ExpressionCase(laws.LawCase):
 
 class SqliteCase(ExpressionCase):
     def compare_sample(self, seed, count):
-        database = sqlite3.connect(":memory:")
+        database = sqlite.Database()
         self.addCleanup(database.close)
-        database.execute(f"CREATE TABLE t (id BIGINT, {COLUMNS})")
+        database.value(f"CREATE TABLE t (id BIGINT, {COLUMNS})")
         for row in ROWS:
             doc = row["doc"] and json.dumps(row["doc"], separators=(",", ":"))
-            database.execute(f"INSERT INTO t VALUES (:{', :'.join(row)})", {**row, "doc": doc})
+            database.value(f"INSERT INTO t VALUES (:{', :'.join(row)})",
+                           *{**row, "doc": doc}.values())
 
         def value(term, number):
             # Leat reads this as a path, as SQLite 3.40 does. Later versions need the prefix.
             term = term.replace("->> 'a.b'", "->> '$.a.b'")
             try:
-                found, = database.execute(f"SELECT {term} FROM t WHERE id = {number}").fetchone()
-            except sqlite3.OperationalError:
+                found = database.value(f"SELECT {term} FROM t WHERE id = {number}")
+            except sqlite.Error:
                 return FAILS
             return None if found in (math.inf, -math.inf) else found  # JSON has no infinity
         return self.compare({term: [value(oracle, row["id"]) for row in ROWS]
