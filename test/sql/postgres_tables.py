@@ -164,6 +164,37 @@ class SharedTest(TablesCase):
         self.sql_run("ALTER TABLE INPUT_audit ALTER who DROP NOT NULL")
         self.await_table([(1, "a")])
 
+    def test_a_row_whose_update_a_trigger_skips_is_not_inserted(self):
+        self.sql_run("""CREATE TABLE INPUT (id int PRIMARY KEY, t text);
+            INSERT INTO INPUT VALUES (1, 'a');
+            CREATE TRIGGER skip BEFORE UPDATE ON INPUT FOR EACH ROW
+                EXECUTE FUNCTION suppress_redundant_updates_trigger()""")
+        self.change((1, "a"), (2, "b"))
+        self.create(None, "SELECT id, t FROM INPUT")
+        self.await_table([(1, "a"), (2, "b")])
+        self.await_rest()
+
+    def test_changes_do_not_scan_the_table(self):
+        def await_counts(*wanted):
+            """Returns the rows that scans have read. A backend reports its counts when it ends."""
+            self.await_rest()
+            self.rows(f"ALTER SINK {self.name} PAUSE")
+            counts = f"FROM pg_stat_user_tables WHERE relid = '{self.topic}'::regclass"
+            case.eventually_equal(
+                lambda: self.admin.execute(f"SELECT n_tup_upd, n_tup_del {counts}").fetchone(),
+                wanted, WAIT_S)
+            return self.admin.execute(f"SELECT seq_tup_read {counts}").fetchone()[0]
+
+        self.sql_run("""CREATE TABLE INPUT (id int PRIMARY KEY, t text);
+            INSERT INTO INPUT SELECT generate_series(0, 19999), 'old'; ANALYZE INPUT""")
+        self.change(*((n, "new") for n in range(19000, 21000)))
+        self.create(None, "SELECT id, t FROM INPUT")
+        self.assertLess(await_counts(1000, 0), 20000)
+        self.change(*((n,) for n in range(19000, 21000)))
+        self.rows(f"ALTER SINK {self.name} RESUME")
+        self.await_status(records_out=4000)
+        self.assertLess(await_counts(1000, 2000), 20000)
+
     def test_rows_that_refer_to_each_other_pass_a_waiting_one(self):
         self.change((1, "", 3), (2, "", 99), (3, "", 1))
         self.create(f"id int PRIMARY KEY, x int REFERENCES {self.topic}", "SELECT id, x FROM INPUT")

@@ -190,7 +190,11 @@ static void names_add(const struct database_table *table, struct text *sql)
 }
 
 /* The relation u has the parameters as text, and v has them in their types. Column i of the sink is
- * named ci in both, and n numbers the rows. The table is named t. */
+ * named ci in both, and n numbers the rows. The table is named t.
+ *
+ * The subqueries hide the number of rows from the planner, which then expects few and uses the
+ * key's index. Otherwise it scans and hashes the whole table for each statement, unless the table
+ * is hundreds of times larger. A setting of the planner would also apply to the user's triggers. */
 static void source_add(const struct database_table *table, enum database_table_verb verb,
                        struct text *sql)
 {
@@ -202,7 +206,7 @@ static void source_add(const struct database_table *table, enum database_table_v
     for (size_t i = 0, count = 0; i < table->column_count; i++) {
         if (!is_sent(&table->columns[i], verb))
             continue;
-        text_add_format(sql, "%sunnest($%zu::text[])", count > 0 ? ", " : "", count + 1);
+        text_add_format(sql, "%sunnest((SELECT $%zu::text[]))", count > 0 ? ", " : "", count + 1);
         count++;
     }
     text_add_text(sql, ") WITH ORDINALITY), v AS (SELECT n");
@@ -238,7 +242,8 @@ static void update_add(const struct database_table *table, enum database_table_v
     match_add(table, sql);
 }
 
-/* A trigger may skip the update of a row, so the rows that remain are looked up again. */
+/* A trigger or row-level security may skip the update of a row. With those, the rows that remain
+ * are looked up again. */
 static void write_add(const struct database_table *table, struct text *sql)
 {
     bool updates = table->column_count > table->key_count;
@@ -251,8 +256,10 @@ static void write_add(const struct database_table *table, struct text *sql)
     names_add(table, sql);
     for (size_t i = 0; i < table->column_count; i++)
         text_add_format(sql, "%s c%zu", i > 0 ? "," : " OVERRIDING SYSTEM VALUE SELECT", i);
-    text_add_format(sql, " FROM v WHERE %sn NOT IN (SELECT v.n FROM v, %s t",
-                    updates ? "n NOT IN (SELECT n FROM updated) AND " : "", table->only_name);
+    text_add_format(sql, " FROM v WHERE %s", updates ? "n NOT IN (SELECT n FROM updated)" : "true");
+    if (updates && !table->has_triggers && table->shows_any_row)
+        return;
+    text_add_format(sql, " AND n NOT IN (SELECT v.n FROM v, %s t", table->only_name);
     match_add(table, sql);
     text_add_text(sql, ")");
 }
