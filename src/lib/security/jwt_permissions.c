@@ -175,6 +175,7 @@ static const char *read_rules(struct expansion *to, const struct json_node *list
     /* An allow list whose templates have no value allows nothing. */
     *out = (struct security_rules){
         .items = to->rules, .count = to->count, .is_set = list && list->first};
+    security_permissions_index(out, to->arena);
     return NULL;
 }
 

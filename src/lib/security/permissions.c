@@ -1,10 +1,112 @@
 // Asks the lists of allowed and denied subjects.
 // SPDX-License-Identifier: Apache-2.0
+//
+// Every message is checked, and a user may have thousands of rules. The *prefix* of a rule is its
+// text before the first wildcard. A rule can only match a subject that begins with its prefix, so
+// an index hashes the prefixes, and a check looks up each beginning of the subject. Only rules with
+// the same prefix are tried one after another.
 #include "lib/security/permissions.h"
 
 #include "lib/base/subject.h"
 
 enum found { FOUND_NONE = 0, FOUND_PLAIN = 1, FOUND_QUEUE = 2, FOUND_OTHER_QUEUE = 4 };
+
+/* --- the index -------------------------------------------------------------------------------- */
+
+#define NONE UINT32_MAX
+
+struct security_permissions_index {
+    struct link {
+        uint32_t hash; /* of the prefix */
+        uint32_t next; /* in the bucket, or NONE */
+    } * links;         /* one for each rule */
+    uint32_t *buckets; /* the first rule of each, or NONE */
+    size_t bucket_mask;
+    size_t prefix_size_max;
+};
+
+/* Colliding prefixes cost no more than equal ones, so the hash needs no key. */
+static uint32_t hash_add(uint32_t hash, uint8_t byte)
+{
+    return hash * 33 + byte;
+}
+
+/* The prefix includes the dot before the wildcard. Without a wildcard it is the whole filter. */
+static size_t prefix_size(struct slice filter)
+{
+    struct slice token;
+    for (struct slice rest = filter; subject_token_next(&rest, &token);)
+        if (subject_has_wildcard(token))
+            return (size_t)(token.data - filter.data);
+    return filter.size;
+}
+
+void security_permissions_index(struct security_rules *rules, struct arena *arena)
+{
+    size_t bucket_count = 4;
+    CHECK(!rules->index && rules->count < NONE);
+    if (rules->count == 0)
+        return;
+    while (bucket_count < 2 * rules->count)
+        bucket_count *= 2;
+    struct security_permissions_index *index = arena_alloc_array(arena, 1, sizeof(*index));
+    struct link *links = arena_alloc_array(arena, rules->count, sizeof(*links));
+    uint32_t *buckets = arena_alloc_array(arena, bucket_count, sizeof(*buckets));
+    if (!index || !links || !buckets)
+        return;
+    memset(buckets, 0xff, bucket_count * sizeof(*buckets));
+    *index = (struct security_permissions_index){links, buckets, .bucket_mask = bucket_count - 1};
+    for (uint32_t i = 0; i < rules->count; i++) {
+        size_t size = prefix_size(rules->items[i].subject);
+        uint32_t hash = 0;
+        for (size_t at = 0; at < size; at++)
+            hash = hash_add(hash, rules->items[i].subject.data[at]);
+        links[i] = (struct link){hash, buckets[hash & index->bucket_mask]};
+        buckets[hash & index->bucket_mask] = i;
+        index->prefix_size_max = MAX(index->prefix_size_max, size);
+    }
+    rules->index = index;
+}
+
+/* Visits at least the rules whose prefix is a beginning of the subject. */
+struct search {
+    const struct security_rules *rules;
+    struct slice subject;
+    size_t size;   /* of the current beginning */
+    uint32_t hash; /* of that */
+    uint32_t next; /* rule */
+};
+
+static struct search search_begin(const struct security_rules *rules, struct slice subject)
+{
+    return (struct search){rules, subject, .next = rules->index ? rules->index->buckets[0] : 0};
+}
+
+/* Returns NULL after the last rule. */
+static inline const struct security_rule *search_next(struct search *search)
+{
+    const struct security_permissions_index *index = search->rules->index;
+    if (!index)
+        return search->next < search->rules->count ? &search->rules->items[search->next++] : NULL;
+    size_t end = MIN(search->subject.size, index->prefix_size_max);
+    for (;;) {
+        while (search->next != NONE) {
+            uint32_t found = search->next;
+            search->next = index->links[found].next;
+            if (index->links[found].hash == search->hash)
+                return &search->rules->items[found];
+        }
+        if (search->size == end)
+            return NULL;
+        for (uint8_t byte = 0; byte != '.' && search->size < end;) {
+            byte = search->subject.data[search->size++];
+            search->hash = hash_add(search->hash, byte);
+        }
+        search->next = index->buckets[search->hash & index->bucket_mask];
+    }
+}
+
+/* --- checks ----------------------------------------------------------------------------------- */
 
 static bool covers(const struct security_rule *rule, struct slice subject)
 {
@@ -18,8 +120,8 @@ static unsigned rules_find(const struct security_rules *rules, struct slice subj
                            struct slice queue)
 {
     unsigned found = FOUND_NONE;
-    for (size_t i = 0; i < rules->count; i++) {
-        const struct security_rule *rule = &rules->items[i];
+    struct search search = search_begin(rules, subject);
+    for (const struct security_rule *rule; (rule = search_next(&search));) {
         if (!covers(rule, subject))
             continue;
         if (!rule->queue.data)
@@ -35,8 +137,9 @@ static unsigned rules_find(const struct security_rules *rules, struct slice subj
 /* What is published is taken as it is written: "a.*" is a name like any other there. */
 static bool rules_name(const struct security_rules *rules, struct slice subject)
 {
-    for (size_t i = 0; i < rules->count; i++)
-        if (!rules->items[i].queue.data && subject_matches(subject, rules->items[i].subject))
+    struct search search = search_begin(rules, subject);
+    for (const struct security_rule *rule; (rule = search_next(&search));)
+        if (!rule->queue.data && subject_matches(subject, rule->subject))
             return true;
     return false;
 }
@@ -104,6 +207,7 @@ static bool add_rule(struct security_rules *to, struct slice subject, struct are
         memcpy(items, to->items, to->count * sizeof(*items));
     items[to->count].subject = subject;
     *to = (struct security_rules){.items = items, .count = to->count + 1, .is_set = true};
+    security_permissions_index(to, arena);
     return true;
 }
 

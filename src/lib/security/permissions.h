@@ -14,7 +14,13 @@ struct security_rules {
     const struct security_rule *items;
     size_t count;
     bool is_set; /* an allow list that is set and empty allows nothing */
+    /* Optional. Without it, each check tries all rules. */
+    const struct security_permissions_index *index;
 };
+
+/* Sets the index of rules that will not change. It only saves time, so it stays NULL if memory is
+ * short. The arena must live as long as the items. */
+void security_permissions_index(struct security_rules *rules, struct arena *arena);
 
 /* deny goes before allow; no allow list allows all. */
 struct security_permissions {

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "lib/base/text.h"
 #include "lib/security/permissions.h"
 
 #define RULE(text)                                                                                 \
@@ -18,7 +19,7 @@
     }
 #define RULES(array)                                                                               \
     {                                                                                              \
-        array, COUNT_OF(array), true                                                               \
+        array, COUNT_OF(array), true, NULL                                                         \
     }
 
 static bool may_publish(const struct security_permissions *permissions, const char *subject)
@@ -118,6 +119,63 @@ static void test_without_a_subject(void **state)
     arena_deinit(&arena);
 }
 
+#define TOKEN_COUNT 7
+
+/* Writes the subject whose tokens are the digits of a positive number. Many are invalid. */
+static struct slice subject_of(unsigned number, struct arena *arena)
+{
+    /* The last two have the same hash. */
+    static const char *const tokens[TOKEN_COUNT] = {"*", ">", "", "a", "a*", "ab", "bA"};
+    struct text text = {0};
+    for (const char *dot = ""; number > 0; number = (number - 1) / TOKEN_COUNT, dot = ".")
+        text_add_format(&text, "%s%s", dot, tokens[(number - 1) % TOKEN_COUNT]);
+    struct slice subject = arena_copy(arena, slice_or_empty(text_slice(&text)));
+    text_deinit(&text);
+    return subject;
+}
+
+static void test_an_index_changes_no_result(void **state)
+{
+    struct slice subjects[399]; /* all with up to three tokens */
+    struct arena arena = {0};
+    size_t allowed_count = 0;
+    for (unsigned i = 0; i < COUNT_OF(subjects); i++)
+        subjects[i] = subject_of(i + 1, &arena);
+    for (size_t first = 0; first < COUNT_OF(subjects); first++) {
+        struct security_rule items[9] = {0};
+        struct security_rules rules = {items, 1 + first % COUNT_OF(items), .is_set = true};
+        for (size_t i = 0; i < rules.count; i++)
+            items[i].subject = subjects[(first + i * i * 37) % COUNT_OF(subjects)];
+        const struct security_permissions plain = {.publish_allow = rules,
+                                                   .subscribe_allow = rules};
+        security_permissions_index(&rules, &arena);
+        assert_non_null(rules.index);
+        const struct security_permissions indexed = {.publish_allow = rules,
+                                                     .subscribe_allow = rules};
+        for (const struct slice *each = subjects; each < subjects + COUNT_OF(subjects); each++) {
+            bool is_allowed = security_permissions_publish(&plain, *each);
+            allowed_count += is_allowed;
+            assert_int_equal(security_permissions_publish(&indexed, *each), is_allowed);
+            assert_int_equal(security_permissions_subscribe(&indexed, *each, SLICE_NULL),
+                             security_permissions_subscribe(&plain, *each, SLICE_NULL));
+        }
+    }
+    assert_true(allowed_count > 1000);
+    arena_deinit(&arena);
+}
+
+/* The rule is changed behind the index's back, so a check that tried it would allow the subject. */
+static void test_an_index_skips_rules_with_other_prefixes(void **state)
+{
+    struct security_rule items[] = {RULE("a.>"), RULE("b.>")};
+    struct security_permissions permissions = {.publish_allow = RULES(items)};
+    struct arena arena = {0};
+    security_permissions_index(&permissions.publish_allow, &arena);
+    items[0].subject = SLICE_LITERAL(">");
+    assert_false(may_publish(&permissions, "c.x"));
+    arena_deinit(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -126,6 +184,8 @@ int main(void)
         cmocka_unit_test(test_subscribe_wildcards),
         cmocka_unit_test(test_subscribe_queues),
         cmocka_unit_test(test_without_a_subject),
+        cmocka_unit_test(test_an_index_changes_no_result),
+        cmocka_unit_test(test_an_index_skips_rules_with_other_prefixes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -190,6 +190,7 @@ bool nats_leaf_rules_read(struct nats_leaf *leaf, const struct json_node *list,
             rule->queue = SLICE_NULL;
     }
     *out = (struct security_rules){.items = items, .count = count, .is_set = true};
+    security_permissions_index(out, &leaf->arena);
     return items != NULL;
 }
 

@@ -89,6 +89,8 @@ static enum err read_rules(const struct server_field_walk *walk, const struct co
     struct server_field_list list = {side->read_rule, .item_size = sizeof(struct security_rule)};
     enum err err = server_field_read_list(walk, value, &list);
     *side->rules = (struct security_rules){list.items, list.count, .is_set = true};
+    if (!err)
+        security_permissions_index(side->rules, &walk->settings->nats->arena);
     return err;
 }
 

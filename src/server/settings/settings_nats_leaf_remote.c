@@ -105,6 +105,8 @@ static enum err read_denials(const struct server_field_walk *walk, const struct 
     struct server_field_list list = {read_denial, .item_size = sizeof(*rules->items)};
     enum err err = server_field_read_list(walk, value, &list);
     *rules = (struct security_rules){list.items, list.count, .is_set = list.count > 0};
+    if (!err)
+        security_permissions_index(rules, &walk->settings->nats->arena);
     return err;
 }
 
