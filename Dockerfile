@@ -17,7 +17,7 @@ RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates clang-22 libatomic1 libc6-dev \
         ninja-build pkg-config libcrypt-dev libcurl4-openssl-dev libedit-dev liblz4-dev \
         libpq-dev librdkafka-dev libroaring-dev libsnappy-dev libsodium-dev libsqlite3-dev \
-        libssl-dev libzstd-dev zlib1g-dev \
+        libssl-dev libunistring-dev libzstd-dev zlib1g-dev \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /leat
 COPY . .
@@ -45,7 +45,7 @@ FROM debian:12-slim AS runtime
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates tzdata wget libcrypt1 libcurl4 \
         libedit2 liblz4-1 librdkafka1 libroaring0 libsnappy1v5 libsodium23 libssl3 libzstd1 zlib1g \
-        libpq5 \
+        libpq5 libunistring2 \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 65532 leat \
     && useradd --uid 65532 --gid leat --home-dir /var/lib/leat --no-log-init leat \

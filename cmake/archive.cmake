@@ -3,13 +3,14 @@
 # Libraries are linked statically. Beside the programs, a copy of OpenSSL would also be given to the
 # system's libcurl, which may need a newer one. The shared libraries in lib have no such users:
 # Debian has no static Roaring or SASL, and libedit has a function of the same name as one of Leat.
+# The LGPL requires that users can replace libunistring, and libcurl works with Debian 12's version.
 if(NOT CMAKE_BUILD_TYPE STREQUAL "Release" OR NOT TARGET leat)
   return()
 endif()
 
 set(folder ${CMAKE_BINARY_DIR}/archive)
 set(static ssl crypto crypt sodium zstd lz4 snappy z sqlite3 stdc++)
-set(shared roaring sasl2 edit tinfo bsd md)
+set(shared roaring sasl2 unistring edit tinfo bsd md)
 leat_find_static(${folder}/static missing ${static} rdkafka)
 foreach(name ${shared})
   find_library(LEAT_SHARED_${name}
@@ -55,7 +56,7 @@ foreach(name ${shared})
 endforeach()
 foreach(package libbsd-dev libcrypt-dev libedit-dev liblz4-dev libmd-dev librdkafka-dev
         libroaring-dev libsasl2-2 libsnappy-dev libsodium-dev libsqlite3-dev libssl-dev libstdc++6
-        libtinfo6 libzstd-dev zlib1g-dev)
+        libtinfo6 libunistring-dev libzstd-dev zlib1g-dev)
   get_filename_component(file ${CMAKE_SYSROOT}/usr/share/doc/${package}/copyright REALPATH)
   string(REGEX REPLACE "-dev$" "" name ${package})
   install(FILES ${file} DESTINATION licences RENAME ${name} ${part})

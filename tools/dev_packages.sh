@@ -45,6 +45,7 @@ need_for_build() {
     need_header crypt.h libcrypt-dev
     need_header openssl/ssl.h libssl-dev
     need_header sodium.h libsodium-dev
+    need_header unicase.h libunistring-dev
     need_header sqlite3.h libsqlite3-dev
     need_header curl/curl.h libcurl4-openssl-dev
     need_header postgresql/libpq-fe.h libpq-dev

@@ -37,6 +37,7 @@ static void test_rules(void **state)
     assert_mapped(rules, "OU=JavaSoft,CN=duke.x,O=Sun", "DUKE.X");
     assert_mapped(rules, "OU=JavaSoft,O=Sun", "OU=JavaSoft,O=Sun");
     assert_mapped("RULE:^CN=(.*)$/$1/U", "CN=Müller größe ÿя", "MÜLLER GRÖSSE ŸЯ");
+    assert_mapped("RULE:^CN=(.*)$/$1/L", "CN=ΝΙΚΟΣ.ΠΑΠΑΣ", "νικοσ.παπας"); /* as in Java */
     assert_mapped("RULE:^CN=(.*)$/$1/L", "CN=Özil ΣΟΦΟΣ 日本\xff", "özil σοφος 日本\xff");
     assert_mapped("", duke, duke);
     assert_mapped("DEFAULT", duke, duke);
