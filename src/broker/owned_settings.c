@@ -6,33 +6,46 @@
 
 #include "broker/account.h"
 #include "broker/binding.h"
+#include "broker/query_names.h"
 #include "broker/state.h"
 #include "broker/topic_name.h"
+#include "lib/base/units.h"
 
-#define DURABILITY "leat.durability"
-#define MARK_MIN   (INT64_C(1) << 62) /* as in sql/continuous/settle.c */
+#define DURABILITY    "leat.durability"
+#define QUIET_HOLD_NS (60 * NS_PER_S)
+#define MARK_MIN      (INT64_C(1) << 62) /* as in sql/continuous/settle.c */
+
+static void keyed_arrive(struct core *core)
+{
+    broker_of(core)->keyed_arrivals_due--;
+}
 
 enum err broker_owned_settings_announce(struct core *core, const struct slice *names, size_t count)
 {
-    static const struct broker_table_kind kind = {.id = BROKER_TABLE_KEYED}; /* never stored */
+    static const struct broker_table_kind kind = {.id = BROKER_TABLE_KEYED,
+                                                  .adopted = keyed_arrive};
     bool is_unchanged = broker_table_count(core, kind.id) == count;
     for (size_t i = 0; i < count && is_unchanged; i++)
         is_unchanged = broker_table_find(core, kind.id, names[i]) != NULL;
     if (is_unchanged)
         return ERR_OK;
     struct table_entry **entries = calloc(count + 1, sizeof(*entries));
-    size_t made = 0;
-    while (entries && made < count &&
-           (entries[made] = broker_table_entry_new(core, sizeof(**entries), names[made])))
-        made++;
-    enum err err = ERR_NO_MEMORY;
-    if (entries && made == count)
-        err = broker_table_adopt(core, &kind, BROKER_TABLE_METADATA, entries, count);
-    else
-        while (made > 0)
-            broker_table_entry_unref(entries[--made]);
+    if (!entries)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < count; i++)
+        entries[i] = broker_table_entry_new(core, sizeof(**entries), names[i]);
+    struct broker *broker = broker_of(core);
+    broker->keyed_arrivals_due += broker->core_count;
+    enum err err = broker_table_adopt(core, &kind, BROKER_TABLE_METADATA, entries, count);
+    if (err)
+        broker->keyed_arrivals_due -= broker->core_count;
     free(entries);
     return err;
+}
+
+void broker_owned_settings_confirm(struct core *core, uint64_t known_ns)
+{
+    broker_of(core)->keyed_known_ns = known_ns;
 }
 
 static bool is_set(const struct topic_settings *settings, const char *name)
@@ -121,6 +134,47 @@ enum err broker_owned_settings_check(const struct core *core, const struct broke
              "set %s too, to -1 or to the limit that you want",
              names[0], names[0]);
     return ERR_INVALID;
+}
+
+void broker_owned_settings_notice(struct broker_partition *partition,
+                                  const struct topic_settings *old)
+{
+    const struct topic_settings *now = partition->settings;
+    if (now->set == old->set && now->log.retain == old->log.retain &&
+        now->log.retention_ms == old->log.retention_ms &&
+        now->log.retention_bytes == old->log.retention_bytes)
+        return;
+    partition->limits_ns = core_now_ns(broker_partition_core(partition));
+}
+
+/* A source can be declared through any node, and the change that made a limit apply can have come
+ * through a node that did not know the source yet. So an inherited limit deletes nothing until this
+ * node has read the definitions once more, and never while the topic is that of a keyed source. */
+bool broker_owned_settings_hold_retention(struct core *core, struct broker_partition *partition)
+{
+    const struct broker *broker = partition->broker;
+    const char *names[BROKER_OWNED_SETTINGS_LIMITS];
+    if (partition->internal || inherited(partition->settings, 0, names) == 0 ||
+        !broker_topic_find(core, BROKER_SCOPE_BOTH, SLICE_LITERAL(BROKER_QUERY_NAMES_TOPIC)))
+        return false;
+    const struct broker_topic *topic =
+        broker_topic_find_id(core, BROKER_SCOPE_BOTH, &partition->topic_id);
+    /* The time is read first, because it is written after the announcement. */
+    bool is_known = broker->keyed_known_ns > partition->limits_ns;
+    if (!topic || broker->keyed_arrivals_due > 0)
+        return true;
+    if (is_known) {
+        partition->warn_ns = 0;
+    } else if (partition->warn_ns == 0) {
+        partition->warn_ns = core_now_ns(core) + QUIET_HOLD_NS;
+    } else if (core_now_ns(core) > partition->warn_ns) {
+        partition->warn_ns = UINT64_MAX;
+        log_warn(core_logger(core), "broker",
+                 "the default retention waits until " BROKER_QUERY_NAMES_TOPIC
+                 " can be read topic=%.*s partition=%u",
+                 (int)topic->name.size, (const char *)topic->name.data, partition->index);
+    }
+    return !is_known || broker_table_find(core, BROKER_TABLE_KEYED, topic->name);
 }
 
 /* A key's tombstone would go to another partition than its row. Compaction would remove only the

@@ -13,6 +13,9 @@ struct settings_version;
  * ERR_NO_MEMORY. */
 NODISCARD enum err broker_owned_settings_announce(struct core *core, const struct slice *names,
                                                   size_t count);
+/* States that the announced names include every keyed source that existed at this time. Core 0
+ * only. */
+void broker_owned_settings_confirm(struct core *core, uint64_t known_ns);
 /* Whether the topic keeps all its settings: it belongs to a stream, a continuous query or a keyed
  * source, or has the server's state. */
 bool broker_owned_settings_are_all(const struct core *core, const struct broker_topic *topic);
@@ -33,6 +36,11 @@ NODISCARD enum err broker_owned_settings_check(const struct core *core,
                                                const struct topic_settings *before,
                                                const struct topic_settings *after,
                                                struct diag *diag);
+/* Whether the partition inherits a limit that must not be applied now. Its home core only. */
+bool broker_owned_settings_hold_retention(struct core *core, struct broker_partition *partition);
+/* Call on the partition's home core when it has new settings. */
+void broker_owned_settings_notice(struct broker_partition *partition,
+                                  const struct topic_settings *old);
 /* Returns ERR_INVALID and a message if more partitions would revive rows of a keyed source. */
 NODISCARD enum err broker_owned_settings_check_growth(const struct core *core,
                                                       const struct broker_topic *topic,

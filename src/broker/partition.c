@@ -5,6 +5,7 @@
 #include "broker/hook.h"
 #include "broker/leader_state.h"
 #include "broker/loss.h"
+#include "broker/owned_settings.h"
 
 static void partition_notify_visible(struct broker_partition *partition)
 {
@@ -44,8 +45,15 @@ static void partition_on_start(void *arg, struct store_log *log)
         partition->hook->ops->trimmed(partition->hook, store_log_start(log));
 }
 
+static bool partition_holds_retention(void *arg, struct core *core)
+{
+    return broker_owned_settings_hold_retention(core, arg);
+}
+
 static const struct store_log_events partition_events = {.on_durable = partition_on_durable,
-                                                         .on_start = partition_on_start};
+                                                         .on_start = partition_on_start,
+                                                         .holds_retention =
+                                                             partition_holds_retention};
 
 /* Without a log. NULL: out of memory. */
 static struct broker_partition *partition_make(struct broker *broker,
@@ -181,6 +189,7 @@ void broker_partition_settings_set(struct broker_partition *partition,
     if (!partition->log || old == settings)
         return;
     partition->settings = broker_topic_config_ref(settings);
+    broker_owned_settings_notice(partition, old);
     if (!partition->is_stream)
         store_log_config_set(partition->log, &settings->log);
     broker_topic_config_unref(old);

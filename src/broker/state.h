@@ -121,6 +121,8 @@ struct broker_partition {
     /* home core only */
     struct store_log *log; /* NULL: deleted */
     struct topic_settings *settings;
+    uint64_t limits_ns;  /* the last change of its retention limits, or 0 */
+    uint64_t warn_ns;    /* when to report that retention waits; 0: it does not wait */
     struct list waiters; /* of broker_watch.waiting */
     struct list queue;   /* of broker_call.node: appends that wait for room in the store */
     struct list
@@ -455,6 +457,8 @@ struct broker {
     struct broker_table *adopted[BROKER_TABLE_COUNT][BROKER_TABLE_SOURCES]; /* on core 0 */
     broker_table_share_fn table_share; /* NULL without the registry's module */
     _Atomic bool has_shared_tables;
+    _Atomic uint64_t keyed_known_ns; /* these two: owned_settings.c */
+    _Atomic unsigned keyed_arrivals_due;
     _Atomic bool has_open_accounts;     /* authorizer_accounts.c */
     struct text open_accounts;          /* core 0 */
     _Atomic bool has_other_brokers;     /* a registered broker does not know accounts */

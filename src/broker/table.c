@@ -561,7 +561,10 @@ enum err broker_table_adopt(struct core *core, const struct broker_table_kind *k
     *adopted = table_copy(core, NULL);
     enum err err = *adopted ? ERR_OK : ERR_NO_MEMORY;
     for (size_t i = 0; i < count; i++) {
-        take_entries[i]->is_adopted = true;
+        if (take_entries[i])
+            take_entries[i]->is_adopted = true;
+        else
+            err = ERR_NO_MEMORY;
         if (err)
             broker_table_entry_unref(take_entries[i]);
         else

@@ -127,8 +127,8 @@ NODISCARD enum err broker_table_change_remove(struct broker_table_change *change
 /* --- entries of a cluster: on core 0 --- */
 
 enum broker_table_source { BROKER_TABLE_METADATA, BROKER_TABLE_REGISTRY, BROKER_TABLE_SOURCES };
-/* Replaces the entries from that source on all cores, without changing the catalogue. On error the
- * entries are freed and the table is unchanged. */
+/* Replaces the entries from that source on all cores, without changing the catalogue. A NULL entry
+ * counts as a failed allocation. On error the entries are freed and the table is unchanged. */
 NODISCARD enum err broker_table_adopt(struct core *core, const struct broker_table_kind *kind,
                                       enum broker_table_source source,
                                       struct table_entry **take_entries, size_t count);

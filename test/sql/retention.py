@@ -96,7 +96,7 @@ class RetentionTest(pipelines.PipelineCase):
     def test_a_table_never_inherits_a_retention(self):
         self.make_topic(settings={"cleanup.policy": "compact"}, name="stock")
         self.rows("CREATE SOURCE stock (k TEXT PRIMARY KEY)")
-        self.assertEqual(self.setting("stock", "retention.ms"), "-1")
+        case.eventually(lambda: self.setting("stock", "retention.ms") == "-1", continuous.TIMEOUT_S)
         self.view("counted", "SELECT k, count(*) AS n FROM stock GROUP BY k")
         with api.Client(self.server.port) as kafka:
             self.assertEqual(kafka.alter_topic("stock", "cleanup.policy", "compact,delete")[0], 0)

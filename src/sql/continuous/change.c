@@ -136,21 +136,13 @@ static void answer_unconfirmed(struct core *core, struct core_timer *timer)
     answer(change);
 }
 
-static bool is_applied(const struct continuous_query *query, int64_t offset)
-{
-    return query->definition->statement.object == SYNTAX_SOURCE
-               ? !continuous_expiry_is_pending(query)
-               : continuous_status_is_applied(query, offset);
-}
-
 void continuous_change_end_when_applied(struct continuous_change *change)
 {
     struct continuous *continuous = change->continuous;
     const char *action = change->result.err ? NULL : change->result.action;
     change->offset = change->query->offset;
-    bool may_wait = action && (strcmp(action, "paused") == 0 || strcmp(action, "replaced") == 0 ||
-                               change->statement.object == SYNTAX_SOURCE);
-    if (!may_wait || continuous->is_stopping || is_applied(change->query, change->offset)) {
+    if (!action || (strcmp(action, "paused") != 0 && strcmp(action, "replaced") != 0) ||
+        continuous->is_stopping || continuous_status_is_applied(change->query, change->offset)) {
         continuous_change_end(change);
         return;
     }
@@ -168,7 +160,7 @@ void continuous_change_answer(struct continuous *continuous)
     list_for_each_safe (node, following, &continuous->answers) {
         struct continuous_change *change = LIST_ENTRY(node, struct continuous_change, node);
         const struct continuous_query *query = map_get(&continuous->by_key, change->key);
-        if (!query || is_applied(query, change->offset))
+        if (!query || continuous_status_is_applied(query, change->offset))
             answer(change);
     }
 }

@@ -180,7 +180,7 @@ static void all_loaded(struct statelog *log, enum err err)
         retry_later(continuous);
     } else {
         continuous_letters_confirm(continuous);
-        continuous_expiry_confirm(continuous);
+        continuous_expiry_confirm(continuous, UINT64_MAX);
     }
     list_for_each (node, &continuous->queries)
         list_push_back(&continuous->unsettled,
@@ -335,7 +335,7 @@ static enum err load_begin(struct continuous *continuous)
         continuous->load_err = ERR_LOADING;
         continuous_proceed(continuous);
     } else {
-        continuous_expiry_confirm(continuous);
+        continuous_expiry_confirm(continuous, UINT64_MAX);
     }
     return ERR_OK;
 }
@@ -388,7 +388,7 @@ void continuous_stop(struct continuous *continuous)
     continuous->is_stopping = true;
     core_timer_cancel(continuous->core, &continuous->retry);
     core_timer_cancel(continuous->core, &continuous->letters.timer);
-    core_timer_cancel(continuous->core, &continuous->expiry.timer);
+    continuous_expiry_cancel(continuous);
     loading_end(continuous);
     continuous_change_refuse_all(continuous);
     continuous_refresh_refuse_all(continuous);
@@ -411,7 +411,7 @@ void continuous_close(struct continuous *continuous)
     continuous_courier_deinit(&continuous->courier);
     forget_all(continuous);
     core_timer_cancel(continuous->core, &continuous->letters.timer);
-    core_timer_cancel(continuous->core, &continuous->expiry.timer);
+    continuous_expiry_cancel(continuous);
     continuous_shared_close(continuous->shared);
     statelog_deinit(&continuous->log);
     map_deinit(&continuous->by_key);

@@ -4,14 +4,15 @@
 // A row that never changes has only its first record, so a retention deletes it from the table.
 // CREATE refuses such a topic, but a stored source can still get one: an earlier release accepted
 // it, the topic was deleted and created again, or the server's default changes. A limit that the
-// topic only inherits is therefore set to -1 in advance, which every replica respects. A limit that
-// a user has set on the topic stays.
+// topic only inherits is therefore set to -1 in advance, which every replica respects. Until that
+// has happened, the broker does not apply the limit to the topics that this file announces to it. A
+// limit that a user has set on the topic stays.
 #include "sql/continuous/expiry.h"
 
 #include <stdlib.h>
 
 #include "lib/base/units.h"
-#include "sql/continuous/change.h"
+#include "sql/continuous/state.h"
 
 #define RETRY_NS (5 * NS_PER_S)
 
@@ -37,6 +38,26 @@ static enum err announce(struct continuous *continuous)
     enum err err = broker_owned_settings_announce(continuous->core, names, count);
     free(names);
     return err;
+}
+
+static void announce_in(struct continuous *continuous, uint64_t delay_ns)
+{
+    struct core *core = continuous->core;
+    if (!continuous->is_stopping)
+        core_timer_set(core, &continuous->expiry.announcement, core_now_ns(core) + delay_ns);
+}
+
+static void announce_run(struct core *core, struct core_timer *timer)
+{
+    struct continuous *continuous = CONTAINER_OF(timer, struct continuous, expiry.announcement);
+    struct continuous_expiry *expiry = &continuous->expiry;
+    if (!expiry->is_loaded)
+        return;
+    expiry->is_announced = announce(continuous) == ERR_OK;
+    if (expiry->is_announced)
+        broker_owned_settings_confirm(core, expiry->known_ns);
+    else
+        announce_in(continuous, RETRY_NS);
 }
 
 static void check_in(struct continuous *continuous, uint64_t delay_ns)
@@ -134,70 +155,98 @@ static const struct broker_topic *expiring_topic(const struct continuous_query *
                : NULL;
 }
 
-/* A round takes the topics in the order of their names, so it continues after a failure. */
+/* Returns the topic with this stored name if it holds a table and inherits a retention, or NULL. */
+static const struct broker_topic *expiring_topic_named(struct continuous *continuous,
+                                                       struct slice stored)
+{
+    const struct continuous_query *source =
+        continuous_find(continuous, CONTINUOUS_KEY_SOURCE, stored);
+    const struct continuous_query *view = continuous_find(continuous, CONTINUOUS_KEY_QUERY, stored);
+    const struct broker_topic *topic = source ? expiring_topic(source) : NULL;
+    return topic || !view ? topic : expiring_topic(view);
+}
+
+/* A round continues after a failure, so that one topic cannot hold up the others. */
 static void lift_next(struct continuous *continuous)
 {
     struct continuous_expiry *expiry = &continuous->expiry;
-    const struct broker_topic *next = NULL;
-    list_for_each (node, &continuous->queries) {
-        const struct broker_topic *topic =
-            expiring_topic(LIST_ENTRY(node, struct continuous_query, node));
-        if (topic && slice_compare(topic->name, expiry->topic) > 0 &&
-            (!next || slice_compare(topic->name, next->name) < 0))
-            next = topic;
+    while (expiry->position < expiry->names.size) {
+        struct slice name = slice_text((const char *)expiry->names.data + expiry->position);
+        const struct broker_topic *topic = expiring_topic_named(continuous, name);
+        expiry->position += name.size + 1;
+        if (topic) {
+            lift(continuous, topic);
+            return;
+        }
     }
-    if (next)
-        lift(continuous, next);
-    else if (expiry->is_wanted || expiry->has_failed)
+    text_deinit(&expiry->names);
+    if (expiry->is_wanted || expiry->has_failed)
         check_in(continuous, expiry->has_failed ? RETRY_NS : 0);
 }
-
-/* --- events ----------------------------------------------------------------------------------- */
 
 static void round_run(struct core *core, struct core_timer *timer)
 {
     struct continuous *continuous = CONTAINER_OF(timer, struct continuous, expiry.timer);
     struct continuous_expiry *expiry = &continuous->expiry;
-    continuous_change_answer(continuous);
+    CHECK(!expiry->is_altering);
     expiry->is_wanted = false;
-    expiry->topic = SLICE_LITERAL("");
     /* An earlier record of the definitions may describe a source that has since been dropped. */
     if (!expiry->is_loaded)
         return;
-    expiry->is_announced = expiry->is_announced || announce(continuous) == ERR_OK;
-    expiry->has_failed = !expiry->is_announced;
+    text_init(&expiry->names);
+    expiry->position = 0;
+    list_for_each (node, &continuous->queries) {
+        const struct broker_topic *topic =
+            expiring_topic(LIST_ENTRY(node, struct continuous_query, node));
+        if (topic) {
+            text_add(&expiry->names, topic->name);
+            text_add(&expiry->names, slice_make("", 1));
+        }
+    }
+    expiry->has_failed = expiry->names.failed;
+    if (expiry->has_failed)
+        expiry->position = expiry->names.size;
     lift_next(continuous);
 }
+
+/* --- events ----------------------------------------------------------------------------------- */
 
 void continuous_expiry_init(struct continuous *continuous)
 {
     core_timer_init(&continuous->expiry.timer, round_run);
+    core_timer_init(&continuous->expiry.announcement, announce_run);
+}
+
+void continuous_expiry_cancel(struct continuous *continuous)
+{
+    core_timer_cancel(continuous->core, &continuous->expiry.timer);
+    core_timer_cancel(continuous->core, &continuous->expiry.announcement);
+    text_deinit(&continuous->expiry.names);
 }
 
 void continuous_expiry_define(struct continuous *continuous)
 {
     continuous->expiry.is_announced = false;
+    broker_owned_settings_confirm(continuous->core, 0);
+    announce_in(continuous, 0);
     check_in(continuous, 0);
 }
 
-void continuous_expiry_confirm(struct continuous *continuous)
+void continuous_expiry_confirm(struct continuous *continuous, uint64_t known_ns)
 {
-    if (!continuous->expiry.is_loaded)
+    struct continuous_expiry *expiry = &continuous->expiry;
+    expiry->known_ns = known_ns;
+    if (expiry->is_announced)
+        broker_owned_settings_confirm(continuous->core, known_ns);
+    if (!expiry->is_loaded) {
+        announce_in(continuous, 0);
         check_in(continuous, 0);
-    continuous->expiry.is_loaded = true;
-}
-
-bool continuous_expiry_is_pending(const struct continuous_query *query)
-{
-    return keyed_topic(query).data && expiring_topic(query);
+    }
+    expiry->is_loaded = true;
 }
 
 void continuous_expiry_notice(struct continuous *continuous, struct slice stored)
 {
-    const struct continuous_query *source =
-        continuous_find(continuous, CONTINUOUS_KEY_SOURCE, stored);
-    const struct continuous_query *view = continuous_find(continuous, CONTINUOUS_KEY_QUERY, stored);
-    if ((source && (expiring_topic(source) || !list_empty(&continuous->answers))) ||
-        (view && expiring_topic(view)))
+    if (expiring_topic_named(continuous, stored))
         check_in(continuous, 0);
 }

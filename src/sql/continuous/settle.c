@@ -446,10 +446,6 @@ void continuous_settle(struct continuous_change *change)
         log_warn(core_logger(continuous->core), "continuous", "%s: " CONTINUOUS_UNREADABLE,
                  (const char *)query->definition->statement.name.data);
     }
-    if (continuous_expiry_is_pending(query)) {
-        continuous_change_end_when_applied(change);
-        return;
-    }
     if (!syntax_is_continuous(&query->definition->statement) || query->definition->is_unreadable) {
         continuous_change_end(change);
         return;

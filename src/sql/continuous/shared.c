@@ -262,7 +262,7 @@ bool continuous_shared_apply(struct continuous_shared *shared)
     shared->was_synced |= shared->is_loaded || continuous_shared_is_synced(shared);
     continuous_letters_confirm(continuous);
     if (shared->was_synced)
-        continuous_expiry_confirm(continuous);
+        continuous_expiry_confirm(continuous, shared->known_ns);
     continuous_change_answer(continuous);
     if (shared->sync_ended != shared->sync_wanted)
         return false;

@@ -361,6 +361,12 @@ int64_t log_retain_local_wanted(struct store_log *log, int64_t limit)
     return start;
 }
 
+bool log_retain_is_held(const struct store_log *log)
+{
+    return log->keeps_records || (log->events && log->events->holds_retention &&
+                                  log->events->holds_retention(log->events_arg, log->home->core));
+}
+
 /* may_index: an index that is missing is made, and then it is checked again, once. */
 static void check(struct store_log *log, bool may_index)
 {
@@ -371,7 +377,7 @@ static void check(struct store_log *log, bool may_index)
         return;
     if (log->tier.depth > 0) /* the oldest records are in the bucket, and store/tier decides */
         return;
-    if (log->keeps_records)
+    if (log_retain_is_held(log))
         return;
     const struct limits limits = {config->retention_ms, config->retention_bytes,
                                   log->retention.high, false};
@@ -406,8 +412,9 @@ void log_retain_turn(struct store_log *log)
     }
     /* with bytes in the journal its checkpoint wakes it soon */
     bool is_due = config->retain && config->retention_ms >= 0 && log->committed > log->start &&
-                  log->pieces.count == 0 && log->tier.depth == 0 && !log->keeps_records &&
-                  log->retention.oldest_ms < now_ms - config->retention_ms;
+                  log->pieces.count == 0 && log->tier.depth == 0 &&
+                  log->retention.oldest_ms < now_ms - config->retention_ms &&
+                  !log_retain_is_held(log);
     log->retention.is_due = is_due;
     if (is_due)
         log_wake(log); /* which checks */

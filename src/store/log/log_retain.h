@@ -16,6 +16,8 @@ struct log_retention {
     int64_t high;          /* a replica's high watermark; INT64_MAX if not a replica */
 };
 
+/* Whether retention waits for the log's owner or for the bucket. */
+bool log_retain_is_held(const struct store_log *log);
 /* Applies retention during the log's periodic maintenance, even if the log is closed. */
 void log_retain_turn(struct store_log *log);
 /* Drops the segments that exceed the topic's time and size limits. */

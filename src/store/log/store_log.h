@@ -43,6 +43,8 @@ struct store_log_events {
     void (*on_durable)(void *arg, struct store_log *log);
     /* store_log_start() has grown, durably. */
     void (*on_start)(void *arg, struct store_log *log);
+    /* Whether retention must wait. The store asks again at its next check. May be NULL. */
+    bool (*holds_retention)(void *arg, struct core *core);
 };
 
 /* The log that catalogue and journals have under this key, or an empty one. Touches no file. core:

@@ -131,7 +131,7 @@ static enum err tidy_run(struct tier_work *work)
 
 static int64_t limit_of(const struct store_log *log, int64_t value)
 {
-    return log->config->retain && log->tier.depth > 0 && !log->keeps_records ? value : -1;
+    return log->config->retain && log->tier.depth > 0 && !log_retain_is_held(log) ? value : -1;
 }
 
 static void tidy_done(struct tier_work *work)
