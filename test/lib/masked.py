@@ -62,5 +62,5 @@ class MaskedCase(unittest.TestCase):
         """Lets ana read the topic through a mask with its name, which shows all else."""
         if not any(rule.startswith("key=") for rule in rules):
             rules += ("key=keep",)
-        self.leat("mask", "create", topic, topic, *rules, "--others", "keep", "--unchecked")
+        self.leat("mask", "create", topic, topic, "--others", "keep", *rules, "--unchecked")
         self.leat("mask", "allow", topic, "ana")
