@@ -46,12 +46,13 @@ class Case(unittest.TestCase):
     """All users have every right on the names that begin with t. Clients take turns on `nodes`."""
 
     rule = None
+    placement = ""
 
     @classmethod
     def start(cls):
         """Returns the ports of each node."""
         ports = Ports(*(leatd.free_port() for _ in range(3)))
-        cls.server = leatd.Server(listens=False, config=f"""{USERS}
+        cls.server = leatd.Server(listens=False, config=f"""{USERS}{cls.placement}
             listen: "127.0.0.1:{ports.nats}"
             http: "127.0.0.1:{ports.http}"
             kafka {{

@@ -1,5 +1,6 @@
 """A right gives only what it says: none is implied by a missing ACL, and READ destroys nothing."""
 # SPDX-License-Identifier: Apache-2.0
+import itertools
 import json
 import unittest
 
@@ -15,6 +16,8 @@ CONSUME, CHANGE = "needs READ on the group", "needs DELETE on the group"
 
 
 class GrantsTest(binding_rights.Case):
+    placement = "cores: 3\ncore_placement: spread"
+
     def stream(self, admin, **config):
         """Returns a stream with one message, whose name is not covered by the common grants."""
         name = f"q{next(case.names)}"
@@ -95,6 +98,41 @@ class GrantsTest(binding_rights.Case):
             self.assertEqual(reader.request(job.reply, b"+ACK").status, "")
             self.leat(admin, "acl", "allow", user, "read", f"group:{name}")
             self.assertEqual(len(reader.pull(name, "pulled", 1, TIMEOUT_S)[0]), 1)
+
+    def member(self, user, subject, group):
+        client = self.dial(user)
+        client.sid = client.subscribe(subject, group)
+        client.others = client.settle()
+        return client
+
+    def test_a_reader_takes_nothing_from_a_push_consumer(self):
+        for (admin, _, user), group in itertools.product(ACCOUNTS, ("workers", "")):
+            name, owner = self.stream(admin), self.dial(admin)
+            self.leat(admin, "acl", "allow", user, "read", name)
+            to, read = f"to.{name}", {"ack_policy": "none", "deliver_group": group}
+            self.assertEqual(self.consumer(owner, name, "c", deliver_subject=to, **read), "")
+            readers = [self.member(user, to, group)]
+            case.eventually(lambda n=name, u=user, r=readers[0]: self.assertEqual(r.settle(), [])
+                            or ("read", n, None) in self.refusals(u), TIMEOUT_S)
+            worker = self.member(admin, to, group)
+            self.assertEqual(worker.next(worker.sid).data, b"job")
+
+            readers += [self.member(user, to, each) for each in [group] * 8 + ["other"]]
+            self.settle()
+            jobs = [b"%02d" % number for number in range(40)]
+            for job in jobs:
+                owner.request(name, job)
+            self.assertEqual(sorted(worker.read().data for _ in jobs), jobs)
+            self.assertEqual([heard(each, owner) for each in readers], [[]] * len(readers))
+            self.assertEqual(heard(worker, owner), [])
+
+            own = self.member(user, f"own.{name}", group)
+            self.assertEqual(self.consumer(self.dial(user), name, "own",
+                                           deliver_subject=f"own.{name}", **read), "")
+            self.assertEqual(own.read().subject, name)
+            self.leat(admin, "acl", "allow", user, "read", f"group:{name}")
+            owner.request(name, b"last")
+            self.assertEqual(readers[-1].read().data, b"last")
 
     def test_a_copy_does_not_empty_a_work_queue(self):
         for admin, _, user in ACCOUNTS:

@@ -202,7 +202,12 @@ void jetstream_acks_receive_refusal(struct jetstream_stream *stream,
                 : read_any(stream->account, message->subject, &delivery);
     if (!dispatcher)
         return;
-    struct slice deliver = jetstream_consumer_config_of(dispatcher->consumer)->deliver_subject;
+    const struct jetstream_consumer_config *config =
+        jetstream_consumer_config_of(dispatcher->consumer);
+    struct slice deliver = config->deliver_subject;
+    if (message->payload.size > 0 &&
+        !slice_equal(buf_range_slice(message->payload), config->deliver_group))
+        return;
     if (is_pull) {
         jetstream_consumer_pull_cancel(dispatcher->consumer, message->reply);
     } else if (!deliver.data || slice_equal(deliver, message->reply)) {

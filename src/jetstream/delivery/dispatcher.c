@@ -15,6 +15,7 @@
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/crowd.h"
 #include "jetstream/stream/mask.h"
+#include "jetstream/stream/sharing.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/shrinkable.h"
 #include "lib/bus/peers.h"
@@ -25,6 +26,8 @@
 #define CLOCK_CHECK_EVERY SHRINKABLE("jetstream/delivery: steps", 32u, 2)
 #define RETRY_NS          INT64_C(1000000000) /* interval for rechecking denied deliveries */
 #define JUMP_NS           INT64_C(1000000000) /* a smaller change of the clock is ignored */
+
+#define ASKER_NOBODY UINT64_C(4) /* broker_asker_of() never returns it */
 
 static struct jetstream_dispatcher *dispatcher_at(struct tree_node *node)
 {
@@ -298,6 +301,19 @@ static void update_waiters(struct jetstream_dispatcher *dispatcher)
         list_remove(&dispatcher->waiters);
 }
 
+/* Returns the asker of a push consumer's deliveries. Every other subscriber needs the right on the
+ * stream's group, which its own core checks. */
+static uint64_t reader_of(const struct jetstream_stream *stream, struct slice run_as)
+{
+    const struct bus_peers *peers = stream->js->bus->peers;
+    bool is_guarded = broker_authorizer_is_enabled(stream->js->core);
+    if (!is_guarded && !(peers && peers->shares_users))
+        return 0;
+    if (run_as.size > 0 && jetstream_sharing_may_consume(stream, run_as, run_as))
+        return broker_asker_of(stream->account->name, jetstream_creator_name(run_as));
+    return is_guarded ? ASKER_NOBODY : 0;
+}
+
 void jetstream_dispatcher_authorize(struct jetstream_dispatcher *dispatcher)
 {
     const struct jetstream_stream *stream = dispatcher->stream;
@@ -324,10 +340,7 @@ void jetstream_dispatcher_authorize(struct jetstream_dispatcher *dispatcher)
     if (dispatcher->is_denied != was_denied)
         set_interest(dispatcher);
     struct slice creator = jetstream_creator_name(config->run_as);
-    const struct bus_peers *peers = stream->js->bus->peers;
-    dispatcher->reader = has_creator && peers && peers->shares_users
-                             ? broker_asker_of(stream->account->name, creator)
-                             : 0;
+    dispatcher->reader = config->deliver_subject.data ? reader_of(stream, config->run_as) : 0;
     if (dispatcher->is_denied && !was_denied)
         log_warn(core_logger(core), "jetstream",
                  "push consumer delivers nothing: its creator may not read the stream stream=%.*s "

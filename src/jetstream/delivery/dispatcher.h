@@ -25,7 +25,7 @@ struct jetstream_dispatcher {
     struct jetstream_creator_cache creator;
     bool is_denied;       /* push consumer whose creator may not read the stream */
     uint64_t mask;        /* the creator's, at acl_generation; 0 if none */
-    uint64_t reader;      /* the creator of a push consumer as an asker, if regions share users */
+    uint64_t reader;      /* the asker of a push consumer's deliveries, normally its creator */
     bool is_stopped;      /* the next message is damaged, or its mask cannot parse it */
     uint64_t omitted_seq; /* a message that the mask omits; 0 if none */
     bool is_refused;      /* no subscriber accepted the last push delivery */

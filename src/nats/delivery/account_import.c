@@ -27,6 +27,7 @@
 #include "nats/delivery/latency.h"
 #include "nats/delivery/pending.h"
 #include "nats/delivery/publish.h"
+#include "nats/delivery/queue_sweep.h"
 #include "nats/delivery/refusal.h"
 #include "nats/delivery/reply.h"
 #include "nats/delivery/trace.h"
@@ -433,6 +434,8 @@ static bool forward(struct nats_core *home, struct nats_message *message,
     } else if (!is_taken && !is_forbidden && nats_account_copy(home, message, &changes, &copied)) {
         if (slice_has_prefix_text(message->subject, "$JS.EVENT."))
             copied.via &= (uint32_t)~NATS_VIA_ANSWER; /* an export grants the advisories */
+        if (nats_queue_sweep_is_pushed(message))
+            copied.asker = 0; /* and the deliveries of a consumer */
         is_taken = enter(home, &copied, route, chain);
         message->met_full |= copied.met_full;
         buf_unref(copied.payload.buf);

@@ -71,7 +71,7 @@ static bool note_withheld(struct nats_withheld *recent, uint64_t now_ns, struct 
     return true;
 }
 
-void nats_audit_withhold(struct nats_conn *conn, struct slice topic)
+void nats_audit_withhold(struct nats_conn *conn, const char *resource, struct slice topic)
 {
     struct core *core = conn->home->core;
     uint8_t memory[BROKER_TOPIC_NAME_SIZE_MAX];
@@ -80,7 +80,7 @@ void nats_audit_withhold(struct nats_conn *conn, struct slice topic)
     struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
     event_begin(conn, "refusal", "NATS", w);
     json_text(w, "operation", "read");
-    json_text(w, "resource", "topic");
+    json_text(w, "resource", resource);
     json_string(w, "name", broker_tenant_plain(conn->principal, topic, memory));
     audit_refusal(core, w);
 }

@@ -10,9 +10,10 @@
 void nats_audit_refuse_login(const struct nats_conn *conn);
 /* Records a denied operation on a subject, such as "Publish to". */
 void nats_audit_refuse(const struct nats_conn *conn, const char *operation, struct slice subject);
-/* Records that the ACLs of the topic with this stored name withhold a message from the subscriber.
- * A connection causes one such event a minute for a topic, and only for a few topics. */
-void nats_audit_withhold(struct nats_conn *conn, struct slice topic);
+/* Records that the ACLs of the topic with this stored name, or of its "group", withhold a message
+ * from the subscriber. A connection causes one such event a minute for a topic, and only for a few
+ * topics. */
+void nats_audit_withhold(struct nats_conn *conn, const char *resource, struct slice topic);
 /* Records a request to $JS.API.> or $SYS.> if it is a change. Does not wait for the response.
  * exporter is the account in which the request has this subject, or null for the client's own. */
 void nats_audit_request(const struct nats_conn *conn, struct slice subject, struct slice body,

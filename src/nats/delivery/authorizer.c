@@ -17,6 +17,7 @@
 #include "nats/delivery/bound.h"
 #include "nats/delivery/mapping.h"
 #include "nats/delivery/peers.h"
+#include "nats/delivery/queue_sweep.h"
 #include "nats/delivery/state.h"
 #include "nats/delivery/streams.h"
 #include "nats/delivery/view.h"
@@ -385,6 +386,33 @@ struct slice nats_authorizer_find_denied(struct nats_conn *conn,
                       : SLICE_NULL;
 }
 
+/* Returns the stored name of the group that stands for the consumers of a delivery's stream. */
+static struct slice group_of(const struct nats_conn *conn, const struct nats_message *message,
+                             uint8_t memory[STORED_SIZE_MAX])
+{
+    struct slice stream = acked_stream(message->reply);
+    uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+    uint8_t *at = slice_put(memory, broker_account_prefix(conn->principal, prefix));
+    stream.size = MIN(stream.size, (size_t)BROKER_TOPIC_NAME_SIZE_MAX);
+    return slice_make(memory, (size_t)(slice_put(at, stream) - memory));
+}
+
+/* A subscriber takes a push consumer's messages, as a pull request does
+ * (jetstream/stream/sharing.h). */
+static bool may_consume(struct nats_conn *conn, const struct nats_message *message)
+{
+    uint8_t memory[STORED_SIZE_MAX];
+    const struct security_principal *user = conn->principal;
+    if (message->asker == conn->asker || !nats_queue_sweep_is_pushed(message) ||
+        !nats_authorizer_applies(conn))
+        return true;
+    return is_allowed(conn, SECURITY_ACL_GROUP, SECURITY_ACL_READ,
+                      group_of(conn, message, memory)) ||
+           is_allowed(conn, SECURITY_ACL_TOPIC, SECURITY_ACL_DELETE,
+                      acked_stream(message->reply)) ||
+           message->asker == broker_asker_of(user->account, user->name);
+}
+
 static bool is_delivery_allowed(struct nats_conn *conn, const struct nats_message *message)
 {
     /* A consumer's delivery is a record of the stream named in its ack subject. */
@@ -418,20 +446,22 @@ static struct slice denying_topic(struct nats_conn *conn, const struct nats_mess
     return ack.data ? stored_name(conn, ack_stream(ack), memory) : SLICE_NULL;
 }
 
-static NOINLINE void audit_withheld(struct nats_conn *conn, const struct nats_message *message)
+static NOINLINE void audit_withheld(struct nats_conn *conn, const struct nats_message *message,
+                                    bool is_readable)
 {
     uint8_t memory[STORED_SIZE_MAX + BROKER_SUBJECT_VIEW_SIZE_MAX]; /* holds either name */
     struct slice topic = denying_topic(conn, message, memory);
     if (topic.size > 0 && !nats_streams_is_unknown(topic))
-        nats_audit_withhold(conn, topic);
+        nats_audit_withhold(conn, is_readable ? "group" : "topic", topic);
 }
 
 bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_message *message)
 {
-    if (is_delivery_allowed(conn, message))
+    bool is_readable = is_delivery_allowed(conn, message);
+    if (is_readable && may_consume(conn, message))
         return true;
     if (!conn->is_route && audit_is_on(conn->home->core) && !nats_authorizer_is_stale(conn))
-        audit_withheld(conn, message);
+        audit_withheld(conn, message, is_readable);
     return false;
 }
 

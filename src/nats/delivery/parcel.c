@@ -12,7 +12,7 @@
 #include "nats/delivery/move.h"
 #include "nats/delivery/pace.h"
 #include "nats/delivery/peers.h"
-#include "nats/delivery/queue.h"
+#include "nats/delivery/queue_sweep.h"
 #include "nats/delivery/refusal.h"
 #include "nats/delivery/share.h"
 #include "nats/delivery/trace.h"
@@ -69,8 +69,8 @@ static bool deliver_to_group(struct nats_core *home, struct parcel_entry *entry,
         nats_deliver_group(home, message, group,
                            interest_pick_local(group, core_random(home->core))))
         return true;
-    if (group->remote_count == 0 || message->hops == NATS_HOPS_MAX)
-        return nats_deliver_group_last(home, message, group);
+    if (group->remote_count == 0 || message->hops >= NATS_HOPS_MAX)
+        return nats_queue_sweep(home, message, group, NATS_QUEUE_CORE);
     message->hops++;
     uint32_t to = group->remotes[core_random(home->core) % group->remote_count].core;
     return nats_parcel_add(home, to, message, group->name);
@@ -87,8 +87,10 @@ static void deliver_to_groups(struct nats_core *home, struct parcel_entry *entry
         if (!deliver_to_group(home, entry, interest_group(match, name)) &&
             !nats_share_send_instead(home, &entry->message, match, name, NATS_QUEUE_CORE) &&
             !deliver_to_group(home, entry,
-                              nats_leaves_far_group(match, nats_share_group_name(name))))
+                              nats_leaves_far_group(match, nats_share_group_name(name)))) {
             metric_add(&home->counters.dropped, 1);
+            nats_refusal_send_group(home, &entry->message, name);
+        }
     }
 }
 

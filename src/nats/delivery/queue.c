@@ -13,6 +13,8 @@
 #include "nats/delivery/leaves.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/queue_load.h"
+#include "nats/delivery/queue_sweep.h"
+#include "nats/delivery/refusal.h"
 #include "nats/delivery/share.h"
 #include "nats/delivery/trace.h"
 
@@ -334,6 +336,8 @@ bool nats_queue_send(struct nats_core *home, struct nats_message *message,
                      const struct interest_group *group, enum nats_queue_scope scope)
 {
     struct choice choice = {.home = home, .message = message, .group = group, .rank = RANK_NONE};
+    if (message->hops == NATS_QUEUE_SWEEP_HOPS)
+        return nats_queue_sweep(home, message, group, scope);
     if (home->loads)
         nats_queue_load_expire(home->loads, core_now_ns(home->core));
     for (uint32_t i = 0; home->loads && i < group->remote_count; i++)
@@ -349,7 +353,7 @@ bool nats_queue_send(struct nats_core *home, struct nats_message *message,
             return true;
     }
     return pass_on(&choice, scope, RANK_NONE) || pass_around(&choice) ||
-           nats_deliver_group_last(home, message, group);
+           nats_queue_sweep(home, message, group, scope);
 }
 
 /* --- the groups of a match -------------------------------------------------------------------- */
@@ -457,8 +461,13 @@ bool nats_queue_spread(struct nats_core *home, struct nats_message *message,
         return is_taken;
     }
     struct slice names = home->peers->frame->groups, name;
-    while (wire_nats_route_next_word(&names, &name))
-        if (!slice_equal_text(name, NATS_PEERS_BOUND_GROUP))
-            is_taken |= send_by_name(home, message, match, name);
+    while (wire_nats_route_next_word(&names, &name)) {
+        if (slice_equal_text(name, NATS_PEERS_BOUND_GROUP))
+            continue;
+        if (send_by_name(home, message, match, name))
+            is_taken = true;
+        else
+            nats_refusal_send_group(home, message, name);
+    }
     return is_taken;
 }

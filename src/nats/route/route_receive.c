@@ -13,7 +13,7 @@
 #include "nats/delivery/leaves.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/publish.h"
-#include "nats/delivery/queue.h"
+#include "nats/delivery/queue_sweep.h"
 #include "nats/delivery/refusal.h"
 #include "nats/delivery/trace.h"
 #include "nats/route/route.h"
@@ -88,7 +88,7 @@ void nats_route_receive_addressed(struct nats_core *home, struct nats_route *rou
     struct bus_endpoint *endpoint = nats_route_receive_endpoint(home, frame);
     if (nats_route_is_gateway(route) && !(endpoint && endpoint->is_for_regions))
         return; /* invariant 1 of nats/gateway */
-    if (slice_equal_text(addressed.endpoint, BUS_REFUSAL_ENDPOINT) &&
+    if (slice_equal_text(addressed.endpoint, BUS_REFUSAL_ENDPOINT) && frame->payload.size == 0 &&
         !nats_refusal_is_final(home, route->place, account, frame->reply))
         return;
     nats_announce_flush(home);
@@ -109,7 +109,7 @@ static void read_extension(const struct wire_nats_route_extension *extension,
     }
     message->also_size = (uint32_t)extension->also.size;
     message->run_as_size = (uint32_t)extension->run_as.size;
-    message->hops = (uint8_t)MIN(extension->hops, (uint64_t)NATS_HOPS_MAX);
+    message->hops = extension->hops == NATS_QUEUE_SWEEP_HOPS ? NATS_QUEUE_SWEEP_HOPS : (uint8_t)MIN(extension->hops, (uint64_t)NATS_HOPS_MAX);
     message->names_client = extension->flags & WIRE_NATS_ROUTE_NAMES_CLIENT;
     message->is_last = extension->flags & WIRE_NATS_ROUTE_LAST;
     message->is_forwarded = extension->flags & WIRE_NATS_ROUTE_FORWARDED;
