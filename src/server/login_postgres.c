@@ -64,8 +64,9 @@ static enum security_sasl_next offer(struct server_login_attempt *attempt)
     if (attempt->sasl.is_token)
         return SECURITY_SASL_FAILED;
     server_login_attempt_find(attempt, &credential);
-    if (credential.keys) /* the exchange has only this mechanism, even if the other is newer */
-        credential.keys = users_scram_find(core, attempt->given.user, SECURITY_SCRAM_SHA_256);
+    /* The exchange has only this mechanism, whose credential may have the older password. */
+    if (credential.keys && credential.keys->hash != SECURITY_SCRAM_SHA_256)
+        credential.keys = NULL;
     credential.secret = secret.data ? secret : slice_make(login->secret, sizeof(login->secret));
     return security_sasl_set_credential(&attempt->sasl, &credential);
 }

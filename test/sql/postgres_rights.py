@@ -1,6 +1,7 @@
 """Logins, rights, accounts, masks, TLS and reloads on the PostgreSQL listener."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
+import hashlib
 import http.client
 import json
 import pathlib
@@ -10,6 +11,7 @@ import unittest
 
 import psycopg
 
+from lib import api
 from lib import browser
 from lib import case
 from lib import command
@@ -124,6 +126,20 @@ class RightsTest(Case):
             connection.execute("SELECT 1")
         with self.assertRaisesRegex(psycopg.OperationalError, "removed or changed"):
             holder.execute("FETCH c")
+
+    def test_a_newer_mechanism_ends_the_older_password(self):
+        self.leat("user", "create", "ula", stdin=b"ula\n")
+        with api.Client(self.kafka) as client:
+            client.login("admin", "admin")
+            client.ask("AlterUserScramCredentials", upsertions=[{
+                "name": "ula", "mechanism": 2, "iterations": 4096, "salt": b"salt",
+                "salted_password": hashlib.pbkdf2_hmac("sha512", b"new", b"salt", 4096)}])
+        leatd.settle()
+        with self.assertRaisesRegex(psycopg.OperationalError, "authentication failed"):
+            self.connect("ula")
+        self.leat("user", "create", "ula", stdin=b"new\n")
+        leatd.settle()
+        self.connect("ula", password="new")
 
     def test_no_record_follows_the_deletion_of_a_user(self):
         self.topic("news", {"n": "before"})
