@@ -14,6 +14,7 @@
 #include "server/settings/address.h"
 #include "server/settings/ports.h"
 #include "server/settings/sasl.h"
+#include "server/settings/settings_setup.h"
 #include "sql/query/tables.h"
 #include "store/crypt/crypt.h"
 
@@ -56,6 +57,7 @@ enum err server_http_open(struct server_http *http, struct reactor *reactor, str
         .has_kafka_names = settings->http_has_kafka_names,
         .has_nats = settings->has_nats,
         .has_kafka = server_settings_kafka_client_count(settings) > 0,
+        .ignores_stored_users = server_settings_setup_gives_secret(settings),
         .failure_delay_ms = failure_delay_ms(settings),
     };
     list_init(&http->login.waiting);

@@ -14,6 +14,7 @@
 #include "nats/client/stored_user.h"
 #include "server/login_attempt.h"
 #include "server/settings/settings.h"
+#include "server/settings/settings_setup.h"
 #include "state/audit/audit.h"
 
 /* An HTTP login does not consult the callout, so it must not admit a user for whom the callout
@@ -217,6 +218,10 @@ static void credential_find(const struct server_login *login, struct slice name,
 {
     struct nats_config *config = nats_config_now(login->nats);
     kafka_password_find(reactor_core(login->reactor, 0), name, out);
+    /* The password of the nodes is only for the controller and replication ports. */
+    if (slice_equal_text(name, SERVER_SETTINGS_SETUP_USER) ||
+        (out->keys && login->ignores_stored_users))
+        *out = (struct security_credential){.password = SLICE_NULL};
     for (size_t i = 0; i < login->user_count; i++)
         if (slice_equal(login->users[i].name, name))
             *out = (struct security_credential){.password = login->users[i].password};

@@ -19,6 +19,7 @@ struct server_login {
     bool has_kafka_names; /* a client certificate identifies a Kafka user */
     bool has_nats;
     bool has_kafka;
+    bool ignores_stored_users; /* any host that opens a route could create one */
     uint32_t failure_delay_ms; /* time from a request to its 401 response */
     struct list waiting;       /* attempts queued for a worker thread */
     struct list delayed;       /* failed attempts whose response is not due yet */

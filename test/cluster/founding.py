@@ -17,6 +17,7 @@ import urllib.error
 import urllib.request
 
 from lib import api
+from lib import browser
 from lib import command
 from lib import controller
 from lib import founders
@@ -37,6 +38,7 @@ case "$*" in
 *) exec sleep 1000 ;;
 esac
 """
+AUTHORIZER = 'authorizer.class.name: "kafka.security.authorizer.AclAuthorizer"'
 QUICK = "broker.session.timeout.ms: 200\nbroker.heartbeat.interval.ms: 50\n"
 JARS = pathlib.Path(__file__).resolve().parents[2] / "etc/controller-jars.txt"
 ID_BASE = 1_000_000
@@ -453,8 +455,11 @@ class SettingsTest(FakeJavaCase):
                 (QUICK, "node.id: 1000000", "node.id must be from 1 to 999999"),
                 (QUICK, "broker.session.timeout.ms: 300", "at most half of"),
                 (QUICK, "inter.broker.listener.name: X", "remove the inter-broker settings"),
-                (QUICK, 'authorizer.class.name: "kafka.security.authorizer.AclAuthorizer"',
-                 "the nodes must authenticate")):
+                ("cluster {", "authorization { stored_users: true }\ncluster {",
+                 "any host that opens a route could create users"),
+                ("kafka {", f"accounts {{ {'A' * 65} {{ jetstream: enabled }} }}\nkafka {{\n"
+                            f"{AUTHORIZER}", "needs a name of at most 64 bytes"),
+                (QUICK, AUTHORIZER, "the nodes must authenticate")):
             node.config = good.replace(old, new)
             self.refused(node, message)
         node.config = good
@@ -545,6 +550,19 @@ class VotersTest(QuorumCase):
         for user, password in ("ann", "a"), ("eve", "e"):
             self.until(lambda: self.admits(node.port, user, password))
             self.assertFalse(self.admits(node.route_port + 2, user, password), user)
+
+    def test_the_secret_of_open_routes_leads_to_no_login_over_http(self):
+        quorum, (node, *_) = self.members(3, more="authorization { user: ann, password: a }")
+        secret = re.search(r'password="(\S+)"', str(properties(node)))[1]
+        with contextlib.closing(api.Client(quorum.port)) as client:
+            client.ask("AlterUserScramCredentials", 0, upsertions=[{
+                "name": "eve", "mechanism": 1, "iterations": 4096, "salt": b"salt",
+                "salted_password": hashlib.pbkdf2_hmac("sha256", b"e", b"salt", 4096)}])
+        with contextlib.closing(api.Client(node.route_port + 2)) as client:
+            node.log_in_as_node(client)
+            self.until(lambda: client.ask("DescribeUserScramCredentials", users=None)["results"])
+        self.assertEqual([browser.Client(node.http_port, *login).post("login")[0] for login in (
+            ("ann", "a"), ("eve", "e"), ("__leat_node", secret))], [200, 401, 401])
 
     def test_a_reload_keeps_the_password_of_replication(self):
         (node,) = self.nodes(1, cluster="authorization { user: route, password: first }")

@@ -158,6 +158,11 @@ bool server_settings_setup_needs_secret(const struct server_settings *settings)
     return settings->cluster.controller_login && settings->cluster.controller_login->password_of;
 }
 
+bool server_settings_setup_gives_secret(const struct server_settings *settings)
+{
+    return server_settings_setup_needs_secret(settings) && server_ports_is_nats_server(settings);
+}
+
 /* With a null password, every login fails until the listener has got the generated secret. */
 static enum err login_add(struct server_settings *settings, struct server_kafka_listener *listener,
                           struct slice password)
@@ -323,5 +328,9 @@ enum err server_settings_setup_finish(struct server_settings *settings,
     err = err ? err : super_user_add(settings, &listener, diag);
     if (!err && !listener.tls && !listener.sasl && server_ports_require_login(settings))
         err = login_add(settings, &listener, SLICE_NULL);
+    if (!err && settings->nats->has_stored_users && server_settings_setup_gives_secret(settings))
+        return conf_complain(diag, &settings->cluster.place,
+                             "with stored_users, any host that opens a route could create users: "
+                             "add authorization or tls to the block cluster");
     return err ? err : listener_add(settings, &listener, diag);
 }

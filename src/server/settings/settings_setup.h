@@ -24,6 +24,8 @@ NODISCARD enum err server_settings_setup_finish(struct server_settings *settings
 /* Whether the nodes log in to each other with a secret that they generate. They do if clients must
  * log in, and the routes have neither a password nor TLS. */
 bool server_settings_setup_needs_secret(const struct server_settings *settings);
+/* Returns whether they do so over routes that may be open to any host, as in nats-server. */
+bool server_settings_setup_gives_secret(const struct server_settings *settings);
 /* Whether the host of a route means the machine that reads it. */
 bool server_settings_setup_is_this_machine(struct slice host);
 /* Returns the id in cluster.properties, or 0. The server reports a file that it cannot read. */
