@@ -352,6 +352,10 @@ class AclsTest(AclsCase):
             for readable in (origin, copy):
                 with self.subTest(user=user, readable=readable):
                     self.grant(admin, user, **{readable: [rights.READ]})
+                    self.kafka(admin).ask("CreateAcls", creations=[{
+                        "resource_type": rights.GROUP, "resource_name": copy, "host": "*",
+                        "principal": f"User:{user}", "resource_pattern_type": LITERAL,
+                        "operation": rights.READ, "permission_type": ALLOW}])
                     client.settle()
                     sender.request(f"{origin}.x", "secret")
                     sender.next(sid)
