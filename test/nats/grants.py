@@ -16,7 +16,7 @@ CONSUME, CHANGE = "needs READ on the group", "needs DELETE on the group"
 
 
 class GrantsTest(binding_rights.Case):
-    placement = "cores: 3\ncore_placement: spread"
+    placement = "cores: 1"
 
     def stream(self, admin, **config):
         """Returns a stream with one message, whose name is not covered by the common grants."""
@@ -181,6 +181,10 @@ class GrantsTest(binding_rights.Case):
                 else:
                     self.assertEqual(heard(reader, owner), [])
                 self.leat(admin, "acl", "allow", user, "read", name)
+
+
+class SpreadTest(GrantsTest):
+    placement = "cores: 3\ncore_placement: spread"
 
 
 if __name__ == "__main__":

@@ -48,6 +48,11 @@ static uint32_t via_of(const struct bus_outbound_message *outbound)
     return outbound->asker != 0 && !outbound->is_request ? NATS_VIA_ANSWER : 0;
 }
 
+static uint64_t asker_of(const struct bus_outbound_message *outbound)
+{
+    return outbound->asker ? outbound->asker : outbound->reader;
+}
+
 /* Fast path for a single receiver on this core: the payload is copied directly to the receiver's
  * output, without the sender's buffer. */
 static bool deliver_single(struct nats_core *home, const struct bus_outbound_message *outbound,
@@ -67,7 +72,7 @@ static bool deliver_single(struct nats_core *home, const struct bus_outbound_mes
                                    .payload = {&payload, 0, payload.capacity},
                                    .is_last = outbound->is_last,
                                    .via = via_of(outbound),
-                                   .asker = outbound->asker,
+                                   .asker = asker_of(outbound),
                                    .origin = outbound->origin};
     bool is_taken = nats_deliver_plain(home, &message, receiver) > 0;
     if (home->finished)
@@ -104,7 +109,7 @@ bool nats_reply_publish(struct nats_reply_sender *sender,
                                    .is_last = outbound->is_last,
                                    .is_unchecked = !outbound->is_request,
                                    .via = via_of(outbound),
-                                   .asker = outbound->asker ? outbound->asker : outbound->reader,
+                                   .asker = asker_of(outbound),
                                    .origin = outbound->origin};
     struct slice to = put(&at, outbound->to);
     message.to = outbound->subject.data ? to : SLICE_NULL;
