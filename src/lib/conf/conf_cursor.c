@@ -3,6 +3,7 @@
 #include "lib/conf/conf_cursor.h"
 
 #include "lib/base/hex.h"
+#include "lib/base/slice_prefix.h"
 #include "lib/base/text.h"
 #include "lib/conf/conf_encoding.h"
 
@@ -179,8 +180,16 @@ enum err conf_cursor_string(struct conf_cursor *cursor, const char *ends, struct
     if (first == '"' || first == '\'')
         return quoted_string(cursor, arena, out, diag);
     size_t end = cursor->at;
+    bool is_in_function = false; /* of a subject mapping, such as {{wildcard(1)}} */
     while (end < cursor->bytes.size) {
         uint8_t byte = cursor->bytes.data[end];
+        struct slice rest = slice_make(cursor->bytes.data + end, cursor->bytes.size - end);
+        if (is_in_function && slice_has_prefix_text(rest, ")}}")) {
+            is_in_function = false;
+            end += strlen(")}}");
+            continue;
+        }
+        is_in_function |= slice_has_prefix_text(rest, "{{");
         if (is_space(byte) || byte == '\n' || (byte != 0 && strchr(ends, byte)))
             break;
         bool is_escape = byte == '\\' && end + 1 < cursor->bytes.size;

@@ -101,6 +101,9 @@ static void test_strings(void **state)
     assert_text(fixture, "k: nats://a:1/x#y", "nats://a:1/x#y");
     assert_text(fixture, "k: 10s", "10s");
     assert_text(fixture, "k: a; b: c", "a");
+    assert_text(fixture, "{k: a.{{wildcard(2)}}.{{wildcard(1)}}}",
+                "a.{{wildcard(2)}}.{{wildcard(1)}}");
+    assert_text(fixture, "{k: a{{b)}", "a{{b)");
 }
 
 static void test_blocks(void **state)
