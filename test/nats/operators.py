@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 import time
 import unittest
+import urllib.error
 import urllib.request
 
 from lib import case
@@ -283,6 +284,35 @@ class Life(unittest.TestCase):
         with log_in(program.port, user(SECOND), SECOND) as client:
             self.assertEqual(client.until_closed(), VIOLATION)
         self.assertEqual(earlier.flush(), b"")
+
+    def test_healthz_reports_that_no_operator_is_valid(self):
+        def health(*times):
+            tokens = ", ".join(OPERATOR.token(OPERATOR, "operator", {}, **t) for t in times)
+            program.configure(f"operator: [{tokens}]\n" + configuration().partition("\n")[2])
+            program.signal(signal.SIGHUP)
+            program.until("Reloaded server configuration")
+            urllib.request.urlopen(f"http://127.0.0.1:{port}/healthz").close()
+            try:
+                urllib.request.urlopen(f"http://127.0.0.1:{port}/healthz?operators-valid=1").close()
+            except urllib.error.HTTPError as error:
+                with error:
+                    return error.code, json.load(error)["error"]
+            return 200, ""
+
+        port, prefix = leatd.free_port(), f'trusted operator "{OPERATOR.public}" JWT '
+        program = self.start(configuration(), "-m", port)
+        self.assertEqual(health({"exp": 1}, {}), (200, ""))
+        self.assertEqual(health({"exp": 1}, {"exp": 60}, {"nbf": 2**32}),
+                         (503, prefix + "expired at 1970-01-01T00:01:00Z"))
+        self.assertEqual(health({"nbf": 2**32}),
+                         (503, prefix + "is not valid before 2106-02-07T06:28:16Z"))
+
+    def test_a_mapping_needs_no_quotes(self):
+        program = self.start("mappings { a.* b.{{wildcard(1)}} }")
+        with jetstream.Client(program.port) as client:
+            client.subscribe("b.>")
+            client.publish("a.one")
+            self.assertEqual(client.read().subject, "b.one")
 
     def test_keys_without_an_effect_and_other_algorithms(self):
         program = self.start(

@@ -80,6 +80,8 @@ struct nats_operator_token {
     struct nats_operator_token *next;
     struct slice token;
     struct slice json; /* its claims */
+    struct slice subject;
+    int64_t starts_s, expires_s; /* 0: no limit */
 };
 
 /* The block `resolver` with the type full or cache. */

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "lib/base/date.h"
 #include "lib/security/jwt.h"
 #include "lib/security/nkey.h"
 #include "nats/auth/account.h"
@@ -31,15 +32,19 @@ static bool add_trusted(struct nats_config *config, struct slice key, bool is_st
     return true;
 }
 
-static bool keep_token(struct nats_config *config, struct slice token, struct slice json)
+static bool keep_token(struct nats_config *config, struct slice token,
+                       const struct security_jwt *jwt)
 {
     struct nats_operator_token **last = &config->operator_tokens;
     while (*last)
         last = &(*last)->next;
     *last = arena_alloc(&config->arena, sizeof(**last));
     if (*last)
-        **last =
-            (struct nats_operator_token){.token = arena_copy(&config->arena, token), .json = json};
+        **last = (struct nats_operator_token){.token = arena_copy(&config->arena, token),
+                                              .json = jwt->json,
+                                              .subject = jwt->subject,
+                                              .starts_s = jwt->starts_s,
+                                              .expires_s = jwt->expires_s};
     return *last && (*last)->token.data;
 }
 
@@ -65,7 +70,7 @@ enum err nats_operator_trust(struct nats_config *config, struct slice token, str
         return nats_claims_error(diag, &jwt, why);
     const struct json_node *keys = json_get(jwt.nats, "signing_keys");
     bool is_strict = json_is(json_get(jwt.nats, "strict_signing_key_usage"), JSON_TRUE);
-    bool is_added = keep_token(config, token, jwt.json) &&
+    bool is_added = keep_token(config, token, &jwt) &&
                     (is_strict || add_trusted(config, jwt.subject, false, &jwt));
     for (const struct json_node *key = keys ? keys->first : NULL; key; key = key->next)
         is_added &= add_trusted(config, key->text, is_strict, &jwt);
@@ -112,6 +117,30 @@ static bool has_lapsed(const struct nats_config *config, struct slice issuer, in
             (key->expires_s <= 0 || key->expires_s > now_s))
             return false;
     return find_trusted(config, issuer) != NULL;
+}
+
+/* The reason names the latest expiry or, if no JWT has expired, the earliest start. */
+bool nats_operator_all_lapsed(const struct nats_config *config, int64_t now_s, struct diag *out_why)
+{
+    const struct nats_operator_token *expired = NULL, *early = NULL;
+    for (const struct nats_operator_token *at = config->operator_tokens; at; at = at->next) {
+        if (at->expires_s > 0 && at->expires_s <= now_s)
+            expired = expired && expired->expires_s >= at->expires_s ? expired : at;
+        else if (at->starts_s > now_s)
+            early = early && early->starts_s <= at->starts_s ? early : at;
+        else
+            return false;
+    }
+    const struct nats_operator_token *named = expired ? expired : early;
+    struct text time = {0};
+    if (!named)
+        return false;
+    date_add_local(&time, expired ? named->expires_s : named->starts_s, 0);
+    diag_set(out_why, "trusted operator \"%.*s\" JWT %s %s", (int)named->subject.size,
+             (const char *)named->subject.data, expired ? "expired at" : "is not valid before",
+             time.failed ? "" : time.data);
+    text_deinit(&time);
+    return true;
 }
 
 bool nats_operator_trusts(const struct nats_config *config, struct slice issuer)

@@ -15,6 +15,9 @@ NODISCARD enum err nats_operator_trust_key(struct nats_config *config, struct sl
                                            struct diag *diag);
 /* Returns whether the key belongs to a trusted operator. */
 bool nats_operator_trusts(const struct nats_config *config, struct slice issuer);
+/* Returns whether no operator's JWT is valid at this time, and then gives nats-server's reason. */
+bool nats_operator_all_lapsed(const struct nats_config *config, int64_t now_s,
+                              struct diag *out_why);
 /* Returns whether the key is the account's own or one of its signing keys. */
 bool nats_operator_has_signer(const struct nats_account *account, struct slice key);
 /* Adds the account of a JWT signed by a trusted operator, and takes a reference to claims. Returns

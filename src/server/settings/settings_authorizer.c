@@ -86,7 +86,7 @@ static enum err read_super_users(struct server_settings *settings, struct slice 
     return ERR_OK;
 }
 
-/* Nobody could be granted a right on the streams of an account that cannot have ACLs. */
+/* An account with a longer name cannot have ACLs, so its streams would stay closed. */
 static enum err check_accounts(const struct nats_config *config, struct diag *diag)
 {
     const struct nats_account *account;
