@@ -232,13 +232,23 @@ class Crossing:
 class OneServer(Crossing, case.ServerCase):
     nats = True
     cores = 2
-    config = ACCOUNTS + "kafka { anonymous: true }"
+    config = ACCOUNTS.replace("WEB {", "WEB { jetstream: enabled") + "kafka { anonymous: true }"
 
     def port(self, _):
         return self.server.nats_port
 
     def spread(self):
         """The server's PONG has confirmed the subscriptions."""
+
+    def test_an_importer_of_a_stream_is_no_subscriber_of_a_consumer(self):
+        self.listen(self.client("press"), "quote.pushed")
+        self.web.must("STREAM.CREATE.S", {"name": "S", "subjects": ["stored"]})
+        self.web.request("stored", "!")
+        info = self.web.must("CONSUMER.CREATE.S.c", {"stream_name": "S", "config": {
+            "durable_name": "c", "deliver_subject": "quote.pushed"}})
+        self.assertNotIn("push_bound", info)
+        self.assertEqual(self.shop.next(self.listen(self.shop, "quote.pushed")).data, b"!")
+        self.assertTrue(self.web.must("CONSUMER.INFO.S.c")["push_bound"])
 
     def test_traceparent_needs_no_permission(self):
         sid, shy = self.listen(self.web, "news"), self.client("shy")

@@ -333,7 +333,7 @@ static bool publish_mapped(struct nats_conn *conn, const struct wire_nats_reques
             nats_trace_map(home->trace, mapped.subject);
         /* A leaf node has chosen this node for the source, without knowing the target's groups. */
         uint32_t via = conn->via;
-        conn->via &= NATS_VIA_SPOKE_LINK | NATS_VIA_ANSWER;
+        conn->via &= NATS_VIA_SPOKE_LINK | NATS_VIA_ANSWER | NATS_VIA_UNEXPORTED;
         if (!(via & NATS_VIA_UNCHOSEN))
             publish_as(conn, &mapped, buf);
         conn->via = via;

@@ -259,6 +259,7 @@ static bool send_reply(struct nats_core *home, struct nats_message *message)
     struct nats_message response;
     bool is_copied = nats_account_copy(home, message, &changes, &response);
     response.via = request->awaited ? NATS_VIA_ANSWER : message->via & NATS_VIA_ANSWER;
+    response.via |= NATS_VIA_UNEXPORTED;
     response.asker = request->awaited ? request->asker : message->asker;
     /* An empty reply ends a streamed response, unless it is a stored message that a consumer
      * delivers. */
@@ -384,7 +385,7 @@ static bool enter(struct nats_core *home, struct nats_message *copied,
         chain.depth < NATS_ACCOUNT_INTEREST_DEPTH_MAX ? route->to->import_routes : NULL;
     /* A leaf node has chosen this node for the service, without knowing its subscribers. */
     copied->via &= (uint32_t) ~(NATS_VIA_LEAF | NATS_VIA_HUB | NATS_VIA_SPOKE_LINK);
-    copied->via |= NATS_VIA_SERVICE_IMPORT;
+    copied->via |= NATS_VIA_SERVICE_IMPORT | NATS_VIA_UNEXPORTED;
     copied->is_forwarded = nats_account_import_is_requested(home, next, nats_conn_address(copied));
     bool is_taken = nats_publish_spread(home, copied);
     chain = (struct chain){route, chain.depth + 1, chain.last ? chain.is_shared : route->is_shared};
@@ -456,8 +457,9 @@ static bool forward_all(struct nats_core *home, struct nats_message *message,
 {
     bool is_taken = false;
     for (const struct nats_import_route *at = import_routes; at; at = at->next)
-        if (at != chain.last && !(at->is_service && (message->via & NATS_VIA_UNCHOSEN)) &&
-            nats_account_interest_continues(home, at, nats_conn_address(message), chain.depth))
+        if (at != chain.last &&
+            !(message->via & (at->is_service ? NATS_VIA_UNCHOSEN : NATS_VIA_UNEXPORTED)) &&
+            nats_account_interest_matches(home, at, nats_conn_address(message)))
             is_taken |= forward(home, message, at, chain);
     return is_taken;
 }
@@ -491,8 +493,10 @@ void nats_account_import_receive(struct nats_core *home, struct nats_message *me
     }
     if (!nats_publish_spread(home, message))
         nats_refusal_send(home, message);
+    bool is_exported =
+        (message->via & (NATS_VIA_FOREIGN | NATS_VIA_UNEXPORTED)) == NATS_VIA_FOREIGN;
     const struct nats_import_route *at =
-        message->via & NATS_VIA_FOREIGN ? nats_account_state_routes(home, message->account) : NULL;
+        is_exported ? nats_account_state_routes(home, message->account) : NULL;
     for (; at; at = at->next)
         if (!at->is_service && nats_account_interest_matches(home, at, to))
             (void)forward(home, message, at, (struct chain){0});

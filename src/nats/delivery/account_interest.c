@@ -17,13 +17,6 @@ bool nats_account_interest_matches(const struct nats_core *home,
     return now_s >= route->starts_s && (route->expires_s == 0 || now_s < route->expires_s);
 }
 
-bool nats_account_interest_continues(const struct nats_core *home,
-                                     const struct nats_import_route *route, struct slice subject,
-                                     unsigned depth)
-{
-    return (route->is_service || depth == 0) && nats_account_interest_matches(home, route, subject);
-}
-
 void nats_account_interest_map(struct nats_core *home, const struct nats_import_route *route,
                                struct slice subject, struct text *out)
 {
@@ -75,7 +68,7 @@ static bool has_via_imports(struct nats_core *home, const struct nats_import_rou
 {
     bool is_found = false;
     for (const struct nats_import_route *at = import_routes; at && !is_found; at = at->next) {
-        if (!nats_account_interest_continues(home, at, subject, depth))
+        if ((depth > 0 && !at->is_service) || !nats_account_interest_matches(home, at, subject))
             continue;
         struct text renamed;
         text_init(&renamed);

@@ -13,11 +13,6 @@ typedef bool (*nats_account_interest_fn)(const void *arg, struct interest *inter
 /* Returns whether a message on the subject takes the route now. */
 bool nats_account_interest_matches(const struct nats_core *home,
                                    const struct nats_import_route *route, struct slice subject);
-/* The same for a message that has passed `depth` service imports. Only further services get such a
- * request: its sender has not shared it with the accounts that import the exporter's streams. */
-bool nats_account_interest_continues(const struct nats_core *home,
-                                     const struct nats_import_route *route, struct slice subject,
-                                     unsigned depth);
 /* Appends the subject as the receiving account sees it. subject must match from_filter. */
 void nats_account_interest_map(struct nats_core *home, const struct nats_import_route *route,
                                struct slice subject, struct text *out);

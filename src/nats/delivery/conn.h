@@ -189,8 +189,9 @@ enum nats_via {
     NATS_VIA_DESCRIBED = 8192,  /* its Nats-Request-Info is for JetStream, not for subscribers */
     NATS_VIA_GATEWAY = 16384,   /* it has crossed a gateway, and crosses no other */
     NATS_VIA_DISTANT = 1 << 16, /* it comes from another cluster; unlike the last, routes keep it */
-    NATS_VIA_PERSONAL = 1 << 17, /* that cluster has allowed it for nats_message.asker alone */
-    NATS_VIA_PLACED = 1 << 18,   /* that cluster has sent it to this one's JetStream alone */
+    NATS_VIA_PERSONAL = 1 << 17,   /* that cluster has allowed it for nats_message.asker alone */
+    NATS_VIA_PLACED = 1 << 18,     /* that cluster has sent it to this one's JetStream alone */
+    NATS_VIA_UNEXPORTED = 1 << 19, /* a service import's request or response: no stream export */
 };
 
 /* A message on its way to subscribers of one core. */

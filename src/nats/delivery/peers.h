@@ -12,6 +12,10 @@
 /* The queue group in which a node announces the subjects that are bound to its topics. */
 #define NATS_PEERS_BOUND_GROUP NATS_PEERS_GROUP_PREFIX "bound"
 
+/* Among the groups of a frame to another Leat, this word stands for NATS_VIA_UNEXPORTED. It lacks
+ * the prefix, so that a server which does not know it takes it for a group without members. */
+#define NATS_PEERS_UNEXPORTED "$LEAT.unexported"
+
 static inline bool nats_peers_is_own_group(struct slice name)
 {
     size_t size = sizeof(NATS_PEERS_GROUP_PREFIX) - 1;

@@ -221,6 +221,13 @@ bool nats_peers_admits(struct nats_core *home, uint32_t place, const struct nats
     return !home->is_guarded || nats_authorizer_may_forward(home, message, link);
 }
 
+static void group_add(struct nats_link *link, struct slice group)
+{
+    if (link->groups.size > 0)
+        text_add_text(&link->groups, " ");
+    text_add(&link->groups, group);
+}
+
 void nats_peers_add(struct nats_peers *peers, uint32_t place, struct slice group)
 {
     struct nats_link *link = peers->places[place];
@@ -229,11 +236,8 @@ void nats_peers_add(struct nats_peers *peers, uint32_t place, struct slice group
         link->next_target = peers->targets;
         peers->targets = link;
     }
-    if (!group.data)
-        return;
-    if (link->groups.size > 0)
-        text_add_text(&link->groups, " ");
-    text_add(&link->groups, group);
+    if (group.data)
+        group_add(link, group);
 }
 
 static bool fits_line(const struct wire_nats_route_frame *frame)
@@ -358,6 +362,10 @@ static enum bus_send_result send_message(struct nats_core *home, struct nats_lin
         is_complete = nats_gateways_extend(home, link, message, &frame, &scratch);
     else
         is_complete = restrict_frame(home, link, message, &frame, &scratch);
+    if ((message->via & NATS_VIA_UNEXPORTED) && link->peer.is_leat) {
+        group_add(link, SLICE_LITERAL(NATS_PEERS_UNEXPORTED));
+        frame.groups = text_slice(&link->groups);
+    }
     enum bus_send_result result = BUS_NOT_SENT;
     if (frame.account.data && !link->groups.failed && is_complete)
         result = message->trace ? send_traced(home, link, message, &frame)

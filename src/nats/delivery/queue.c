@@ -462,7 +462,8 @@ bool nats_queue_spread(struct nats_core *home, struct nats_message *message,
     }
     struct slice names = home->peers->frame->groups, name;
     while (wire_nats_route_next_word(&names, &name)) {
-        if (slice_equal_text(name, NATS_PEERS_BOUND_GROUP))
+        if (slice_equal_text(name, NATS_PEERS_BOUND_GROUP) ||
+            slice_equal_text(name, NATS_PEERS_UNEXPORTED))
             continue;
         if (send_by_name(home, message, match, name))
             is_taken = true;

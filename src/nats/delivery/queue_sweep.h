@@ -1,9 +1,9 @@
 // Finds a member of a queue group who may receive a push consumer's delivery.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Only a member's own core knows its rights. A few random hops could therefore meet only members
-// who are refused, and these would take the message from the others. After those hops, a delivery
-// visits every place of the group, in the order of the nodes' and then the cores' ids.
+// Only a member's own core knows its rights. A few random hops could therefore meet only refused
+// members, and lose the message for the others. After those hops, a delivery visits every place of
+// the group, in the order of the nodes' and then the cores' ids.
 #pragma once
 
 #include "nats/delivery/queue.h"

@@ -13,6 +13,7 @@
 #include "nats/delivery/answers.h"
 #include "nats/delivery/audit.h"
 #include "nats/delivery/authorizer.h"
+#include "nats/delivery/peers.h"
 #include "nats/delivery/publish.h"
 #include "nats/delivery/reply.h"
 #include "nats/delivery/view.h"
@@ -354,6 +355,8 @@ void nats_leaf_receive_message(struct nats_leaf *leaf, const struct wire_nats_ro
         conn->via |= NATS_VIA_GROUPS_ONLY | NATS_VIA_UNCHOSEN;
     else if (leaf->shared_group.data && !names(frame->groups, leaf->shared_group))
         conn->via |= NATS_VIA_UNCHOSEN;
+    if (names(frame->groups, SLICE_LITERAL(NATS_PEERS_UNEXPORTED)))
+        conn->via |= NATS_VIA_UNEXPORTED;
     home->named_groups = frame->groups;
     if (frame->header_size == 0 ||
         !drop_identity(slice_make(frame->payload.data, frame->header_size), NULL)) {
@@ -365,5 +368,5 @@ void nats_leaf_receive_message(struct nats_leaf *leaf, const struct wire_nats_ro
         metric_add(&home->counters.dropped, 1);
     }
     home->named_groups = SLICE_NULL;
-    conn->via &= (uint32_t)~NATS_VIA_GROUPS_ONLY;
+    conn->via &= (uint32_t) ~(NATS_VIA_GROUPS_ONLY | NATS_VIA_UNEXPORTED);
 }

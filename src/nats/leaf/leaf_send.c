@@ -206,6 +206,8 @@ static void deliver_end(struct nats_conn *conn, const struct nats_message *messa
     struct nats_leaf *leaf = nats_state_leaf(conn);
     DCHECK(message->leaf != conn->leaf); /* invariant 2 */
     nats_leaf_acks_note(leaf, message);
+    if ((message->via & NATS_VIA_UNEXPORTED) && leaf->is_leat)
+        text_add_text(&leaf->groups, " " NATS_PEERS_UNEXPORTED);
     bool is_sent = nats_conn_is_open(conn) && nats_answers_relay(conn, message);
     if (is_sent && (message->via & NATS_VIA_DESCRIBED))
         write_undescribed(leaf, message);

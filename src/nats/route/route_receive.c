@@ -109,7 +109,9 @@ static void read_extension(const struct wire_nats_route_extension *extension,
     }
     message->also_size = (uint32_t)extension->also.size;
     message->run_as_size = (uint32_t)extension->run_as.size;
-    message->hops = extension->hops == NATS_QUEUE_SWEEP_HOPS ? NATS_QUEUE_SWEEP_HOPS : (uint8_t)MIN(extension->hops, (uint64_t)NATS_HOPS_MAX);
+    message->hops = extension->hops == NATS_QUEUE_SWEEP_HOPS
+                        ? NATS_QUEUE_SWEEP_HOPS
+                        : (uint8_t)MIN(extension->hops, (uint64_t)NATS_HOPS_MAX);
     message->names_client = extension->flags & WIRE_NATS_ROUTE_NAMES_CLIENT;
     message->is_last = extension->flags & WIRE_NATS_ROUTE_LAST;
     message->is_forwarded = extension->flags & WIRE_NATS_ROUTE_FORWARDED;
@@ -146,13 +148,15 @@ static void split_ack(struct nats_message *message)
     }
 }
 
-/* Returns the NATS_VIA_ flags for the groups of services that the frame names. */
-static uint8_t read_groups(struct slice groups)
+/* Returns the NATS_VIA_ flags for the server's own groups that the frame names. */
+static uint32_t read_groups(struct slice groups)
 {
     struct slice name;
-    uint8_t via = 0;
+    uint32_t via = 0;
     while (wire_nats_route_next_word(&groups, &name))
-        if (nats_peers_is_own_group(name))
+        if (slice_equal_text(name, NATS_PEERS_UNEXPORTED))
+            via |= NATS_VIA_UNEXPORTED;
+        else if (nats_peers_is_own_group(name))
             via |= slice_equal_text(name, NATS_PEERS_BOUND_GROUP) ? NATS_VIA_BOUND_GROUP
                                                                   : NATS_VIA_SERVICE_GROUP;
     return via;
