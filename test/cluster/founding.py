@@ -17,7 +17,6 @@ import urllib.error
 import urllib.request
 
 from lib import api
-from lib import browser
 from lib import command
 from lib import controller
 from lib import founders
@@ -550,19 +549,6 @@ class VotersTest(QuorumCase):
         for user, password in ("ann", "a"), ("eve", "e"):
             self.until(lambda: self.admits(node.port, user, password))
             self.assertFalse(self.admits(node.route_port + 2, user, password), user)
-
-    def test_the_secret_of_open_routes_leads_to_no_login_over_http(self):
-        quorum, (node, *_) = self.members(3, more="authorization { user: ann, password: a }")
-        secret = re.search(r'password="(\S+)"', str(properties(node)))[1]
-        with contextlib.closing(api.Client(quorum.port)) as client:
-            client.ask("AlterUserScramCredentials", 0, upsertions=[{
-                "name": "eve", "mechanism": 1, "iterations": 4096, "salt": b"salt",
-                "salted_password": hashlib.pbkdf2_hmac("sha256", b"e", b"salt", 4096)}])
-        with contextlib.closing(api.Client(node.route_port + 2)) as client:
-            node.log_in_as_node(client)
-            self.until(lambda: client.ask("DescribeUserScramCredentials", users=None)["results"])
-        self.assertEqual([browser.Client(node.http_port, *login).post("login")[0] for login in (
-            ("ann", "a"), ("eve", "e"), ("__leat_node", secret))], [200, 401, 401])
 
     def test_a_reload_keeps_the_password_of_replication(self):
         (node,) = self.nodes(1, cluster="authorization { user: route, password: first }")

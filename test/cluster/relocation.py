@@ -1,5 +1,7 @@
 """Tests how nodes repair controllers that move, fail or lack the secret, with a script as Java."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
+import hashlib
 import re
 import struct
 import unittest
@@ -8,7 +10,9 @@ import founding
 from founding import calls
 from founding import properties
 
+from lib import api
 from lib import batch
+from lib import browser
 from lib import command
 from lib import founders
 from lib import raw
@@ -127,7 +131,20 @@ class RefreshTest(founding.FakeJavaCase):
         self.check_refresh(quorum, nodes[0])
 
 
-class SecretTest(founding.FakeJavaCase):
+class SecretTest(founding.QuorumCase):
+
+    def test_the_secret_of_open_routes_leads_to_no_login_over_http(self):
+        quorum, (node, *_) = self.members(3, more="authorization { user: ann, password: a }")
+        secret = re.search(r'password="(\S+)"', str(properties(node)))[1]
+        with contextlib.closing(api.Client(quorum.port)) as client:
+            client.ask("AlterUserScramCredentials", 0, upsertions=[{
+                "name": "eve", "mechanism": 1, "iterations": 4096, "salt": b"salt",
+                "salted_password": hashlib.pbkdf2_hmac("sha256", b"e", b"salt", 4096)}])
+        with contextlib.closing(api.Client(node.route_port + 2)) as client:
+            node.log_in_as_node(client)
+            self.until(lambda: client.ask("DescribeUserScramCredentials", users=None)["results"])
+        self.assertEqual([browser.Client(node.http_port, *login).post("login")[0] for login in (
+            ("ann", "a"), ("eve", "e"), ("__leat_node", secret))], [200, 401, 401])
 
     def test_a_cluster_with_logins_generates_a_secret(self):
         def secret_of(node):

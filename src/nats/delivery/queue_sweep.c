@@ -23,15 +23,16 @@ static bool pass_to_core(struct nats_core *home, const struct nats_message *mess
     return first < home->nats->core_count && nats_parcel_add(home, first, message, group->name);
 }
 
-/* The same for the nodes of the cluster. */
+/* The same for the peers, by their server ids. */
 static bool pass_to_node(struct nats_core *home, struct nats_message *message,
                          const struct interest_group *group, bool precedes)
 {
     const struct nats_link *first = NULL;
+    struct slice own = slice_make(home->nats->id, NATS_ID_SIZE);
     for (uint32_t i = 0; home->peers && i < group->remote_count; i++) {
         const struct nats_link *link = home->peers->places[group->remotes[i].core];
-        if (link && link->is_member && !link->is_gateway && link->precedes == precedes &&
-            (!first || link->peer.node_id < first->peer.node_id) &&
+        if (link && (slice_compare(link->peer.id, own) < 0) == precedes &&
+            (!first || slice_compare(link->peer.id, first->peer.id) < 0) &&
             nats_peers_admits(home, link->place, message, group->name))
             first = link;
     }

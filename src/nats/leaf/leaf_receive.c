@@ -368,5 +368,5 @@ void nats_leaf_receive_message(struct nats_leaf *leaf, const struct wire_nats_ro
         metric_add(&home->counters.dropped, 1);
     }
     home->named_groups = SLICE_NULL;
-    conn->via &= (uint32_t) ~(NATS_VIA_GROUPS_ONLY | NATS_VIA_UNEXPORTED);
+    conn->via &= (uint32_t)~(NATS_VIA_GROUPS_ONLY | NATS_VIA_UNEXPORTED);
 }

@@ -5,6 +5,9 @@
 #include "cluster/voters.h"
 #include "lib/base/exposition.h"
 #include "lib/json/json.h"
+#include "nats/auth/operator.h"
+#include "nats/nats.h"
+#include "ops/monitor/pages.h"
 
 static const struct json_node *first_of(const struct json_node *report, const char *key)
 {
@@ -71,4 +74,13 @@ void monitor_health_write(const struct monitor_health *health, enum admin_topics
     exposition_gauge(out, "leat_cluster_controller_missing",
                      "Whether this node is a member that reaches no active controller: 1 or 0.",
                      health->lacks_controller);
+}
+
+bool monitor_health_has_lapsed(const struct monitor_pages *pages, struct diag *out_why)
+{
+    const struct core *core = reactor_core(pages->options.reactor, 0);
+    struct nats_config *config = nats_config_now(pages->options.nats);
+    bool has_lapsed = nats_operator_all_lapsed(config, core_wall_ms(core) / 1000, out_why);
+    nats_config_unref(config);
+    return has_lapsed;
 }

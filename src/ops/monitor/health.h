@@ -24,3 +24,7 @@ struct monitor_health {
 NODISCARD bool monitor_health_read(struct slice report, struct monitor_health *out);
 void monitor_health_write(const struct monitor_health *health, enum admin_topics_names names,
                           struct text *out);
+
+struct monitor_pages;
+/* Core 0. Returns whether the server has operators, but none whose JWT is valid now. */
+bool monitor_health_has_lapsed(const struct monitor_pages *pages, struct diag *out_why);

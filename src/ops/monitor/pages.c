@@ -13,10 +13,10 @@
 #include "cluster/verdict.h"
 #include "jetstream/report.h"
 #include "lib/base/subject.h"
-#include "nats/auth/operator.h"
 #include "nats/leaf/leaf.h"
 #include "nats/report/report.h"
 #include "ops/bucket/bucket.h"
+#include "ops/monitor/health.h"
 #include "ops/monitor/metrics.h"
 #include "sql/continuous/report.h"
 
@@ -554,19 +554,6 @@ static bool answer_unconnected(const struct monitor_pages *pages, struct slice q
     return true;
 }
 
-/* Returns false, without an answer, unless the JWTs of all operators have lapsed. */
-static bool answer_lapsed(const struct monitor_pages *pages, struct admin_call *call)
-{
-    struct diag why;
-    struct nats_config *config = nats_config_now(pages->options.nats);
-    int64_t now_s = core_wall_ms(reactor_core(pages->options.reactor, 0)) / 1000;
-    bool has_lapsed = nats_operator_all_lapsed(config, now_s, &why);
-    nats_config_unref(config);
-    if (has_lapsed)
-        answer_health(pages, 503, hides_names(pages, call) ? HIDDEN_REASON : why.text, call);
-    return has_lapsed;
-}
-
 /* The query may ask about parts of JetStream, as with nats-server. */
 static void healthz(void *arg, struct slice query, struct admin_call *call)
 {
@@ -585,13 +572,14 @@ static void healthz(void *arg, struct slice query, struct admin_call *call)
     const struct cluster *cluster = pages->options.cluster;
     if (!words && cluster && read_flag(query, "caught-up"))
         words = cluster_verdict_lag(cluster, store_lacks_space(pages->options.store));
+    struct diag why;
+    if (!words && read_flag(query, "operators-valid") && monitor_health_has_lapsed(pages, &why))
+        words = hides_names(pages, call) ? HIDDEN_REASON : why.text;
     if (words) {
         answer_health(arg, 503, words, call);
         return;
     }
     if (read_flag(query, "leaf-remotes-connected") && answer_unconnected(arg, query, call))
-        return;
-    if (read_flag(query, "operators-valid") && answer_lapsed(pages, call))
         return;
     for (size_t i = 0; i < COUNT_OF(health_names); i++)
         if (admin_http_query(query, health_names[i], values[i]) &&
