@@ -1141,6 +1141,22 @@ paths:
                 properties: {access: {enum: [clear, masked, refused]}, mask: *optional,
                              reason: *string}
         default: *failure
+  /api/v1/masks/release:
+    post:
+      operationId: releaseCopy
+      tags: [masks]
+      summary: Free a copy of masked data from the masks of its former sources
+      description: Needs Alter on the cluster. The name is that of a topic or an Iceberg table.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [name], properties: {name: *string}}
+            example: {name: orders}
+      responses:
+        '200': *mask_change
+        '404': {description: The topic has no former source., content: *error}
+        default: *failure
   /api/v1/masks/revoke:
     post:
       operationId: revokeMask

@@ -16,15 +16,17 @@ struct read_request {
     struct broker_partition_state *state;
 };
 
-enum err broker_cluster_read_take(struct cluster_read *remote, struct broker_read *read)
+enum err broker_cluster_read_take(struct core *core, struct cluster_read *remote,
+                                  struct broker_read *read)
 {
-    struct store_chunk *chunk = calloc(1, sizeof(*chunk));
+    bool is_withheld = broker_mask_withholds(core, &remote->topic);
+    struct store_chunk *chunk = is_withheld ? NULL : calloc(1, sizeof(*chunk));
     read->store.aborted = remote->aborted;
     read->store.aborted_count = remote->aborted_count;
     if (!chunk) {
         buf_unref(remote->records.buf);
         broker_read_release(read);
-        return ERR_NO_MEMORY;
+        return is_withheld ? ERR_MOVED : ERR_NO_MEMORY;
     }
     *chunk = (struct store_chunk){.bytes = remote->records, .size = remote->records.size};
     read->store.chunks = chunk;
@@ -53,7 +55,7 @@ static void read_done(struct cluster_read *remote)
     /* An empty response may have hit the size limit, so the reader must not skip any offsets. */
     read->last_stable = read->limit = remote->records.buf ? remote->last_stable : read->offset;
     if (!err && remote->records.buf)
-        err = broker_cluster_read_take(remote, read);
+        err = broker_cluster_read_take(request->core, remote, read);
     read->call = (struct broker_call){.done = read->call.done, .origin = request->core};
     broker_cluster_read_refusal(request->core, remote, read);
     broker_mask_finish(request->core, read, &remote->topic, remote->partition, err);

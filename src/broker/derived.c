@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The configuration of a stream names its origins, and a broker table has the outputs of queries.
+// The same table has the links that derived_links.c remembers.
 //
 // A node that cannot read the definitions of the queries may miss a new sink into any topic.
 // Refusing all readers at each change of their leader would do much harm. But every query has a
@@ -12,7 +13,10 @@
 #include <stdlib.h>
 
 #include "broker/account.h"
+#include "broker/asker.h"
 #include "broker/authorizer_state.h"
+#include "broker/cluster.h"
+#include "broker/derived_links.h"
 #include "broker/mask.h"
 #include "broker/mask_letters.h"
 #include "broker/query_names.h"
@@ -38,13 +42,11 @@
 struct output_entry {
     struct table_entry entry; /* its key is the kind in one byte, and the name */
     struct broker_derived_output output;
-    uint64_t digest; /* these two are set only in the summary */
+    uint64_t digest; /* these three are set only in the summary */
+    size_t output_count;
     bool is_outdated;
     uint8_t sources[];
 };
-
-/* The table is never stored. */
-static const struct broker_table_kind table_kind = {.id = BROKER_TABLE_LETTERS};
 
 static struct slice key_make(enum broker_derived_kind kind, struct slice name,
                              uint8_t memory[KEY_SIZE_MAX])
@@ -76,6 +78,7 @@ static struct table_entry *summary_new(struct core *core,
     if (!entry)
         return NULL;
     entry->digest = queries->digest;
+    entry->output_count = queries->output_count;
     entry->is_outdated = queries->is_outdated;
     return &entry->entry;
 }
@@ -94,12 +97,13 @@ output_find(const struct core *core, enum broker_derived_kind kind, struct slice
     return entry ? &entry->output : NULL;
 }
 
-const struct broker_derived_output *broker_derived_next(const struct core *core, size_t *position)
+static const struct broker_derived_output *output_next(const struct core *core, size_t *position)
 {
     const struct output_entry *entry;
     do {
         entry = broker_table_next(core, BROKER_TABLE_LETTERS, position);
-    } while (entry && !entry->output.name.data);
+    } while (entry &&
+             !(broker_derived_links_is_of_queries(&entry->entry) && entry->output.name.data));
     return entry ? &entry->output : NULL;
 }
 
@@ -108,7 +112,7 @@ static bool is_announced(const struct core *core, const struct broker_derived_qu
     const struct output_entry *summary = summary_find(core);
     if (!summary || summary->digest != queries->digest ||
         summary->is_outdated != queries->is_outdated ||
-        broker_table_count(core, BROKER_TABLE_LETTERS) != queries->output_count + 1)
+        summary->output_count != queries->output_count)
         return false;
     for (size_t i = 0; i < queries->output_count; i++) {
         const struct broker_derived_output *output = &queries->outputs[i];
@@ -136,7 +140,7 @@ enum err broker_derived_announce(struct core *core, const struct broker_derived_
     for (size_t i = 0; i <= count && err; i++)
         broker_table_entry_unref(entries[i]);
     if (!err)
-        err = broker_table_adopt(core, &table_kind, BROKER_TABLE_METADATA, entries, count + 1);
+        err = broker_derived_links_adopt_queries(core, entries, count + 1);
     free(entries);
     return err;
 }
@@ -146,7 +150,7 @@ enum err broker_derived_announce(struct core *core, const struct broker_derived_
 enum knowledge {
     KNOWS_ALL,
     KNOWS_OUTPUTS, /* but a replacement may have given them other sources */
-    KNOWS_NOTHING, /* a query may write any topic */
+    KNOWS_NOTHING, /* any topic may be a copy */
 };
 
 uint64_t broker_derived_digest_of_state(struct slice name)
@@ -178,6 +182,8 @@ static const struct broker_topic *topic_find(const struct core *core, struct sli
 static enum knowledge knowledge_of(const struct core *core)
 {
     const struct output_entry *summary = summary_find(core);
+    if (!broker_table_has_shared(core)) /* the registry has the former sources */
+        return KNOWS_NOTHING;
     if ((summary && !summary->is_outdated) ||
         !topic_find(core, SLICE_LITERAL(BROKER_QUERY_NAMES_TOPIC)))
         return KNOWS_ALL;
@@ -204,7 +210,72 @@ uint64_t broker_derived_generation(const struct core *core)
     return broker_table_now(core, BROKER_TABLE_MASK)->generation + 2 * sources;
 }
 
+/* --- the present sources --------------------------------------------------------------------- */
+
+/* Returns the stored name of a stream in the account of another, as jetstream_account_topic() does,
+ * or null if no stream can have that name. */
+static struct slice origin_topic(struct slice stream, struct slice origin, uint8_t *memory)
+{
+    const struct slice global = SLICE_LITERAL(BROKER_TOPIC_NAME_HIDDEN "_24G.");
+    struct slice prefix = broker_topic_name_is_hidden(stream) ? stream : global;
+    size_t start = sizeof(BROKER_TOPIC_NAME_HIDDEN) - 1;
+    const uint8_t *dot = memchr(prefix.data + start, '.', prefix.size - start);
+    if (!dot || origin.size > BROKER_TOPIC_NAME_SIZE_MAX)
+        return SLICE_NULL;
+    prefix.size = (size_t)(dot - prefix.data) + 1;
+    if (slice_equal(prefix, global) && broker_topic_name_validate(origin) == BROKER_TOPIC_NAME_OK)
+        return origin;
+    size_t size = prefix.size + broker_account_escape(origin, slice_put(memory, prefix));
+    return size <= BROKER_TOPIC_NAME_SIZE_MAX ? slice_make(memory, size) : SLICE_NULL;
+}
+
+static struct uuid id_of(const struct broker_topic *topic)
+{
+    return topic ? topic->id : (struct uuid){0};
+}
+
+bool broker_derived_each_present(const struct core *core, enum broker_derived_kind kind,
+                                 struct slice name, broker_derived_link_fn fn, void *arg)
+{
+    uint8_t memory[4 * BROKER_TOPIC_NAME_SIZE_MAX];
+    const struct broker_derived_output *output = output_find(core, kind, name);
+    const struct broker_topic *topic = kind == BROKER_DERIVED_TOPIC ? topic_find(core, name) : NULL;
+    struct broker_derived_link link = {.kind = kind,
+                                       .name = output ? output->name : name,
+                                       .id = id_of(topic),
+                                       .source = SLICE_LITERAL("")};
+    if (output && output->has_unknown_sources && !fn(arg, &link))
+        return false;
+    struct slice origins = origins_of(topic);
+    for (size_t at = 0; at < origins.size;) {
+        struct slice origin = slice_text((const char *)origins.data + at);
+        link.source = origin_topic(name, origin, memory);
+        at += origin.size + 1;
+        /* The origin can have the same name in another domain. */
+        if (!link.source.data || slice_equal(link.source, name))
+            continue;
+        link.source_id = id_of(topic_find(core, link.source));
+        if (!fn(arg, &link))
+            return false;
+    }
+    for (size_t at = 0; output && at < output->sources.size;) {
+        link.source = slice_text((const char *)output->sources.data + at);
+        link.mask = be64_get(output->sources.data + at + link.source.size + 1);
+        at += link.source.size + 1 + sizeof(link.mask);
+        link.source_id = id_of(topic_find(core, link.source));
+        if (!fn(arg, &link))
+            return false;
+    }
+    return true;
+}
+
 /* --- following the sources -------------------------------------------------------------------- */
+
+/* A link can lead to a topic that has been deleted, and whose name another has taken. */
+struct place {
+    struct slice name;
+    struct uuid id; /* zero stands for every topic that has had the name */
+};
 
 struct walk {
     struct core *core;
@@ -214,7 +285,7 @@ struct walk {
     bool has_unknown_sources;
     bool is_pending;
     size_t count;
-    struct slice names[VISITS_MAX]; /* the first, and the derived topics among its sources */
+    struct place places[VISITS_MAX]; /* the first, and the derived topics among its sources */
 };
 
 static bool has_read(const struct walk *walk, struct slice topic)
@@ -258,9 +329,12 @@ static struct slice derived_find(const struct core *core, enum knowledge knowled
                                  struct slice name)
 {
     const struct broker_derived_output *output = output_find(core, BROKER_DERIVED_TOPIC, name);
-    const struct broker_topic *topic = output ? NULL : topic_find(core, name);
+    const struct broker_derived_links *links = broker_derived_links_find(core, name);
+    if (output || links)
+        return output ? output->name : links->link->name;
+    const struct broker_topic *topic = topic_find(core, name);
     if (!topic)
-        return output ? output->name : SLICE_NULL;
+        return SLICE_NULL;
     return origins_of(topic).size > 0 || broker_mask_letters_are_in(topic) ||
                    (knowledge == KNOWS_NOTHING && !broker_topic_name_is_internal(name))
                ? topic->name
@@ -272,89 +346,71 @@ bool broker_derived_is_possible(const struct core *core, struct slice topic)
     return derived_find(core, knowledge_of(core), topic).data != NULL;
 }
 
-/* Returns false if a mask keeps the caller from the source. */
-static bool source_admits(struct walk *walk, struct slice source)
+bool broker_derived_each_copy(const struct core *core, broker_derived_copy_fn fn, void *arg)
 {
+    struct core *own = (struct core *)(uintptr_t)core;
+    const struct broker_derived_output *output;
+    const struct broker_derived_link *link;
+    for (size_t at = 0; (output = output_next(core, &at));)
+        if (!fn(arg, output->kind, output->name))
+            return false;
+    for (size_t at = 0; (link = broker_derived_links_next(core, &at));)
+        if (link->kind == BROKER_DERIVED_TABLE && !fn(arg, link->kind, link->name))
+            return false;
+    const struct broker_topic *topic = broker_topic_after(own, BROKER_SCOPE_BOTH, SLICE_NULL);
+    for (; topic; topic = broker_topic_after(own, BROKER_SCOPE_BOTH, topic->name))
+        if (derived_find(core, KNOWS_ALL, topic->name).data &&
+            !fn(arg, BROKER_DERIVED_TOPIC, topic->name))
+            return false;
+    return true;
+}
+
+/* Returns false if a mask keeps the caller from the source. */
+static bool link_admits(void *arg, const struct broker_derived_link *link)
+{
+    struct walk *walk = arg;
+    struct slice source = link->source;
+    walk->has_unknown_sources |= source.size == 0;
+    if (source.size == 0 || has_mask(walk, source, link->mask))
+        return true;
     if (!has_read(walk, source) && is_masked(walk, source))
         return false;
     struct slice name = derived_find(walk->core, walk->knowledge, source);
     /* Dead letters that were deleted after their query may still have copies. */
     walk->has_unknown_sources |=
-        !name.data && broker_mask_letters_have_name(source) && !topic_find(walk->core, source);
+        !name.data && broker_mask_letters_have_name(source) &&
+        !broker_topic_find_id(walk->core, BROKER_SCOPE_BOTH, &link->source_id);
     for (size_t i = 1; name.data && i < walk->count; i++)
-        if (slice_equal(walk->names[i], name))
+        if (slice_equal(walk->places[i].name, name) &&
+            uuid_equal(&walk->places[i].id, &link->source_id))
             return true;
     if (name.data && walk->count == VISITS_MAX)
         walk->has_unknown_sources = true;
     else if (name.data)
-        walk->names[walk->count++] = name;
+        walk->places[walk->count++] = (struct place){name, link->source_id};
     return true;
 }
 
-/* Returns the stored name of a stream in the account of another, as jetstream_account_topic() does,
- * or null if no stream can have that name. */
-static struct slice origin_topic(struct slice stream, struct slice origin, uint8_t *memory)
+/* Returns false if a mask keeps the caller from any direct source, present or former. */
+static bool visit(struct walk *walk, enum broker_derived_kind kind, const struct place *place)
 {
-    const struct slice global = SLICE_LITERAL(BROKER_TOPIC_NAME_HIDDEN "_24G.");
-    struct slice prefix = broker_topic_name_is_hidden(stream) ? stream : global;
-    size_t start = sizeof(BROKER_TOPIC_NAME_HIDDEN) - 1;
-    const uint8_t *dot = memchr(prefix.data + start, '.', prefix.size - start);
-    if (!dot || origin.size > BROKER_TOPIC_NAME_SIZE_MAX)
-        return SLICE_NULL;
-    prefix.size = (size_t)(dot - prefix.data) + 1;
-    if (slice_equal(prefix, global) && broker_topic_name_validate(origin) == BROKER_TOPIC_NAME_OK)
-        return origin;
-    size_t size = prefix.size + broker_account_escape(origin, slice_put(memory, prefix));
-    return size <= BROKER_TOPIC_NAME_SIZE_MAX ? slice_make(memory, size) : SLICE_NULL;
-}
-
-static bool origins_admit(struct walk *walk, const struct broker_topic *topic)
-{
-    uint8_t memory[4 * BROKER_TOPIC_NAME_SIZE_MAX];
-    bool is_changed = walk->removal->is_of_topic && slice_equal(walk->removal->name, topic->name);
-    struct slice origins = is_changed ? walk->removal->origins : origins_of(topic);
-    for (size_t at = 0; at < origins.size;) {
-        struct slice origin = slice_text((const char *)origins.data + at);
-        struct slice source = origin_topic(topic->name, origin, memory);
-        at += origin.size + 1;
-        /* The origin can have the same name in another domain. */
-        if (source.data && !slice_equal(source, topic->name) && !source_admits(walk, source))
-            return false;
-    }
-    return true;
-}
-
-static bool inputs_admit(struct walk *walk, const struct broker_derived_output *output)
-{
-    walk->has_unknown_sources |= output->has_unknown_sources;
-    walk->is_pending |= walk->knowledge != KNOWS_ALL;
-    for (size_t at = 0; at < output->sources.size;) {
-        struct slice source = slice_text((const char *)output->sources.data + at);
-        uint64_t mask = be64_get(output->sources.data + at + source.size + 1);
-        at += source.size + 1 + sizeof(mask);
-        if (!has_mask(walk, source, mask) && !source_admits(walk, source))
-            return false;
-    }
-    return true;
-}
-
-/* Returns false if a mask keeps the caller from any direct source. */
-static bool visit(struct walk *walk, enum broker_derived_kind kind, struct slice name)
-{
-    const struct broker_derived_removal *removal = walk->removal;
-    const struct broker_derived_output *output = output_find(walk->core, kind, name);
+    const struct broker_derived_output *output = output_find(walk->core, kind, place->name);
     const struct broker_topic *topic =
-        kind == BROKER_DERIVED_TOPIC ? topic_find(walk->core, name) : NULL;
-    bool is_deleted = kind == BROKER_DERIVED_TOPIC && broker_derived_removal_deletes(removal, name);
-    bool is_dropped = !removal->is_of_topic &&
-                      (is_deleted || (removal->kind == kind && slice_equal(removal->name, name)));
-    walk->is_pending |= walk->knowledge == KNOWS_NOTHING;
-    if (topic && !origins_admit(walk, topic))
-        return false;
-    if (output && !is_dropped)
-        return inputs_admit(walk, output);
+        kind == BROKER_DERIVED_TOPIC ? topic_find(walk->core, place->name) : NULL;
+    walk->is_pending |= output ? walk->knowledge != KNOWS_ALL : walk->knowledge == KNOWS_NOTHING;
     /* An ordinary topic can take the name of deleted letters. */
-    walk->has_unknown_sources |= topic && !is_deleted && broker_mask_letters_are_in(topic);
+    walk->has_unknown_sources |= !output && topic && broker_mask_letters_are_in(topic);
+    if (!broker_derived_each_present(walk->core, kind, place->name, link_admits, walk))
+        return false;
+    /* A topic that is yet to be created has no records of an earlier one. */
+    if (kind == BROKER_DERIVED_TOPIC && !topic && place == walk->places)
+        return true;
+    const struct broker_derived_links *links = broker_derived_links_find(walk->core, place->name);
+    for (; links; links = links->next)
+        if (links->link->kind == kind &&
+            (uuid_is_zero(&place->id) || uuid_equal(&place->id, &links->link->id)) &&
+            !link_admits(walk, links->link))
+            return false;
     return true;
 }
 
@@ -380,7 +436,7 @@ static bool reads_all_masked(const struct walk *walk)
     bool reads = true;
     arena_init(&arena, 0);
     for (size_t at = 0; reads && (mask = mask_next(walk, &at));) {
-        struct slice name = walk->names[0];
+        struct slice name = walk->places[0].name;
         if (mask->topic.data &&
             broker_authorizer_is_in_account(mask->account, SECURITY_ACL_TOPIC, &name, memory))
             reads = walk->caller && reads_all_of(walk, mask, &arena);
@@ -389,13 +445,45 @@ static bool reads_all_masked(const struct walk *walk)
     return reads;
 }
 
+/* Returns false if a mask keeps the caller from any source. */
+static bool walk_run(struct walk *walk, enum broker_derived_kind kind, struct slice name)
+{
+    static const struct broker_derived_removal none;
+    walk->removal = walk->removal ? walk->removal : &none;
+    walk->places[0] = (struct place){
+        name, id_of(kind == BROKER_DERIVED_TOPIC ? topic_find(walk->core, name) : NULL)};
+    walk->count = 1;
+    for (size_t i = 0; i < walk->count; i++)
+        if (!visit(walk, i == 0 ? kind : BROKER_DERIVED_TOPIC, &walk->places[i]))
+            return false;
+    return true;
+}
+
+bool broker_derived_has_clear(const struct core *core, enum broker_derived_kind kind,
+                              struct slice name)
+{
+    struct walk walk = {.core = (struct core *)(uintptr_t)core, .knowledge = KNOWS_ALL};
+    return !walk_run(&walk, kind, name) || (walk.has_unknown_sources && !reads_all_masked(&walk));
+}
+
+/* A member serves its local topics before it has any metadata, which may have masks for them. */
+static bool awaits_masks(const struct core *core, const struct broker_caller *caller)
+{
+    return !broker_cluster_is_known(core) && broker_derived_links_had_masks(core) && caller &&
+           broker_authorizer_is_enabled(core) &&
+           caller->principal->login != SECURITY_LOGIN_INTERNAL &&
+           !broker_asker_is_super(core, caller->principal->name) &&
+           !broker_authorizer_is_node(core, caller);
+}
+
 enum broker_derived_verdict broker_derived_judge_after(const struct core *core,
                                                        const struct broker_caller *caller,
                                                        enum broker_derived_kind kind,
                                                        struct slice name,
                                                        const struct broker_derived_removal *removal)
 {
-    static const struct broker_derived_removal none;
+    if (awaits_masks(core, caller))
+        return BROKER_DERIVED_PENDING;
     if (broker_table_count(core, BROKER_TABLE_MASK) == 0 || !broker_authorizer_is_enabled(core))
         return BROKER_DERIVED_ALLOWED;
     enum knowledge knowledge = knowledge_of(core);
@@ -405,13 +493,10 @@ enum broker_derived_verdict broker_derived_judge_after(const struct core *core,
         return BROKER_DERIVED_ALLOWED;
     struct walk walk = {.core = (struct core *)(uintptr_t)core,
                         .caller = caller,
-                        .removal = removal ? removal : &none,
-                        .knowledge = knowledge,
-                        .count = 1,
-                        .names = {name}};
-    for (size_t i = 0; i < walk.count; i++)
-        if (!visit(&walk, i == 0 ? kind : BROKER_DERIVED_TOPIC, walk.names[i]))
-            return BROKER_DERIVED_MASKED;
+                        .removal = removal,
+                        .knowledge = knowledge};
+    if (!walk_run(&walk, kind, name))
+        return BROKER_DERIVED_MASKED;
     if (!(walk.is_pending || walk.has_unknown_sources) || reads_all_masked(&walk))
         return BROKER_DERIVED_ALLOWED;
     return walk.is_pending ? BROKER_DERIVED_PENDING : BROKER_DERIVED_UNKNOWN;
@@ -444,14 +529,15 @@ const char *broker_derived_reason(enum broker_derived_verdict verdict)
 {
     switch (verdict) {
     case BROKER_DERIVED_MASKED:
-        return "The server fills the topic from a masked source, so it also needs READ on that "
-               "source, or a mask of its own.";
+        return "The server has filled the topic from a masked source, so it also needs READ on "
+               "that source, or a mask of its own. If nothing fills it any longer, leat mask "
+               "release lifts this rule.";
     case BROKER_DERIVED_UNKNOWN:
         return "The sources of the topic are no longer known, so it also needs READ on "
                "every masked topic.";
     case BROKER_DERIVED_PENDING:
-        return "This node does not know yet whether a query fills the topic from a masked source. "
-               "Try again later.";
+        return "This node does not know yet whether the topic has data of a masked source. Try "
+               "again later.";
     case BROKER_DERIVED_ALLOWED:
         break;
     }

@@ -5,6 +5,7 @@
 // letters, or a stream with a mirror or sources. If a source has a mask, READ on a derived topic
 // also needs READ on that source. The mask through which a query has read the source is sufficient,
 // too. If the sources are not known, every masked topic of the account counts as one.
+// The sources still count after the server has stopped filling the topic (derived_links.h).
 #pragma once
 
 #include "broker/authorizer.h"
@@ -21,7 +22,7 @@ enum broker_derived_verdict {
     BROKER_DERIVED_ALLOWED, /* only the rights on the topic itself decide */
     BROKER_DERIVED_MASKED,  /* the caller lacks READ on a masked source */
     BROKER_DERIVED_UNKNOWN, /* the caller lacks READ on a masked topic, which may be a source */
-    BROKER_DERIVED_PENDING, /* the same, until this node has read the queries' definitions */
+    BROKER_DERIVED_PENDING, /* the same, until this node knows the masks and the sources */
 };
 
 /* Takes the stored name of any topic. A NULL caller stands for a user who has all masks, but no
@@ -44,31 +45,21 @@ bool broker_derived_is_protected(const struct core *core, struct slice topic);
 /* Changes with the masks, and while there are masks, with the sources of derived topics. It is 0
  * only if there are no masks. */
 uint64_t broker_derived_generation(const struct core *core);
+/* Whether the topic may have sources, masked or not. */
+bool broker_derived_is_possible(const struct core *core, struct slice topic);
 
-/* --- removing a protection --- */
+/* --- removing a mask --- */
 
-/* The removal of a mask, a query, a topic or the origins of a stream. */
 struct broker_derived_removal {
-    const struct broker_mask *mask;        /* is deleted or replaced; may be NULL */
+    const struct broker_mask *mask;        /* is deleted or replaced */
     const struct broker_mask *replacement; /* may be NULL */
-    /* The query with this target is dropped, or the topic with this name changes; may be null. */
-    struct slice name;
-    struct slice letters; /* of the dropped query, unless they remain; may be null */
-    enum broker_derived_kind kind;
-    bool is_of_topic;     /* no query is dropped */
-    bool is_deleted;      /* no derived record remains under the name */
-    struct slice origins; /* that the stream keeps, as in struct broker_stream_config */
 };
-/* Returns ERR_INVALID if a user could afterwards read data that a mask now keeps from that user.
+/* Returns ERR_INVALID if a user could afterwards read data that the mask now keeps from that user.
  * Other errors: ERR_BUSY while the queries are not known, ERR_NO_MEMORY. Each has a message. Any
  * core. */
 NODISCARD enum err broker_derived_removal_check(struct core *core,
                                                 const struct broker_derived_removal *removal,
                                                 struct diag *diag);
-/* The same for the deletion of any topic, which can be the link between a source and its copies. */
-NODISCARD enum err broker_derived_removal_check_deletion(struct core *core,
-                                                         const struct broker_topic *topic,
-                                                         struct diag *diag);
 
 /* --- for the room that runs the queries --- */
 
@@ -97,18 +88,18 @@ uint64_t broker_derived_digest_of_state(struct slice name);
 
 /* Returns 0 unless the topic is a stream with a mirror or sources. */
 uint64_t broker_derived_digest_of_origins(const struct broker_topic *topic);
-/* Iterates over the outputs of queries. Start with *position 0; returns NULL at the end. */
-const struct broker_derived_output *broker_derived_next(const struct core *core, size_t *position);
+typedef bool (*broker_derived_copy_fn)(void *arg, enum broker_derived_kind kind, struct slice name);
+/* Calls fn with all that may be derived, at least once each, until it returns false, which is then
+ * the result. */
+bool broker_derived_each_copy(const struct core *core, broker_derived_copy_fn fn, void *arg);
+/* Whether it has clear data of a masked source, or of sources that will not become known. */
+bool broker_derived_has_clear(const struct core *core, enum broker_derived_kind kind,
+                              struct slice name);
 /* Like broker_derived_judge(), for any kind, and as if the removal had happened. That may be NULL.
  */
 enum broker_derived_verdict
 broker_derived_judge_after(const struct core *core, const struct broker_caller *caller,
                            enum broker_derived_kind kind, struct slice name,
                            const struct broker_derived_removal *removal);
-/* Whether the topic with this name has no derived records after the removal. */
-bool broker_derived_removal_deletes(const struct broker_derived_removal *removal,
-                                    struct slice topic);
-/* Whether the topic may have sources, masked or not. */
-bool broker_derived_is_possible(const struct core *core, struct slice topic);
-/* Whether this node knows the present sources of all queries. */
+/* Whether this node knows the present sources of all queries, and the former ones. */
 bool broker_derived_is_current(const struct core *core);

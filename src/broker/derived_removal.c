@@ -1,15 +1,13 @@
-// Refuses the removal of a mask or of a source if that would give a user access to derived data.
+// Refuses the removal of a mask if that would give a user access to derived data.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A derived topic keeps its records when the mask of its source is deleted, or when the server
-// stops filling it. The check compares the verdicts before and after the removal. Only the ACLs and
-// the masks distinguish users, so it tries each user and host that they name, and one other user.
+// A derived topic keeps its records when the mask of its source is deleted. The check compares the
+// verdicts before and after the removal. Only the ACLs and the masks distinguish users, so it tries
+// each user and host that they name, and one other user.
 #include "broker/account.h"
 #include "broker/authorizer_state.h"
 #include "broker/derived.h"
 #include "broker/mask.h"
-#include "broker/mask_letters.h"
-#include "broker/stream_config.h"
 #include "lib/security/acl_host.h"
 
 #define ANY_USER SLICE_LITERAL("*")
@@ -27,6 +25,7 @@ struct check {
     struct map readers; /* by address and name; empty until they are needed */
     struct arena arena;
     struct diag *diag;
+    enum err err;
 };
 
 static bool reader_add(struct check *check, struct slice user, struct slice host)
@@ -81,10 +80,9 @@ static bool is_kept_out(const struct check *check, const struct broker_caller *c
            broker_derived_judge_after(check->core, caller, kind, name, NULL);
 }
 
-/* The message names the user only for a change of masks, which needs ALTER on the cluster. */
 static enum err refuse(const struct check *check, struct slice user, struct slice name)
 {
-    bool is_named = check->removal->mask && !slice_equal(user, ANY_USER);
+    bool is_named = !slice_equal(user, ANY_USER);
     diag_set(check->diag,
              "%s%.*s could then read %.*s, which has data of a masked source. First remove that "
              "right, grant READ on the source, or delete the data.",
@@ -120,36 +118,17 @@ static enum err output_check(struct check *check, enum broker_derived_kind kind,
     return ERR_OK;
 }
 
-bool broker_derived_removal_deletes(const struct broker_derived_removal *removal,
-                                    struct slice topic)
+static bool copy_check(void *arg, enum broker_derived_kind kind, struct slice name)
 {
-    return (removal->is_deleted && slice_equal(topic, removal->name)) ||
-           (removal->letters.data && slice_equal(topic, removal->letters));
-}
-
-static enum err outputs_check(struct check *check)
-{
-    const struct broker_derived_removal *removal = check->removal;
-    const struct broker_derived_output *output;
-    enum err err = ERR_OK;
-    for (size_t at = 0; !err && (output = broker_derived_next(check->core, &at));)
-        if (output->kind != BROKER_DERIVED_TOPIC)
-            err = output_check(check, output->kind, output->name);
-    const struct broker_topic *topic =
-        broker_topic_after(check->core, BROKER_SCOPE_BOTH, SLICE_NULL);
-    for (; !err && topic; topic = broker_topic_after(check->core, BROKER_SCOPE_BOTH, topic->name))
-        if (!broker_derived_removal_deletes(removal, topic->name) &&
-            broker_derived_is_possible(check->core, topic->name))
-            err = output_check(check, BROKER_DERIVED_TOPIC, topic->name);
-    return err;
+    struct check *check = arg;
+    check->err = output_check(check, kind, name);
+    return check->err == ERR_OK;
 }
 
 /* memory must hold BROKER_TOPIC_NAME_SIZE_MAX bytes. */
-static struct slice account_of(const struct broker_derived_removal *removal, uint8_t *memory)
+static struct slice account_of(const struct broker_mask *mask, uint8_t *memory)
 {
-    struct slice topic = removal->name.data ? removal->name : removal->letters;
-    struct slice name = removal->mask ? broker_account_of(removal->mask->account, memory)
-                                      : broker_account_of_topic(topic, memory);
+    struct slice name = broker_account_of(mask->account, memory);
     return name.data ? name : SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
 }
 
@@ -159,9 +138,8 @@ enum err broker_derived_removal_check(struct core *core,
 {
     uint8_t name[BROKER_TOPIC_NAME_SIZE_MAX], prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
     const struct security_principal member = {.login = SECURITY_LOGIN_PASSWORD,
-                                              .account = account_of(removal, name)};
-    if (!broker_authorizer_is_enabled(core) || broker_table_count(core, BROKER_TABLE_MASK) == 0 ||
-        (removal->is_of_topic && !broker_derived_judge(core, NULL, removal->name)))
+                                              .account = account_of(removal->mask, name)};
+    if (!broker_authorizer_is_enabled(core))
         return ERR_OK;
     if (!broker_derived_is_current(core)) {
         diag_set(diag, "%s", broker_derived_reason(BROKER_DERIVED_PENDING));
@@ -174,19 +152,8 @@ enum err broker_derived_removal_check(struct core *core,
                           .diag = diag};
     map_init(&check.readers, core_random(core));
     arena_init(&check.arena, 0);
-    enum err err = outputs_check(&check);
+    (void)broker_derived_each_copy(core, copy_check, &check);
     map_deinit(&check.readers);
     arena_deinit(&check.arena);
-    return err;
-}
-
-enum err broker_derived_removal_check_deletion(struct core *core, const struct broker_topic *topic,
-                                               struct diag *diag)
-{
-    const struct broker_derived_removal removal = {
-        .name = topic->name, .is_of_topic = true, .is_deleted = true};
-    bool has_origins = topic->stream_config && topic->stream_config->origins.size > 0;
-    return has_origins || broker_mask_letters_are_in(topic)
-               ? broker_derived_removal_check(core, &removal, diag)
-               : ERR_OK;
+    return check.err;
 }

@@ -8,7 +8,9 @@
 #include "broker/authorizer_schemas.h"
 #include "broker/authorizer_state.h"
 #include "broker/derived.h"
+#include "broker/query_names.h"
 #include "broker/state.h"
+#include "broker/topic_name.h"
 
 /* One of the masks of the users with a given name, in any account. */
 struct grant {
@@ -231,6 +233,19 @@ void broker_mask_serve(struct broker *broker, struct broker_masker *masker)
 struct broker_masker *broker_mask_masker(const struct core *core)
 {
     return broker_of(core)->masker;
+}
+
+/* The default account's masks arrive with the metadata, before its topics. The masks of other
+ * accounts are in the registry. A node with masks halts, but that takes some turns. */
+bool broker_mask_withholds(struct core *core, const struct uuid *topic_id)
+{
+    bool has_masks = broker_table_count(core, BROKER_TABLE_MASK) > 0;
+    if (broker_authorizer_is_enabled(core) || (!has_masks && broker_table_has_shared(core)))
+        return false;
+    const struct broker_topic *topic = broker_topic_find_id(core, BROKER_SCOPE_BOTH, topic_id);
+    return topic && broker_topic_is_in_cluster(core, topic) &&
+           !broker_topic_name_is_internal(topic->name) && !broker_query_names_has(topic->name) &&
+           (has_masks || broker_topic_name_is_hidden(topic->name));
 }
 
 static void read_arrives(struct core *core, struct core_message *message)

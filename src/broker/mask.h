@@ -100,6 +100,9 @@ struct broker_masker *broker_mask_masker(const struct core *core);
 
 /* --- Private to the broker --- */
 
+/* Whether this member has no authorizer, and does not know that the topic's account has no masks.
+ * A client's read then fails with ERR_MOVED. Any core. */
+bool broker_mask_withholds(struct core *core, const struct uuid *topic_id);
 /* Completes a read like broker_call_finish(), after its mask has been applied. */
 void broker_mask_finish(struct core *core, struct broker_read *read, const struct uuid *topic_id,
                         int32_t partition, enum err err);

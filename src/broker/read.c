@@ -198,8 +198,9 @@ static void read_serve_settled(struct core *core, struct broker_call *call)
 {
     struct broker_read *read = CONTAINER_OF(call, struct broker_read, call);
     const struct broker_partition *partition = call->partition;
-    if (partition->is_stream && !partition->hook && !read->replica &&
-        !broker_partition_is_gone(partition))
+    if (!read->replica && !broker_partition_is_gone(partition) &&
+        ((partition->is_stream && !partition->hook) ||
+         broker_mask_withholds(core, &partition->topic_id)))
         read_finish(core, read, ERR_MOVED);
     else if (partition->hook && partition->hook->is_withheld)
         read_finish(core, read, ERR_OFFLINE);

@@ -174,7 +174,7 @@ static enum err records_take(struct broker_routed_call *routed, struct cluster_r
     if (result->err)
         return result->err;
     if (result->records.buf)
-        return broker_cluster_read_take(result, read);
+        return broker_cluster_read_take(routed->core, result, read);
     if (read->offset < result->last_stable && read->size_max > 0)
         return ERR_LOADING;
     /* A new leader may not yet know that the records are committed. */

@@ -150,7 +150,7 @@ static void remote_done(struct cluster_read *remote)
     tracker->call.read.limit = remote->high_watermark;
     tracker->call.read.log_start = remote->log_start;
     if (!err && remote->records.buf)
-        err = broker_cluster_read_take(remote, &tracker->call.read);
+        err = broker_cluster_read_take(tracker->core, remote, &tracker->call.read);
     remote->records.buf = NULL;
     read_end(tracker, err);
 }

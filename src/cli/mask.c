@@ -174,6 +174,19 @@ enum cli_exit cli_mask_delete(struct cli *cli)
     return result;
 }
 
+enum cli_exit cli_mask_release(struct cli *cli)
+{
+    enum cli_exit result = CLI_OK;
+    const char *name = cli->arguments[0];
+    if (!cli_proceed(cli, cli_words(cli, "show the clear data in %s to all who may read it", name),
+                     &result))
+        return result;
+    result = change(cli, "/release", NULL);
+    if (!result)
+        cli_note(cli, "Released %s from the masks of its former sources.", name);
+    return result;
+}
+
 /* --- questions -------------------------------------------------------------------------------- */
 
 static void strings_add(struct cli *cli, struct cli_doc *row, const struct json_node *object,

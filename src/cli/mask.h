@@ -12,6 +12,7 @@ enum cli_exit cli_mask_create(struct cli *cli);
 enum cli_exit cli_mask_allow(struct cli *cli);
 enum cli_exit cli_mask_revoke(struct cli *cli);
 enum cli_exit cli_mask_delete(struct cli *cli);
+enum cli_exit cli_mask_release(struct cli *cli);
 enum cli_exit cli_mask_why(struct cli *cli);
 enum cli_exit cli_mask_test(struct cli *cli);
 enum cli_exit cli_mask_scan(struct cli *cli);

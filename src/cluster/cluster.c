@@ -285,26 +285,28 @@ static void changes_follow(struct cluster *cluster, const struct cluster_image *
         cluster_recheck(cluster);
 }
 
-static void tables_follow(struct cluster *cluster, const struct cluster_image *image)
+/* Returns false while the node has never had the masks. It then shows no topic to its clients. */
+static bool tables_follow(struct cluster *cluster, const struct cluster_image *image)
 {
     /* The ACLs come after these, because clients are served as soon as the ACLs are known. */
     changes_follow(cluster, image, cluster->options.adopt_defaults,
                    cluster_image_default_changes(image) + 1, &cluster->default_changes);
+    if (cluster->options.adopt_defaults && cluster->default_changes == 0)
+        return false;
     changes_follow(cluster, image, cluster->options.adopt_users, cluster_image_user_changes(image),
                    &cluster->user_changes);
     acls_follow(cluster, image);
     changes_follow(cluster, image, cluster->options.adopt_quotas,
                    cluster_image_quota_changes(image), &cluster->quota_changes);
+    return true;
 }
 
 static void recheck_run(struct core *core, struct core_timer *timer)
 {
     struct cluster *cluster = CONTAINER_OF(timer, struct cluster, recheck);
     const struct cluster_image *image = cluster_observer_image(cluster->observer);
-    if (!image)
-        return;
-    tables_follow(cluster, image);
-    replicas_follow(cluster, image, true);
+    if (image && tables_follow(cluster, image))
+        replicas_follow(cluster, image, true);
 }
 
 static void cordon_check(struct cluster *cluster, const struct cluster_image *image)
@@ -338,9 +340,10 @@ static void on_change(void *arg)
     }
     if (image) {
         cordon_check(cluster, image);
-        tables_follow(cluster, image);
+        bool has_masks = tables_follow(cluster, image);
         cluster_client_renew(cluster->client);
-        replicas_follow(cluster, image, false);
+        if (has_masks)
+            replicas_follow(cluster, image, false);
     }
     /* Without a report, the node would claim until its next poll that no controller is active. */
     if (cluster->voters && cluster_voters_current_count(cluster->voters) == 0)

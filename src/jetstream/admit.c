@@ -277,9 +277,7 @@ bool jetstream_admit_check(const struct jetstream_request *request,
     if (!jetstream_reserved_check(request, config, api_error) ||
         !jetstream_reserved_fits(account, config, api_error) ||
         !may_bind(request, config, api_error) ||
-        (is_new && !jetstream_mask_admits(account, config->name, api_error)) ||
-        (!request->question &&
-         !jetstream_mask_may_change(account, config->name, config, api_error)))
+        (is_new && !jetstream_mask_admits(account, config->name, api_error)))
         return false;
     if (!jetstream_creator_may_copy(request, config)) {
         jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,

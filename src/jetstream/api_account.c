@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "broker/derived.h"
 #include "jetstream/api_call.h"
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/guests.h"
@@ -177,14 +176,8 @@ static void topic_deleted(struct broker_call *call)
 static void purge_next(struct purge *purge)
 {
     struct jetstream_stream *stream = jetstream_stream_after(purge->account, SLICE_NULL);
-    struct core *core = purge->request->js->core;
-    struct diag why = {""};
-    enum err err = ERR_OK;
-    /* A stream between a masked source and a copy can only be deleted after that copy. */
-    while (stream && (err = broker_derived_removal_check_deletion(core, stream->topic, &why)))
-        stream = jetstream_stream_after(purge->account, stream->name);
     if (!stream) {
-        purge_end(purge, err, why.text);
+        purge_end(purge, ERR_OK, "");
         return;
     }
     if (uuid_equal(&purge->delete.id, &stream->topic->id)) {
@@ -194,7 +187,7 @@ static void purge_next(struct purge *purge)
     jetstream_advisory_stream(stream, JETSTREAM_ADVISORY_DELETED);
     purge->delete =
         (struct broker_topic_delete){.call.done = topic_deleted, .id = stream->topic->id};
-    broker_topic_delete(core, &purge->delete);
+    broker_topic_delete(purge->request->js->core, &purge->delete);
 }
 
 void jetstream_api_account_purge(struct jetstream_request *request, struct slice name)

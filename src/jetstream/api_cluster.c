@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
-#include "broker/derived.h"
 #include "broker/stream_config.h"
 #include "broker/topic_name.h"
 #include "cluster/metadata/image.h"
@@ -19,7 +18,6 @@
 #include "jetstream/restore.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/advisory.h"
-#include "jetstream/stream/mask.h"
 #include "jetstream/stream/reserved.h"
 #include "jetstream/topic_limits.h"
 #include "lib/bus/peers.h"
@@ -615,9 +613,6 @@ static void decide_deletion(struct jetstream_call *call)
         call->then(call);
     } else if (uuid_is_zero(&row->stream.entry->topic_id)) {
         jetstream_api_call_wait(call, jetstream_api_call_decide_again);
-    } else if (call->then == jetstream_api_call_succeed && /* a purge has checked already */
-               !jetstream_mask_may_change(call->request->account, call->name, NULL, &call->error)) {
-        jetstream_api_call_refuse(call);
     } else {
         struct jetstream_entry entry = *row->stream.entry;
         entry.state = JETSTREAM_ENTRY_DELETING;
@@ -636,30 +631,14 @@ void jetstream_api_cluster_delete(struct jetstream_request *request, struct slic
     jetstream_api_call_decide(call, decide_deletion);
 }
 
-/* A stream between a masked source and a copy can only be deleted after that copy. */
-static bool must_remain(struct core *core, const struct jetstream_entry *entry, struct diag *diag)
-{
-    const struct broker_topic *topic =
-        broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &entry->topic_id);
-    return topic && broker_derived_removal_check_deletion(core, topic, diag);
-}
-
 static void purge_next(struct jetstream_call *call)
 {
-    struct diag why;
     const struct jetstream_directory_stream *first =
         jetstream_directory_first(call->meta->directory, call->account);
     if (!first) {
         struct jetstream_request *request = jetstream_api_call_end(call);
         json_bool(jetstream_api_begin(request), "initiated", true);
         jetstream_api_send(request);
-        return;
-    }
-    while (first && must_remain(call->request->js->core, first->entry, &why))
-        first = jetstream_directory_next(first, true);
-    if (!first) {
-        jetstream_api_error_format(&call->error, JETSTREAM_ERROR_STREAM_DELETE, "%s", why.text);
-        jetstream_api_call_refuse(call);
         return;
     }
     call->name = arena_copy(&call->request->arena, first->entry->name);

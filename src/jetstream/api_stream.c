@@ -25,7 +25,6 @@
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/advisory.h"
 #include "jetstream/stream/drain.h"
-#include "jetstream/stream/mask.h"
 #include "jetstream/stream/reserved.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/units.h"
@@ -511,11 +510,6 @@ static void topic_deleted(struct broker_call *call)
 void jetstream_api_stream_delete(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
-    struct jetstream_api_error api_error;
-    if (stream && !jetstream_mask_may_change(request->account, rest, NULL, &api_error)) {
-        jetstream_api_refuse(request, &api_error);
-        return;
-    }
     struct deletion *deletion = stream ? calloc(1, sizeof(*deletion)) : NULL;
     if (!deletion) {
         jetstream_api_refuse_with(request, stream ? JETSTREAM_ERROR_INSUFFICIENT_RESOURCES

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "broker/cluster.h"
-#include "broker/derived.h"
 #include "jetstream/address/address.h"
 #include "jetstream/address/frame.h"
 #include "jetstream/api.h"
@@ -115,18 +114,6 @@ static void delete_topic(struct jetstream *js, const struct broker_topic *topic)
     broker_topic_delete(js->core, &deletion->delete);
 }
 
-/* Only the origins of a stream keep its copies closed if they have data of a masked source. */
-static bool guards_copies(struct jetstream *js, const struct jetstream_stream *stream)
-{
-    struct diag why;
-    if (!broker_derived_removal_check_deletion(js->core, stream->topic, &why))
-        return false;
-    log_info(core_logger(js->core), "jetstream",
-             "keeping a memory stream that may link a masked source to a copy stream=%.*s",
-             (int)stream->name.size, (const char *)stream->name.data);
-    return true;
-}
-
 /* Deletes the previous run's memory streams and unfinished restores. */
 static void delete_leftovers(struct jetstream *js)
 {
@@ -134,8 +121,7 @@ static void delete_leftovers(struct jetstream *js)
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
         for (; stream; stream = jetstream_stream_after(account, stream->name))
-            if ((stream->config->storage == JETSTREAM_STORAGE_MEMORY &&
-                 !guards_copies(js, stream)) ||
+            if (stream->config->storage == JETSTREAM_STORAGE_MEMORY ||
                 jetstream_restore_mark_review(stream))
                 delete_topic(js, stream->topic);
     }

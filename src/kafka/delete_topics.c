@@ -1,6 +1,5 @@
 // DeleteTopics, by name or by id.
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/derived.h"
 #include "lib/wire/kafka_delete_topics.h"
 
 #include "kafka/authorizer.h"
@@ -60,10 +59,6 @@ static int16_t delete_judge(const struct kafka_request *request,
         *words = has_id ? "This server does not host this topic ID."
                         : "This server does not host this topic-partition.";
         return has_id ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    }
-    if (broker_derived_removal_check_deletion(request->core, topic, &(struct diag){""})) {
-        *words = "The deletion would open a copy of masked data to other users.";
-        return KAFKA_POLICY_VIOLATION;
     }
     return KAFKA_NONE;
 }

@@ -5,16 +5,13 @@
 #include "broker/binding.h"
 #include "broker/cluster.h"
 #include "broker/cluster_settings.h"
-#include "broker/derived.h"
 #include "broker/stream_config.h"
 #include "kafka/authorizer.h"
 #include "kafka/configs.h"
 #include "kafka/error.h"
 #include "kafka/routing.h"
-#include "kafka/routing_topics.h"
 #include "kafka/settings.h"
 #include "lib/wire/kafka_create_partitions.h"
-#include "lib/wire/kafka_delete_topics.h"
 #include "lib/wire/kafka_incremental_alter_configs.h"
 
 /* A client that lacks the right does not learn that the topic is a stream. */
@@ -27,30 +24,6 @@ static void refuse_stream(struct kafka_request *request, enum security_acl_opera
     request->refusal = kafka_authorizer_topic(request, operation, name);
     if (!request->refusal)
         request->refusal = KAFKA_POLICY_VIOLATION;
-}
-
-/* A stream can be the link between a masked source and a further copy. */
-static void refuse_deletion(struct kafka_request *request, const struct broker_topic *topic)
-{
-    if (!request->refusal && topic && kafka_routing_topics_may_delete(request, topic->name) &&
-        broker_derived_removal_check_deletion(request->core, topic, &(struct diag){""}))
-        request->refusal = KAFKA_POLICY_VIOLATION;
-}
-
-static void deletions_check(struct kafka_request *request,
-                            const struct kafka_delete_topics_request *asked)
-{
-    struct core *core = request->core;
-    for (size_t i = 0; i < asked->topic_names_count; i++)
-        refuse_deletion(request,
-                        broker_topic_find(core, BROKER_SCOPE_CLUSTER, asked->topic_names[i]));
-    for (size_t i = 0; i < asked->topics_count; i++) {
-        const struct kafka_delete_topics_request_topic *one = &asked->topics[i];
-        refuse_deletion(request,
-                        one->name.data
-                            ? broker_topic_find(core, BROKER_SCOPE_CLUSTER, one->name)
-                            : broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &one->topic_id));
-    }
 }
 
 /* The stream's replication, subjects and order in time depend on these settings. */
@@ -71,8 +44,6 @@ void kafka_routing_streams_check(struct kafka_request *request, const void *aske
 {
     const struct kafka_create_partitions_request *grow = asked;
     int16_t key = request->frame.api->key;
-    if (key == KAFKA_API_DELETE_TOPICS)
-        deletions_check(request, asked);
     for (size_t i = 0; key == KAFKA_API_CREATE_PARTITIONS && i < grow->topics_count; i++)
         refuse_stream(request, SECURITY_ACL_ALTER, grow->topics[i].name);
     for (size_t i = 0; settings && i < settings->count; i++)

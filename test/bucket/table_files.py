@@ -271,10 +271,13 @@ class RightsTest(tables.TableCase):
         self.leat("mask", "create", "source", "orders", "--http", f"127.0.0.1:{self.http_port}")
         self.assertEqual(self.catalogue(tables_path, user="ana"), (200, {"identifiers": []}))
         self.assertEqual(self.catalogue(f"{tables_path}/t", user="ana")[0], 403)
-        self.refused("DROP SINK lake", 400, "could then read t")
         self.leat("acl", "allow", "ana", "read", "orders")
         self.assertEqual(self.catalogue(f"{tables_path}/t", user="ana")[0], 200)
         self.rows("DROP SINK lake")
+        self.leat("acl", "delete", "--yes", "ana", "read", "orders")
+        self.assertEqual(self.catalogue(f"{tables_path}/t", user="ana")[0], 403)
+        self.leat("mask", "release", "t", "--yes", "--http", f"127.0.0.1:{self.http_port}")
+        self.assertEqual(self.catalogue(f"{tables_path}/t", user="ana")[0], 200)
 
     def test_masked_partitions_are_merged_only_with_the_rights_of_the_creator(self):
         http = ("--http", f"127.0.0.1:{self.http_port}")

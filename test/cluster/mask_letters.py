@@ -88,6 +88,65 @@ class LettersTest(tenants.Case):
                  "configs": [{"name": "max.message.bytes", "value": "9999"}]}])
             self.assertEqual(browser.error_codes(answer), {INVALID_CONFIG})
 
+    def post(self, node, user, path, **body):
+        return browser.Client(self.cluster[node].http_port, user, user[0]).post(
+            path, json.dumps(body))
+
+    def sql(self, node, user, statement):
+        trio.until(lambda: self.post(node, user, "sql", sql=statement)[0] == 200,
+                   lambda: self.post(node, user, "sql", sql=statement))
+
+    def test_a_copy_stays_closed_if_the_controller_deletes_the_topic_before_it(self):
+        self.fill("pay", [1, 2, 3])
+        self.cluster.create_topic("middle", [[1, 2, 3]])
+        self.cluster.create_topic("last", [[1, 2, 3]])
+        self.cluster.ask("CreateAcls", creations=[
+            {"resource_type": 2, "resource_name": "*", "resource_pattern_type": 3,
+             "principal": "User:gus", "host": "*", "operation": 2, "permission_type": 3}])
+        for source, target in ("pay", "middle"), ("middle", "last"):
+            self.sql(1, "gus", f"CREATE SINK IF NOT EXISTS to_{target} INTO {target} AS "
+                               f"SELECT card FROM {source}")
+        self.wait_read(1, [CARD], "last")
+        self.mask("pay")
+        for target in "last", "middle":
+            self.sql(2, "gus", f"DROP SINK IF EXISTS to_{target}")
+        self.cluster.ask("DeleteTopics", topics=[{"name": "middle"}], timeout_ms=30000)
+        self.cluster.ask("CreateAcls", creations=[
+            {"resource_type": 2, "resource_name": "pay", "resource_pattern_type": 3,
+             "principal": "User:gus", "host": "*", "operation": 3, "permission_type": 2}])
+        for node in self.cluster:
+            self.wait_read(node.id, DENIED, "last")
+
+        # A node that starts has the former sources only from the registry.
+        self.cluster.lead(3, tenants.REGISTRY)
+        self.cluster.lead(1, "__queries")
+        self.cluster.stop(2)
+        self.cluster.freeze(3, fence=False)
+        self.cluster[2].start()
+        trio.until(lambda: b"does not know yet" in self.post(
+            2, "gus", "sql", sql="SELECT card FROM last")[1])
+        self.cluster.thaw(3)
+        self.wait_read(2, DENIED, "last")
+
+    def test_a_node_without_the_authorizer_waits_for_the_masks_of_an_account(self):
+        self.assertEqual(self.create(1, "alice", "pay")["error_code"], 0)
+        stored, = (name for name in self.cluster.topics() if name.endswith("pay"))
+        self.cluster.lead(1, stored)
+        trio.until(lambda: self.produce(1, "alice", "pay", CARD) == 0)
+        node = self.cluster[2]
+        self.cluster.stop(node)
+        trio.until(lambda: self.post(1, "alice", "masks/create", name="m", replace=True,
+                                     definition={"topic": "pay", "rules": ["card=null"]})[0] == 200)
+        self.cluster.lead(3, tenants.REGISTRY)
+        self.cluster.freeze(3, fence=False)
+        self.cluster.configure(node, settings=tenants.LISTENERS.format(node=node))
+        node.start()
+        trio.until(lambda: node.report()["state"] == "running")
+        self.assertIn(b"cannot be read at offset 0",
+                      self.post(2, "alice", "sql", sql="SELECT card FROM pay")[1])
+        self.cluster.thaw(3, wait=False)
+        trio.until(lambda: node.report()["halted"])
+
 
 if __name__ == "__main__":
     unittest.main()

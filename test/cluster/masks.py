@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import json
+import socket
 import time
 import unittest
 import uuid
@@ -12,6 +13,7 @@ from lib import batch
 from lib import browser
 from lib import case
 from lib import controller
+from lib import jetstream
 from lib import leatd
 from lib import raw
 
@@ -146,6 +148,60 @@ class MasksTest(queries.Case):
             with (self.assertRaises((raw.Closed, ConnectionError)),
                   contextlib.closing(api.Client(node.client_port, timeout_s=WAIT_S)) as client):
                 client.login("ana", "p")
+
+
+class LocalTest(queries.Case):
+    """A member serves its local streams without the controllers, who have the masks."""
+
+    AUTHORIZER = ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
+                  "allow.everyone.if.no.acl.found=true")
+
+    def heard(self, node):
+        """Returns what a request for the stream's message yields."""
+        with jetstream.Client(node.nats_port) as client:
+            client.ask("$JS.API.DIRECT.GET.pay", '{"seq": 1}')
+            while not (line := client.spoken()).startswith((b"-ERR", b"HMSG")):
+                pass
+            return line if line.startswith(b"-ERR") else client.take(int(line.split()[-1]))
+
+    def test_a_node_that_has_seen_masks_serves_no_record_before_it_has_them_again(self):
+        self.controller = Controllers()
+        self.addCleanup(self.controller.close)
+        node = self.node(extra=self.AUTHORIZER, nats_port=leatd.free_port())
+        node.config += "jetstream: enabled\n"
+        self.wait_running(node.start())
+        with jetstream.Client(node.nats_port) as client:
+            client.must("STREAM.CREATE.pay", {"name": "pay", "allow_direct": True})
+            client.request("pay", b'{"card": "4111"}')
+
+        def restart(address, extra):
+            node.write(address, "broker", extra=extra)
+            node.restart()
+
+        def wait_listed(count):
+            def listed():
+                status, text = browser.Client(node.http_port).post("masks", "{}")
+                return status == 200 and [len(json.loads(text)["masks"])]
+            case.eventually_equal(listed, [count], WAIT_S)
+        live = f"127.0.0.1:{self.controller.port}"
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        down = f"127.0.0.1:{silent.getsockname()[1]}"
+        self.controller.set("leat.mask.m", json.dumps({"topic": "pay", "rules": ["key=keep"]}))
+        wait_listed(1)
+        restart(down, self.AUTHORIZER)
+        self.assertIn(b"Permissions Violation", self.heard(node))
+        restart(down, "")
+        self.assertTrue(node.report()["halted"])
+        with self.assertRaises((AssertionError, ConnectionError)):  # no greeting
+            jetstream.Client(node.nats_port)
+
+        restart(live, self.AUTHORIZER)
+        wait_listed(1)
+        self.controller.set("leat.mask.m", None)
+        wait_listed(0)
+        self.assertIn(b"4111", self.heard(node))
+        restart(down, "")
+        self.assertIn(b"4111", self.heard(node))
 
 
 class StandaloneTest(unittest.TestCase):

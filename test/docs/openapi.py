@@ -30,7 +30,8 @@ TIMEOUT_S = 30 * leatd.SLOWER
 # The server has no local topics in a cluster, and no other node outside one.
 NOT_FOUND = {"announceJoin", "moveTopic", "moveStream"} if leatd.IS_FOUNDED else {"listLeaves"}
 # A node that has just started may hold a balancing back.
-STATUSES = {name: [404] for name in NOT_FOUND} | {"startBalancing": [200, 409]}
+STATUSES = {name: [404] for name in NOT_FOUND} | {"startBalancing": [200, 409],
+                                                  "releaseCopy": [404]}
 CONFIG = """
 http: "127.0.0.1:{port}"
 mqtt {{ listen: "127.0.0.1:{mqtt_port}" }}

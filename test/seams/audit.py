@@ -44,7 +44,7 @@ COMMANDS = names("""topic create, topic delete, topic grow, topic trim, topic co
     schema compatibility, schema delete, group seek, group forget, group delete, config set,
     config unset, user create, user delete, token create, token renew, token delete, acl allow,
     acl deny, acl delete, mqtt delete, mask create, mask allow, mask revoke, mask delete,
-    quota set, quota unset, bucket release, dashboard import, dashboard delete""")
+    mask release, quota set, quota unset, bucket release, dashboard import, dashboard delete""")
 CLUSTER_COMMANDS = names("""cluster join, cluster move, cluster leave, cluster unregister,
     cluster upgrade, cluster elect, cluster balance""")
 EXEMPT_COMMANDS = (
@@ -72,7 +72,7 @@ EXEMPT_COMMANDS = (
 ROUTES = names("""topics/create, topics/delete, publish, publish/nats, groups/offsets,
     connections/disconnect, buckets/create, objects, kafka/alter, jetstream/alter, sql,
     mqtt/sessions/delete, masks/create, masks/allow, masks/revoke, masks/delete,
-    users/password, users/delete, bucket/release, dashboards""")
+    masks/release, users/password, users/delete, bucket/release, dashboards""")
 CLUSTER_ROUTES = names("cluster/join/announce, cluster/join/move, cluster/join/stream, "
                        "cluster/balance")
 EXEMPT_ROUTES = (
@@ -249,6 +249,11 @@ class ServerTest(Steps, case.ServerCase):
                 ("mask create hide orders id=null", "mask.create", "hide"),
                 ("mask allow hide yan", "mask.allow", "yan"),
                 ("mask revoke hide yan", "mask.revoke", "yan"),
+                ("topic create kept", "topic.create", "kept"),
+                ("sql", "query.create", "keep", "CREATE SINK keep INTO kept AS "
+                                                "SELECT id FROM orders;"),
+                ("sql", "query.drop", "keep", "DROP SINK keep;"),
+                ("mask release kept --yes", "mask.release", "kept"),
                 ("mask delete hide --yes", "mask.delete", "hide"),
                 ("dashboard import shops", "dashboard.save", "shops", DASHBOARD),
                 ("dashboard import shops --replace", "dashboard.save", "shops", DASHBOARD),
@@ -301,7 +306,13 @@ class ServerTest(Steps, case.ServerCase):
                 ("users/password", {"name": "yan", "password": "p"}, "user.create", "yan"),
                 ("users/delete", {"name": "yan"}, "user.delete", "yan"),
                 *((f"masks/{verb}", mask, f"mask.{verb}", "cover")
-                  for verb in ("create", "allow", "revoke", "delete")),
+                  for verb in ("create", "allow", "revoke")),
+                ("topics/create?topic=out&partitions=1", "", "topic.create", "out"),
+                ("sql", {"sql": "CREATE SINK o INTO out AS SELECT _key AS k FROM web"},
+                 "query.create", "SINK o"),
+                ("sql", {"sql": "DROP SINK o"}, "query.drop", "SINK o"),
+                ("masks/release", {"name": "out"}, "mask.release", "out"),
+                ("masks/delete", mask, "mask.delete", "cover"),
                 ("topics/delete?topic=web", "", "topic.delete", "web")):
             self.route(*step)
         self.route("dashboards?name=board", DASHBOARD, "dashboard.save", "board", "PUT")

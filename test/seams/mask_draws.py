@@ -133,6 +133,19 @@ class DrawsTest(masks.MaskCase):
                 seen += packet.payload
         return seen + nats.heard
 
+    def drop_and_grant(self, draw, names):
+        """The targets of the sinks remain, and so does the mirror. The views between may go."""
+        for end in "out", "stream":
+            self.admin_sql(f"DROP SINK {self.name}_{end}_sink")
+        if draw.random() < 0.5:
+            self.admin_sql(f"DROP MATERIALIZED VIEW {self.name}_view CASCADE")
+        user = draw.choice(USERS)
+        for name in names[1:]:
+            self.acl(user, name, rights.READ)
+        leatd.settle()
+        self.wait_copied([f"{self.name}_out"], 2)
+        self.hidden(self.read(user, names))
+
     def round(self, draw):
         field, envelope = draw.choice(list(ROWS)), draw.choice(list(ENVELOPES))
         record = draw.choice(KEYS).encode(), json.dumps(ENVELOPES[envelope](ROWS[field])).encode()
@@ -170,6 +183,8 @@ class DrawsTest(masks.MaskCase):
             else:
                 self.masks("revoke", name=self.name, user=user)
             self.hidden(self.read(user, names))
+            if draw.random() < 0.7:
+                self.drop_and_grant(draw, names)
             self.http("admin").post("masks/delete", json.dumps({"name": self.name}))
             for user in USERS:
                 self.hidden(self.read(user, names))

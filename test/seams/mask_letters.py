@@ -17,7 +17,7 @@ REBUILD = ", rebuild = true, keep_old_rows = true"
 MARKER = masks.MARKER.encode()
 SIZE, TIME = "max.message.bytes", "message.timestamp.after.max.ms"
 SETTINGS = {SIZE: 2**31 - 1, TIME: 2**63 - 1}
-DELETE, INVALID_CONFIG, POLICY_VIOLATION = 1, 40, 44
+DELETE, INVALID_CONFIG = 1, 40
 
 
 class LettersCase(masks.MaskCase):
@@ -90,9 +90,9 @@ class LettersCase(masks.MaskCase):
         leatd.settle()
         return codes
 
-    def refuse(self, statement, opened):
-        status, text = self.http("admin").post("sql", json.dumps({"sql": statement}))
-        self.assertEqual((status, f"could then read {opened}" in text.decode()), (400, True), text)
+    def drop(self, what):
+        self.sql(f"DROP {what}", "admin")
+        leatd.settle()
 
     def restart(self):
         self.server.restart(kill=True)
@@ -150,15 +150,20 @@ class LettersTest(LettersCase):
         self.wait_refused("READ on that source", second)
         self.assertIn("remains", repr(self.sql(f"DROP MATERIALIZED VIEW {self.view}", "admin")))
         for topic in (self.dead, second):
-            self.wait_refused("every masked topic", topic)
+            self.wait_refused("READ on that source", topic)
             self.wait_clear("bob", topic)
         self.assertEqual(self.fetched(self.ana, ordinary), b"")
-        self.assertEqual(self.delete(self.dead), {POLICY_VIOLATION})
-        self.admin.ask("DeleteAcls", filters=[
-            rights.any_acl(f"User:{self.start}ana") | {"resource_name_filter": second}])
         self.assertEqual(self.delete(self.dead), set())
-        self.acl("ana", second, rights.READ)
-        self.wait_refused("every masked topic", second)
+        self.wait_refused("READ on that source", second)
+
+    def test_letters_that_are_older_than_the_mask_guard_their_copies(self):
+        second = self.create(f"{self.view}_2", self.dead)
+        self.drop(f"MATERIALIZED VIEW {self.view}")
+        self.mask()
+        self.wait_refused("every masked topic")
+        for change in self.delete, self.topic:
+            self.assertFalse(change(self.dead))
+            self.wait_refused("every masked topic", second)
 
     def alter(self, settings, request="IncrementalAlterConfigs", **fields):
         return browser.error_codes(self.ana.ask(request, resources=[{
@@ -182,7 +187,7 @@ class LettersTest(LettersCase):
             self.assertEqual(self.alter({name: value}, "AlterConfigs"), {INVALID_CONFIG})
         self.assertEqual(self.alter({"retention.bytes": 10**9}), set())
         self.assertEqual(self.alter(SETTINGS, "AlterConfigs"), set())
-        self.wait_refused("every masked topic")
+        self.wait_refused("READ on that source")
 
     def test_acl_why_knows_the_rule(self):
         def why(user, *flags, topic=self.dead):
@@ -268,10 +273,9 @@ class OutputTest(LettersCase):
                 for change in self.delete, self.topic:
                     self.assertFalse(change(link))
                     self.wait_refused("READ on that source", last)
-                    for option in "", " CASCADE":
-                        self.refuse(f"DROP MATERIALIZED VIEW {view}{option}", last)
-                for each in last, view:
-                    self.sql(f"DROP MATERIALIZED VIEW {each}", "admin")
+                self.drop(f"MATERIALIZED VIEW {view}")
+                self.wait_refused("READ on that source", last)
+                self.drop(f"MATERIALIZED VIEW {last}")
 
     def test_a_view_keeps_guarding_a_former_reader(self):
         middle, other = self.copy(f"{self.view}_middle", self.name), f"{self.name}_other"
@@ -280,7 +284,7 @@ class OutputTest(LettersCase):
         self.topic(other)
         self.copy(last, other, options=REBUILD)
         self.mask()
-        self.refuse(f"DROP MATERIALIZED VIEW {middle}", last)
+        self.drop(f"MATERIALIZED VIEW {middle}")
         self.assertEqual(self.delete(self.name), set())
         self.wait_refused("READ on that source", last)
 
@@ -295,23 +299,76 @@ class OutputTest(LettersCase):
         for change in self.delete, self.topic:
             self.assertFalse(change(target))
             self.wait_refused("READ on that source", last)
-            self.refuse(f"DROP SINK {sink}", last)
+        self.drop(f"SINK {sink}")
+        self.wait_refused("READ on that source", last)
 
-    def test_a_sink_keeps_guarding_its_target(self):
-        target, drop = f"{self.view}_out", json.dumps({"sql": f"DROP SINK {self.view}_sink"})
+
+class FormerTest(LettersCase):
+    def sink(self):
+        """Returns a target with clear data, which only bob may read so far."""
+        target = f"{self.view}_out"
         self.topic(target)
-        for user in ("ana", "bob"):
-            self.acl(user, target, rights.READ)
-        self.mask()
+        self.acl("bob", target, rights.READ)
         self.sql(f"CREATE SINK {self.view}_sink INTO {target} AS SELECT card FROM {self.name}",
                  "admin")
         self.wait_clear("bob", target)
+        self.mask()
+        return target
+
+    def test_a_sink_keeps_guarding_its_target(self):
+        target = self.sink()
+        self.drop(f"SINK {self.view}_sink")
+        self.acl("ana", target, rights.READ)
+        self.wait_refused("leat mask release", target)
+        self.restart()
         self.wait_refused("READ on that source", target)
-        self.mask(None, "own", topic=target)
-        status, text = self.http("admin").post("sql", drop)
-        self.assertEqual((status, b"could then read" in text), (400, True))
+        self.wait_clear("bob", target)
+        self.mask("eve", "own", topic=target)
+        self.assertEqual(self.sql(f"SELECT card FROM {target}", "eve"), [("****0000",)])
         self.revoke_read("ana")
-        self.assertEqual(self.http("admin").post("sql", drop)[0], 200)
+        self.acl("ana", self.name, rights.READ)
+        self.acl("eve", target, rights.READ)
+        self.assertIn(f"eve could then read {target}",
+                      repr(self.masks("delete", 400, name=self.name)))
+
+    def test_only_an_administrator_releases_a_copy(self):
+        target = self.sink()
+        self.assertIn("still fills", repr(self.masks("release", 404, name=target)))
+        self.drop(f"SINK {self.view}_sink")
+        self.acl("ana", target, masks.ALL)
+        self.assertEqual(self.http("ana").post("masks/release", json.dumps({"name": target}))[0],
+                         403)
+        self.wait_refused("READ on that source", target)
+        self.assertEqual(self.masks("release", name=target)["warnings"], [])
+        self.wait_clear("ana", target)
+        self.restart()
+        self.wait_clear("ana", target)
+        self.masks("release", 404, name=target)
+
+    def test_the_protection_ends_with_the_topic_and_not_with_its_name(self):
+        target = self.sink()
+        self.drop(f"SINK {self.view}_sink")
+        self.assertEqual(self.delete(target), set())
+        self.topic(target)
+        view = f"{target}_view"
+        self.sql(f"CREATE MATERIALIZED VIEW {view} AS SELECT _key AS k FROM {target}", "admin")
+        for topic in target, view:
+            self.acl("ana", topic, rights.READ)
+            case.eventually_equal(lambda topic=topic: self.fetched(self.ana, topic), b"",
+                                  masks.TIMEOUT_S)
+
+    def test_a_copy_follows_a_mask_that_is_deleted_and_created_again(self):
+        target = self.sink()
+        self.drop(f"SINK {self.view}_sink")
+        self.delete_masks()
+        self.acl("ana", target, rights.READ)
+        self.wait_clear("ana", target)
+        self.mask()
+        self.wait_refused("READ on that source", target)
+
+
+class AccountFormerTest(FormerTest):
+    start = "shop-"
 
 
 class CopiesCase(masks.MaskCase):
@@ -329,7 +386,7 @@ class CopiesCase(masks.MaskCase):
 
 
 class CopiesTest(CopiesCase):
-    def test_a_memory_stream_between_a_source_and_a_copy_survives_a_restart(self):
+    def test_a_copy_stays_closed_if_a_restart_deletes_the_memory_stream_before_it(self):
         self.boss, mirror, merged = self.stream(1), f"M_{self.name}", f"S_{self.name}"
         self.copy(mirror, mirror={"name": self.name}, storage="memory")
         self.copy(merged, sources=[{"name": mirror}])
@@ -337,11 +394,12 @@ class CopiesTest(CopiesCase):
         self.server.restart()
         self.connect()
         self.boss = self.nats("admin")
-        case.eventually(lambda: "state" in self.boss.api(f"STREAM.INFO.{mirror}"), masks.TIMEOUT_S)
+        case.eventually(lambda: "state" in self.boss.api(f"STREAM.INFO.{merged}"), masks.TIMEOUT_S)
+        self.assertEqual("state" in self.boss.api(f"STREAM.INFO.{mirror}"), leatd.IS_FOUNDED)
         case.eventually_equal(lambda: self.fetched("ana", merged)["error_code"], masks.REFUSED,
                               masks.TIMEOUT_S)
         for name in merged, mirror:
-            self.boss.must(f"STREAM.DELETE.{name}")
+            self.boss.api(f"STREAM.DELETE.{name}")
         self.masks("delete", name=self.name)
 
     def test_mirrors_and_sources_need_read_on_a_masked_origin(self):
@@ -358,23 +416,17 @@ class CopiesTest(CopiesCase):
             self.assertIn(MARKER, self.fetched("bob", name)["records"])
 
         self.masks("delete", 400, name=self.name)
-        for subject, body in ((f"UPDATE.{merged}", {"name": merged, "allow_direct": True}),
-                              (f"DELETE.{mirror}", None)):
-            self.assertIn(f"could then read {merged}",
-                          self.boss.api(f"STREAM.{subject}", body)["error"]["description"])
-        self.assertEqual(browser.error_codes(self.admin.ask(
-            "DeleteTopics", topics=[{"name": mirror}], timeout_ms=30000)), {POLICY_VIOLATION})
-        status, text = self.http("admin").post(f"topics/delete?topic={mirror}")
-        self.assertEqual((status, b"could then read" in text), (400, True), text)
-        self.boss.must(f"STREAM.UPDATE.{merged}", {
-            "name": merged, "allow_direct": True, "max_msgs": 9, "sources": [{"name": mirror}]})
-        self.boss.must(f"STREAM.DELETE.{self.name}")
-        self.assertEqual(self.fetched("ana", merged)["error_code"], masks.REFUSED)
+        for subject, body in ((f"DELETE.{mirror}", None),
+                              (f"UPDATE.{merged}", {"name": merged, "allow_direct": True}),
+                              (f"DELETE.{self.name}", None)):
+            self.boss.must(f"STREAM.{subject}", body)
+            leatd.settle()
+            self.assertEqual(self.fetched("ana", merged)["error_code"], masks.REFUSED)
+            self.assertTrue(ana.is_refused(f"$JS.API.DIRECT.GET.{merged}", '{"seq": 1}'))
 
         self.mask("ana", "own", topic=merged)
         self.assertIn(b"****0001", self.hidden(self.fetched("ana", merged)["records"]))
-        for name in merged, mirror:
-            self.boss.must(f"STREAM.DELETE.{name}")
+        self.boss.must(f"STREAM.DELETE.{merged}")
         self.masks("delete", name=self.name)
 
 
@@ -387,21 +439,17 @@ class PurgeTest(CopiesCase):
     imports = ", SYS { users: [ { user: shop-system, password: p } ] }"
     listeners = "system_account: SYS"
 
-    def test_a_purge_keeps_a_mirror_that_guards_a_view(self):
+    def test_a_view_of_a_mirror_stays_closed_after_a_purge(self):
         self.boss, mirror, view = self.stream(1), f"M_{self.name}", f"view{self.name}"
         self.copy(mirror, mirror={"name": self.name})
-        self.copy(f"S_{self.name}", sources=[{"name": mirror}])
         self.sql(f"CREATE MATERIALIZED VIEW {view} AS SELECT card FROM {mirror}", "admin")
         self.acl("ana", view, rights.READ)
         self.mask()
         leatd.settle()
-        system = self.nats("system")
-        self.assertIn(f"could then read {view}", repr(system.api("ACCOUNT.PURGE.SHOP")))
-        self.assertEqual(self.fetched("ana", view)["error_code"], masks.REFUSED)
-        self.sql(f"DROP MATERIALIZED VIEW {view}", "admin")
-        self.copy(f"S_{self.name}", sources=[{"name": mirror}])
-        system.must("ACCOUNT.PURGE.SHOP")
+        self.nats("system").must("ACCOUNT.PURGE.SHOP")
         self.assertEqual(self.boss.must("INFO")["streams"], 0)
+        leatd.settle()
+        self.assertEqual(self.fetched("ana", view)["error_code"], masks.REFUSED)
 
 
 class PathsTest(LettersCase):

@@ -65,5 +65,5 @@ ROUTES = {
     "masks": ("", ""), "dashboards": ("", ""),
     "masks/why": ("", '{{"user": "somebody", "topic": "{name}"}}'),
     **{f"masks/{verb}": ("", '{{"name": "{name}", "user": "somebody"}}')
-       for verb in ("create", "allow", "revoke", "delete", "test")},
+       for verb in ("create", "allow", "revoke", "delete", "release", "test")},
 }

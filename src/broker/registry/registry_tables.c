@@ -7,6 +7,8 @@
 #include "broker/table_delta.h"
 
 #define PREFIX "table/" /* precedes the entry's key in the catalogue */
+/* Without these, a client could read masked data in clear. */
+#define MASK_TABLES (1u << BROKER_TABLE_MASK | 1u << BROKER_TABLE_LETTERS)
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
@@ -93,6 +95,9 @@ void broker_registry_tables_update(struct broker_registry *registry)
         count++;
     while (registry->is_current && registry->stale_tables && count-- > 0) {
         const struct broker_table_kind *kind = broker_table_kind_at(broker, count);
+        if (count == 0 && (registry->stale_tables & MASK_TABLES) &&
+            !broker_table_has_shared(registry->core))
+            return;
         enum err err =
             registry->stale_tables >> kind->id & 1 ? table_adopt(registry, kind) : ERR_OK;
         if (err && err != registry->tables_err)

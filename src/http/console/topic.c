@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "broker/cluster.h"
-#include "broker/derived.h"
 #include "broker/routed.h"
 #include "broker/topic_name.h"
 #include "http/admin/not_yet.h"
@@ -153,13 +152,6 @@ void console_topic_delete(void *arg, struct slice query, struct admin_call *call
             admin_refuse(call, 404, "The topic does not exist.");
         else
             admin_refuse(call, 503, ADMIN_NOT_YET);
-        change_free(change);
-        return;
-    }
-    struct diag why;
-    enum err err = broker_derived_removal_check_deletion(core, topic, &why);
-    if (err) {
-        admin_refuse(call, err == ERR_INVALID ? 400 : 503, why.text);
         change_free(change);
         return;
     }

@@ -24,8 +24,3 @@ struct bus_origin jetstream_mask_status(const struct jetstream_stream *stream, u
  * because the API shows the keys of a stream as its subjects. */
 bool jetstream_mask_admits(const struct jetstream_account *account, struct slice name,
                            struct jetstream_api_error *api_error);
-/* Whether the stream may get this configuration, or be deleted if that is NULL. It may not if a
- * user could then read what it has copied from a masked origin. */
-bool jetstream_mask_may_change(const struct jetstream_account *account, struct slice name,
-                               const struct jetstream_stream_config *config,
-                               struct jetstream_api_error *api_error);

@@ -8,7 +8,6 @@
 
 #include "broker/authorizer_accounts.h"
 #include "broker/query_names.h"
-#include "lib/security/acl_host.h"
 #include "schema/mask/rules.h"
 #include "state/audit/audit.h"
 
@@ -162,16 +161,8 @@ static enum err delete_prepare(struct mask_change *change)
 static void change_audit(const struct mask_change *change, enum err err)
 {
     const struct mask_request *request = change->request;
-    const struct security_principal *principal = request->caller.principal;
-    char address[SECURITY_ACL_HOST_TEXT_SIZE];
     struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
-    audit_begin(w, "change", request->call ? "HTTP" : "AlterUserScramCredentials", principal->name);
-    if (request->account.data)
-        json_string(w, "account", principal->account);
-    json_text(w, "address", security_acl_host_text(request->caller.address, address));
-    json_text(w, "operation", change->operation);
-    json_text(w, "resource", "mask");
-    json_string(w, "name", request->name);
+    mask_request_audit_begin(request, change->operation, "mask", w);
     json_string_nonempty(w, "user", change->user);
     if (change->entry)
         json_raw(w, "definition", change->entry->json);
@@ -290,14 +281,9 @@ static struct mask_change *change_new(struct masks *masks, struct admin_call *ca
                                       const char *operation, enum audit_action action,
                                       enum err (*prepare)(struct mask_change *change))
 {
-    struct mask_request *request = mask_request_new(masks, call);
-    if (!request || !mask_request_is_allowed(request, SECURITY_ACL_ALTER))
+    struct mask_request *request = mask_request_new_change(masks, call);
+    if (!request)
         return NULL;
-    if (masks->options.is_read_only) {
-        diag_set(&request->diag, "The HTTP port is read-only: console { read_only } is set.");
-        mask_request_fail(request, ERR_ACCESS);
-        return NULL;
-    }
     struct mask_change *change = arena_alloc(&request->arena, sizeof(*change));
     if (!change) {
         mask_request_fail(request, ERR_NO_MEMORY);

@@ -24,6 +24,7 @@ static void pages_init(struct masks *masks)
         {"/api/v1/masks/allow", mask_change_allow, "allow", AUDIT_EXEMPT_HANDLER},
         {"/api/v1/masks/revoke", mask_change_revoke, "revoke", AUDIT_EXEMPT_HANDLER},
         {"/api/v1/masks/delete", mask_change_delete, "delete", AUDIT_EXEMPT_HANDLER},
+        {"/api/v1/masks/release", mask_copies_release, "release", AUDIT_EXEMPT_HANDLER},
     };
     for (size_t i = 0; i < COUNT_OF(all); i++)
         masks->pages[i] = (struct admin_page){
@@ -53,6 +54,7 @@ enum err mask_open(const struct mask_options *options, struct masks **out)
     mask_read_init(masks);
     list_init(&masks->listener.node);
     pages_init(masks);
+    mask_copies_init(masks);
     masks->masker.unmask = mask_unmask_serve;
     broker_mask_serve(options->broker, &masks->masker);
     *out = masks;
@@ -66,8 +68,10 @@ struct admin_pages *mask_pages(struct masks *masks)
 
 void mask_stop(struct masks *masks)
 {
-    if (masks)
-        masks->is_stopping = true;
+    if (!masks)
+        return;
+    masks->is_stopping = true;
+    core_timer_cancel(masks->core, &masks->copies.timer);
 }
 
 void mask_close(struct masks *masks)
@@ -77,6 +81,7 @@ void mask_close(struct masks *masks)
     broker_mask_serve(masks->options.broker, NULL);
     core_task_cancel(&masks->change_task);
     list_remove(&masks->listener.node);
+    mask_copies_deinit(masks);
     mask_read_deinit(masks);
     free(masks);
 }

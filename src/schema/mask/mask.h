@@ -14,7 +14,7 @@ struct schemas;
 extern const struct broker_module mask_module;
 
 /* Returns the remedy if the server has masks but no authorizer, so that every user would read in
- * clear, or NULL. A node of a cluster halts by itself when it adopts such masks. */
+ * clear, or NULL. A node of a cluster halts by itself instead. */
 const char *mask_table_refusal(const struct core *core);
 
 /* For cluster_options.adopt_defaults: replaces the masks with those in the cluster's metadata. */

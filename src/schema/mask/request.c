@@ -4,7 +4,9 @@
 
 #include "broker/cluster.h"
 #include "broker/tenant.h"
+#include "lib/security/acl_host.h"
 #include "schema/mask/state.h"
+#include "state/audit/audit.h"
 
 static void request_free(struct mask_request *request)
 {
@@ -87,6 +89,32 @@ struct mask_request *mask_request_new_read(struct masks *masks, struct admin_cal
         return mask_request_new(masks, call);
     admin_refuse(call, 503, "This node has not loaded the masks of its cluster yet.");
     return NULL;
+}
+
+struct mask_request *mask_request_new_change(struct masks *masks, struct admin_call *call)
+{
+    struct mask_request *request = mask_request_new(masks, call);
+    if (!request || !mask_request_is_allowed(request, SECURITY_ACL_ALTER))
+        return NULL;
+    if (!masks->options.is_read_only)
+        return request;
+    diag_set(&request->diag, "The HTTP port is read-only: console { read_only } is set.");
+    mask_request_fail(request, ERR_ACCESS);
+    return NULL;
+}
+
+void mask_request_audit_begin(const struct mask_request *request, const char *operation,
+                              const char *resource, struct json_writer *w)
+{
+    const struct security_principal *principal = request->caller.principal;
+    char address[SECURITY_ACL_HOST_TEXT_SIZE];
+    audit_begin(w, "change", request->call ? "HTTP" : "AlterUserScramCredentials", principal->name);
+    if (request->account.data)
+        json_string(w, "account", principal->account);
+    json_text(w, "address", security_acl_host_text(request->caller.address, address));
+    json_text(w, "operation", operation);
+    json_text(w, "resource", resource);
+    json_string(w, "name", request->name);
 }
 
 bool mask_request_is_allowed(struct mask_request *request, enum security_acl_operation operation)

@@ -13,7 +13,7 @@
 
 #define MASK_COUNT_MAX     10000
 #define MASK_NAME_SIZE_MAX 128
-#define MASK_PAGE_COUNT    7
+#define MASK_PAGE_COUNT    8
 
 /* An entry of the broker's table. Its key is the account's prefix followed by the mask's name. */
 struct mask_entry {
@@ -42,9 +42,17 @@ struct masks {
     struct list changes; /* the first one is in progress */
     struct core_task change_task;
     bool is_stopping;
+    bool has_adopted;                 /* the masks of a cluster */
     struct cluster_listener listener; /* version.c, as are the next two */
     uint64_t changes_checked;         /* cluster_image_default_changes() + 1, or 0 */
     bool is_restoring;
+    struct {
+        struct broker_topic_listener local, cluster;
+        struct core_timer timer;
+        struct broker_call store;
+        bool is_storing;
+        bool has_failed; /* the last attempt has, and was logged */
+    } copies;
     struct admin_page pages[MASK_PAGE_COUNT];
     struct admin_pages set;
 };
@@ -56,6 +64,15 @@ struct masks {
 struct mask_entry *mask_table_entry_new(struct core *core, struct slice key, struct slice json);
 /* The masks are entries of the broker's table, and valid for this turn. */
 const struct mask_entry *mask_table_find(const struct core *core, struct slice key);
+/* Halts a member of a cluster that has masks, or last had some, but no authorizer. */
+void mask_table_halt_check(struct masks *masks);
+
+/* --- copies.c --- */
+
+void mask_copies_init(struct masks *masks);
+void mask_copies_deinit(struct masks *masks);
+/* For broker_table_kind.replaced. */
+void mask_copies_table_replaced(struct core *core, enum broker_table_id id);
 
 /* --- read.c --- */
 
@@ -109,6 +126,11 @@ struct mask_request *mask_request_new_own(struct masks *masks, const struct brok
 /* Like mask_request_new(), for a request that only reads, and is refused until the masks are
  * loaded. */
 struct mask_request *mask_request_new_read(struct masks *masks, struct admin_call *call);
+/* Like mask_request_new(), and also refuses the request unless the caller may change masks. */
+struct mask_request *mask_request_new_change(struct masks *masks, struct admin_call *call);
+/* Begins the audit event of a change of the resource that the request names. */
+void mask_request_audit_begin(const struct mask_request *request, const char *operation,
+                              const char *resource, struct json_writer *w);
 /* Whether the caller has this right on the cluster. If not, the request has been ended. */
 bool mask_request_is_allowed(struct mask_request *request, enum security_acl_operation operation);
 /* Responds with the error and the message in request->diag, and frees the request. */
@@ -187,6 +209,7 @@ void mask_change_create(void *arg, struct slice query, struct admin_call *call);
 void mask_change_allow(void *arg, struct slice query, struct admin_call *call);
 void mask_change_revoke(void *arg, struct slice query, struct admin_call *call);
 void mask_change_delete(void *arg, struct slice query, struct admin_call *call);
+void mask_copies_release(void *arg, struct slice query, struct admin_call *call);
 /* Like mask_change_revoke(), for an authorized request of mask_request_new_own(). The name of the
  * user must stay valid until the request's done, which may be called inside the call. */
 void mask_change_revoke_own(struct mask_request *request, struct slice user);

@@ -6,6 +6,7 @@
 #include <openssl/sha.h>
 #include <stdlib.h>
 
+#include "broker/derived_links.h"
 #include "cluster/verdict.h"
 #include "schema/mask/version.h"
 
@@ -111,23 +112,33 @@ static bool entry_is_shared(struct core *core, const struct table_entry *entry)
 
 const char *mask_table_refusal(const struct core *core)
 {
-    if (broker_table_count(core, BROKER_TABLE_MASK) == 0 || broker_authorizer_is_enabled(core))
+    bool has_masks =
+        broker_table_count(core, BROKER_TABLE_MASK) > 0 || broker_derived_links_had_masks(core);
+    if (!has_masks || broker_authorizer_is_enabled(core))
         return NULL;
     return "masks need the authorizer; add authorizer.class.name="
            "org.apache.kafka.metadata.authorizer.StandardAuthorizer to the Kafka settings, and "
            "start the server again";
 }
 
+void mask_table_halt_check(struct masks *masks)
+{
+    const char *refusal = mask_table_refusal(masks->core);
+    /* Until then, the table has the masks that the node had as a standalone server. */
+    bool is_of_cluster = masks->has_adopted || broker_derived_links_had_masks(masks->core);
+    if (refusal && is_of_cluster)
+        cluster_verdict_set_halt(masks->options.cluster, "would show masked data in clear",
+                                 refusal);
+}
+
 static void table_adopted(struct core *core)
 {
     struct broker_masker *masker = broker_mask_masker(core);
-    const char *refusal = mask_table_refusal(core);
-    if (!masker || !refusal)
+    if (!masker || core_id(core) != 0)
         return;
     struct masks *masks = CONTAINER_OF(masker, struct masks, masker);
-    if (core == masks->core)
-        cluster_verdict_set_halt(masks->options.cluster, "would show masked data in clear",
-                                 refusal);
+    masks->has_adopted = true;
+    mask_table_halt_check(masks);
 }
 
 static const struct broker_table_kind kind = {
@@ -141,6 +152,7 @@ static const struct broker_table_kind kind = {
     .release = broker_mask_release,
     .is_shared = entry_is_shared,
     .adopted = table_adopted,
+    .replaced = mask_copies_table_replaced,
 };
 
 const struct broker_module mask_module = {.table = &kind};

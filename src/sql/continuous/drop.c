@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/mask_letters.h"
 #include "sql/continuous/change.h"
-#include "sql/continuous/letters.h"
 #include "sql/continuous/rights.h"
 
 static bool reads(const struct continuous_definition *query, const struct continuous_topic *topic)
@@ -111,7 +110,6 @@ enum err continuous_drop_prepare(struct continuous_change *change)
                                       continuous_change_noun(reader->statement.object),
                                       (const char *)reader->statement.name.data);
     bool can_delete = broker_settings_now(continuous->core)->delete_topic_enable;
-    bool keeps_target = draft->statement.object == SYNTAX_SINK || (has_topic && !can_delete);
     const struct broker_topic *letters =
         broker_topic_find_id(continuous->core, BROKER_SCOPE_BOTH, &draft->dead.id);
     bool keeps_letters = draft->dead.stored.data &&
@@ -119,11 +117,6 @@ enum err continuous_drop_prepare(struct continuous_change *change)
                           !continuous_rights_allows(continuous, &change->caller,
                                                     SECURITY_ACL_DELETE, draft->dead.stored));
     bool letters_remain = letters && (keeps_letters || !can_delete);
-    struct diag why;
-    enum err err =
-        continuous_letters_check_drop(continuous->core, draft, keeps_target, letters_remain, &why);
-    if (err)
-        return continuous_change_fail(change, err == ERR_BUSY ? ERR_AGAIN : err, "%s", why.text);
     if (letters_remain && broker_mask_letters_needs_query(continuous->core, letters))
         return continuous_change_fail(
             change, ERR_INVALID,

@@ -87,32 +87,6 @@ bool continuous_letters_has_masked_source(const struct continuous_query *query)
     return false;
 }
 
-static bool has_clear_data(const struct core *core, const struct continuous_definition *definition)
-{
-    for (size_t i = 0; i < source_count(definition); i++)
-        if (!broker_mask_get(core, mask_at(definition, i)) &&
-            broker_derived_is_protected(core, source_at(definition, i)))
-            return true;
-    return definition->has_unknown_former;
-}
-
-enum err continuous_letters_check_drop(struct core *core,
-                                       const struct continuous_definition *definition,
-                                       bool keeps_target, bool keeps_letters, struct diag *diag)
-{
-    struct broker_derived_removal removal = {.kind = target_kind(definition)};
-    if (has_served_target(definition) && has_clear_data(core, definition)) {
-        removal.name = definition->target.stored;
-        removal.is_deleted = !keeps_target;
-    }
-    if (!keeps_letters && definition->dead.stored.data &&
-        broker_derived_judge(core, NULL, definition->dead.stored))
-        removal.letters = definition->dead.stored;
-    return removal.name.data || removal.letters.data
-               ? broker_derived_removal_check(core, &removal, diag)
-               : ERR_OK;
-}
-
 /* --- announcing ------------------------------------------------------------------------------- */
 
 /* Something that a query writes, and that this server passes on. */

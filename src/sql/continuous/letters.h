@@ -14,12 +14,6 @@ void continuous_letters_confirm(struct continuous *continuous);
 bool continuous_letters_must_wait(struct continuous_query *query);
 /* Whether a source has a mask, or is derived from a topic that has one. */
 bool continuous_letters_has_masked_source(const struct continuous_query *query);
-/* Fails as broker_derived_removal_check() does if only this definition keeps a user from clear data
- * of a masked source: in a target that outlasts the query, or in a copy of any of its outputs. */
-NODISCARD enum err continuous_letters_check_drop(struct core *core,
-                                                 const struct continuous_definition *definition,
-                                                 bool keeps_target, bool keeps_letters,
-                                                 struct diag *diag);
 /* Adds the sources that a rebuild removes, or reads through another mask, to draft->former. Returns
  * false if out of memory. */
 NODISCARD bool continuous_letters_inherit(const struct core *core,
