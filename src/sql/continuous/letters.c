@@ -1,5 +1,8 @@
-// Announces the present and former sources of each topic that a query writes to the broker.
+// Tells the authorizer from which topics each query's output and dead letters are derived.
 // SPDX-License-Identifier: Apache-2.0
+//
+// A query's output and its dead letters can hold the clear data of a masked source, so the masks of
+// its sources must protect them too. That includes former sources, whose data is still there.
 //
 // In a cluster, any node may serve such a topic, and it learns of a new source only by polling the
 // definitions. It therefore trusts them for a lease, and a query that is new or gets another masked
