@@ -26,6 +26,8 @@ elseif(CMAKE_BUILD_TYPE STREQUAL "Release")
   # The same bytes in every folder: no path of the machine gets into a program.
   add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}=.
                       -ffile-prefix-map=${CMAKE_BINARY_DIR}=build)
+  # Clang warns about a function that only DCHECK calls.
+  add_compile_options($<$<C_COMPILER_ID:Clang>:-Wno-unneeded-internal-declaration>)
   # Ubuntu's compilers define _FORTIFY_SOURCE themselves.
   add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
   add_compile_options(-fstack-protector-strong -fstack-clash-protection -fPIE)
