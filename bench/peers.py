@@ -42,8 +42,8 @@ def versions(build: pathlib.Path, names: list[str], kafka_rows: Collection[str])
         found += [f"Kafka {kafka.VERSION}", " ".join(java.split()[:2])]
     if "streaming-queries" in names:
         found.append(f"Flink {engines.FLINK_VERSION}")
-    if peer and any(name.startswith(("nats", "jetstream", "replicated", "edge", "gateway"))
-                    for name in names):
+    if peer and any(name.startswith(("nats", "jetstream", "replicated", "edge", "gateway",
+                                     "access-nats")) for name in names):
         found.append(results.output(peer, "--version").replace(": v", " "))
     if chosen & NATS_TOOL:
         found.append("nats " + results.output(natsbench.tool_path(build), "--version").lstrip("v"))
