@@ -1244,6 +1244,8 @@ paths:
            description: 'Reports a full disk as a warning, because the node still serves readers.'}
         - {name: leaf-remotes-connected, in: query, schema: *boolean,
            description: Also requires a link to every leaf remote.}
+        - {name: operators-valid, in: query, schema: *boolean,
+           description: Also requires that the JWT of a trusted operator is valid now.}
         - {name: details, in: query, schema: *boolean, description: Reports `errors` as a list.}
         - {name: account, in: query, schema: *string, example: $G}
         - {name: stream, in: query, schema: *string, example: ALERTS}
