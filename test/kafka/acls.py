@@ -196,10 +196,10 @@ class AclTest(case.ServerCase):
         client = api.Client(self.port)
         self.addCleanup(client.close)
         self.assertEqual(client.login("bob", USERS["bob"])["error_code"], 0)
-        answer = client.ask("DescribeConfigs", resources=[
-            {"resource_type": 2, "resource_name": "theirs"},
-            {"resource_type": 4, "resource_name": "1"}])
-        self.assertEqual([each["error_code"] for each in answer["results"]], [29, 31])
+        for kind, name, code in (2, "theirs", 29), (4, "1", 31):
+            answer = client.ask("DescribeConfigs",
+                                resources=[{"resource_type": kind, "resource_name": name}])
+            self.assertEqual(answer["results"][0]["error_code"], code)
         self.assertEqual(bob.list_groups(), [])
         self.assertIn("theirs", [each["group_id"] for each in self.admin.list_groups()])
         self.assertIn("theirs", self.admin.list_topics())
