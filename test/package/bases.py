@@ -25,9 +25,13 @@ def home_of(program):
     return pathlib.Path(shutil.which(program)).resolve().parents[1]
 
 
+def dangling(folder, names):
+    return [name for name in names if not pathlib.Path(folder, name).exists()]
+
+
 def install(root, source, folder, **programs):
     """Copies an installation, and links its programs into /usr/local/bin."""
-    shutil.copytree(source, root / folder, ignore_dangling_symlinks=True)
+    shutil.copytree(source, root / folder, ignore=dangling)
     (root / "usr/local/bin").mkdir(parents=True, exist_ok=True)
     for name, path in programs.items():
         (root / "usr/local/bin" / name).symlink_to(f"/{folder}/{path}")
