@@ -25,7 +25,7 @@ tags:
   - {name: topics, description: Topics and consumer groups.}
   - {name: records, description: Writing and following records and messages.}
   - {name: sql, description: Queries and continuous queries.}
-  - {name: dashboards, description: Dashboards. See docs/dashboards.md.}
+  - {name: dashboards, description: Dashboards. See docs/console.md.}
   - {name: jetstream, description: Streams and buckets.}
   - {name: users, description: Stored users. See docs/authentication.md.}
   - {name: masks, description: Field masking. See docs/privacy.md.}
