@@ -30,11 +30,14 @@ def dangling(folder, names):
 
 
 def install(root, source, folder, **programs):
-    """Copies an installation, and links its programs into /usr/local/bin."""
+    """Copies an installation, and puts scripts that start its programs into /usr/local/bin.
+    Through a link, Python would create environments that do not find its library."""
     shutil.copytree(source, root / folder, ignore=dangling)
     (root / "usr/local/bin").mkdir(parents=True, exist_ok=True)
     for name, path in programs.items():
-        (root / "usr/local/bin" / name).symlink_to(f"/{folder}/{path}")
+        script = root / "usr/local/bin" / name
+        script.write_text(f'#!/bin/sh\nexec /{folder}/{path} "$@"\n')
+        script.chmod(0o755)
 
 
 def add_python(root):
