@@ -1,9 +1,8 @@
-// Stores an ACL for a network in a form that release 0.4 can read.
+// Converts an ACL for a network to and from its stored form.
 // SPDX-License-Identifier: Apache-2.0
 //
-// That release does not start if a stored host is a network. Such an ACL is therefore stored with
-// the host "*" and a principal such as "Network:10.0.0.0/8 User:alice". In 0.4 it matches no
-// client, as in Kafka 4.3, and its resource still counts as having ACLs.
+// The stored form has the host "*" and a principal such as "Network:10.0.0.0/8 User:alice". It is
+// also the key by which any node of a cluster deletes the ACL, so it cannot change.
 #include "broker/authorizer_network.h"
 
 #include "broker/authorizer_state.h"

@@ -39,5 +39,3 @@ bool broker_tier_refuses(struct core *core, struct broker_setting_pair setting,
                          struct diag *out_why);
 /* On core 0: whether this node is live, and registered as restoring the bucket's topics. */
 bool broker_tier_is_restoring(struct core *core);
-/* On core 0: whether all registered brokers read the objects of a ledger. */
-bool broker_tier_reads_ledger(struct core *core);

@@ -91,9 +91,3 @@ bool broker_tier_is_restoring(struct core *core)
     struct cluster_buckets buckets;
     return buckets_find(core, &buckets) && buckets.restores;
 }
-
-bool broker_tier_reads_ledger(struct core *core)
-{
-    struct cluster_buckets buckets;
-    return buckets_find(core, &buckets) && buckets.is_used && !buckets.lacks_ledger;
-}

@@ -307,17 +307,6 @@ static void part_start_gated(struct kafka_request *request, const struct broker_
         part_fail(request, part->out, kafka_error_of_append(ERR_NO_MEMORY), SLICE_NULL);
 }
 
-/* Any client of the inter-broker listener can look like a node. Nodes of release 0.4 send no proof,
- * so the login that this node itself uses there counts too. */
-static bool is_proven_node(const struct kafka_request *request)
-{
-    const struct kafka *kafka = kafka_core(request->core)->kafka;
-    const struct produce *state = request->state;
-    return cluster_proof_is_valid(kafka->cluster, &state->asked.audit_proof) ||
-           (kafka->node_user.data &&
-            slice_equal(kafka->node_user, request->caller.principal->name));
-}
-
 /* This node may lead the partition when the producer's next batch arrives. */
 static int16_t absence_judge(struct kafka_request *request, const struct broker_topic *topic,
                              const struct kafka_produce_request_partition *asked)
@@ -348,8 +337,9 @@ static void part_start(struct kafka_request *request, const struct broker_topic 
     part->request = request;
     struct broker_append *append = &part->gated.append;
     append->call.done = part_done;
+    /* Any client of the inter-broker listener can look like a node, so a proof is needed. */
     bool is_audit = request->is_of_node && slice_equal_text(topic->name, AUDIT_TOPIC) &&
-                    is_proven_node(request);
+                    cluster_proof_is_valid(kafka_core(request->core)->kafka->cluster, &state->asked.audit_proof);
     append->origin = is_audit ? BROKER_ORIGIN_SERVER : BROKER_ORIGIN_CLIENT;
     append->is_delivered = request->is_of_node && !topic->stream_config;
     append->acks_all = state->asked.acks == -1;

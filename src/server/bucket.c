@@ -4,7 +4,6 @@
 
 #include "cluster/bucket.h"
 #include "server/state.h"
-#include "store/format.h"
 
 enum err server_bucket_open(struct server *server, struct diag *diag)
 {
@@ -23,8 +22,7 @@ enum err server_bucket_open(struct server *server, struct diag *diag)
                                      .maps = settings->cluster.is_on,
                                      .s3 = settings->bucket.s3};
     options.s3.transport = server->options.bucket_transport;
-    enum err err = settings->bucket.is_on ? bucket_open(&options, &server->bucket, diag) : ERR_OK;
-    return err ? err : store_format_tier(server->store, settings->bucket.is_on, diag);
+    return settings->bucket.is_on ? bucket_open(&options, &server->bucket, diag) : ERR_OK;
 }
 
 void server_bucket_announce(struct server *server)

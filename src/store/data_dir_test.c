@@ -159,7 +159,7 @@ static void interrupted_deletion(void **state)
     }
 }
 
-static void sentinel_deleted(struct catalogue_change *change, enum err err)
+static void sentinel_stored(struct catalogue_change *change, enum err err)
 {
     assert_int_equal(err, ERR_OK);
 }
@@ -174,14 +174,18 @@ static void earlier_release_after_a_kill(void **state)
         const struct store_log_key nobody = {.partition = UINT32_MAX};
         uint8_t key[CHECKPOINT_KEY_SIZE];
         struct catalogue_change change = {.key = checkpoint_key(&nobody, key),
-                                          .done = sentinel_deleted};
+                                          .value = SLICE_LITERAL(""),
+                                          .done = sentinel_stored};
         assert_int_equal(log_fixture_open(f), ERR_OK);
         (void)log_fixture_put(f, 0, &batch);
-        if (has_run)
+        if (!has_run)
             catalogue_put(f->store->catalogue, &change);
         log_fixture_turns(f, 10);
         log_fixture_close(f);
         assert_true(names_in(f, "/data/journal", true) > 0);
+        int fd = f->os->ops->open(f->os, "/data/format", OS_OPEN_WRITE);
+        assert_int_equal(f->os->ops->pwritev(f->os, fd, &(struct iovec){(char[]){'3'}, 1}, 1, 0), 1);
+        f->os->ops->close(f->os, fd);
         for (unsigned life = 0; life < 2; life++) {
             assert_int_equal(log_fixture_open(f), has_run ? ERR_OK : ERR_TRUNCATED);
             log_fixture_close(f);

@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "lib/base/data_format.h"
 #include "lib/base/endian.h"
 #include "store/backup.h"
 #include "store/data_dir.h"
@@ -353,23 +354,20 @@ enum err recover_replay(struct store *store, struct journal_replay_result *out, 
         .is_loss_accepted = store->options.recover & STORE_RECOVER_JOURNAL,
     };
     /* The release of format 1 deletes replayed pieces but leaves them in the manifest. */
-    bool is_downgraded = !store->folder->is_rebuilt && !store_format_has_sentinel(store) &&
-                         journal_manifest_drop_guarded(&store->manifest);
-    bool has_unguarded = journal_manifest_has_unguarded(&store->manifest);
-    store->folder->is_catalogue_unsure = has_unguarded && store->folder->format > 0;
+    bool is_reverted =
+        store_format_may_be_reverted(store) && journal_manifest_drop_guarded(&store->manifest);
+    store->folder->is_catalogue_unsure = store->folder->format > 0 &&
+                                         store->folder->format < DATA_FORMAT_VERSION &&
+                                         journal_manifest_has_unguarded(&store->manifest);
     enum err err = journal_replay(&folder, found_entry, store, out);
     if (err == ERR_TRUNCATED)
         missing_diag(store, out, diag);
-    else if (err == ERR_OK && (out->missing_count > 0 || is_downgraded))
+    else if (err == ERR_OK && (out->missing_count > 0 || is_reverted))
         err = journal_manifest_reset(&store->manifest);
     free(dir);
     size_t position = 0;
     struct store_log *log;
     while (err == ERR_OK && (log = map_next(&store->found, &position)))
         settle(log);
-    if (err == ERR_OK) /* the replay is the last step that can refuse the folder */
-        store_format_upgrade(store);
-    if (err == ERR_OK && has_unguarded && store_format_has_sentinel(store))
-        journal_manifest_guard(&store->manifest);
     return err;
 }

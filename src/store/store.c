@@ -15,6 +15,7 @@
 #include "lib/base/units.h"
 #include "store/backup.h"
 #include "store/data_dir.h"
+#include "store/format.h"
 #include "store/disk/sync_dir.h"
 #include "store/log/compact_run.h"
 #include "store/log/log_prefetch.h"
@@ -317,6 +318,9 @@ static enum err store_fill(struct store *store, struct diag *diag)
                  "fails permanently, start once with --recover journal, which loses those records",
                  store->dir, err_text(err));
     if (err == ERR_TRUNCATED || err == ERR_IO)
+        return err;
+    /* The replay was the last step that can refuse the directory. */
+    if (err == ERR_OK && (err = store_format_upgrade(store, diag)) != ERR_OK)
         return err;
     if (err == ERR_OK)
         err = journals_open(store, &replay);

@@ -1,4 +1,4 @@
-"""The ledger of a cluster: copies and backups of its nodes, and a broker of release 0.4."""
+"""The ledger of a cluster: copies and backups of its nodes."""
 # SPDX-License-Identifier: Apache-2.0
 import shutil
 import unittest
@@ -130,32 +130,6 @@ class LedgerTest(tiering.Case):
         self.bucket.fault = lambda *_: None
         node.start()
         self.check_continues(1, self.copied())
-
-    def test_the_new_names_wait_for_the_last_broker(self):
-        def register(request, plain=self.quorum.on_brokerregistration):
-            if request["broker_id"] in earlier:
-                request["features"] = [each for each in request["features"]
-                                       if each["name"] != "leat.ledger.bucket"]
-            return plain(request)
-
-        def formats():
-            return {(node.data / "format").read_text() for node in self.members.values()}
-
-        earlier, self.quorum.on_brokerregistration = {3}, register
-        self.kill(3)
-        self.members[3].start()
-        self.until(lambda: not self.quorum.brokers[3].is_fenced)
-        self.create("orders", tiered.SETTINGS | {"min.insync.replicas": "1"})
-        self.tier()
-        self.assertEqual((self.names((".v2", "/owner")), formats()), ([], {"5\n"}))
-        earlier.clear()
-        self.kill(3)
-        self.members[3].start()
-        self.until(lambda: self.tier() or self.names(".v2"))
-        self.until(lambda: formats() == {"7\n"}, formats)
-        self.assertEqual([self.bucket.objects[key] for key in self.names("/owner")], [b" ledger"])
-        self.lead(2)
-        self.log.check()
 
 
 if __name__ == "__main__":

@@ -7,11 +7,9 @@ import contextlib
 import http.client
 import itertools
 import json
-import os
 import shutil
 import sys
 import unittest
-from unittest import mock
 
 import founded
 import mask_races
@@ -36,10 +34,7 @@ from upgrade import interface
 from upgrade import make
 from upgrade import streams
 from upgrade import three_nodes
-
-
-def previous_program():
-    return mock.patch.object(leatd, "BINARY", os.path.abspath(os.environ["LEAT_PREVIOUS"]))
+from upgrade.previous import previous_program
 
 
 class SamplesTest(unittest.TestCase):
@@ -403,5 +398,5 @@ class TieredTest(founded.FoundedCase):
         for node in self.nodes:
             self.replace(node)
             self.tier_on_each_node()
-        self.assertEqual(self.formats(), {"7"})
+        self.assertEqual(self.formats(), {"9"})
         self.until(lambda: not any(tiered.warning(node.http_port) for node in self.nodes))

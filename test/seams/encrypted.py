@@ -91,7 +91,7 @@ class CapabilitiesTest(EncryptedCase):
         code, printed = leatd.run([*server.command()[1:], "--decrypt"])
         self.assertEqual(code, 0, printed)
         self.assertAlmostEqual(segment.stat().st_mtime, modified, delta=0.002)
-        self.assertEqual((server.data / "format").read_text(), "3\n")
+        self.assertEqual((server.data / "format").read_text(), "9\n")
         self.assertEqual(self.status(server)[1][0]["state"], "not encrypted")
         server.encryption = ""
         self.each(server.start(), "check", "use", "check")

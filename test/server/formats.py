@@ -13,8 +13,8 @@ from lib import command
 from lib import leatd
 from lib import raw
 
-FORMAT = 3
-NEWER = 9  # The formats 4 to 8 are those with encryption, a bucket, or both.
+FORMAT = 9
+NEWER = 11  # Format 10 is encrypted.
 BLOCK = 4096
 TOPICS = ("first", "second", "last")
 HERE = pathlib.Path(__file__).parent
@@ -134,6 +134,15 @@ class FormatTest(FolderCase):
         (server.data / "format").unlink()
         self.assert_whole(server)
 
+    def test_a_start_that_cannot_raise_the_format_is_refused(self):
+        server = self.filled()
+        (server.data / "format").write_text("7\n", encoding="ascii")
+        (server.data / "format.tmp").mkdir()
+        self.assertRaisesRegex(leatd.ServerError, "cannot record the data format", server.start)
+        self.assertEqual((server.data / "format").read_text(encoding="ascii"), "7\n")
+        (server.data / "format.tmp").rmdir()
+        self.assert_whole(server)
+
     def test_an_earlier_format_is_upgraded(self):
         server = leatd.Server()
         self.addCleanup(server.close)
@@ -210,6 +219,7 @@ class CatalogueTest(FolderCase):
         server.kill()
         (server.data / "catalogue.end").write_bytes(end)
         unguard(server.data / "running")
+        (server.data / "format").write_text("3\n", encoding="ascii")
         for path in set((server.data / "catalogue").iterdir()) - before:
             path.unlink()
         for words in ("records of an unknown topic", "without an entry in the catalogue are kept"):

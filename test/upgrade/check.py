@@ -2,7 +2,7 @@
 """leat upgrade check prints the steps that a server needs, and the steps that it cannot check."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# The servers are the release in LEAT_RELEASED. Without it they are this version, behind a proxy
+# The servers are the release in LEAT_PREVIOUS. Without it they are this version, behind a proxy
 # that reports 0.4 instead.
 import contextlib
 import csv
@@ -29,7 +29,7 @@ from sql import webhooks
 from upgrade import secured
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-RELEASED = os.environ.get("LEAT_RELEASED")
+RELEASED = os.environ.get("LEAT_PREVIOUS")
 STREAM = {"name": "S", "subject_delete_marker_ttl": 10**9, "allow_msg_schedules": True}
 PUSH = {"durable_name": "push", "deliver_subject": "out", "flow_control": True,
         "idle_heartbeat": 10**9}

@@ -1,4 +1,4 @@
-"""The samples of a bucket with their data directories, and the formats 5 to 8."""
+"""The samples of a bucket with their data directories."""
 # SPDX-License-Identifier: Apache-2.0
 #
 # `objects.py --write` has written the samples of a server, and `--write-mapping` that of a cluster.
@@ -20,7 +20,7 @@ from upgrade import make
 sys.path.insert(1, str(make.HERE.parent / "cluster"))
 import tiering
 
-KINDS = {"plain": "7", "encrypted": "8"}
+KINDS = {"plain": "9", "encrypted": "10"}
 FAMILIES = "objects", "ledger"  # the formats 5 and 6, and 7 and 8
 BEGAN_MS = 1_798_000_000_000
 SETTINGS = {"remote.storage.enable": "true", "local.retention.ms": "1", "retention.ms": "-1"}
@@ -112,23 +112,6 @@ class ObjectsTest(unittest.TestCase):
             server.args = ["--recover", "bucket"]
             self.assertEqual(server.start().format(), version)
             check(log, COPIED)
-
-    def test_the_format_returns_with_the_last_tiered_log(self):
-        for family, versions in zip(FAMILIES, ("56", "78"), strict=True):
-            self.check_returns(*self.unpack("plain", family), *versions)
-
-    def check_returns(self, server, log, plain, encrypted):
-        server.config = ""
-        self.assertEqual(server.start().format(), plain)
-        server.encryption = leatd.ENCRYPTION
-        server.restart()
-        self.assertEqual(server.format(), encrypted)
-        with log.client() as client:
-            self.assertEqual(client.delete_topic(log.name), 0)
-        server.restart()  # removes the log's checkpoint
-        server.restart()
-        self.assertEqual(server.format(), "4")
-        server.restart()  # the format still names the right key
 
 
 def objects_of(path):

@@ -9,7 +9,6 @@
 
 #include "broker/cluster.h"
 #include "broker/owner.h"
-#include "broker/registry/node.h"
 #include "broker/registry/state.h"
 #include "broker/registry/subjects.h"
 #include "cluster/cluster.h"
@@ -163,9 +162,6 @@ static enum err item_check(struct broker_registry_subjects *alter, size_t index,
         diag_set(&item->diag, BROKER_BINDING_NAME ": the list is longer than %d bytes", INT16_MAX);
         err = ERR_INVALID;
     }
-    /* A node of an earlier release would store no message of these subjects. */
-    if (!err && item->after && !item->before)
-        err = broker_registry_node_check_levels(core, BROKER_BINDING_NAME, &item->diag);
     if (!err)
         err = broker_binding_check_among(claims, broker_of(core)->view_prefix, &id, item->after,
                                          &item->diag);

@@ -28,7 +28,6 @@ bool cluster_buckets_find(const struct cluster_image *image, int32_t node_id, co
         struct slice bucket = feature_find(broker, CLUSTER_BUCKETS_FEATURE);
         bool restores = feature_find(broker, CLUSTER_BUCKETS_RESTORES).data != NULL;
         out->is_used |= bucket.data != NULL;
-        out->lacks_ledger |= !feature_find(broker, CLUSTER_BUCKETS_LEDGER).data;
         out->has_restore |= restores;
         out->restores |= restores && broker->broker_id == node_id && !broker->fenced;
         if (!bucket.data)

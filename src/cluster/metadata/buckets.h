@@ -8,12 +8,11 @@
 #define CLUSTER_BUCKETS_FEATURE "leat.bucket."
 /* The feature of a broker that was started to restore the topics in the bucket. */
 #define CLUSTER_BUCKETS_RESTORES "leat.restores.bucket"
-/* The feature of a broker that reads the objects of a ledger. */
+/* A node of 0.6 begins a ledger only if all brokers have this feature. */
 #define CLUSTER_BUCKETS_LEDGER "leat.ledger.bucket"
 
 struct cluster_buckets {
     bool is_used;      /* a broker has a bucket */
-    bool lacks_ledger; /* a broker lacks CLUSTER_BUCKETS_LEDGER */
     bool has_restore;  /* a broker has CLUSTER_BUCKETS_RESTORES */
     bool restores;     /* this node is such a broker, and is not fenced */
     int32_t without;   /* a broker without a bucket, or -1 */

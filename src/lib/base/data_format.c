@@ -23,29 +23,25 @@ enum err data_format_check(struct slice file, const char *dir, struct data_forma
                  dir);
         return ERR_CORRUPT;
     }
-    if (version > DATA_FORMAT_VERSION_MAX) {
+    if (version > DATA_FORMAT_VERSION_ENCRYPTED) {
         diag_set(diag,
                  "%s has data format %llu, and this release of Leat reads formats 1 to %d. Nothing "
                  "was changed. Use the newer release that wrote the directory, or restore a backup "
                  "from before the upgrade",
-                 dir, (unsigned long long)version, DATA_FORMAT_VERSION_MAX);
+                 dir, (unsigned long long)version, DATA_FORMAT_VERSION_ENCRYPTED);
         return ERR_UNSUPPORTED;
     }
-    unsigned step = version > DATA_FORMAT_VERSION ? (unsigned)version - DATA_FORMAT_VERSION : 0;
-    *out = (struct data_format){.version = version,
-                                .is_encrypted = step % 2,
-                                .bucket = (enum data_format_bucket)(step - step % 2)};
+    *out = (struct data_format){.version = version, .is_encrypted = version > 2 && version % 2 == 0};
     size_t id_at = line.size + strlen(ENCRYPTED), id_size = sizeof(out->key_id) - 1;
     if (out->is_encrypted && file.size >= id_at + id_size)
         memcpy(out->key_id, file.data + id_at, id_size);
     return ERR_OK;
 }
 
-struct slice data_format_print(const char *key_id, enum data_format_bucket bucket,
-                               char buffer[DATA_FORMAT_READ_MAX])
+struct slice data_format_print(const char *key_id, char buffer[DATA_FORMAT_READ_MAX])
 {
     int version = key_id ? DATA_FORMAT_VERSION_ENCRYPTED : DATA_FORMAT_VERSION;
-    (void)snprintf(buffer, DATA_FORMAT_READ_MAX, "%d%s%s\n", version + (int)bucket,
+    (void)snprintf(buffer, DATA_FORMAT_READ_MAX, "%d%s%s\n", version,
                    key_id ? ENCRYPTED : "", key_id ? key_id : "");
     return slice_text(buffer);
 }

@@ -2,10 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The file `format` in the data directory holds the version as a decimal number and a line feed.
-// Later versions may add lines. A directory without the file has format 1 or 2. Format 4 is format
-// 3 encrypted: its second line is "encrypted", a space, and 16 digits that identify the data key.
-// Formats 5 and 6 are formats 3 and 4 with logs that may have their old records in a bucket.
-// In formats 7 and 8, a ledger names the objects there.
+// Later versions may add lines. A directory without the file has format 1 or 2. From 4 on, an even
+// format is encrypted: its second line is "encrypted", a space, and 16 digits that identify the
+// data key.
 #pragma once
 
 #include "lib/base/err.h"
@@ -14,18 +13,13 @@
 #define DATA_FORMAT_FILE              "format"
 #define DATA_MEMBER_FILE              "cluster.member" /* the last start was as a member */
 #define DATA_KEY_FILE                 "data.key"       /* exists if the directory is encrypted */
-#define DATA_FORMAT_VERSION           3                /* of a plain directory */
-#define DATA_FORMAT_VERSION_ENCRYPTED 4
-#define DATA_FORMAT_VERSION_MAX       8
+#define DATA_FORMAT_VERSION           9                /* of a plain directory */
+#define DATA_FORMAT_VERSION_ENCRYPTED 10
 #define DATA_FORMAT_READ_MAX          64 /* bytes of the file that the check needs */
-
-/* The value is added to either version. */
-enum data_format_bucket { DATA_FORMAT_LOCAL = 0, DATA_FORMAT_TIERED = 2, DATA_FORMAT_LEDGER = 4 };
 
 struct data_format {
     uint64_t version;
     bool is_encrypted;
-    enum data_format_bucket bucket;
     char key_id[17];
 };
 
@@ -35,5 +29,4 @@ struct data_format {
 NODISCARD enum err data_format_check(struct slice file, const char *dir, struct data_format *out,
                                      struct diag *diag);
 /* Returns the contents of the format file, in buffer. key_id is NULL for a plain directory. */
-struct slice data_format_print(const char *key_id, enum data_format_bucket bucket,
-                               char buffer[DATA_FORMAT_READ_MAX]);
+struct slice data_format_print(const char *key_id, char buffer[DATA_FORMAT_READ_MAX]);

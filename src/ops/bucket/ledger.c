@@ -14,12 +14,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/tier.h"
 #include "lib/base/backoff.h"
 #include "lib/base/units.h"
 #include "lib/s3/trash.h"
 #include "ops/bucket/state.h"
 #include "store/format.h"
+#include "store/log/store_remote.h"
 
 #define LEDGER_FACT     "bucket-ledger"
 #define BACKUP_FACT     "bucket-backup"
@@ -84,12 +84,6 @@ static enum err find_run(struct tier_job *job, struct s3_client *client)
 static enum err hold_run(struct tier_job *job, struct s3_client *client)
 {
     return s3_trash_hold(client);
-}
-
-static enum err format_run(struct tier_job *job, struct s3_client *client)
-{
-    return store_format_ledger(CONTAINER_OF(job, struct bucket, ledger.job)->options.store,
-                               &job->diag);
 }
 
 static enum err publish_run(struct tier_job *job, struct s3_client *client)
@@ -186,16 +180,13 @@ static bool hold(struct bucket *bucket)
     return bucket->ledger.must_hold && job_start(bucket, hold_run);
 }
 
-/* A standalone restore keeps the adopted ledger only if a log depends on it. A cluster
- * writes the names of release 0.4 until no broker needs them. */
+/* A standalone restore keeps the adopted ledger only if a log depends on it. */
 static bool number(struct bucket *bucket)
 {
     struct bucket_ledger *ledger = &bucket->ledger;
-    bool is_used =
-        ledger->names.has_numbers || !ledger->registry || broker_tier_reads_ledger(bucket->core);
     bool is_tentative = bucket->options.restores && !ledger->is_kept;
     ledger->must_hold = false;
-    ledger->is_numbered = ((ledger->needs & BUCKET_STAMP) || ledger->must_publish) && is_used &&
+    ledger->is_numbered = ((ledger->needs & BUCKET_STAMP) || ledger->must_publish) &&
                           !ledger->is_overtaken && !is_tentative;
     if (ledger->is_numbered) {
         ledger->stamp.number++;
@@ -206,11 +197,6 @@ static bool number(struct bucket *bucket)
         step_fail(bucket, ERR_NO_MEMORY, "extend the ledger");
     ledger->names.has_failed = false;
     return false;
-}
-
-static bool format(struct bucket *bucket)
-{
-    return bucket->ledger.is_saved && !bucket->ledger.is_formatted && job_start(bucket, format_run);
 }
 
 /* Returns false if the step must be skipped, or has failed. */
@@ -230,7 +216,6 @@ static bool save(struct bucket *bucket)
     struct bucket_ledger *ledger = &bucket->ledger;
     if (!encode(bucket, ledger->stored_count != ledger->names.change_count))
         return false;
-    ledger->is_formatted = true;
     ledger->stored_count = ledger->names.change_count;
     store_fact_put(bucket->options.store, SLICE_LITERAL(LEDGER_FACT), text_slice(&ledger->bytes),
                    fact_stored, bucket);
@@ -313,8 +298,7 @@ static void round_end(struct bucket *bucket)
 
 static void steps_take(struct bucket *bucket)
 {
-    static bool (*const steps[])(struct bucket *) = {find,   catch_up, decide, hold,   number,
-                                                     format, save,     share,  publish};
+    static bool (*const steps[])(struct bucket *) = {find,   catch_up, decide, hold,   number, save,     share,  publish};
     struct bucket_ledger *ledger = &bucket->ledger;
     if (is_stopped(bucket))
         return;

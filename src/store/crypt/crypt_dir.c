@@ -91,7 +91,7 @@ static enum err format_write(const struct state *state, bool is_encrypted)
         return fail(state, "write", DATA_FORMAT_FILE, -ENOMEM);
     return file_replace(
         state, DATA_FORMAT_FILE,
-        data_format_print(is_encrypted ? id.text : NULL, state->format.bucket, text));
+        data_format_print(is_encrypted ? id.text : NULL, text));
 }
 
 static enum err key_file_write(struct state *state, enum store_crypt_phase phase)

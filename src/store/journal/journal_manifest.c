@@ -102,22 +102,6 @@ bool journal_manifest_has_unguarded(const struct manifest *manifest)
     return false;
 }
 
-void journal_manifest_guard(struct manifest *manifest)
-{
-    struct os *os = manifest->os;
-    uint8_t bytes[MANIFEST_SLOT_SIZE];
-    struct journal_head head;
-    for (unsigned i = 0; i < CORES_MAX; i++) {
-        if (os->ops->pread(os, manifest->fd, bytes, sizeof(bytes),
-                           (uint64_t)i * MANIFEST_SLOT_SIZE) != (ssize_t)sizeof(bytes))
-            return;
-        if (journal_head_get(bytes, JOURNAL_MAGIC_MANIFEST, &head) && head.crc == 0)
-            journal_manifest_put(os, manifest->fd, i,
-                                 &(struct manifest_entry){head.run, head.sequence, head.number,
-                                                          head.body_size, true});
-    }
-}
-
 enum err journal_manifest_reset(struct manifest *manifest)
 {
     struct os *os = manifest->os;

@@ -13,7 +13,7 @@ struct manifest_entry {
     uint64_t sequence; /* of the last group */
     uint64_t piece;
     uint64_t used;   /* bytes of that file, including that group */
-    bool is_guarded; /* written or adopted by a server that has the sentinel (format.c) */
+    bool is_guarded; /* a release of format 3 or later has written or adopted it */
 };
 
 enum manifest_stop {
@@ -38,9 +38,6 @@ NODISCARD enum err journal_manifest_open(struct manifest *manifest, struct os *o
 bool journal_manifest_drop_guarded(struct manifest *manifest);
 /* Whether an earlier release has written one of the entries. */
 bool journal_manifest_has_unguarded(const struct manifest *manifest);
-/* Marks the entries in the file as guarded, so that an unguarded one at a later start shows that an
- * earlier release has run since this start. Call it before the journals start. */
-void journal_manifest_guard(struct manifest *manifest);
 /* Empties the manifest after a loss was accepted, so that the missing files are not required
  * again. */
 NODISCARD enum err journal_manifest_reset(struct manifest *manifest);
