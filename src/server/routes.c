@@ -2,14 +2,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/routes.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "cluster/metadata/image.h"
-#include "lib/bus/peers.h"
+#include "cluster/verdict.h"
 #include "server/secure.h"
 #include "server/settings/ports.h"
 #include "server/settings/settings_nats_cluster.h"
 #include "server/state.h"
+
+#define PREVIOUS_RELEASE "0.6"
 
 /* Returns false if the broker has registered no address for routes. */
 static bool add_broker(struct bus_peers *peers, const struct kafka_register_broker_record *broker)
@@ -60,6 +64,38 @@ static void image_changed(struct cluster_listener *listener)
     }
     arena_deinit(&arena);
     replace_nodes(routes, ids, count);
+}
+
+/* Whether the peer is a broker whose release is older than the previous one. */
+static bool is_outdated(const struct bus_peer *peer)
+{
+    char software[32];
+    (void)snprintf(software, sizeof(software), "%.*s", (int)MIN(peer->software.size, 24),
+                   (const char *)slice_or_empty(peer->software).data);
+    return peer->node_id != BUS_NODE_NONE && strverscmp(software, "leat " PREVIOUS_RELEASE) < 0;
+}
+
+/* A node that has joined an outdated cluster halts, so that the others continue without it. One
+ * outdated node must not halt an upgraded cluster, which therefore only reports it. */
+static void release_check(struct bus_peer_listener *listener, const struct bus_peer *peer,
+                          enum bus_peer_event event)
+{
+    struct server_routes *routes = CONTAINER_OF(listener, struct server_routes, releases);
+    if (event != BUS_PEER_UP || !is_outdated(peer))
+        return;
+    const struct bus_peer *other;
+    bool has_current = false;
+    for (size_t position = 0; (other = routes->peers->ops->next(routes->peers, &position));)
+        has_current |= other->node_id != BUS_NODE_NONE && !is_outdated(other);
+    struct diag why;
+    diag_set(&why,
+             "node %d runs a release before " PREVIOUS_RELEASE "; stop all nodes and start them "
+             "with this release, or go back to the backups and upgrade release by release",
+             peer->node_id);
+    if (has_current)
+        log_error(routes->logger, "cluster", "%s", why.text);
+    else
+        cluster_verdict_set_halt(routes->cluster, "cannot run beside its peers", why.text);
 }
 
 static void open_ports_report(const struct server_options *options)
@@ -128,6 +164,9 @@ static enum err listen_for_routes(struct server_routes *routes,
     routes->peers->ops->set_node_id(routes->peers, settings->broker.node_id);
     routes->changes.changed = image_changed;
     cluster_listen(cluster, &routes->changes);
+    routes->logger = options->logger;
+    routes->releases.changed = release_check;
+    routes->peers->ops->listen(routes->peers, &routes->releases);
     return ERR_OK;
 }
 
@@ -148,7 +187,9 @@ enum err server_routes_open(struct server *server, struct diag *diag)
 
 void server_routes_close(struct server_routes *routes)
 {
-    if (routes->cluster)
+    if (routes->cluster) {
         list_remove(&routes->changes.node);
+        routes->peers->ops->unlisten(routes->peers, &routes->releases);
+    }
     free(routes->node_ids);
 }

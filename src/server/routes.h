@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cluster/cluster.h"
+#include "lib/bus/peers.h"
 #include "nats/nats.h"
 #include "server/server.h"
 
@@ -11,6 +12,8 @@ struct server_routes {
     struct bus_peers *peers;   /* of core 0; likewise */
     struct cluster *cluster;   /* NULL on a standalone server */
     struct cluster_listener changes;
+    struct bus_peer_listener releases;
+    struct logger *logger;
     int32_t *node_ids; /* the brokers whose registered address is in use */
     size_t node_count;
 };

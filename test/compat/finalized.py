@@ -1,4 +1,4 @@
-"""Under load, clusters of Kafka 4.3 and of release 0.4 are upgraded, and get the levels of 4.4."""
+"""Clusters of Kafka 4.3 and of release 0.4 are upgraded, and get the levels of 4.4 under load."""
 # SPDX-License-Identifier: Apache-2.0
 #
 # KAFKA_JARS has Kafka 4.3, and KAFKA_NEXT_JARS has 4.4. LEAT_04 is the leatd of release 0.4,
@@ -6,7 +6,6 @@
 import contextlib
 import os
 import pathlib
-import shutil
 import subprocess
 import tempfile
 import unittest
@@ -132,13 +131,14 @@ class FoundedCase(founded.FoundedCase):
             self.found(self.KAFKA, **self.ROUTES)
         self.load_start()
 
-    def install(self, node, is_previous=False, meanwhile=lambda: None):
-        self.until(lambda: node.report()["stop"]["safe"], node.report)
-        self.assertEqual(node.stop(), 0)
-        meanwhile()
-        with self.release(is_previous):
+    def restart(self, *stopped):
+        """Starts this version on these nodes, after all of them have stopped."""
+        for node in stopped:
+            self.assertEqual(node.stop(), 0)
+        for node in stopped:
             node.start()
-        self.assertEqual(self.until(lambda: self.controller_level(node)), 30 if is_previous else 33)
+        for node in stopped:
+            self.assertEqual(self.until(lambda node=node: self.controller_level(node)), 33)
         self.wait_whole()
         self.load_goes_on()
 
@@ -168,27 +168,6 @@ class FoundedCase(founded.FoundedCase):
         self.judge()
         print(f"{self.load.acknowledged} records and {self.publisher.count} messages were "
               "acknowledged")
-
-
-class UndoTest(FoundedCase):
-
-    def test_the_upgrade_is_undone_also_for_a_controller_that_44_has_formatted(self):
-        def empty_controller():
-            shutil.rmtree(self.nodes[0].controller / "metadata")
-
-        def directories():
-            return {each["directory"] for each in self.nodes[1].stored()["voters"]}
-        for node in self.nodes:
-            self.install(node)
-        for is_previous in False, True:
-            before = directories()
-            self.install(self.nodes[0], is_previous, empty_controller)
-            self.until(lambda before=before: len(directories() - before) == 1, directories)
-            self.wait_whole()
-        for node in self.nodes[1:]:
-            self.install(node, is_previous=True)
-        self.assertEqual(levels(self.nodes[0].port)[0]["metadata.version"], 30)
-        self.finish()
 
 
 class RaiseTest(FoundedCase):
@@ -221,10 +200,7 @@ class RaiseTest(FoundedCase):
         former = self.replace_voter("n4", is_previous=True)
         port = self.nodes[0].port
         self.assertIn("does not support the levels", upgrade(port).err)
-        for node in self.nodes[:-1]:
-            self.install(node)
-            self.assertIn("only supports versions", upgrade(port).err)
-        self.install(self.nodes[-1])
+        self.restart(*self.nodes)  # an older release than the previous one needs a full stop
         self.assertIn(former, self.registered())
         self.assertEqual(levels(port)[0]["metadata.version"], 30)
         self.assertIn("leat cluster upgrade", allow_network().err)
@@ -238,5 +214,6 @@ class RaiseTest(FoundedCase):
         self.replace_voter("n5", is_previous=False)
         ids = {node.report()["node_id"] for node in self.nodes}
         self.until(lambda: self.registered() == ids, self.registered)
-        self.install(self.nodes[0])  # it reads the new records again
+        self.until(lambda: self.nodes[0].report()["stop"]["safe"], self.nodes[0].report)
+        self.restart(self.nodes[0])  # it reads the new records again
         self.finish()

@@ -206,7 +206,7 @@ static struct nats_link *link_new(const struct nats_route *route, enum bus_peer_
     struct slice *const texts[] = {&head.peer.name,       &head.peer.id,         &head.peer.host,
                                    &head.peer.route_host, &head.peer.local_host, &head.peer.info,
                                    &head.client_urls,     &head.websocket_urls,  &head.leaf_urls,
-                                   &head.peer.region};
+                                   &head.peer.region,     &head.peer.software};
     size_t size = 0;
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         size += texts[i]->size;

@@ -62,6 +62,7 @@ static void read_peer(const struct json_node *root, const struct json_node *leat
     out->is_leat = json_get_int(leat, "protocol") >= LEAT_PROTOCOL;
     out->has_jetstream = is_true(root, "jetstream");
     out->names_askers = is_true(leat, "askers");
+    out->software = json_get_string(root, "go");
     out->is_lame = is_true(root, "ldm");
     out->info = json_get_string(leat, "info");
 }
