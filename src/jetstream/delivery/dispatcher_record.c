@@ -12,8 +12,6 @@
 
 /* A state with fewer messages is always stored whole. The default max_ack_pending is below it. */
 #define LARGE_COUNT SHRINKABLE("jetstream/delivery: messages of a small record", (size_t)1024, 1)
-/* Release 0.5 reads only the whole record, which therefore lags no longer than this. */
-#define WHOLE_LAG_NS (10 * NS_PER_S)
 
 /* A double acknowledgement whose reply waits for the state to be durable. */
 struct acked {
@@ -30,20 +28,10 @@ bool jetstream_dispatcher_record_persists(const struct jetstream_dispatcher *dis
                                           jetstream_consumer_config_of(dispatcher->consumer));
 }
 
-static bool allows_changes(const struct jetstream_dispatcher *dispatcher)
-{
-    const struct jetstream *js = dispatcher->stream->js;
-    const struct jetstream_store_ops *store = dispatcher->stream->store;
-    return !js->is_draining &&
-           !(store->needs_whole_records && store->needs_whole_records(dispatcher->stream)) &&
-           (!dispatcher->has_changes || core_now_ns(js->core) < dispatcher->whole_due_ns);
-}
-
 bool jetstream_dispatcher_record_is_outdated(const struct jetstream_dispatcher *dispatcher)
 {
     return jetstream_dispatcher_record_persists(dispatcher) &&
-           (jetstream_consumer_version(dispatcher->consumer) != dispatcher->version_stored ||
-            (dispatcher->has_changes && !allows_changes(dispatcher)));
+           jetstream_consumer_version(dispatcher->consumer) != dispatcher->version_stored;
 }
 
 bool jetstream_dispatcher_record_is_lazy(const struct jetstream_dispatcher *dispatcher)
@@ -94,15 +82,12 @@ enum jetstream_capture jetstream_dispatcher_record_capture(struct jetstream_disp
     bool had_changes = dispatcher->has_changes;
     CHECK(out->size == 0);
     encode_head(dispatcher, false, out);
-    dispatcher->has_changes = !needs_whole && allows_changes(dispatcher) &&
+    dispatcher->has_changes = !needs_whole &&
                               jetstream_consumer_encode_changes(consumer, out);
     if (!dispatcher->has_changes) {
         jetstream_consumer_encode(consumer, out);
         dispatcher->tag =
             jetstream_consumer_track(consumer, LARGE_COUNT) ? (uint32_t)core_random(core) | 1 : 0;
-    } else if (!had_changes) {
-        dispatcher->whole_due_ns = core_now_ns(core) + WHOLE_LAG_NS;
-        jetstream_dispatcher_wake(dispatcher); /* sets its timer */
     }
     jetstream_state_store_set_tag(out, dispatcher->tag);
     if (dispatcher->has_changes)
@@ -240,7 +225,7 @@ static enum err restore_one(struct jetstream_stream *stream,
     dispatcher->version_stored = jetstream_consumer_version(consumer);
     dispatcher->has_record = dispatcher->is_restored = true;
     dispatcher->restored_ms = stored.written_ms;
-    dispatcher->has_changes = stored.has_changes; /* a whole record is due at once */
+    dispatcher->has_changes = stored.has_changes;
     if (!jetstream_dispatcher_record_persists(dispatcher))
         jetstream_dispatcher_record_review(dispatcher); /* replaces the record of a hand-over */
     return ERR_OK;

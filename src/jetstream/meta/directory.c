@@ -362,17 +362,6 @@ static bool nodes_read(struct jetstream_directory *directory, const struct clust
     return true;
 }
 
-static void level_update(const struct jetstream_directory *directory)
-{
-    const struct jetstream_nodes *nodes = directory->nodes;
-    size_t count = nodes && directory->is_loaded ? nodes->count : 0;
-    int64_t level = count > 0 ? BROKER_REGISTRY_NODE_LEVEL : 0;
-    for (size_t i = 0; i < count; i++)
-        level = MIN(level, nodes->items[i].node.level);
-    for (unsigned i = 0; i < jetstream_node_home_count(directory->js); i++)
-        jetstream_node_home_at(directory->js, i)->home.nodes_level = level;
-}
-
 static void nodes_update(struct jetstream_directory *directory)
 {
     int32_t leader = broker_registry_leader(directory->registry);
@@ -382,7 +371,6 @@ static void nodes_update(struct jetstream_directory *directory)
         return;
     directory->meta_leader = leader;
     directory->is_loaded = is_loaded;
-    level_update(directory);
     list_for_each (node, &directory->listeners) {
         struct jetstream_directory_listener *listener =
             LIST_ENTRY(node, struct jetstream_directory_listener, node);

@@ -90,7 +90,6 @@ static void add_changes(struct text *out, struct slice consumer, struct slice va
     text_deinit(&name);
 }
 
-/* A hand-over has whole records, because the node may return with an earlier release. */
 static void add_consumer(struct jetstream_dispatcher *dispatcher, bool is_full, struct text *value,
                          struct text *out)
 {
@@ -105,7 +104,7 @@ static void add_consumer(struct jetstream_dispatcher *dispatcher, bool is_full, 
     (void)jetstream_dispatcher_now_ns(dispatcher); /* its times must match that of the cut */
     if (persists) {
         capture =
-            jetstream_dispatcher_record_capture(dispatcher, is_full || is_handing_over, value);
+            jetstream_dispatcher_record_capture(dispatcher, is_full, value);
     } else {
         jetstream_consumer_untrack(dispatcher->consumer);
         dispatcher->has_changes = false;

@@ -171,12 +171,6 @@ static void consumer_erase(struct jetstream_dispatcher *dispatcher)
         jetstream_cut_writer_state(dispatcher->stream, dispatcher->name, SLICE_NULL);
 }
 
-static bool needs_whole_records(const struct jetstream_stream *stream)
-{
-    const int64_t changes_level = 4; /* see BROKER_REGISTRY_NODE_LEVEL */
-    return stream->js->home.nodes_level < changes_level;
-}
-
 static bool is_covered(const struct jetstream_stream *stream, uint64_t cover)
 {
     return stream->replica->number >= cover;
@@ -322,7 +316,6 @@ const struct jetstream_store_ops jetstream_replica_store_ops = {
     .consumer_schedule = consumer_schedule,
     .consumer_review = jetstream_cut_writer_consumer,
     .consumer_erase = consumer_erase,
-    .needs_whole_records = needs_whole_records,
     .cover = jetstream_cut_writer_cover,
     .is_covered = is_covered,
     .keeps_memory_storage = true,

@@ -117,7 +117,6 @@ enum jetstream_role {
 struct jetstream_home {
     struct jetstream_replicas *replicas; /* replica.c */
     int64_t used[2];             /* bytes of all replicas of the node, by enum jetstream_storage */
-    _Atomic int64_t nodes_level; /* the lowest level of the nodes, or 0; the front sets it */
 };
 
 /* The tasks of consumers and sources in the current turn: crowd.h. */

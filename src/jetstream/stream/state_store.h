@@ -7,7 +7,6 @@
 //
 // A consumer with a large state has a second record, named "*changes " and its own name, with the
 // changes since the first. It applies only if both have the same tag. Other records have the tag 0.
-// Release 0.5 ignores both the tag and the second record, and writes the tag 0.
 #pragma once
 
 #include "jetstream/stream/state.h"

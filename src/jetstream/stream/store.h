@@ -77,8 +77,6 @@ struct jetstream_store_ops {
     /* Optional: the consumer may have begun or ceased to persist. */
     void (*consumer_review)(struct jetstream_dispatcher *dispatcher);
     void (*consumer_erase)(struct jetstream_dispatcher *dispatcher);
-    /* Optional: whether another node would ignore a record with a consumer's changes. */
-    bool (*needs_whole_records)(const struct jetstream_stream *stream);
 
     /* --- Checkpoints. --- */
     /* Optional: returns a number for the changes so far. A checkpoint that has them is written only
