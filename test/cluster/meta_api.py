@@ -322,7 +322,7 @@ class ApiTest(placed.Case):
 class DetailsTest(placed.Case):
     def test_consumers_mirrors_and_limits(self):
         self.start(cores=2, config=lambda node: f'server_tags: ["az:{node}"]',
-                   jetstream="limits { max_ha_assets: 2, enforce_ha_assets: true }")
+                   jetstream="limits { max_ha_assets: 2 }")
         self.a = self.client(1)
         for part in (self.replicated_streams_are_limited, self.requests_are_counted_everywhere,
                      self.consumers_follow_their_stream, self.consumers_survive_a_leader,

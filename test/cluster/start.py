@@ -118,9 +118,8 @@ class StartTest(unittest.TestCase):
     def test_reasons_for_settings_without_effect(self):
         member = self.member(extra="replica.fetch.max.bytes=1\n"
                              "unclean.leader.election.enable=true\n"
-                             "leader.replication.throttled.rate=1\ndefault.replication.factor=-1")
+                             "leader.replication.throttled.rate=1")
         words = self.check(member)[1]
-        self.assertRegex(words, "default.replication.factor .*the controllers apply their own")
         self.assertRegex(words, "throttled.rate .*does not throttle")
         self.assertNotRegex(words, "single node|one node")
 

@@ -260,13 +260,7 @@ enum err server_settings_cluster_apply(struct server_settings *settings,
     if (conf_key_equal(pair->key, "security.inter.broker.protocol"))
         return text_apply(&cluster->between_protocol, pair, diag);
     enum err err = repair_apply(cluster, pair, diag);
-    if (err == ERR_NOT_FOUND)
-        err = number_apply(cluster, pair, diag);
-    /* Earlier releases started with any value. */
-    if (err && conf_key_equal(pair->key, "default.replication.factor") && !cluster->is_self_managed)
-        return server_settings_unsupported_apply(server_settings_unsupported_member(pair->key),
-                                                 pair, "Kafka", &settings->report, diag);
-    return err;
+    return err == ERR_NOT_FOUND ? number_apply(cluster, pair, diag) : err;
 }
 
 /* --- final validation ------------------------------------------------------------------------- */

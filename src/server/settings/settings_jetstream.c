@@ -116,31 +116,6 @@ static enum err read_time_limit(const struct server_field_walk *walk,
     return ERR_OK;
 }
 
-/* Earlier releases ignored max_ha_assets, whatever its value, so a second setting turns it on. */
-static enum err read_replicated_max(const struct server_field_walk *walk,
-                                    const struct conf_value *value)
-{
-    const bool *is_enforced = walk->target;
-    struct server_diagnostics_note note = {.name = walk->name, .place = walk->pair->place};
-    if (value->type != CONF_INTEGER)
-        note.words = "it is not a number";
-    else if (!*is_enforced)
-        note.words = "it applies only with 'enforce_ha_assets: true' in the same block";
-    else
-        walk->settings->jetstream.limits.replicated_max = MAX(value->integer, INT64_C(0));
-    if (note.words)
-        server_diagnostics_ignored(&walk->settings->report, &note);
-    return ERR_OK;
-}
-
-static enum err check_enforcement(const struct server_field_walk *walk,
-                                  const struct conf_value *value)
-{
-    if (value->type == CONF_BOOL)
-        return ERR_OK;
-    return conf_complain(walk->diag, &walk->pair->place, "enforce_ha_assets must be true or false");
-}
-
 static enum err read_batch_limits(const struct server_field_walk *walk,
                                   const struct conf_value *value)
 {
@@ -162,17 +137,13 @@ static enum err read_batch_limits(const struct server_field_walk *walk,
 static enum err read_limits(const struct server_field_walk *walk, const struct conf_value *value)
 {
     struct jetstream_server_limits *limits = &walk->settings->jetstream.limits;
-    const struct conf_value *enforce =
-        value->type == CONF_MAP ? conf_get(value, "enforce_ha_assets") : NULL;
-    bool is_enforced = enforce && enforce->type == CONF_BOOL && enforce->boolean;
     const struct server_field fields[] = {
         {{"max_ack_pending"}, .read = read_count_limit, .target = &limits->ack_pending_max},
         {{"max_request_batch"}, .read = read_count_limit, .target = &limits->request_batch_max},
         {{"default_max_consumers"}, .read = read_count_limit, .target = &limits->consumers_max},
         {{"duplicate_window"}, .read = read_time_limit, .target = &limits->duplicate_window_ms_max},
         {{"batch"}, .read = read_batch_limits},
-        {{"max_ha_assets"}, .read = read_replicated_max, .target = &is_enforced},
-        {{"enforce_ha_assets"}, .read = check_enforcement},
+        {{"max_ha_assets"}, .read = read_count_limit, .target = &limits->replicated_max},
         {.names = {NULL}},
     };
     const struct server_field_block block = {"limits", fields, SERVER_FIELD_SETTINGS,
@@ -294,7 +265,9 @@ enum err server_settings_jetstream_flags(const struct server_field_walk *walk,
 {
     const struct conf_value *flag =
         value->type == CONF_MAP ? conf_get(value, "js_ack_fc_v2") : NULL;
-    walk->settings->jetstream.has_scoped_acks = flag && flag->type == CONF_BOOL && flag->boolean;
+    if (value->type != CONF_MAP || (flag && flag->type != CONF_BOOL))
+        return server_field_reject(walk, value, "a block such as { js_ack_fc_v2: true }");
+    walk->settings->jetstream.has_scoped_acks = flag && flag->boolean;
     return ERR_OK;
 }
 

@@ -8,7 +8,7 @@
 /* Reads `jetstream: enabled`, `jetstream: false` or `jetstream { ... }`. */
 NODISCARD enum err server_settings_jetstream(const struct server_field_walk *walk,
                                              const struct conf_value *value);
-/* Reads feature_flags. It accepts any value, as earlier releases did. */
+/* Reads feature_flags. */
 NODISCARD enum err server_settings_jetstream_flags(const struct server_field_walk *walk,
                                                    const struct conf_value *value);
 /* Reads server_tags, which is a string or an array of strings. */

@@ -330,7 +330,6 @@ static enum err apply_tags(const struct server_field_walk *walk, const struct co
     return ERR_OK;
 }
 
-/* Another form is ignored and not refused, because earlier releases accepted any value. */
 static enum err apply_metadata(const struct server_field_walk *walk, const struct conf_value *value)
 {
     struct nats_config *config = walk->settings->nats;
@@ -348,12 +347,7 @@ static enum err apply_metadata(const struct server_field_walk *walk, const struc
         *last = label;
         last = &label->next;
     }
-    if (is_valid)
-        return ERR_OK;
-    config->metadata = NULL;
-    server_diagnostics_ignored_once(&walk->settings->report, "server_metadata",
-                                    "it must be a block of strings", &walk->pair->place);
-    return ERR_OK;
+    return is_valid ? ERR_OK : server_field_reject(walk, value, "a block of strings");
 }
 
 /* The first token of topics as subjects; false: they are none. */

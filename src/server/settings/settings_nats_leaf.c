@@ -53,13 +53,11 @@ static enum err read_thresholds(const struct server_field_walk *walk,
     return err;
 }
 
-/* An unusable value is ignored and not refused, because earlier releases accepted any value. */
 enum err server_settings_nats_leaf_compression(const struct server_field_walk *outer,
                                                const struct conf_value *value)
 {
     struct nats_config_compression compression = {.mode = NATS_CONFIG_S2_DEFAULT};
     struct server_field_walk walk = *outer;
-    struct diag unused;
     const struct server_field fields[] = {
         {{"mode"}, .read = read_mode, .target = &compression},
         {{"rtt_thresholds", "thresholds", "rtts", "rtt"},
@@ -69,18 +67,15 @@ enum err server_settings_nats_leaf_compression(const struct server_field_walk *o
     };
     const struct server_field_block block = {"compression", fields,
                                              .naming = SERVER_FIELD_AS_WRITTEN};
-    walk.diag = &unused;
     walk.target = &compression;
     enum err err = value->type == CONF_MAP ? server_field_read_block(&walk, &block, value)
                                            : read_mode(&walk, value);
     if (err == ERR_INVALID)
-        server_diagnostics_ignored_once(&walk.settings->report, outer->name,
-                                        "it must be a mode such as s2_auto, or a block with a mode "
-                                        "and at most four ascending rtt_thresholds",
-                                        &value->place);
-    else if (!err)
-        *(struct nats_config_compression *)outer->target = compression;
-    return err == ERR_INVALID ? ERR_OK : err;
+        return server_field_reject(outer, value,
+                                   "a mode such as s2_auto, or a block with a mode and at most four "
+                                   "ascending rtt_thresholds");
+    *(struct nats_config_compression *)outer->target = compression;
+    return err;
 }
 
 /* --- authorization ---------------------------------------------------------------------------- */
@@ -318,7 +313,7 @@ static enum err read_block(struct server_settings *settings, struct diag *diag)
 
 /* --- default_js_domain ------------------------------------------------------------------------ */
 
-/* Returns why the entry has no effect, or NULL. */
+/* Returns why the entry is refused, or NULL. */
 static const char *check_domain(const struct nats_config *config, const struct conf_pair *pair)
 {
     const struct nats_account *account = nats_config_account(config, pair->key);
@@ -358,7 +353,6 @@ static enum err add_domain(struct nats_config *config, const struct conf_pair *p
                                             : ERR_OK;
 }
 
-/* An unusable entry is ignored and not refused, because earlier releases accepted any value. */
 enum err server_settings_nats_leaf(struct server_settings *settings, struct diag *diag)
 {
     struct nats_config *config = settings->nats;
@@ -366,18 +360,17 @@ enum err server_settings_nats_leaf(struct server_settings *settings, struct diag
     enum err err = read_block(settings, diag);
     if (err || !domains)
         return err;
-    if (!config->leaf || domains->type != CONF_MAP) {
+    if (domains->type != CONF_MAP)
+        return conf_complain(diag, &domains->place, "'default_js_domain' must be a block");
+    if (!config->leaf) {
         server_diagnostics_ignored_once(&settings->report, "default_js_domain",
-                                        "it must be a block, and needs leafnodes", &domains->place);
+                                        "it needs leafnodes", &domains->place);
         return ERR_OK;
     }
     for (const struct conf_pair *pair = domains->pairs; pair && !err; pair = pair->next) {
         const char *why = check_domain(config, pair);
-        if (why)
-            server_diagnostics_ignored_once(&settings->report, "default_js_domain", why,
-                                            &pair->place);
-        else
-            err = add_domain(config, pair, diag);
+        err = why ? conf_complain(diag, &pair->place, "default_js_domain: %s", why)
+                  : add_domain(config, pair, diag);
     }
     return err;
 }

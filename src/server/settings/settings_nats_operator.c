@@ -166,15 +166,18 @@ static bool is_word(const struct conf_value *value, const char *word)
     return value && value->type == CONF_STRING && conf_key_equal(value->text, word);
 }
 
-/* Returns the default for a value that is not a positive time, because earlier releases ignored
- * these fields and must keep starting. */
-static int64_t time_of(const struct conf_value *map, const char *key, int64_t default_ms)
+/* Leaves *ms unchanged if the key is absent or 0. */
+static enum err read_time(const struct conf_value *map, const char *key, int64_t *ms,
+                          struct diag *diag)
 {
     const struct conf_value *value = conf_get(map, key);
     int64_t time_ms = 0;
-    return value && conf_scalar_time_ms(value, 1000, &time_ms) == ERR_OK && time_ms > 0
-               ? MIN(time_ms, TIME_MAX_MS)
-               : default_ms;
+    if (value && (conf_scalar_time_ms(value, 1000, &time_ms) != ERR_OK || time_ms < 0))
+        return conf_complain(diag, &value->place,
+                             "'%s' of the resolver must be a duration such as \"2m\"", key);
+    if (time_ms > 0)
+        *ms = MIN(time_ms, TIME_MAX_MS);
+    return ERR_OK;
 }
 
 static bool is_true(const struct conf_value *value)
@@ -198,14 +201,20 @@ static enum err read_directory(struct server_settings *settings, const struct co
     if (!dir || dir->type != CONF_STRING || dir->text.size == 0)
         return conf_complain(diag, &map->place,
                              "dir has no value and needs to point to a directory");
+    int64_t interval_ms = INTERVAL_MS, timeout_ms = TIMEOUT_MS;
+    enum err err = read_time(map, is_cache ? "ttl" : "interval", &interval_ms, diag);
+    if (!err)
+        err = read_time(map, "timeout", &timeout_ms, diag);
+    if (err)
+        return err;
     settings->nats->resolver = (struct nats_config_resolver){
         .dir = (const char *)arena_copy(&settings->nats->arena, dir->text).data,
         .is_cache = is_cache,
         .allows_delete = is_cache || is_true(conf_get(map, "allow_delete")),
         .deletes_files = is_cache || is_true(conf_get(map, "hard_delete")),
         .count_max = !is_cache && limit && limit->type == CONF_INTEGER ? limit->integer : 0,
-        .interval_ms = time_of(map, is_cache ? "ttl" : "interval", INTERVAL_MS),
-        .timeout_ms = time_of(map, "timeout", TIMEOUT_MS),
+        .interval_ms = interval_ms,
+        .timeout_ms = timeout_ms,
     };
     if (!settings->nats->resolver.dir)
         return ERR_NO_MEMORY;

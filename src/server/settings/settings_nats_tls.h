@@ -53,6 +53,6 @@ NODISCARD enum err server_settings_nats_tls_finish(struct server_settings *setti
  * responder. tls may be NULL. */
 void server_settings_nats_tls_offer_staples(const struct server_settings *settings,
                                             struct server_tls *tls);
-/* The key ocsp_cache. It accepts any value, as earlier releases did. */
+/* The key ocsp_cache. */
 enum err server_settings_nats_tls_cache(const struct server_field_walk *walk,
                                         const struct conf_value *value);
