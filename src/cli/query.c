@@ -42,7 +42,6 @@ static const struct {
     {"creator", CLI_DOC_TEXT, false},
     {"created", CLI_DOC_TIME, false},
     {"statement", CLI_DOC_TEXT, false},
-    {"min_version", CLI_DOC_TEXT, false},
 };
 
 /* The diagnosis of leat query why. */

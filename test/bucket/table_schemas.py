@@ -87,7 +87,6 @@ class TypesTest(SchemaCase):
         self.write(schema, {name: each[1] for name, each in cases.items()})
         self.create(ALL)
         self.expect(tuple(each[3] for each in cases.values()))
-        self.assertEqual(self.status()["min_version"], "0.5")
         self.assertEqual(self.columns(), {name: each[2] for name, each in cases.items()})
 
     def test_each_type_of_avro(self):

@@ -71,8 +71,6 @@ class KeysTest(CapturedCase):
         for form, key, wanted in ("binary", b"1234", number), ("text", b"abcd", "abcd"):
             topic = self.source(f"(id INTEGER PRIMARY KEY) WITH (key_format = '{form}')", (key, {}))
             self.assert_rows(f"SELECT id FROM {topic}", 1, [[wanted]])
-        self.assertEqual(self.rows("SELECT min_version FROM sys.sources WHERE name = :name",
-                                   name=topic.strip('"')), [{"min_version": "0.5"}])
         self.refused(f"CREATE OR REPLACE SOURCE {topic} (id TEXT PRIMARY KEY) "
                      "WITH (key_format = 'binary')", 400, "one INTEGER column")
 
@@ -189,8 +187,6 @@ class DebeziumTest(CapturedCase):
         topic = self.source(definition.format(text), *events)
         self.assert_rows(f"SELECT id FROM {topic} WHERE v = 'long'", len(events),
                          [[n] for n in range(len(forms))])
-        self.assertEqual(self.rows("SELECT min_version FROM sys.sources WHERE name = :name",
-                                   name=topic.strip('"')), [{"min_version": "0.5"}])
         for wrong in definition.format("hex:00"), "(v TEXT) WITH (unavailable_value = 'x')":
             self.refused(f"CREATE OR REPLACE SOURCE {topic} {wrong}", 400, "unavailable_value")
 

@@ -76,7 +76,6 @@ class ClockTest(continuous.ContinuousCase):
         self.has("ahead", [0])
         self.has("due", [19999])
         self.has("silent", [1])
-        self.assertEqual(self.status("ahead")["min_version"], "0.6")
 
     def test_a_bound_may_move_back(self):
         self.table("steps", "INT")

@@ -152,19 +152,13 @@ class VersionsTest(ContinuousCase):
         self.rows("CREATE SOURCE u (a DATE)")
         for name in "kept", "option", "opaque":
             self.until(name, records_in=1)
-        self.assertEqual(
-            self.rows("SELECT name, min_version FROM sys.queries UNION ALL "
-                      "SELECT name, min_version FROM sys.sources"),
-            [{"name": name, "min_version": version} for name, version in (
-                ("kept", "0.5"), ("option", "0.5"), ("opaque", "0.5"), ("t", "0.3"),
-                ("u", "0.4"))])
         self.rewrite((b"on_idle", b"on_next"), (b"a DATE", b"a NEXT"), (b"VIEW opaque", b'"' * 11))
         self.write("t", [{"a": 2}])
         self.until("kept", state="running", records_in=2)
         self.until("option", state="paused")
         self.refused('SELECT * FROM "option"', 400, "its plan cannot be loaded")
         for name in "option", "opaque":
-            status = self.until(name, state="paused", min_version=None)
+            status = self.until(name, state="paused")
             self.assertIn("cannot read", status["reason"])
             for statement in (f"ALTER MATERIALIZED VIEW {name} RESUME",
                               f"CREATE OR REPLACE MATERIALIZED VIEW {name} AS {self.COUNT}"):

@@ -292,7 +292,6 @@ class TypesTest(LawCase):
             self.assertEqual(self.written(self.start(select), 1), [{"s": "p", "total": 8}])
         self.assertEqual(self.table(f"SELECT sum(q) FROM {table}, UNNEST(items) u(s, q)"), [[5]])
         self.refused(f"SELECT a FROM {table}, UNNEST(items) u(a, b, c)", 400, "each member")
-        self.assertEqual(self.status(name)["min_version"], "0.5")
 
     def test_an_undeclared_path(self):
         topic = self.source(None, {"c": {"e": 1, "E": 2, "In": {"ok": True}}})

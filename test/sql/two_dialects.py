@@ -64,7 +64,7 @@ class ChoiceTest(DialectCase):
                  dialect="postgres")
         for name, dialect, count in ("asked", "postgres", 0), ("connected", "postgres", 0), (
                 "own", "sqlite", 1):
-            status = self.until(name, records_in=1, lag=0, min_version="0.5")
+            status = self.until(name, records_in=1, lag=0)
             self.assertIn(f"WITH (dialect = '{dialect}'", status["statement"])
             self.assertEqual(self.table(f"SELECT n FROM {name}"), [[count]])
         self.refused(f"CREATE MATERIALIZED VIEW v WITH (dialect = 'x') AS {select}", 400,
@@ -75,11 +75,12 @@ class ChoiceTest(DialectCase):
                              statement.index("absent"))
 
     def test_a_source_needs_it_only_for_computed_columns(self):
-        for columns, version in ("s TEXT", "0.3"), ("s TEXT, x AS s LIKE 'A'", "0.5"):
+        for columns, is_named in ("s TEXT", False), ("s TEXT, x AS s LIKE 'A'", True):
             topic = self.source(None, {"s": "a"})
             self.table(f"CREATE SOURCE {topic} ({columns})", dialect="postgres")
-            self.assertEqual(self.rows("SELECT min_version FROM sys.sources WHERE name = :name",
-                                       name=topic.strip('"')), [{"min_version": version}])
+            (source,) = self.rows("SELECT statement FROM sys.sources WHERE name = :name",
+                                  name=topic.strip('"'))
+            self.assertEqual("dialect" in source["statement"], is_named)
         self.assertEqual(self.table(f"SELECT x FROM {topic}"), [[0]])
 
 

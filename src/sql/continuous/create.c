@@ -264,13 +264,11 @@ static enum err plan_expanded(struct planning *planning, const struct syntax_sta
         .arg = planning,
         .meter = &job->meter,
         .frozen = frozen_plan,
-        .is_legacy = change->is_legacy,
-        .has_0_4 = change->has_0_4,
         .earlier = keeps_state ? change->query->plan : NULL,
         .earlier_meaning = keeps_state && change->query->definition->has_meaning
                                ? &change->query->definition->meaning
                                : NULL,
-        .meaning = change->meaning};
+        .meaning = PLAN_MEANING_NEWEST};
     struct syntax_error error = {0};
     enum err err = plan_make(planning, &request, &error);
     if (!err) {
@@ -281,7 +279,7 @@ static enum err plan_expanded(struct planning *planning, const struct syntax_sta
         error_report(planning, &error);
     } else if (!keeps_state) {
         err = inputs_fill(planning);
-    } else if (change->query->plan && !change->is_legacy) {
+    } else if (change->query->plan) {
         err = operator_plan_inherit(&change->plan, change->query->plan, &job->meter);
         change->diag = job->meter.diag;
     }

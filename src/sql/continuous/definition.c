@@ -3,8 +3,7 @@
 //
 // Both are JSON objects. The key of a definition in __queries is 's' for a source, 'q' for a
 // materialized view or a sink, 'v' for a plain view, or 'f' for a function, followed by the name in
-// the stored form of a topic name, which includes the account. Versions before 0.6 skip the last
-// two kinds.
+// the stored form of a topic name, which includes the account.
 //
 //   {"version":1, "statement":"CREATE ...", "phase":"ready", "created":MS,
 //    "login":"kafka", "account":"$G", "user":"alice", "address":BASE64,
@@ -17,9 +16,7 @@
 //   TOPIC: {"name":STORED_NAME, "id":UUID, "starts":[OFFSET, ...]}
 //
 // If an input is followed, two values (query/values.c) precede the plan: FOLLOWED_MARK, and a
-// bit for each such input. Version 0.4 would run the sink without the fields of later schemas. It
-// takes the mark for an unknown version of the plan instead, and keeps it when it stores the
-// definition.
+// bit for each such input.
 //
 // "defaults" names the defaults of the options with which the query was created: 1 for version
 // 0.3, and 2 for version 0.4, in which on_idle is 'wait'. Neither version writes the field, but 0.3
@@ -65,15 +62,6 @@ static int64_t followed_bits(const struct continuous_definition *definition)
 bool continuous_definition_follows(const struct continuous_definition *definition)
 {
     return followed_bits(definition) != 0;
-}
-
-const char *continuous_definition_newer_part(const struct continuous_definition *definition)
-{
-    const struct syntax_options *options = &definition->statement.options;
-    return options->partition_by                       ? "The option partition_by"
-           : options->has_adopt                        ? "The option adopt"
-           : continuous_definition_follows(definition) ? "Types from the schema registry"
-                                                       : NULL;
 }
 
 enum err continuous_definition_check_library(const struct continuous_definition *definition,

@@ -94,10 +94,8 @@ continuous_definition_check_library(const struct continuous_definition *definiti
                                     enum operator_library_verdict *out, struct diag *diag);
 /* Returns true if version 0.3 can load the definition, its plan and its state. */
 bool continuous_definition_is_legacy(const struct continuous_definition *definition);
-/* Returns true if an input has is_followed, which needs version 0.5. */
+/* Returns true if an input has is_followed. */
 bool continuous_definition_follows(const struct continuous_definition *definition);
-/* Returns the part of a sink into an Iceberg table that needs version 0.5, or NULL. */
-const char *continuous_definition_newer_part(const struct continuous_definition *definition);
 void continuous_definition_free(struct continuous_definition *definition); /* accepts NULL */
 /* Sets the names of a topic to copies in the arena. Returns false if out of memory. */
 NODISCARD bool continuous_definition_name(struct continuous_topic *topic, struct slice stored,

@@ -24,7 +24,6 @@
 
 #include <stdlib.h>
 
-#include "broker/registry/node.h"
 #include "lib/base/backoff.h"
 #include "lib/base/point.h"
 #include "lib/base/units.h"
@@ -41,7 +40,6 @@
 #define COMPRESSOR_SIZE     ((size_t)3 << 20) /* zstd's tables, and a page before and after it */
 #define TIDY_PAUSE_NS       (100 * NS_PER_MS) /* doubles with each failure */
 #define TIDY_PAUSE_NS_MAX   (600 * NS_PER_S)
-#define UPGRADE_WAIT_MS     5000
 #define TIDY_WAIT_MS_MAX    3600000 /* the wall clock may be set meanwhile */
 
 struct continuous_lake {
@@ -187,11 +185,6 @@ static uint64_t lake_due_ns(const struct continuous_task *task)
     if (due_ms == ICEBERG_NEVER)
         return UINT64_MAX;
     int64_t left_ms = MIN(MAX(due_ms - core_wall_ms(task->core), 0), TIDY_WAIT_MS_MAX);
-    struct diag why;
-    /* The task may move to any node, and version 0.4 cannot continue a merged table. */
-    if (left_ms == 0 &&
-        broker_registry_node_check_level(task->core, CONTINUOUS_LAKE_LEVEL, "", &why))
-        left_ms = UPGRADE_WAIT_MS;
     return MAX(core_now_ns(task->core) + (uint64_t)left_ms * NS_PER_MS, lake->tidy_from_ns);
 }
 

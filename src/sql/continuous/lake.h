@@ -5,9 +5,6 @@
 #include "lib/iceberg/iceberg.h"
 #include "sql/continuous/sink.h"
 
-/* The level of the nodes that can continue a merged table, and run any sink. */
-#define CONTINUOUS_LAKE_LEVEL 3
-
 extern const struct continuous_sink_ops continuous_lake_ops;
 
 /* --- lake_create.c --- */

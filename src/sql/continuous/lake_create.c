@@ -1,6 +1,5 @@
 // Checks a sink into an Iceberg table, the bucket and the table before the sink is stored.
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/registry/node.h"
 #include "broker/tenant.h"
 #include "cluster/describe.h"
 #include "lib/s3/probe.h"
@@ -158,12 +157,6 @@ enum err continuous_lake_check(struct continuous_change *change)
         refusal = continuous_lake_warning(change->continuous, &change->statement);
     if (refusal)
         return continuous_change_fail(change, ERR_INVALID, "%s", refusal);
-    const char *part = continuous_definition_newer_part(&change->draft);
-    struct diag why;
-    if (part && !change->request.addition &&
-        broker_registry_node_check_level(change->continuous->core, CONTINUOUS_LAKE_LEVEL,
-                                         "cannot be used", &why))
-        return continuous_change_fail(change, ERR_INVALID, "%s %s.", part, why.text);
     list_for_each (node, &change->continuous->queries) {
         const struct continuous_query *other = LIST_ENTRY(node, struct continuous_query, node);
         if (other == change->query ||

@@ -142,21 +142,6 @@ void continuous_report_creation(struct query_rows *rows,
     query_rows_add_integer(rows, definition->created_ms);
 }
 
-static void version_add(struct query_rows *rows, const struct continuous_definition *definition)
-{
-    bool is_new = continuous_definition_newer_part(definition) ||
-                  definition->statement.is_after_0_4 ||
-                  operator_plan_is_after_0_4(definition->plan);
-    bool is_newest =
-        definition->statement.is_after_0_5 || operator_plan_is_after_0_5(definition->plan);
-    const char *version = continuous_definition_is_legacy(definition) ? "0.3"
-                          : definition->statement.is_after_0_6        ? "0.7"
-                          : is_newest                                 ? "0.6"
-                          : is_new                                    ? "0.5"
-                                                                      : "0.4";
-    query_rows_add_text(rows, slice_text(definition->is_unreadable ? NULL : version));
-}
-
 static void sources_add(struct query_rows *rows, const struct continuous_definition *definition)
 {
     struct text text;
@@ -211,7 +196,6 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     number_add(rows, summary.is_known, summary.state_size);
     continuous_report_creation(rows, definition);
     query_rows_add_integer(rows, summary.frontier < definition->serial);
-    version_add(rows, definition);
     query_rows_add_text(
         rows, slice_text(definition->has_meaning ? plan_meaning_name(definition->meaning) : NULL));
 }
@@ -248,7 +232,6 @@ void continuous_report_sources(struct continuous *continuous, struct query_rows 
         query_rows_add_text(rows, query->definition->statement.name);
         query_rows_add_text(rows, query->definition->statement.text);
         continuous_report_creation(rows, query->definition);
-        version_add(rows, query->definition);
     }
     rows_end(continuous, rows);
 }

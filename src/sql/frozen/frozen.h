@@ -1,4 +1,4 @@
-// The planner of the versions 0.3 and 0.4, for their stored plans and for clusters with such nodes.
+// The planner of the versions 0.3 and 0.4, for their stored plans.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -1,4 +1,4 @@
-// Tests the plans for a cluster with nodes of earlier versions, and compares them with new ones.
+// Compares the plans of the frozen planner with new ones, and replaces plans of an earlier meaning.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,6 +8,7 @@
 
 #include "sql/frozen/frozen.h"
 #include "sql/operator/operator_fixture.h"
+#include "sql/operator/plan.h"
 #include "sql/operator/state.h"
 
 static enum err describe(void *arg, struct slice name, struct operator_topic *out,
@@ -17,8 +18,22 @@ static enum err describe(void *arg, struct slice name, struct operator_topic *ou
     return ERR_OK;
 }
 
-/* Returns NULL if the statement is refused. oldest_node is the minor number of its version. */
-static struct operator_plan *plan_of(const char *source_text, const char *text, int oldest_node)
+static enum err plan_frozen(const struct operator_plan_request *request, struct operator_plan **out,
+                            struct syntax_error *error)
+{
+    struct operator_binding binding = {.request = request, .meaning = PLAN_MEANING_0_5};
+    struct operator_planner planner = {
+        .request = request, .binding = &binding, .frozen = frozen_plan, .meter = request->meter};
+    enum err err = operator_plan_bind(&binding, request->statement, error);
+    planner.version = binding.is_extended ? OPERATOR_PLAN_TYPED : 1;
+    if (!err)
+        err = operator_plan_make(&planner, request->statement->text, out, error);
+    arena_deinit(&binding.arena);
+    return err;
+}
+
+/* Returns NULL if the statement is refused. */
+static struct operator_plan *plan_of(const char *source_text, const char *text, bool is_new)
 {
     struct syntax_statement source, statement;
     struct operator_plan *plan = NULL, *loaded = NULL;
@@ -34,28 +49,13 @@ static struct operator_plan *plan_of(const char *source_text, const char *text, 
         .describe = describe,
         .arg = &source,
         .meter = &f.meter,
-        .frozen = frozen_plan,
-        .is_legacy = oldest_node <= 3,
-        .has_0_4 = oldest_node <= 4,
-        .meaning = oldest_node <= 5 ? PLAN_MEANING_0_5 : PLAN_MEANING_NEWEST};
-    if (!operator_plan_new(&request, &plan, &error))
+          .frozen = frozen_plan};
+    if (!(is_new ? operator_plan_new(&request, &plan, &error) : plan_frozen(&request, &plan, &error)))
         assert_int_equal(operator_plan_load(plan->saved, frozen_plan, &f.meter, &loaded, &error),
                          ERR_OK);
     operator_plan_free(plan);
     arena_deinit(&arena);
     return loaded;
-}
-
-/* Returns the minor number of the oldest version that can load the plan, or 0 if it is refused. */
-static int version_of(const char *source, const char *text, int oldest_node)
-{
-    struct operator_plan *plan = plan_of(source, text, oldest_node);
-    int version = !plan                                     ? 0
-                  : operator_plan_is_legacy(plan->saved)    ? 3
-                  : operator_plan_is_after_0_4(plan->saved) ? 5
-                                                            : 4;
-    operator_plan_free(plan);
-    return version;
 }
 
 /* Appends what readers, replacements and the cost of the query depend on. */
@@ -126,7 +126,7 @@ static void both_planners_choose_the_same_operator(void **state)
         struct text statement = {0}, shown[2] = {{0}};
         text_add_format(&statement, "CREATE MATERIALIZED VIEW x AS %s", selects[i]);
         for (int is_new = 0; is_new < 2; is_new++) {
-            struct operator_plan *plan = plan_of(source, statement.data, 4 + is_new);
+            struct operator_plan *plan = plan_of(source, statement.data, is_new);
             if (!plan || plan->kind == OPERATOR_CHAIN)
                 fail_msg("planner %d has no operator for %s", is_new, selects[i]);
             else
@@ -139,18 +139,6 @@ static void both_planners_choose_the_same_operator(void **state)
         text_deinit(&shown[0]);
         text_deinit(&shown[1]);
     }
-}
-
-static void every_node_can_load_the_plan(void **state)
-{
-    const char *source = "CREATE SOURCE t (n INTEGER, o JSON)";
-    const char *path = "CREATE MATERIALIZED VIEW v AS SELECT o.a FROM t";
-    const char *real = "CREATE MATERIALIZED VIEW v AS SELECT coalesce(n, 0.5) AS x FROM t";
-    assert_int_equal(version_of(source, path, 5), 5);
-    assert_int_equal(version_of(source, path, 4), 4);
-    assert_int_equal(version_of(source, path, 3), 0);
-    assert_int_equal(version_of(source, real, 4), 4);
-    assert_int_equal(version_of(source, real, 3), 3);
 }
 
 static void a_replacement_keeps_the_meaning_of_its_state(void **state)
@@ -183,7 +171,6 @@ static void a_replacement_keeps_the_meaning_of_its_state(void **state)
         assert_int_equal(syntax_parse(&arena, slice_text(cases[i / 2].text), &statement, &error),
                          ERR_OK);
         assert_int_equal(operator_plan_new(&request, &earlier, &error), ERR_OK);
-        assert_false(operator_plan_is_after_0_5(earlier->saved));
         request.meaning = PLAN_MEANING_NEWEST;
         request.earlier = earlier;
         request.earlier_meaning = i % 2 ? &stored : NULL;
@@ -199,7 +186,6 @@ static void a_replacement_keeps_the_meaning_of_its_state(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_node_can_load_the_plan),
         cmocka_unit_test(a_replacement_keeps_the_meaning_of_its_state),
         cmocka_unit_test(both_planners_choose_the_same_operator)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -44,13 +44,11 @@ struct operator_plan_request {
                          struct diag *diag);
     void *arg;
     struct query_meter *meter;
-    operator_frozen_fn frozen; /* for is_legacy, has_0_4, and an earlier plan of version 1 or 2 */
-    bool is_legacy;            /* a node of the cluster can load only plans of version 1 */
-    bool has_0_4;              /* a node of the cluster runs version 0.4 or an earlier one */
+    operator_frozen_fn frozen; /* for an earlier plan of version 1 or 2 */
     bool needs_stages;         /* no other operator is chosen, which must not change the result */
     const struct operator_plan *earlier;      /* whose state the query must keep, or NULL */
     const enum plan_meaning *earlier_meaning; /* of that plan, or NULL if it is not recorded */
-    enum plan_meaning meaning;                /* the newest that all nodes know */
+    enum plan_meaning meaning;                /* of a plan that keeps no state */
 };
 /* Chooses the operator. SQLite must be initialized. Errors, all described in error: ERR_INVALID for
  * a query that is wrong or refused, ERR_NO_MEMORY, and those of describe and of the meter. */
@@ -65,10 +63,6 @@ NODISCARD enum err operator_plan_load(struct slice saved, operator_frozen_fn fro
                                       struct syntax_error *error);
 /* Returns true if the saved plan has version 1 and no inherited layout. */
 bool operator_plan_is_legacy(struct slice saved);
-/* Returns true if version 0.4 lacks the version of the saved plan, or a function that it calls. */
-bool operator_plan_is_after_0_4(struct slice saved);
-/* Returns true if the saved plan calls a function that version 0.5 lacks. */
-bool operator_plan_is_after_0_5(struct slice saved);
 /* Returns the delay of a stream's watermark, unless its view gives that watermark. */
 int64_t operator_plan_delay(const struct operator_plan *plan, size_t input);
 /* Returns the members of the JSON values that the query writes, for struct query_declaration. */

@@ -3,7 +3,7 @@
 //
 // Take "SELECT shop, sum(total) FROM orders GROUP BY shop":
 //
-// 1. The SELECT is bound with the newest meaning that all nodes know.
+// 1. The SELECT is bound with the newest meaning.
 // 2. plan_fast.c finds that a fold can run it. If orders had a primary key, that would fail, and
 //    the query would become a chain. Only a chain's refusal reaches the user, because a chain can
 //    run the most forms, and so knows the nearest one that works.
@@ -11,8 +11,8 @@
 // 4. If the query replaces one whose state this plan cannot continue, steps 1 to 3 are repeated
 //    with each earlier meaning.
 //
-// This file itself refuses three things: a SELECT whose plan would be too large to store, a plan
-// that another node could not load, and EMIT ON WINDOW CLOSE in a query that would not wait.
+// This file itself refuses two things: a SELECT whose plan would be too large to store, and
+// EMIT ON WINDOW CLOSE in a query that would not wait.
 #include "sql/match/match.h"
 #include "sql/operator/plan.h"
 
@@ -48,7 +48,7 @@ static enum err plan_chain(struct operator_binding *binding, struct operator_pla
     const struct operator_plan_request *request = binding->request;
     bool is_old = request->earlier
                       ? request->earlier->version < OPERATOR_PLAN_FUSED
-                      : request->has_0_4 || !plan_has(&binding->bound, PLAN_FUSED_STAGES);
+                      : !plan_has(&binding->bound, PLAN_FUSED_STAGES);
     enum err err = operator_plan_bind_chain(binding, error);
     return err ? err
                : plan_bound(binding, is_old ? OPERATOR_PLAN_STAGED : OPERATOR_PLAN_FUSED, out,
@@ -91,7 +91,7 @@ static void plan_improve(struct operator_binding *binding, struct operator_plan 
     /* A chain would also choose other partitions than version 0.4 has for a parallel pass. */
     if ((*plan)->kind == OPERATOR_PASS && request->statement->options.parallelism > 1)
         return;
-    if (request->is_legacy || request->earlier || !(scans_table(*plan) || joins_debezium(*plan)) ||
+    if (request->earlier || !(scans_table(*plan) || joins_debezium(*plan)) ||
         plan_chain(binding, &chain, &error))
         return;
     bool is_better = (!scans_table(chain) || (scans_table(*plan) && joins_debezium(*plan))) &&
@@ -100,12 +100,11 @@ static void plan_improve(struct operator_binding *binding, struct operator_plan 
     *plan = is_better ? chain : *plan;
 }
 
-/* Only the frozen planner keeps the state of its plans, and only its plans load on older nodes. */
+/* Only the frozen planner keeps the state of its plans. */
 static int64_t operator_version(const struct operator_binding *binding)
 {
     const struct operator_plan_request *request = binding->request;
-    if (!request->is_legacy && !request->has_0_4 &&
-        !(request->earlier && request->earlier->version <= OPERATOR_PLAN_TYPED))
+    if (!request->earlier || request->earlier->version > OPERATOR_PLAN_TYPED)
         return OPERATOR_PLAN_FAST;
     return binding->is_extended ? OPERATOR_PLAN_TYPED : 1;
 }
@@ -241,9 +240,8 @@ static enum err absence_check(const struct operator_binding *binding, struct ope
     return ERR_OK;
 }
 
-/* Sets out_is_newer if the error is that another node could not load the plan. */
 static enum err plan_new(struct operator_binding *binding, struct operator_plan **out,
-                         bool *out_is_newer, struct syntax_error *error)
+                         struct syntax_error *error)
 {
     const struct operator_plan_request *request = binding->request;
     struct operator_plan *plan = NULL;
@@ -260,14 +258,6 @@ static enum err plan_new(struct operator_binding *binding, struct operator_plan 
         err = refuse(error, "The query has no window, so its rows would be written at once. Remove "
                             "EMIT ON WINDOW CLOSE, or add ORDER BY on the column of the WATERMARK "
                             "to wait for it.");
-    *out_is_newer =
-        !err &&
-        ((request->is_legacy && (binding->is_extended || plan->kind == OPERATOR_CHAIN)) ||
-         (request->has_0_4 && operator_plan_is_after_0_4(plan->saved)) ||
-         (request->meaning != PLAN_MEANING_NEWEST && operator_plan_is_after_0_5(plan->saved)));
-    if (*out_is_newer)
-        err = refuse(error, "This query needs types, functions or operators that a node of the "
-                            "cluster does not have. Upgrade all nodes first.");
     arena_deinit(&binding->arena);
     if (err)
         operator_plan_free(plan);
@@ -277,25 +267,25 @@ static enum err plan_new(struct operator_binding *binding, struct operator_plan 
 }
 
 static enum err plan_meant(const struct operator_plan_request *request, enum plan_meaning meaning,
-                           struct operator_plan **out, bool *out_is_newer,
+                           struct operator_plan **out, 
                            struct syntax_error *error)
 {
     struct operator_binding binding = {.request = request, .meaning = meaning};
-    enum err err = plan_new(&binding, out, out_is_newer, error);
+    enum err err = plan_new(&binding, out, error);
     if (!err && binding.has_iso_time && (binding.has_window || (*out)->summary.uses_watermark) &&
         (*out)->version > OPERATOR_PLAN_TYPED && plan_meaning_has(meaning, PLAN_TEXT_EVENT_TIMES)) {
         operator_plan_free(*out);
         *out = NULL;
         binding = (struct operator_binding){
             .request = request, .meaning = meaning, .converts_times = true};
-        err = plan_new(&binding, out, out_is_newer, error);
+        err = plan_new(&binding, out, error);
     }
     return err;
 }
 
 static bool continues(const struct operator_plan_request *request, struct operator_plan **plan)
 {
-    return (request->is_legacy || !operator_plan_inherit(plan, request->earlier, request->meter)) &&
+    return !operator_plan_inherit(plan, request->earlier, request->meter) &&
            operator_plan_continues(*plan, request->earlier);
 }
 
@@ -357,16 +347,15 @@ static struct operator_plan *plan_older(const struct operator_plan_request *requ
     const struct operator_plan *earlier = request->earlier;
     /* No release that wrote later plans had the oldest meaning. */
     enum plan_meaning oldest =
-        earlier && earlier->version >= OPERATOR_PLAN_FUSED ? PLAN_MEANING_0_5 : PLAN_MEANING_0_4;
+        earlier->version >= OPERATOR_PLAN_FUSED ? PLAN_MEANING_0_5 : PLAN_MEANING_0_4;
     for (enum plan_meaning meaning = request->meaning + 1;
          meaning <= oldest && !request->meter->err; meaning++) {
         struct operator_plan *plan = NULL;
         struct syntax_error unused;
-        bool is_newer;
         if (request->earlier_meaning && meaning != *request->earlier_meaning)
             continue;
-        if (!plan_meant(request, meaning, &plan, &is_newer, &unused) &&
-            (!earlier || continues(request, &plan))) {
+        if (!plan_meant(request, meaning, &plan, &unused) &&
+            continues(request, &plan)) {
             plan->summary.meaning = meaning;
             return plan;
         }
@@ -375,8 +364,8 @@ static struct operator_plan *plan_older(const struct operator_plan_request *requ
     return NULL;
 }
 
-/* A correction must not take the state from a query that is replaced, and must not refuse a
- * statement that worked before a rolling upgrade began. */
+/* A correction must not take the state from a query that is replaced, and must not refuse its
+ * unchanged statement. */
 enum err operator_plan_new(const struct operator_plan_request *request, struct operator_plan **out,
                            struct syntax_error *error)
 {
@@ -384,21 +373,16 @@ enum err operator_plan_new(const struct operator_plan_request *request, struct o
         [PLAN_MEANING_0_5] = KEEPS_MEANING("0.5"), [PLAN_MEANING_0_4] = KEEPS_MEANING("0.4")};
     const struct operator_plan *earlier = request->earlier;
     struct operator_plan *plan = NULL;
-    bool is_newer = false;
     if (request->statement->select.size > OPERATOR_SELECT_SIZE_MAX)
         return refuse(error, "A continuous query is a SELECT of at most 64 KiB.");
-    enum err err = plan_meant(request, request->meaning, &plan, &is_newer, error);
+    enum err err = plan_meant(request, request->meaning, &plan, error);
     bool is_repeated = earlier && earlier->statement.emit == request->statement->emit &&
                        slice_equal(earlier->statement.select, request->statement->select);
-    bool worked_before = err == ERR_INVALID && (is_newer || is_repeated);
+    bool worked_before = err == ERR_INVALID && is_repeated;
     bool loses_state = !err && earlier && !continues(request, &plan);
     struct operator_plan *old = worked_before || loses_state ? plan_older(request) : NULL;
     if (old) {
-        old->summary.note =
-            is_newer
-                ? "The query has the meaning of version 0.4, because a node runs that version. "
-                  "Replace it with rebuild = true after the upgrade."
-                : kept[old->summary.meaning];
+        old->summary.note = kept[old->summary.meaning];
         operator_plan_free(plan);
         *out = old;
         return ERR_OK;

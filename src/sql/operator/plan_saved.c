@@ -10,7 +10,7 @@
 // binder, so a change of the binder cannot change a stored query.
 //
 // Versions 3 and 4 store chains. Version 5 stores the generated SQL of pass, fold, hold and rank;
-// see plan_stages.c. Release 0.4 reads versions 1 to 3.
+// see plan_stages.c.
 #include "sql/operator/plan.h"
 
 #define PRECISION_MAX 38
@@ -180,33 +180,6 @@ static void select_save(const struct operator_planner *planner, struct text *out
 bool operator_plan_is_legacy(struct slice saved)
 {
     return query_values_take_integer(&saved) == 1;
-}
-
-static bool calls_any(struct slice saved, const char *const *functions, size_t count)
-{
-    for (size_t i = 0; i < count && saved.size > 0; i++)
-        if (memmem(saved.data, saved.size, functions[i], strlen(functions[i])))
-            return true;
-    return false;
-}
-
-bool operator_plan_is_after_0_4(struct slice saved)
-{
-    static const char *const functions[] = {"leat_member(", "leat_nested(", "leat_object(",
-                                            "leat_field_date("};
-    struct slice rest = saved;
-    return query_values_take_integer(&rest) >= OPERATOR_PLAN_FUSED ||
-           calls_any(saved, functions, COUNT_OF(functions));
-}
-
-bool operator_plan_is_after_0_5(struct slice saved)
-{
-    static const char *const functions[] = {
-        "leat_declared(", "leat_json_order(",      "leat_narrow(",    "leat_percentile_first(",
-        "json_typeof(",   "json_extract_path",     "jsonb_contains(", "jsonb_exists(",
-        "leat_entries(",  "leat_jsonb(",           "leat_name(",      PLAN_CHAIN_BOUND,
-        "leat_encoded(",  ("AS " PLAN_MATCH_TABLE)};
-    return calls_any(saved, functions, COUNT_OF(functions));
 }
 
 void operator_plan_save(struct operator_planner *planner)
