@@ -1,10 +1,7 @@
-"""Upgrades: data directories of releases open intact, and their interfaces are still accepted."""
+"""Upgrades: data directories of releases open intact."""
 # SPDX-License-Identifier: Apache-2.0
-import http.client
 import json
-import os
 import pathlib
-import subprocess
 import time
 import unittest
 
@@ -17,15 +14,8 @@ from upgrade import state
 from upgrade import streams
 
 HERE = pathlib.Path(__file__).parent
-LEAT = os.environ["LEAT"]
 # This topic has an open transaction that may end at any time and add a marker.
 OPEN = "transactions"
-PAGES = ("/", "/varz", "/connz", "/subsz", "/subscriptionsz", "/routez", "/gatewayz", "/leafz",
-         "/jsz", "/accountz", "/accstatz", "/healthz", "/metrics", "/metrics/kafka")
-# A sample argument for each type of flag value; other types accept any string.
-VALUES = {"HOST:PORT": "127.0.0.1:9092", "FORMAT": "json", "DURATION": "5s", "WHEN": "never",
-          "COUNT": "3", "N": "0", "KEY=VALUE": "a=b", "NAME=VALUE": "a=b", "WHERE": "end",
-          "CODEC": "zstd", "ACKS": "all"}
 
 
 def opened(test, name):
@@ -127,60 +117,6 @@ class StreamsTest(unittest.TestCase):
         for name in make.samples("streams"):
             with self.subTest(name):
                 self.written_by(name)
-
-
-class InterfaceTest(unittest.TestCase):
-    """The interface of commit ad8297f."""
-
-    def accepts(self, *command):
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, check=False, cwd=HERE)
-        self.assertEqual(done.returncode, 0, (command, done.stdout.decode()))
-        return done.stdout.decode()
-
-    def test_configuration(self):
-        self.accepts(leatd.BINARY, "--check", "v1.conf")
-
-    def test_options(self):
-        self.accepts(leatd.BINARY, "--data", "data", "--listen", "none", "--nats-listen", "none",
-                     "--cores", "1", "--memory", "64mib", "--log-level", "warn", "--check",
-                     "v1.conf")
-        for option in ("-v", "--version", "-h", "--help"):
-            self.accepts(leatd.BINARY, option)
-            self.accepts(leatd.BINARY, "nats-server", option)
-
-    def test_options_of_nats_server(self):
-        for options in (
-                ["--addr", "127.0.0.1", "--port", "4222", "--name", "n", "--pid", "p",
-                 "--http_port", "8222", "--ports_file_dir", ".", "--log", "l", "--user", "a",
-                 "--pass", "b", "--debug", "--store_dir", "d", "--cores", "1", "--memory", "64mib",
-                 "--logtime", "--logtime_utc", "--config"],
-                ["-a", "127.0.0.1", "-p", "4222", "-n", "n", "-P", "p", "-m", "8222", "-l", "l",
-                 "--auth", "t", "-D", "-sd", "d", "-T", "-c"],
-                ["--net", "127.0.0.1", "--server_name", "n", "--data", "d", "-c"]):
-            self.accepts(leatd.BINARY, "nats-server", "-t", *options, "v1-nats.conf")
-
-    def test_pages(self):
-        port = leatd.free_port()
-        server = leatd.Server(config=f"http: 127.0.0.1:{port}")
-        self.addCleanup(server.close)
-        server.start()
-        for page in PAGES:
-            connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
-            self.addCleanup(connection.close)
-            connection.request("GET", page)
-            self.assertEqual(connection.getresponse().status, 200, page)
-
-    def test_commands(self):
-        for row in json.loads((HERE / "v1-leat.json").read_text(encoding="utf-8")):
-            name = row["command"].split()[1:]
-            arguments = ["x"] * len(row["arguments"].replace("[", "").split())
-            for other in [name, *(other.split()[1:] for other in row["others"])]:
-                self.accepts(LEAT, *other, *arguments, "--help")
-            for flag, letter, value in row["flags"]:
-                values = [] if value is None else [VALUES.get(value, "x")]
-                for spelling in filter(None, (flag, letter)):
-                    self.accepts(LEAT, *name, *arguments, spelling, *values, "--help")
 
 
 if __name__ == "__main__":

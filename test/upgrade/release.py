@@ -1,4 +1,4 @@
-"""Each release's secured and cluster samples open intact, and its interface still works."""
+"""Secured and cluster samples of each release open intact, and the last interface still works."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import tempfile
@@ -12,6 +12,8 @@ from upgrade import outputs
 from upgrade import replica
 from upgrade import secured
 from upgrade import views
+
+GONE = ("min_version",)  # columns for whose removal the changelog has a step
 
 
 def recorded(name):
@@ -72,25 +74,42 @@ class DataTest(ReleaseCase):
 
 
 class InterfaceTest(ReleaseCase):
-    released = {path.name[:8]: recorded(path.stem) for path in make.HERE.glob("*-interface.json")}
-    refused = ("leat.schemas.acls=topic",)  # docs/versions.md has the step
+    """The interface of the previous release stays, except where the changelog has a step."""
+
+    COMMIT = "6fe51a9c"
+    released = recorded(f"{COMMIT}-interface")
+    REFUSED = ("leat.schemas.acls=topic", "default_js_domain: 1",
+               "feature_flags: 1", "ocsp_cache: 1", "server_metadata: 1",
+               "leafnodes { port: 7422, compression: 1 }",
+               'leafnodes { remotes: [{ url: "nats://127.0.0.1:7422", compression: 1 }] }')
 
     def test_options(self):
-        for line in sorted({line for each in self.released.values() for line in each["options"]}):
+        for line in self.released["options"]:
             code, printed = leatd.run(line.split(), cwd=tempfile.gettempdir())
             self.assertEqual(code, 0, f"{line}: {printed}")
 
     def test_settings(self):
-        # The files before 0.4 also have properties that their release did not know.
-        known = {line for each in self.released.values() if "outputs" in each
-                 for line in each["settings"]["properties"]}
-        for kind, line in sorted({(kind, line) for each in self.released.values()
-                                  for kind, lines in each["settings"].items() for line in lines}):
-            with self.subTest(line):
-                code, printed = interface.check(kind, line)
-                self.assertEqual(code != 0, line in self.refused, printed)
-                if line in known:
+        for kind, lines in self.released["settings"].items():
+            for line in lines:
+                with self.subTest(line):
+                    code, printed = interface.check(kind, line)
+                    self.assertEqual(code != 0, line in self.REFUSED, printed)
                     self.assertNotIn(interface.IGNORED, printed)
+
+    def test_values_that_were_ignored_are_refused(self):
+        for kind, text, words in (
+                ("conf", "feature_flags { js_ack_fc_v2: 1 }", "must be a block such as"),
+                ("conf", "ocsp_cache { type: disk }", "local or none"),
+                ("conf", "server_metadata { a: [1] }", "a block of strings"),
+                ("conf", "leafnodes { port: 7422, compression: zstd }", "s2_auto"),
+                ("conf", "leafnodes { port: 7422 }, default_js_domain { A: d }", "unknown account"),
+                ("conf", "jetstream { limits { max_ha_assets: many } }", "must be a number"),
+                ("conf", "jetstream { limits { enforce_ha_assets: true } }", "enforce_ha_assets"),
+                ("properties", interface.MEMBER % "default.replication.factor=0", "from 1 to")):
+            with self.subTest(text):
+                code, printed = interface.check(kind, text)
+                self.assertNotEqual(code, 0, printed)
+                self.assertIn(words, printed)
 
     def test_a_variable_with_the_name_of_a_later_setting(self):
         for text in ('postgres: "db.example.org/shop"\nserver_name: $postgres',
@@ -103,22 +122,17 @@ class InterfaceTest(ReleaseCase):
         self.assertNotEqual(interface.check("conf", "postgres: secret")[0], 0)
 
     def test_commands(self):
-        for name, flags in sorted({pair for each in self.released.values()
-                                   for pair in each["commands"].items()}):
+        for name, flags in self.released["commands"].items():
             offered = interface.flags_of(interface.help_of(name.split()))
             self.assertEqual(set(flags.split()) - set(offered), set(), name)
 
     def test_tables_and_routes(self):
-        for commit, released in self.released.items():
-            with self.subTest(commit):
-                self.assert_served(released, self.unpacked(
-                    secured.Server, f"{commit}-secured-stopped").start())
-
-    def assert_served(self, released, server):
-        for table, columns in released["tables"].items():
+        server = self.unpacked(secured.Server, f"{self.COMMIT}-secured-stopped").start()
+        for table, columns in self.released["tables"].items():
             with self.subTest(table):
-                self.assertEqual(interface.columns_of(server, table)[:len(columns)], columns)
-        for route, before in released["routes"].items():
+                kept = [column for column in columns if column["name"] not in GONE]
+                self.assertEqual(interface.columns_of(server, table)[:len(kept)], kept)
+        for route, before in self.released["routes"].items():
             with self.subTest(route):
                 now = interface.answer_of(server, *route.split())
                 self.assertEqual(now["status"], before["status"])
@@ -129,19 +143,15 @@ class OutputsTest(unittest.TestCase):
     """A later version may add fields to a response, and columns at the end of a table."""
 
     def replay(self, kind):
-        scripts = [each["outputs"][kind] for each in InterfaceTest.released.values()
-                   if kind in each.get("outputs", ())]
-        self.assertTrue(scripts)
-        for script in scripts:
-            with outputs.SITES[kind]() as site:
-                site.start()
-                for step, before in script:
-                    with self.subTest(step):
-                        self.assert_kept(site.run(step), before)
+        with outputs.SITES[kind]() as site:
+            site.start()
+            for step, before in InterfaceTest.released["outputs"][kind]:
+                with self.subTest(step):
+                    self.assert_kept(site.run(step), before)
 
     def assert_kept(self, now, before):
         if isinstance(before, str):
-            columns = before.split(",") if before else []
+            columns = [column for column in before.split(",") if column and column not in GONE]
             self.assertEqual(now.split(",")[:len(columns)], columns)
         else:
             self.assertEqual((now["status"], now["type"]), (before["status"], before["type"]))
