@@ -125,6 +125,9 @@ class Rules(unittest.TestCase):
         self.silent({"CHANGELOG.md": "# Changelog\n" + release * 2, "README.md": release + "word"})
         self.fires("release-words", {"CHANGELOG.md": release + "word\n" + release})
         self.fires("release-words", {"CHANGELOG.md": release * 2 + "word\n"})
+        steps = "### Upgrade from 0.1\nword\n#### SQL\nword\n"
+        self.silent({"CHANGELOG.md": release + steps})
+        self.fires("release-words", {"CHANGELOG.md": release + steps + "### Other\n"})
 
     def test_wording(self):
         for path, text in {

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 # Each line has a path and the number of phrases that the file may still contain.
 ALLOWANCES = pathlib.Path("test/layout/wording.txt")
 
-# The changelog describes a release in at most this many words. docs/versions.md has the steps.
+# The changelog describes a release in at most this many words, besides its upgrade steps.
 CHANGELOG = pathlib.Path("CHANGELOG.md")
 RELEASE_WORDS_MAX = 800
 
@@ -91,7 +91,8 @@ def retired_names(path: pathlib.Path, text: str) -> Iterator[tuple[int, str]]:
 def long_releases(path: pathlib.Path, text: str) -> Iterator[tuple[int, str]]:
     """Yields the line of each release in the changelog that has too many words."""
     for release in re.finditer(r"(?ms)^## .*?(?=^## |\Z)", text if path == CHANGELOG else ""):
-        if (count := len(release[0].split())) > RELEASE_WORDS_MAX:
+        description = re.sub(r"(?ms)^### Upgrade from .*?(?=^### |\Z)", "", release[0])
+        if (count := len(description.split())) > RELEASE_WORDS_MAX:
             yield text.count("\n", 0, release.start()) + 1, f"{count} of {RELEASE_WORDS_MAX} words"
 
 

@@ -5,8 +5,8 @@ set(steps ${CMAKE_BINARY_DIR}/gen/cli/upgrade_steps.c)
 add_custom_command(
   OUTPUT ${steps}
   COMMAND Python3::Interpreter ${CMAKE_SOURCE_DIR}/tools/upgrade_steps.py
-          ${CMAKE_SOURCE_DIR}/docs/versions.md ${steps}
-  DEPENDS ${CMAKE_SOURCE_DIR}/tools/upgrade_steps.py ${CMAKE_SOURCE_DIR}/docs/versions.md
+          ${CMAKE_SOURCE_DIR}/CHANGELOG.md ${steps}
+  DEPENDS ${CMAKE_SOURCE_DIR}/tools/upgrade_steps.py ${CMAKE_SOURCE_DIR}/CHANGELOG.md
   COMMENT "Generating the upgrade steps"
   VERBATIM)
 leat_room(cli GENERATED ${steps}

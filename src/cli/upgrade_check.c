@@ -22,7 +22,6 @@ static const char *const feature_words[] = {
 };
 
 static const struct rule {
-    const char *release;
     const char *beginning;
     enum verdict { OMITTED, MAY, APPLIES } verdict;
     uint64_t features;
@@ -70,7 +69,7 @@ static void add_step(struct check *c, enum verdict verdict, const struct cli_upg
     struct cli *cli = c->cli;
     struct cli_doc *row = cli_doc_row(cli, c->list);
     cli_doc_add_text(cli, row, "result", slice_text(verdict == APPLIES ? "applies" : "unchecked"));
-    cli_doc_add_text(cli, row, "from", slice_text(step->release));
+    cli_doc_add_text(cli, row, "from", slice_text(cli_upgrade_release));
     cli_doc_add_text(cli, row, "condition", slice_text(step->condition));
     cli_doc_add_text(cli, row, "found", slice_text(found));
     cli_doc_add_text(cli, row, "action", slice_text(step->action));
@@ -106,8 +105,7 @@ static enum verdict judge(const struct check *c, const struct cli_upgrade_step *
 {
     const struct rule *rule = NULL;
     for (size_t i = 0; i < COUNT_OF(rules); i++)
-        if (strcmp(rules[i].release, step->release) == 0 &&
-            strncmp(rules[i].beginning, step->condition, strlen(rules[i].beginning)) == 0)
+        if (strncmp(rules[i].beginning, step->condition, strlen(rules[i].beginning)) == 0)
             rule = &rules[i];
     enum verdict verdict = rule ? rule->verdict : MAY;
     for (enum cli_upgrade_feature each = 0; rule && each < CLI_UPGRADE_FEATURE_COUNT; each++) {
@@ -124,17 +122,11 @@ static enum verdict judge(const struct check *c, const struct cli_upgrade_step *
     return verdict;
 }
 
-/* A patch release has the steps of its minor release. */
-static bool is_ahead(const struct check *c, const struct cli_upgrade_step *step)
-{
-    return strverscmp(c->survey.version, cli_words(c->cli, "%s.999999", step->release)) <= 0;
-}
-
 static void add_steps(struct check *c, enum verdict wanted)
 {
-    for (const struct cli_upgrade_step *step = cli_upgrade_steps; step->release; step++) {
+    for (const struct cli_upgrade_step *step = cli_upgrade_steps; step->condition; step++) {
         const char *found = NULL;
-        if (is_ahead(c, step) && judge(c, step, &found) == wanted)
+        if (judge(c, step, &found) == wanted)
             add_step(c, wanted, step, found);
     }
 }
@@ -199,28 +191,32 @@ static enum cli_exit ask_nodes(struct check *c)
 enum cli_exit cli_upgrade_check(struct cli *cli)
 {
     struct check c = {.cli = cli, .list = cli_doc_list(cli)};
-    const struct cli_upgrade_step *last = cli_upgrade_steps;
     enum cli_exit result = ask_nodes(&c);
     if (result)
         return result;
-    if (strverscmp(c.survey.version, cli_upgrade_steps[0].release) < 0)
-        return cli_fail(cli, CLI_FAILED, "docs/versions.md has the steps for every release",
-                        "this check needs a server of %s or later", cli_upgrade_steps[0].release);
-    while (last[1].release)
-        last++;
+    if (strverscmp(c.survey.version, cli_upgrade_release) < 0)
+        return cli_fail(cli, CLI_FAILED,
+                        "upgrade release by release, or do the steps of each later release in "
+                        "CHANGELOG.md and stop all nodes for the upgrade",
+                        "this check and an upgrade node by node need a server of %s, not of %s",
+                        cli_upgrade_release, c.survey.version);
+    /* A patch release has the steps of its minor release. */
+    bool has_steps =
+        strverscmp(c.survey.version, cli_words(cli, "%s.999999", cli_upgrade_release)) <= 0;
     const char *subject = c.asked_count > 1 ? "The oldest node" : "The server";
     add_wrapped(&c.text, "",
                 cli_words(cli, "%s runs Leat %s, and this is leat %s.", subject, c.survey.version,
                           LEAT_VERSION));
-    add_steps(&c, APPLIES);
-    if (is_ahead(&c, last) && !c.survey.lacks_login)
+    if (has_steps)
+        add_steps(&c, APPLIES);
+    if (has_steps && !c.survey.lacks_login) {
         add_unseen(&c);
-    if (!c.survey.lacks_login)
         add_steps(&c, MAY);
+    }
     /* Users with only NKeys or JWTs cannot log in here, but the open pages show some steps. */
-    if (is_ahead(&c, last) && c.survey.lacks_login)
-        text_add_text(&c.text, "\nThe other steps of docs/versions.md could not be checked.\n");
-    else if (is_ahead(&c, last))
+    if (has_steps && c.survey.lacks_login)
+        text_add_text(&c.text, "\nThe other steps of CHANGELOG.md could not be checked.\n");
+    else if (has_steps)
         text_add_format(&c.text,
                         "\n%zu step%s, and %zu could not be checked. Nothing was changed.\n"
                         "Continue with the procedure in docs/versions.md.\n",

@@ -1,4 +1,4 @@
-// leat upgrade check: selects the upgrade steps that concern a running server of an older release.
+// leat upgrade check: selects the upgrade steps for a running server of the previous release.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,14 +6,14 @@
 
 enum cli_exit cli_upgrade_check(struct cli *cli);
 
-/* A row of docs/versions.md. */
+/* A row of the newest upgrade steps in CHANGELOG.md. */
 struct cli_upgrade_step {
-    const char *release; /* from which the upgrade starts, such as "0.5" */
     const char *condition;
     const char *action;
 };
 
-/* tools/upgrade_steps.py generates these. The last has no release. */
+/* tools/upgrade_steps.py generates these. The last has no condition. */
+extern const char cli_upgrade_release[]; /* from which the steps lead, such as "0.6" */
 extern const struct cli_upgrade_step cli_upgrade_steps[];
 
 enum cli_upgrade_feature {
@@ -33,7 +33,7 @@ struct cli_upgrade_survey {
         const char *names[3]; /* the first that were found */
         size_t name_count;    /* one more than fit means that there are others */
     } findings[CLI_UPGRADE_FEATURE_COUNT];
-    const char *version;  /* the oldest, such as "0.5.0" */
+    const char *version;  /* the oldest, such as "0.6.0" */
     int64_t node_count;   /* of the cluster; 0 if it is not known */
     bool lacks_login;     /* a node has asked for one, and none was given */
     bool may_miss_topics; /* the user is not known to see all of its account */

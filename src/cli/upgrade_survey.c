@@ -1,4 +1,4 @@
-// Finds out which features a server of an older release uses, mainly through its HTTP port.
+// Finds out which features a server of the previous release uses, mainly through its HTTP port.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Only a complete response shows that a feature is absent. After a refused request it is unknown,
@@ -11,7 +11,7 @@
 
 #define VERSION_PREFIX "leat "
 #define INFO_SIZE_MAX  65536
-#define JSZ            "GET /jsz?accounts=1&streams=1&consumers=1&config=1&limit=2000000000"
+#define JSZ            "GET /jsz?accounts=1&streams=1&limit=2000000000"
 
 static const struct {
     enum { PAGES, ACCOUNT, SERVER, PARTIAL } source;
@@ -182,10 +182,6 @@ static void read_console(struct visit *visit, const struct json_node *about)
             note(visit, flags[i].feature, SLICE_NULL);
         else if (!about)
             note_unknown(visit, flags[i].feature);
-    if (json_get_string(about, "cluster_name").size > 0)
-        note(visit, CLI_UPGRADE_ROUTES, SLICE_NULL);
-    else if (!about)
-        note_unknown(visit, CLI_UPGRADE_ROUTES);
 }
 
 static void read_accounts(struct visit *visit)
@@ -264,40 +260,15 @@ static void read_masks(struct visit *visit)
         note(visit, CLI_UPGRADE_MASKS, json_get_string(at, "name"));
 }
 
-static void read_stream(struct visit *visit, const struct json_node *stream)
-{
-    const struct json_node *config = json_get(stream, "config"), *state = json_get(stream, "state");
-    struct slice name = json_get_string(stream, "name");
-    int64_t unseen_count = json_get_int(state, "consumer_count");
-    note(visit, CLI_UPGRADE_STREAMS, name);
-    if (json_get_int(config, "subject_delete_marker_ttl") > 0)
-        note(visit, CLI_UPGRADE_MARKERS, name);
-    if (is_true(config, "allow_msg_schedules"))
-        note(visit, CLI_UPGRADE_SCHEDULES, name);
-    for (const struct json_node *at = first_of(stream, "consumer_detail"); at; at = at->next) {
-        const struct json_node *settings = json_get(at, "config");
-        unseen_count -= settings != NULL;
-        if (json_get_string(settings, "deliver_subject").size > 0)
-            note(visit, CLI_UPGRADE_PUSH, json_get_string(at, "name"));
-        if (is_true(settings, "flow_control"))
-            note(visit, CLI_UPGRADE_FLOW_CONTROL, json_get_string(at, "name"));
-    }
-    if (!state || unseen_count > 0) { /* its leader has not responded */
-        note_unknown(visit, CLI_UPGRADE_PUSH);
-        note_unknown(visit, CLI_UPGRADE_FLOW_CONTROL);
-    }
-}
-
 /* This page has the streams of all accounts, but in a cluster only those with a replica here. */
 static void read_streams(struct visit *visit)
 {
     const struct json_node *report = page(visit, JSZ);
-    for (enum cli_upgrade_feature each = CLI_UPGRADE_STREAMS;
-         !report && each <= CLI_UPGRADE_FLOW_CONTROL; each++)
-        note_unknown(visit, each);
+    if (!report)
+        note_unknown(visit, CLI_UPGRADE_STREAMS);
     for (const struct json_node *at = first_of(report, "account_details"); at; at = at->next)
         for (const struct json_node *one = first_of(at, "stream_detail"); one; one = one->next)
-            read_stream(visit, one);
+            note(visit, CLI_UPGRADE_STREAMS, json_get_string(one, "name"));
 }
 
 enum cli_exit cli_upgrade_survey_add(struct cli_upgrade_survey *survey, struct cli_http *http,

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The servers are the release in LEAT_PREVIOUS. Without it they are this version, behind a proxy
-# that reports 0.4 instead.
+# that reports 0.6 instead.
 import contextlib
 import csv
 import http.client
@@ -19,7 +19,6 @@ import unittest
 from unittest import mock
 
 from cluster import trio
-from lib import bucket
 from lib import case
 from lib import command
 from lib import damaged
@@ -30,9 +29,6 @@ from upgrade import secured
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RELEASED = os.environ.get("LEAT_PREVIOUS")
-STREAM = {"name": "S", "subject_delete_marker_ttl": 10**9, "allow_msg_schedules": True}
-PUSH = {"durable_name": "push", "deliver_subject": "out", "flow_control": True,
-        "idle_heartbeat": 10**9}
 OTHER_NODES, OTHER_ACCOUNTS, HIDDEN = "further nodes", "topics, queries", "topics, groups"
 
 
@@ -68,7 +64,7 @@ class Relay(http.server.BaseHTTPRequestHandler):
 
 class Case(unittest.TestCase):
     def setUp(self):
-        self.version = version_of(RELEASED) if RELEASED else "0.4.0"
+        self.version = version_of(RELEASED) if RELEASED else "0.6.0"
         if RELEASED:
             self.enterContext(mock.patch.object(leatd, "BINARY", os.path.abspath(RELEASED)))
 
@@ -103,71 +99,45 @@ class Case(unittest.TestCase):
         self.assertEqual(done.code, code, done)
         return json.loads(done.out) if form == "json" and not code else done.out + done.err
 
-    def expect(self, steps, wanted, **of_releases):
-        """wanted maps a condition's beginning to None, a result, or a result and its evidence.
-        of_05 and the like have the same for the steps from that release."""
-        for key, rows in {"": wanted, **of_releases}.items():
-            release = f"0.{key[-1]}" if key else None
-            for beginning, result in rows.items():
-                has_evidence = isinstance(result, tuple)
-                found = [(step["result"], step["found"]) if has_evidence else step["result"]
-                         for step in steps
-                         if step["condition"].startswith(beginning) and step["from"] == release]
-                is_printed = result and (not release or self.version[:3] <= release)
-                self.assertEqual(found, [result] if is_printed else [], beginning)
+    def expect(self, steps, wanted):
+        """wanted maps a condition's beginning to None, a result, or a result and its evidence."""
+        for beginning, result in wanted.items():
+            found = [(step["result"], step["found"]) if isinstance(result, tuple)
+                     else step["result"] for step in steps
+                     if step["condition"].startswith(beginning)]
+            self.assertEqual(found, [result] if result else [], beginning)
 
 
 class ServerTest(Case):
     def test_an_empty_server_has_only_steps_that_cannot_be_checked(self):
         steps = self.check(self.older(self.start().http_port))
         self.assertEqual({(step["result"], step["found"]) for step in steps}, {("unchecked", None)})
-        self.assertEqual({step["from"] for step in steps},
-                         {each for each in ("0.4", "0.5", "0.6") if each >= self.version[:3]})
-        self.expect(steps, {OTHER_NODES: None, HIDDEN: None}, of_05={
-            "tools that keep Kafka's producer ids": "unchecked", "masks": None, "ACLs": None,
-            "stored users": None, "PostgreSQL clients": None, "`subject_delete_marker_ttl`": None,
-            "a cluster": None, "a tiered topic": None,
-        }, of_04={"MQTT": None, "push consumers": None, "views": None, "`bucket": None,
-                  "queries over": None, "liveness probes": "unchecked"},
-            of_06={"a plan to return": "unchecked", "damaged": None, "sources with": None,
-                   "sinks into": None, "local topics": None, "slow NATS": "unchecked"})
-
-    def test_a_share_group_without_a_member_hides_no_step(self):
-        server = self.start()
-        self.leat(server, "config", "set", "group", "later", "share.auto.offset.reset=latest")
-        self.expect(self.check(self.older(server.http_port)), {},
-                    of_05={"readers of a share": "unchecked"},
-                    of_04={"share groups with": "unchecked"})
+        self.assertEqual({step["from"] for step in steps}, {"0.6"})
+        self.expect(steps, {
+            OTHER_NODES: None, HIDDEN: None, "a plan to return": "unchecked", "masks": None,
+            "ACLs, and": None, "MQTT": None, "damaged": None, "sources with": None,
+            "sinks into": None, "local topics": None,
+            "programs that have saved": None, "slow NATS": "unchecked"})
 
     def test_the_features_in_use_select_their_steps_and_nothing_changes(self):
-        store = self.enterContext(bucket.Bucket())
-        server = self.start(f'postgres: "127.0.0.1:{leatd.free_port()}"\n'
-                            f"mqtt {{ listen: 127.0.0.1:{leatd.free_port()} }}\n"
-                            + store.config(trash=None))
-        self.leat(server, "topic", "create", "old", "-c", "remote.storage.enable=true")
-        for name in "abcd":
-            self.leat(server, "user", "create", name)
+        server = self.start(f"mqtt {{ listen: 127.0.0.1:{leatd.free_port()} }}")
+        self.leat(server, "topic", "create", "old")
         with jetstream.Client(server.nats_port) as client:
-            client.must("STREAM.CREATE.S", STREAM)
-            client.must("CONSUMER.CREATE.S.push", {"stream_name": "S", "config": PUSH})
-        self.sql(server, "CREATE MATERIALIZED VIEW n AS SELECT count(*) AS n FROM old")
+            for name in "ABCD":
+                client.must(f"STREAM.CREATE.{name}", {"name": name})
+        idle = "" if RELEASED else ", on_idle = 'advance'"  # this version requires it
+        self.sql(server, f"CREATE MATERIALIZED VIEW n WITH (idle = '1s'{idle}) AS "
+                 "SELECT count(*) AS n FROM old")
         topics = command.run(server.address, "topic", "list", "--format", "csv")
         steps = self.check(self.older(server.http_port))
         self.assertEqual(command.run(server.address, "topic", "list", "--format", "csv"), topics)
-        self.expect(steps, {}, of_05={
-            "stored users": ("applies", "users with both mechanisms (a, b, c, ...)"),
-            "PostgreSQL clients": ("applies", "a port for PostgreSQL clients; memory (122 MiB)"),
-            "a tiered topic": ("unchecked", "tiered topics (old)"),
-            "many scheduled": ("unchecked", "streams with schedules (S)"),
-            "`subject_delete_marker_ttl` with": ("unchecked", "streams with delete markers (S)"),
-            "masks": None, "compacted topics": None,
-        }, of_04={
-            "tiered topics or": "applies", "`bucket.key_file`": ("unchecked", "a bucket"),
-            "push consumers that": ("unchecked", "push consumers (push)"),
-            "views over": ("unchecked", "views (n)"), "shared MQTT": ("unchecked", "MQTT"),
-            "ACLs, and push": None})
-        results = [step["result"] for step in steps]
-        self.assertEqual(results, sorted(results))
+        self.expect(steps, {
+            "MQTT": ("unchecked", "MQTT"),
+            "scripts that create queries": (
+                "unchecked", "queries with idle alone (n)" if RELEASED else None),
+            "masks": None, "ACLs, and": None})
+        (found,) = [step["found"] for step in steps if "have saved a" in step["condition"]]
+        self.assertRegex(found, r"^streams \([A-D], [A-D], [A-D], \.\.\.\)$")
 
     def test_retention_and_damage(self):
         server = self.start()
@@ -183,25 +153,26 @@ class ServerTest(Case):
         self.assertEqual(server.stop(), 0)
         damaged.zero_end(server)
         command.run(server.start().address, "consume", damaged.TOPIC, "-e", "--timeout", "1s")
-        self.expect(self.check(self.older(server.http_port)), {}, of_06={
+        steps = self.check(self.older(server.http_port))
+        results = [step["result"] for step in steps]
+        self.assertEqual(results, sorted(results))
+        self.expect(steps, {
             "sources with": ("applies", "sources (losing)"),
             "sinks into": ("unchecked", "sinks (to_short)"),
             "damaged": ("applies", f"damaged topics ({damaged.TOPIC})")})
 
     def test_webhooks(self):
-        if RELEASED and self.version < "0.6":
-            self.skipTest("the release has no webhooks")
         files = webhooks.endpoint_files(pathlib.Path(self.enterContext(
             tempfile.TemporaryDirectory())))
         server = self.start(f'endpoints {{ hook {{ url: "http://127.0.0.1:{leatd.free_port()}/", '
                             f'users: "*", {files} }} }}')
-        self.expect(self.check(self.older(server.http_port)), {}, of_06={"webhooks": None})
+        self.expect(self.check(self.older(server.http_port)), {"webhooks": None})
         self.leat(server, "topic", "create", "beats")
         idle = "" if RELEASED else ", on_idle = 'wait'"  # this version requires it
         self.sql(server, f"CREATE SINK silent INTO hook WITH ({webhooks.OPTIONS}{idle}) AS "
                  "SELECT a._key AS id FROM beats a WHERE NOT EXISTS (SELECT 1 FROM beats b WHERE "
                  "b._key = a._key AND b._timestamp BETWEEN a._timestamp + 1 AND a._timestamp + 9)")
-        self.expect(self.check(self.older(server.http_port)), {}, of_06={
+        self.expect(self.check(self.older(server.http_port)), {
             "webhooks": ("unchecked", "webhook sinks (silent)"), "scripts that create a webhook": (
                 "unchecked", "such sinks without on_idle (silent)" if RELEASED else None)})
 
@@ -219,22 +190,21 @@ class ServerTest(Case):
             self.assertIn(f"If you have {step['condition']}: {step['action']}",
                           " ".join(text.split()))
 
-    def test_the_version_selects_the_sections(self):
+    def test_only_the_previous_release_has_steps(self):
         port = self.start().http_port
-        for version, releases in ("0.5.12", {"0.5", "0.6"}), ("0.6.0", {"0.6"}):
-            self.assertEqual({step["from"] for step in self.check(self.proxy(port, version))},
-                             releases)
+        self.assertTrue(self.check(self.proxy(port, "0.6.12")))
         self.assertEqual(self.check(self.proxy(port, "0.7.0")), [])
         self.assertEqual(self.check(self.proxy(port, "0.10.0")), [])
-        self.assertIn("needs a server of 0.4 or later",
-                      self.check(self.proxy(port, "0.1.0"), code=command.FAILED))
+        printed = self.check(self.proxy(port, "0.5.0"), code=command.FAILED)
+        for words in "need a server of 0.6, not of 0.5.0", "release by release", "stop all nodes":
+            self.assertIn(words, printed)
         self.assertIn("does not report a version", self.check(
-            self.proxy(port, "0.5.0", ("/varz", "/api/v1/console")), code=command.FAILED))
+            self.proxy(port, "0.6.0", ("/varz", "/api/v1/console")), code=command.FAILED))
 
     def test_a_missing_page_hides_no_step(self):
         port = self.proxy(self.start().http_port, self.version, ("/api/v1/console",))
-        self.expect(self.check(port), {HIDDEN: "unchecked"},
-                    of_05=dict.fromkeys(("ACLs, and users", "a cluster whose"), "unchecked"))
+        self.expect(self.check(port), dict.fromkeys(
+            (HIDDEN, "ACLs, and users who bind", "MQTT"), "unchecked"))
 
 
 class LoginTest(Case):
@@ -243,22 +213,20 @@ class LoginTest(Case):
         server.config = server.config.replace("kate: k", "kate: k, mia: m")
         self.addCleanup(server.close)
         server.start().leat("topic", "create", "orders")
-        server.leat("user", "create", "alice", stdin="secret\n")
         server.must("POST", "/api/v1/sql",
                     {"sql": "CREATE MATERIALIZED VIEW n AS SELECT count(*) AS n FROM orders"})
         port = self.older(server.http_port)
-        self.expect(self.check(port, login="kate:k@"), {}, of_05={"masks": None})
+        self.expect(self.check(port, login="kate:k@"), {"masks": None})
         server.leat("mask", "create", "cards", "orders", "--http",
                     f"127.0.0.1:{server.http_port}")
         self.expect(self.check(port, login="kate:k@"), {
-            HIDDEN: None, OTHER_ACCOUNTS: "unchecked",
-        }, of_05={"masks, and users": ("unchecked", "masks (cards); queries (n)"),
-                  "stored users": "applies", "ACLs, and users": ("unchecked", "ACLs"),
-                  "a tiered topic": None})
-        self.expect(self.check(port, login="mia:m@"), {HIDDEN: "unchecked"}, of_05=dict.fromkeys(
-            ("masks, and users", "stored users", "a tiered topic", "PostgreSQL"), "unchecked"))
-        self.expect(self.check(port, login="ann:n@"), {},
-                    of_05={"masks": None, "stored users": None, "PostgreSQL": "unchecked"})
+            HIDDEN: None, OTHER_ACCOUNTS: "unchecked", "Iceberg": None, "damaged": None,
+            "masks on the sources": ("unchecked", "masks (cards); queries (n)"),
+            "ACLs, and users who bind": ("unchecked", "ACLs")})
+        self.expect(self.check(port, login="mia:m@"), dict.fromkeys(
+            (HIDDEN, "masks on the sources", "Iceberg", "damaged"), "unchecked"))
+        self.expect(self.check(port, login="ann:n@"),
+                    {"masks": None, "Iceberg": None, "damaged": "unchecked"})
         self.assertIn("requires a login", self.check(port, code=command.DENIED))
         self.assertIn("rejected", self.check(port, login="kate:x@", code=command.DENIED))
 
@@ -268,10 +236,10 @@ class LoginTest(Case):
         server.start().leat("acl", "allow", "shop", "write", "_schemas")
         server.leat("acl", "allow", "reader", "read", "_schemas")
         port, row = self.older(server.http_port), "ACLs, and users who register"
-        self.expect(self.check(port, login="kate:k@"), {}, of_06={row: (
+        self.expect(self.check(port, login="kate:k@"), {row: (
             "applies", "ACLs; rules for writing _schemas, and none for subjects (shop)")})
         server.leat("acl", "allow", "shop", "write", "--prefix", "_schemas:")
-        self.expect(self.check(port, login="kate:k@"), {}, of_06={row: None})
+        self.expect(self.check(port, login="kate:k@"), {row: None})
 
     def test_open_routes_and_gateways(self):
         users = "authorization { user: a, password: a }"
@@ -285,7 +253,7 @@ class LoginTest(Case):
                     routes: ["nats://127.0.0.1:{leatd.free_port()}"] }}
                 gateway {{ name: c, listen: 127.0.0.1:{gateway}\n{own} }}""")
             self.enterContext(contextlib.closing(server)).start()
-            self.expect(self.check(self.older(monitor), login="a:a@"), {}, of_06={
+            self.expect(self.check(self.older(monitor), login="a:a@"), {
                 f"logins, and {kind}": (
                     result, f"logins; {kind} without a password or TLS (n1)")
                 if result == "applies" else result for kind in ("routes", "gateways")})
@@ -296,24 +264,21 @@ class LoginTest(Case):
     def test_nats_permissions_hide_no_step(self):
         server = self.start("authorization { users: [{ user: a, password: a, permissions: {"
                             'publish: "a.>", subscribe: "a.>" } }] }\nkafka { anonymous: true }')
-        self.leat(server, "user", "create", "alice")
         self.leat(server, "topic", "create", "orders")
-        self.expect(self.check(self.older(server.http_port), login="a:a@"), {HIDDEN: "unchecked"},
-                    of_05=dict.fromkeys(("stored users", "a tiered topic"), "unchecked"))
+        self.expect(self.check(self.older(server.http_port), login="a:a@"),
+                    dict.fromkeys((HIDDEN, "Iceberg", "sinks into topics"), "unchecked"))
 
 
 class ClusterTest(Case):
     def test_each_given_node_is_asked(self):
         cluster = trio.start(self)
-        self.leat(cluster[1], "topic", "create", "state", "-c", "cleanup.policy=compact")
         with jetstream.Client(cluster[1].nats_port) as client:
-            case.eventually(lambda: "error" not in client.api("STREAM.CREATE.S", STREAM), 60)
+            case.eventually(lambda: "error" not in client.api("STREAM.CREATE.S", {"name": "S"}), 60)
         cluster.barrier()
         ports = [self.older(node.http_port) for node in cluster]
-        self.expect(self.check(*ports), {OTHER_NODES: None}, of_05={
-            "a cluster whose": "applies", "many scheduled": "unchecked",
-            "compacted topics": ("applies", "a cluster; compacted topics (state)"),
-            "a tiered topic": None}, of_06={"local topics": None})
+        self.expect(self.check(*ports), {
+            OTHER_NODES: None, "local topics": None, "Iceberg": None,
+            "programs that have saved": ("unchecked", "streams (S)")})
         self.expect(self.check(ports[0], ports[1], ports[0]),
                     {OTHER_NODES: ("unchecked", "3 nodes, of which this check has asked 2")})
         newer = self.proxy(cluster[1].http_port, "0.7.0")
@@ -324,12 +289,12 @@ class ClusterTest(Case):
 
 class ManualTest(unittest.TestCase):
     def test_each_rule_names_one_row(self):
-        page = (ROOT / "docs/versions.md").read_text(encoding="utf-8")
-        rules = re.findall(r'(?m)^CLI_STEP\("(.*?)", "(.*?)"',
+        changelog = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
+        section = changelog.split("\n### Upgrade from ")[1].split("\n## ")[0]
+        rules = re.findall(r'(?m)^CLI_STEP\("(.*?)"',
                            (ROOT / "src/cli/upgrade_check.def").read_text(encoding="utf-8"))
         self.assertTrue(rules)
-        for release, beginning in rules:
-            section = page.split(f"\n## Upgrade from {release}\n")[1].split("\n## ")[0]
+        for beginning in rules:
             self.assertEqual(section.count(f"\n| {beginning}"), 1, beginning)
 
     def test_each_command_names_the_other(self):
