@@ -17,7 +17,8 @@ from lib import case
 JAVA = 4  # brokers 1 to 3 are leatd
 ALL = [1, 2, 3, JAVA]
 VIEWS = {"copy": failover.COPY, "sums": failover.SUMS}
-OPTIONS = "commit = '10ms', idle = '1s'"  # a partition that becomes idle causes one more step
+# A partition that becomes idle causes one more step.
+OPTIONS = "commit = '10ms', idle = '1s', on_idle = 'advance'"
 IDLE_S = 5
 
 

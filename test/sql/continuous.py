@@ -172,10 +172,23 @@ class VersionsTest(ContinuousCase):
         self.assertEqual(self.rows("SELECT a FROM u"), [{"a": 1}])
         self.server.restart(kill=True)
         self.until("kept", state="running", records_in=2)
-        # Version 0.3 trusts only the definitions after the last record that it cannot parse.
-        self.rows("DROP MATERIALIZED VIEW kept")
-        self.assertEqual(self.rows("SELECT _key FROM __queries ORDER BY _offset DESC LIMIT 2"),
-                         [{"_key": "st"}, {"_key": "qkept"}])
+
+
+class IdleTest(ContinuousCase):
+    def test_idle_needs_on_idle_except_in_a_stored_statement(self):
+        self.make_topic(name="t")
+        statement = ("CREATE MATERIALIZED VIEW v WITH (idle = '10ms'{}) AS SELECT count(*) AS n "
+                     "FROM TUMBLE(t, _timestamp, 100) GROUP BY window_start")
+        self.refused(statement.format(""), 400, "needs the option on_idle")
+        choice = ", on_idle = 'advance'"
+        self.rows(statement.format(choice))
+        pair = choice.encode(), b" " * len(choice)
+        plans = {row["plan"].encode() for row in self.rows("SELECT plan FROM __queries")}
+        self.assertTrue(all(pair[0] in base64.b64decode(plan) for plan in plans))
+        VersionsTest.rewrite(self, pair, *(
+            (plan, base64.b64encode(base64.b64decode(plan).replace(*pair))) for plan in plans))
+        self.write("t", [{"a": 1}])
+        self.assertNotIn("on_idle", self.until("v", records_out=1)["statement"])
 
 
 class QueriesTest(ContinuousCase):
@@ -396,8 +409,10 @@ class QueriesTest(ContinuousCase):
                        partition=partition)
         fine = "SELECT k, window_start, count(*) AS n FROM TUMBLE(ticks, ts, 10) GROUP BY 1, 2"
         coarse = "SELECT window_start, sum(n) AS n FROM TUMBLE(fine, _timestamp, 50) GROUP BY 1"
-        self.rows(f"CREATE MATERIALIZED VIEW fine WITH (idle = '50ms', {QUICK}) AS {fine}")
-        self.rows(f"CREATE MATERIALIZED VIEW coarse WITH (idle = '50ms', {QUICK}) AS {coarse}")
+        self.rows(f"CREATE MATERIALIZED VIEW fine WITH (idle = '50ms', on_idle = 'advance', "
+                  f"{QUICK}) AS {fine}")
+        self.rows(f"CREATE MATERIALIZED VIEW coarse WITH (idle = '50ms', on_idle = 'advance', "
+                  f"{QUICK}) AS {coarse}")
         self.until("coarse", records_out=2, dead_letters=0)
         self.assertEqual(self.values("fine"), in_order(self.rows(fine)))
         self.assertEqual(self.values("coarse"), [{"window_start": 0, "n": 100},

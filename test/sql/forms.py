@@ -112,7 +112,8 @@ class FormsTest(continuous.ContinuousCase):
         self.make_topic(2, name="beats")
         self.rows("CREATE SOURCE beats (ts INTEGER, WATERMARK FOR ts AS ts - 0)")
         self.write("beats", [{"ts": ts} for ts in range(25)], partition=0)
-        self.rows("CREATE MATERIALIZED VIEW relay WITH (parallelism = 3, idle = '20ms') AS "
+        self.rows("CREATE MATERIALIZED VIEW relay WITH (parallelism = 3, idle = '20ms', "
+                  "on_idle = 'advance') AS "
                   "SELECT ts FROM beats")
         self.rows("CREATE MATERIALIZED VIEW tens WITH (idle = 'off') AS "
                   "SELECT window_start, count(*) AS n FROM TUMBLE(relay, ts, 10) GROUP BY 1")

@@ -117,9 +117,11 @@ class IdleTest(PipelineCase):
         self.view("relay", "SELECT ts + 0 * length(_value) AS ts FROM held")
         self.until("relay", records_out=1)
         self.rows("ALTER MATERIALIZED VIEW relay PAUSE")
-        self.view("behind", self.COUNT.format("relay"), "idle = '10ms'")
+        self.view("behind", self.COUNT.format("relay"),
+                  "idle = '10ms', on_idle = 'advance'")
         self.until("behind", records_in=1)
-        self.view("clock", self.COUNT.format("held").replace("200", "600"), "idle = '10ms'")
+        self.view("clock", self.COUNT.format("held").replace("200", "600"),
+                  "idle = '10ms', on_idle = 'advance'")
         self.until("clock", records_out=1)
         self.assertEqual(self.status("behind")["records_out"], 0)
 

@@ -44,7 +44,8 @@ class RetentionTest(pipelines.PipelineCase):
         self.make_topic(name="report")
         self.append("orders", 0, [{"ts": ago(n)} for n in range(60, 30, -1)], ago(0))
         self.accepted_after_its_remedy(
-            "CREATE SINK daily INTO report WITH (idle = '100ms') AS SELECT count(*) AS n "
+            "CREATE SINK daily INTO report WITH (idle = '100ms', on_idle = 'advance') "
+            "AS SELECT count(*) AS n "
             "FROM TUMBLE(orders, ts, INTERVAL '1' DAY) GROUP BY window_start",
             REMEDY.format("report"))
         self.becomes("SELECT count(*) FROM report", [(29,)])

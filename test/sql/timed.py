@@ -118,7 +118,7 @@ class TimedTest(pipelines.PipelineCase):
         self.add("beats", 1, 2, 11)
         self.view("peak", "SELECT max(n) AS n FROM TUMBLE((SELECT window_time AS ts, count(*) AS n "
                   "FROM TUMBLE(beats, ts, 10) GROUP BY window_time), ts, 50) GROUP BY window_end",
-                  "idle = '50ms'")
+                  "idle = '50ms', on_idle = 'advance'")
         self.becomes("SELECT n FROM peak", [(2,)])
 
     def test_over_that_looks_ahead_changes_its_rows(self):

@@ -437,38 +437,31 @@ static enum err check_server(struct continuous_change *change)
     return ERR_OK;
 }
 
-#define LEVEL_OF_0_5 3
-#define LEVEL_OF_0_6 4
-#define LEVEL_OF_0_7 5
-
-/* A node of an earlier release would ignore a definition that it cannot parse. */
+/* A node of the previous release would ignore a definition that it cannot parse. */
 static enum err check_releases(struct continuous_change *change)
 {
-    struct continuous *continuous = change->continuous;
-    const struct syntax_statement *statement = &change->statement;
-    bool needs_0_6 = statement->is_after_0_5 || statement->verb == SYNTAX_REFRESH;
-    const char *feature =
-        needs_0_6 ? "The statement has a newer form" : "The statement uses a newer option or type";
     struct diag why;
-    if (statement->verb != SYNTAX_CREATE && statement->verb != SYNTAX_REFRESH)
-        return ERR_OK;
-    enum err err = broker_registry_node_check_levels(continuous->core, feature, &why);
-    change->is_legacy = err != ERR_OK;
-    if (!err)
-        err = broker_registry_node_check_level(continuous->core, LEVEL_OF_0_5, feature, &why);
-    change->has_0_4 = err != ERR_OK;
-    if (!err)
-        err = broker_registry_node_check_level(continuous->core, LEVEL_OF_0_6, feature, &why);
-    /* The planner itself finds out whether a node of 0.4 can run a plan of 0.5. */
-    change->meaning = err ? PLAN_MEANING_0_5 : PLAN_MEANING_NEWEST;
-    if (!err && statement->is_after_0_6)
-        err = broker_registry_node_check_level(continuous->core, LEVEL_OF_0_7, feature, &why);
+    enum err err =
+        change->statement.is_after_0_6
+            ? broker_registry_node_check_level(change->continuous->core, BROKER_REGISTRY_NODE_LEVEL,
+                                               "The statement has a newer form", &why)
+            : ERR_OK;
     if (err == ERR_NO_MEMORY)
         return continuous_change_fail_for_memory(change);
-    return (err && needs_0_6) || (change->is_legacy && syntax_is_extended(statement)) ||
-                   (change->has_0_4 && statement->is_after_0_4)
-               ? continuous_change_fail(change, ERR_INVALID, "%s.", why.text)
-               : ERR_OK;
+    return err ? continuous_change_fail(change, ERR_INVALID, "%s.", why.text) : ERR_OK;
+}
+
+/* Only a stored statement may leave that choice to the option idle. */
+static enum err check_idle(struct continuous_change *change)
+{
+    const struct syntax_options *options = &change->statement.options;
+    if (change->request.addition || !options->advances_when_idle || options->has_on_idle ||
+        options->idle_ms == 0)
+        return ERR_OK;
+    return continuous_change_fail(
+        change, ERR_INVALID,
+        "The option idle needs the option on_idle. With 'advance' the clock closes windows while "
+        "the whole input is silent, and with 'wait' only later records close them.");
 }
 
 static enum err look_up(struct continuous_change *change, struct continuous_topic *out_name)
@@ -502,6 +495,8 @@ static void begin(struct continuous_change *change)
     enum err err = check_server(change);
     if (!err)
         err = check_releases(change);
+    if (!err)
+        err = check_idle(change);
     if (!err)
         err = look_up(change, &name);
     if (!err && change->request.addition)

@@ -28,19 +28,15 @@ struct continuous_change {
     struct s3_client *bucket;          /* while the job checks an Iceberg table */
     struct database_session *database; /* while a table of PostgreSQL is inspected */
     struct diag diag;                  /* the reason why a job or a call failed */
-    bool is_legacy;            /* a node of the cluster runs a release that lacks the newer forms */
-    enum plan_meaning meaning; /* the newest that all nodes know */
-    bool has_0_4;              /* a node runs version 0.4, or an earlier one */
-    bool needs_trial;          /* the records of the sink's target expire; see trial.h */
-    int64_t trial_age_ms;      /* of the oldest row that the trial has found */
-    bool is_stopping;          /* waits for the query's tasks to stop */
-    bool is_removing;          /* writes a tombstone instead of the draft */
+    bool needs_trial;                  /* the records of the sink's target expire; see trial.h */
+    int64_t trial_age_ms;              /* of the oldest row that the trial has found */
+    bool is_stopping;                  /* waits for the query's tasks to stop */
+    bool is_removing;                  /* writes a tombstone instead of the draft */
     /* RENAME and CASCADE change several definitions, each in a *part* of the statement. */
-    bool has_more;       /* another part follows this one */
-    size_t part_count;   /* counts the parts that have ended */
-    size_t step;         /* the next topic to create or delete, or the next task to fence */
-    struct list *copied; /* downgrade.c: the query that was stored again last, or NULL */
-    struct text value;   /* the encoded draft */
+    bool has_more;     /* another part follows this one */
+    size_t part_count; /* counts the parts that have ended */
+    size_t step;       /* the next topic to create or delete, or the next task to fence */
+    struct text value; /* the encoded draft */
     char transactional_id[CONTINUOUS_PORT_NAME_SIZE];
     struct broker_setting_pair settings[CONTINUOUS_CHANGE_SETTINGS_MAX];
     char mark[24]; /* the values of two settings */
@@ -140,14 +136,6 @@ void continuous_refresh_begin(struct continuous_change *change);
 /* Lets the next change begin, and answers when the view has reached that number. */
 void continuous_refresh_wait(struct continuous_change *change);
 void continuous_refresh_refuse_all(struct continuous *continuous);
-
-/* --- downgrade.c --- */
-/* Call for each definition that is read from continuous.log or appended to it. */
-void continuous_downgrade_note(struct continuous_query *query,
-                               const struct continuous_definition *definition);
-/* Stores a definition again if version 0.3 would distrust it. Returns false if there is none, and
- * otherwise leads to continuous_settle(). */
-bool continuous_downgrade_prepare(struct continuous_change *change);
 
 /* --- settle.c --- */
 /* Whether the settings of a cluster's topic show that some query has created it. */

@@ -151,11 +151,7 @@ static enum err record_load(struct statelog_partition *partition, const struct b
     /* A kind of definition that a later release adds must not count as damage. */
     if (key.size > 0 && !continuous_definition_is_kind(key.data[0]))
         return ERR_OK;
-    enum err err = continuous_load(continuous, key, record->value);
-    struct continuous_query *query = err ? NULL : map_get(&continuous->by_key, key);
-    if (query)
-        continuous_downgrade_note(query, query->definition);
-    return err;
+    return continuous_load(continuous, key, record->value);
 }
 
 static void partition_loaded(struct statelog_partition *partition, enum err err)

@@ -539,13 +539,6 @@ enum err continuous_definition_salvage(struct slice key, struct slice value,
     return err;
 }
 
-bool continuous_definition_is_legacy(const struct continuous_definition *definition)
-{
-    return !definition->is_unreadable && !syntax_is_extended(&definition->statement) &&
-           (definition->statement.object == SYNTAX_SOURCE ||
-            (operator_plan_is_legacy(definition->plan) && definition->generation == 0));
-}
-
 void continuous_definition_free(struct continuous_definition *definition)
 {
     if (definition)

@@ -92,8 +92,6 @@ continuous_definition_check_library(const struct continuous_definition *definiti
                                     const struct operator_plan *plan,
                                     const struct continuous_options *options,
                                     enum operator_library_verdict *out, struct diag *diag);
-/* Returns true if version 0.3 can load the definition, its plan and its state. */
-bool continuous_definition_is_legacy(const struct continuous_definition *definition);
 /* Returns true if an input has is_followed. */
 bool continuous_definition_follows(const struct continuous_definition *definition);
 void continuous_definition_free(struct continuous_definition *definition); /* accepts NULL */

@@ -13,8 +13,7 @@ struct continuous_query;
     "records_in INTEGER, records_out INTEGER, dead_letters INTEGER, skipped INTEGER, "             \
     "dead_letter_topic TEXT, watermark INTEGER, held_by_topic TEXT, held_by_partition INTEGER, "   \
     "state_size INTEGER, creator TEXT, created INTEGER, backfilling INTEGER, meaning TEXT"
-#define CONTINUOUS_REPORT_SOURCES                                                                  \
-    "name TEXT, statement TEXT, creator TEXT, created INTEGER"
+#define CONTINUOUS_REPORT_SOURCES "name TEXT, statement TEXT, creator TEXT, created INTEGER"
 
 #define CONTINUOUS_REPORT_VIEWS                                                                    \
     "name TEXT, statement TEXT, query TEXT, creator TEXT, created INTEGER"

@@ -90,8 +90,6 @@ static void store_done(struct broker_call *call)
 {
     struct continuous_change *change = change_of(call);
     buf_unref(change->append.batch.buf);
-    if (!call->err && change->next)
-        continuous_downgrade_note(change->query, change->next);
     continuous_settle_stored(change, call->err);
 }
 
@@ -432,8 +430,6 @@ void continuous_settle(struct continuous_change *change)
 {
     struct continuous *continuous = change->continuous;
     struct continuous_query *query = change->query;
-    if (continuous_downgrade_prepare(change))
-        return;
     if (!query) {
         continuous_change_end(change);
         return;

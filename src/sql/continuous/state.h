@@ -24,16 +24,15 @@ struct continuous_query {
     struct operator_plan *plan;    /* NULL for a source, and until it is loaded */
     struct continuous_task *tasks; /* task i owns partition i of the state topic */
     size_t task_count;
-    struct diag problem;  /* why its tasks cannot start, or why its phase does not end */
-    uint64_t damage;      /* continuous_damage() when its definition was read or stored */
-    uint64_t newer_count; /* continuous.newer_count at that time */
-    int64_t offset;       /* of its definition in the __queries of a cluster */
-    int64_t requested;    /* continuous.serial when its tasks were last woken for a reader */
-    uint64_t waking_ns;   /* until then, readers get no watermark from this view */
-    uint64_t letters_ns;  /* until then, a node may not know a new source; see letters.c */
-    bool was_idle;        /* when a reader last looked */
-    bool has_readers;     /* another query follows the status of this view */
-    bool is_reached;      /* used in the search for cycles */
+    struct diag problem; /* why its tasks cannot start, or why its phase does not end */
+    uint64_t damage;     /* continuous_damage() when its definition was read or stored */
+    int64_t offset;      /* of its definition in the __queries of a cluster */
+    int64_t requested;   /* continuous.serial when its tasks were last woken for a reader */
+    uint64_t waking_ns;  /* until then, readers get no watermark from this view */
+    uint64_t letters_ns; /* until then, a node may not know a new source; see letters.c */
+    bool was_idle;       /* when a reader last looked */
+    bool has_readers;    /* another query follows the status of this view */
+    bool is_reached;     /* used in the search for cycles */
     struct slice key;
     uint8_t key_bytes[1 + BROKER_TOPIC_NAME_SIZE_MAX];
 };
@@ -67,7 +66,6 @@ struct continuous {
     struct core_task next;    /* begins the next change */
     struct core_timer retry;  /* for delayed, and for a failed load */
     int64_t serial;           /* the greatest of all definitions that this node has seen */
-    uint64_t newer_count;     /* of the definitions in log that version 0.3 cannot load */
     size_t task_count;        /* of all queries */
     size_t active_count;      /* tasks that have not stopped */
     size_t reserved_size;     /* of SQLite's memory, for the tasks that have not stopped */

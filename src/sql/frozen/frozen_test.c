@@ -44,13 +44,13 @@ static struct operator_plan *plan_of(const char *source_text, const char *text, 
     arena_init(&arena, 0);
     assert_int_equal(syntax_parse(&arena, slice_text(source_text), &source, &error), ERR_OK);
     assert_int_equal(syntax_parse(&arena, slice_text(text), &statement, &error), ERR_OK);
-    const struct operator_plan_request request = {
-        .statement = &statement,
-        .describe = describe,
-        .arg = &source,
-        .meter = &f.meter,
-          .frozen = frozen_plan};
-    if (!(is_new ? operator_plan_new(&request, &plan, &error) : plan_frozen(&request, &plan, &error)))
+    const struct operator_plan_request request = {.statement = &statement,
+                                                  .describe = describe,
+                                                  .arg = &source,
+                                                  .meter = &f.meter,
+                                                  .frozen = frozen_plan};
+    if (!(is_new ? operator_plan_new(&request, &plan, &error)
+                 : plan_frozen(&request, &plan, &error)))
         assert_int_equal(operator_plan_load(plan->saved, frozen_plan, &f.meter, &loaded, &error),
                          ERR_OK);
     operator_plan_free(plan);

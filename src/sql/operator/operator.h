@@ -61,8 +61,6 @@ struct slice operator_plan_saved(const struct operator_plan *plan);
 NODISCARD enum err operator_plan_load(struct slice saved, operator_frozen_fn frozen,
                                       struct query_meter *meter, struct operator_plan **out,
                                       struct syntax_error *error);
-/* Returns true if the saved plan has version 1 and no inherited layout. */
-bool operator_plan_is_legacy(struct slice saved);
 /* Returns the delay of a stream's watermark, unless its view gives that watermark. */
 int64_t operator_plan_delay(const struct operator_plan *plan, size_t input);
 /* Returns the members of the JSON values that the query writes, for struct query_declaration. */

@@ -46,9 +46,8 @@ static enum err plan_chain(struct operator_binding *binding, struct operator_pla
                            struct syntax_error *error)
 {
     const struct operator_plan_request *request = binding->request;
-    bool is_old = request->earlier
-                      ? request->earlier->version < OPERATOR_PLAN_FUSED
-                      : !plan_has(&binding->bound, PLAN_FUSED_STAGES);
+    bool is_old = request->earlier ? request->earlier->version < OPERATOR_PLAN_FUSED
+                                   : !plan_has(&binding->bound, PLAN_FUSED_STAGES);
     enum err err = operator_plan_bind_chain(binding, error);
     return err ? err
                : plan_bound(binding, is_old ? OPERATOR_PLAN_STAGED : OPERATOR_PLAN_FUSED, out,
@@ -267,8 +266,7 @@ static enum err plan_new(struct operator_binding *binding, struct operator_plan 
 }
 
 static enum err plan_meant(const struct operator_plan_request *request, enum plan_meaning meaning,
-                           struct operator_plan **out, 
-                           struct syntax_error *error)
+                           struct operator_plan **out, struct syntax_error *error)
 {
     struct operator_binding binding = {.request = request, .meaning = meaning};
     enum err err = plan_new(&binding, out, error);
@@ -354,8 +352,7 @@ static struct operator_plan *plan_older(const struct operator_plan_request *requ
         struct syntax_error unused;
         if (request->earlier_meaning && meaning != *request->earlier_meaning)
             continue;
-        if (!plan_meant(request, meaning, &plan, &unused) &&
-            continues(request, &plan)) {
+        if (!plan_meant(request, meaning, &plan, &unused) && continues(request, &plan)) {
             plan->summary.meaning = meaning;
             return plan;
         }

@@ -177,11 +177,6 @@ static void select_save(const struct operator_planner *planner, struct text *out
         type_save(out, plan->key_types[i]);
 }
 
-bool operator_plan_is_legacy(struct slice saved)
-{
-    return query_values_take_integer(&saved) == 1;
-}
-
 void operator_plan_save(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;

@@ -397,7 +397,6 @@ enum err syntax_function_parse(struct arena *arena, struct syntax_statement *sta
     }
     statement->object = SYNTAX_FUNCTION;
     statement->function = parser.function;
-    statement->is_after_0_5 = true;
     arena_init(&scratch, 0);
     parser.err = tokens_list(&parser);
     if (!parser.err)

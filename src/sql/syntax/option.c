@@ -66,7 +66,7 @@ static const char *option_set(struct syntax_options *options, const struct synta
                    ? NULL
                    : "The option on_idle is 'wait' or 'advance'.";
     }
-    /* Statements that name idle were written for a clock that moves the watermark. */
+    /* Stored statements may name only idle. They were written for a clock that closes windows. */
     options->advances_when_idle |= syntax_option_is(name, "idle") && !options->has_on_idle;
     if (!syntax_option_is(name, "idle") && !syntax_option_is(name, "ttl"))
         return "The options are start, idle, on_idle, on_error, parallelism, ttl, commit, "
@@ -114,7 +114,6 @@ static const char *key_format_set(struct syntax_statement *statement,
 {
     const struct syntax_column *column =
         statement->key_count == 1 ? syntax_option_column(statement, statement->key[0]) : NULL;
-    statement->is_after_0_4 = true;
     statement->options.key_format =
         syntax_option_is(value, "binary") ? SYNTAX_FORMAT_BINARY_KEY : SYNTAX_FORMAT_TEXT_KEY;
     if (statement->key_count != 1 || (column && column->type.kind > SYNTAX_INTEGER))
@@ -135,7 +134,6 @@ static const char *connector_set(struct syntax_statement *statement,
         if (!syntax_option_is(value, names[each]))
             continue;
         statement->options.connector = each;
-        statement->is_after_0_5 |= each != SYNTAX_CONNECTOR_ICEBERG;
         return NULL;
     }
     return "The option connector is 'iceberg', 'http', 'postgres' or 'mqtt'.";
@@ -234,12 +232,11 @@ const char *syntax_option_set(struct syntax_statement *statement, const struct s
     if (syntax_option_is(name, "key_format"))
         return key_format_set(statement, value);
     if (syntax_option_is(name, "dialect")) {
-        statement->is_after_0_4 = options->has_dialect = true;
+        options->has_dialect = true;
         return syntax_dialect_parse(syntax_token_inner(value), &options->dialect)
                    ? NULL
                    : "The option dialect is 'sqlite' or 'postgres'.";
     }
-    statement->is_after_0_4 |= syntax_option_is(name, "unavailable_value");
     if (statement->object == SYNTAX_SOURCE)
         return syntax_option_is(name, "unavailable_value")
                    ? string_set(&options->placeholder, value, arena)

@@ -92,7 +92,7 @@ static struct slice take_qualified(struct parser *parser)
     uint32_t size = !syntax_token_is(first + 1, ".") ? 0 : syntax_token_is(first + 3, ".") ? 4 : 2;
     if (size > 0 && !parser->err && syntax_option_is(first + size - 2, "public")) {
         parser->at += size;
-        parser->statement->is_after_0_5 = true;
+        parser->statement->is_extended = true;
     } else if (size == 4) {
         refuse(parser, parser->at + 2,
                "The only schema is public. Put a name that contains . in double quotes.");
@@ -142,7 +142,6 @@ static void take_object(struct parser *parser)
         require(parser, "VIEW");
     } else if (take(parser, renames_table(parser) ? "VIEW TABLE" : "VIEW")) {
         statement->object = SYNTAX_PLAIN_VIEW;
-        statement->is_after_0_5 = true;
     } else {
         refuse_object(parser);
     }
@@ -210,7 +209,6 @@ static void take_format(struct parser *parser, struct syntax_column *column)
     if (column->format >= SYNTAX_FORMAT_BASE64)
         fits = kind == SYNTAX_BLOB ||
                (kind == SYNTAX_DECIMAL && column->format == SYNTAX_FORMAT_BASE64);
-    parser->statement->is_after_0_4 |= kind == SYNTAX_BLOB;
     if (!column->format || !fits)
         refuse(parser, parser->at,
                "The FORMAT of a TIMESTAMP or DATE is 'iso', 'seconds', 'millis', 'micros' or "
@@ -499,7 +497,7 @@ static void take_select(struct parser *parser)
     uint32_t first = parser->at;
     if (!syntax_token_is(peek(parser), "SELECT WITH ("))
         expected(parser, "SELECT");
-    parser->statement->is_after_0_5 |= syntax_token_is(peek(parser), "(");
+    parser->statement->is_extended |= syntax_token_is(peek(parser), "(");
     while (!parser->err && peek(parser)->kind && !syntax_token_is(peek(parser), ";"))
         parser->at++;
     if (parser->err)
@@ -627,9 +625,6 @@ enum err syntax_parse(struct arena *arena, struct slice text, struct syntax_stat
          parser.at++)
         if (syntax_token_is_misread(peek(&parser)))
             statement.misread_offset = offset_here(&parser);
-    statement.is_after_0_5 |= statement.is_after_0_6;
-    statement.is_after_0_4 |= statement.is_after_0_5;
-    statement.is_extended |= statement.is_after_0_5;
     if (!parser.err)
         *out = statement;
     return parser.err;

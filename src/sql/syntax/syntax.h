@@ -88,7 +88,6 @@ enum syntax_format {
     SYNTAX_FORMAT_MICROS,
     SYNTAX_FORMAT_NANOS,
     SYNTAX_FORMAT_BASE64, /* also DECIMAL: the unscaled value in two's complement, big-endian */
-    /* Version 0.4 does not know the following ones. */
     SYNTAX_FORMAT_HEX,
     SYNTAX_FORMAT_TEXT_KEY, /* the option key_format, for the field of the primary key */
     SYNTAX_FORMAT_BINARY_KEY,
@@ -187,9 +186,7 @@ struct syntax_statement {
     struct slice *key; /* the names in PRIMARY KEY; none for PRIMARY KEY (_key) */
     size_t key_count;
     bool is_extended;  /* see syntax_is_extended() */
-    bool is_after_0_4; /* version 0.4 cannot parse it */
-    bool is_after_0_5; /* nor can version 0.5 */
-    bool is_after_0_6; /* nor can version 0.6 */
+    bool is_after_0_6; /* version 0.6 cannot parse it */
 };
 
 static inline bool syntax_is_continuous(const struct syntax_statement *statement)
@@ -200,8 +197,8 @@ static inline bool syntax_is_continuous(const struct syntax_statement *statement
 /* Returns true if the text begins with CREATE, ALTER, REFRESH, DROP or EXPLAIN CREATE. It
  * allocates nothing and reads only these words. */
 bool syntax_is_definition(struct slice text);
-/* Returns true if servers that know only version 1 of the stored definitions cannot parse the
- * statement. Its SELECT is not examined, except for the EMIT clause. */
+/* Returns true if a plan of version 1 cannot have the statement. Its SELECT is not examined,
+ * except for the EMIT clause. */
 bool syntax_is_extended(const struct syntax_statement *statement);
 /* Parses one statement, which may end with a semicolon. Any text that is not a definition gets the
  * verb SYNTAX_QUERY and is not checked. The SELECT of a definition is checked by the planner.
