@@ -48,7 +48,6 @@ Suites, which test/SUITES assigns to CI or to the rotation:
   iceberg-test [TEST]      Iceberg tables after 100 kills, read by pyiceberg, DuckDB and Iceberg's
                            Java library, which pip and Maven fetch; and their manual against MinIO.
                            TEST can be "sample", which is short and needs no Java
-  downgrade-test           the releases 0.2 to 0.5, built from git, on this version's directories
   docs-test [TEST]         run all examples of the quick start and the task pages, with Go, Java,
                            Kafka and nats-server; read masked records with Java and nats.go
   deploy-test [TEST]       lint the Dockerfile, the compose files and the Helm chart, and found a
@@ -66,10 +65,8 @@ build_release() {
     old="$root/build/$1"
     [ -f "$old/CMakeLists.txt" ] ||
         { mkdir -p "$old" && git -C "$root" archive "$1" | tar -x -C "$old"; }
-    # The downgrade to 0.5 and leat upgrade check use the release's console.
-    case $1 in 1ba827e1 | 6c12011a | 6fe51a9c) console=ON ;; *) console=OFF ;; esac
     cmake -S "$old" -B "$old/build" -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS=-w \
-        -DWITH_CONSOLE="$console" >/dev/null
+        -DWITH_CONSOLE=ON >/dev/null
     ninja -C "$old/build" leatd
 }
 
@@ -147,6 +144,12 @@ run_cluster_test() {
         KAFKA_NEXT_JARS=$KAFKA_JARS
         KAFKA_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.3.0)
         export LEAT_04="$root/build/1ba827e1/build/leatd" LEAT_04_JARS KAFKA_NEXT_JARS
+        ;;
+    esac
+    case " $* " in *" versions "*)
+        for script in upgrade/previous.py upgrade/check.py; do
+            PYTHONPATH="$root/test" "$python" "$root/test/$script" -v
+        done
         ;;
     esac
     case " $* " in *" procedures"*) provide_nats_tool ;; esac
@@ -333,28 +336,6 @@ docs_python() {
         PYTHONPATH="$root/test" PYTHONDONTWRITEBYTECODE=1 "$python" "$@")
 }
 
-# downgrade_to COMMIT SCRIPT [TEST...]
-downgrade_to() {
-    build_release "$1"
-    released="$root/build/$1/build/leatd" script="$root/test/$2"
-    shift 2
-    LEAT_RELEASED="$released" "$python" -B "$script" -v "$@"
-}
-
-run_downgrade_test() {
-    provide talk postgres
-    build dev leatd leat
-    export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
-    downgrade_to 1f8cfcc7 upgrade/downgrade.py DowngradeTest
-    downgrade_to f0a057f6 upgrade/downgrade.py MqttTest QueriesTest TieringTest
-    downgrade_to 1ba827e1 upgrade/reverted.py
-    downgrade_to 1ba827e1 upgrade/survivor.py
-    downgrade_to 6c12011a upgrade/downgrade.py SameFormatTest LargeConsumerTest ConnectorsTest
-    downgrade_to 1ba827e1 upgrade/check.py
-    downgrade_to 6c12011a upgrade/check.py
-    downgrade_to 6fe51a9c upgrade/check.py
-}
-
 run_docs_test() {
     require go javac mvn
     provide lint
@@ -442,7 +423,6 @@ run_suite() {
     restore-test) run_restore_test "$@" ;;
     iceberg-test) run_iceberg_test "$@" ;;
     sql-test) run_sql_test "$@" ;;
-    downgrade-test) run_downgrade_test ;;
     docs-test) run_docs_test "$@" ;;
     compare) run_compare "$@" ;;
     fuzz) run_fuzz "$@" ;;
