@@ -339,7 +339,8 @@ static void part_start(struct kafka_request *request, const struct broker_topic 
     append->call.done = part_done;
     /* Any client of the inter-broker listener can look like a node, so a proof is needed. */
     bool is_audit = request->is_of_node && slice_equal_text(topic->name, AUDIT_TOPIC) &&
-                    cluster_proof_is_valid(kafka_core(request->core)->kafka->cluster, &state->asked.audit_proof);
+                    cluster_proof_is_valid(kafka_core(request->core)->kafka->cluster,
+                                           &state->asked.audit_proof);
     append->origin = is_audit ? BROKER_ORIGIN_SERVER : BROKER_ORIGIN_CLIENT;
     append->is_delivered = request->is_of_node && !topic->stream_config;
     append->acks_all = state->asked.acks == -1;

@@ -184,7 +184,8 @@ static void earlier_release_after_a_kill(void **state)
         log_fixture_close(f);
         assert_true(names_in(f, "/data/journal", true) > 0);
         int fd = f->os->ops->open(f->os, "/data/format", OS_OPEN_WRITE);
-        assert_int_equal(f->os->ops->pwritev(f->os, fd, &(struct iovec){(char[]){'3'}, 1}, 1, 0), 1);
+        assert_int_equal(f->os->ops->pwritev(f->os, fd, &(struct iovec){(char[]){'3'}, 1}, 1, 0),
+                         1);
         f->os->ops->close(f->os, fd);
         for (unsigned life = 0; life < 2; life++) {
             assert_int_equal(log_fixture_open(f), has_run ? ERR_OK : ERR_TRUNCATED);

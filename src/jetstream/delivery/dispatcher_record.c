@@ -82,8 +82,7 @@ enum jetstream_capture jetstream_dispatcher_record_capture(struct jetstream_disp
     bool had_changes = dispatcher->has_changes;
     CHECK(out->size == 0);
     encode_head(dispatcher, false, out);
-    dispatcher->has_changes = !needs_whole &&
-                              jetstream_consumer_encode_changes(consumer, out);
+    dispatcher->has_changes = !needs_whole && jetstream_consumer_encode_changes(consumer, out);
     if (!dispatcher->has_changes) {
         jetstream_consumer_encode(consumer, out);
         dispatcher->tag =

@@ -103,8 +103,7 @@ static void add_consumer(struct jetstream_dispatcher *dispatcher, bool is_full, 
     text_clear(value);
     (void)jetstream_dispatcher_now_ns(dispatcher); /* its times must match that of the cut */
     if (persists) {
-        capture =
-            jetstream_dispatcher_record_capture(dispatcher, is_full, value);
+        capture = jetstream_dispatcher_record_capture(dispatcher, is_full, value);
     } else {
         jetstream_consumer_untrack(dispatcher->consumer);
         dispatcher->has_changes = false;

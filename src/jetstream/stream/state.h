@@ -116,7 +116,7 @@ enum jetstream_role {
 /* The state that only a home has. */
 struct jetstream_home {
     struct jetstream_replicas *replicas; /* replica.c */
-    int64_t used[2];             /* bytes of all replicas of the node, by enum jetstream_storage */
+    int64_t used[2]; /* bytes of all replicas of the node, by enum jetstream_storage */
 };
 
 /* The tasks of consumers and sources in the current turn: crowd.h. */

@@ -31,7 +31,8 @@ enum err data_format_check(struct slice file, const char *dir, struct data_forma
                  dir, (unsigned long long)version, DATA_FORMAT_VERSION_ENCRYPTED);
         return ERR_UNSUPPORTED;
     }
-    *out = (struct data_format){.version = version, .is_encrypted = version > 2 && version % 2 == 0};
+    *out =
+        (struct data_format){.version = version, .is_encrypted = version > 2 && version % 2 == 0};
     size_t id_at = line.size + strlen(ENCRYPTED), id_size = sizeof(out->key_id) - 1;
     if (out->is_encrypted && file.size >= id_at + id_size)
         memcpy(out->key_id, file.data + id_at, id_size);
@@ -41,7 +42,7 @@ enum err data_format_check(struct slice file, const char *dir, struct data_forma
 struct slice data_format_print(const char *key_id, char buffer[DATA_FORMAT_READ_MAX])
 {
     int version = key_id ? DATA_FORMAT_VERSION_ENCRYPTED : DATA_FORMAT_VERSION;
-    (void)snprintf(buffer, DATA_FORMAT_READ_MAX, "%d%s%s\n", version,
-                   key_id ? ENCRYPTED : "", key_id ? key_id : "");
+    (void)snprintf(buffer, DATA_FORMAT_READ_MAX, "%d%s%s\n", version, key_id ? ENCRYPTED : "",
+                   key_id ? key_id : "");
     return slice_text(buffer);
 }

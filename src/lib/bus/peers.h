@@ -24,11 +24,11 @@ struct bus_peer {
     int32_t node_id;         /* its KRaft node id, or BUS_NODE_NONE */
     bool is_leat;            /* false for a nats-server, which has no node id, info or endpoints */
     bool has_jetstream;
-    bool names_askers;   /* its messages carry their asker; false for nats-server */
-    bool is_lame;        /* it is in lame duck mode */
+    bool names_askers;     /* its messages carry their asker; false for nats-server */
+    bool is_lame;          /* it is in lame duck mode */
     struct slice software; /* such as "leat 0.7.0"; may be empty */
-    struct slice info;   /* the argument of its set_info; may be empty */
-    struct slice region; /* the cluster of a server behind a gateway; null for a peer */
+    struct slice info;     /* the argument of its set_info; may be empty */
+    struct slice region;   /* the cluster of a server behind a gateway; null for a peer */
 };
 
 /* Another cluster, to which a gateway leads or should lead. The name is valid during the turn. */

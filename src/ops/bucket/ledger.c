@@ -14,12 +14,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "broker/tier.h"
 #include "lib/base/backoff.h"
 #include "lib/base/units.h"
 #include "lib/s3/trash.h"
 #include "ops/bucket/state.h"
 #include "store/format.h"
-#include "store/log/store_remote.h"
 
 #define LEDGER_FACT     "bucket-ledger"
 #define BACKUP_FACT     "bucket-backup"
@@ -298,7 +298,8 @@ static void round_end(struct bucket *bucket)
 
 static void steps_take(struct bucket *bucket)
 {
-    static bool (*const steps[])(struct bucket *) = {find,   catch_up, decide, hold,   number, save,     share,  publish};
+    static bool (*const steps[])(struct bucket *) = {find,   catch_up, decide, hold,
+                                                     number, save,     share,  publish};
     struct bucket_ledger *ledger = &bucket->ledger;
     if (is_stopped(bucket))
         return;

@@ -80,8 +80,8 @@ struct bucket_ledger {
     struct tier_stamp shared;       /* the latest stamp that was sent to the registry */
     uint64_t stored_count;          /* the change of `names` that the catalogue has */
     bool is_overtaken;
-    bool may_diverge; /* a node whose clients may write at the offsets of a later history */
-    bool is_kept;     /* a standalone restore has changed a log, or has ended */
+    bool may_diverge;   /* a node whose clients may write at the offsets of a later history */
+    bool is_kept;       /* a standalone restore has changed a log, or has ended */
     bool is_backup;     /* a node's backup has started recently */
     bool is_behind;     /* see store_remote_behind_set() */
     uint64_t behind_ns; /* when both end; 0 until the bucket has answered */

@@ -71,9 +71,10 @@ enum err server_settings_nats_leaf_compression(const struct server_field_walk *o
     enum err err = value->type == CONF_MAP ? server_field_read_block(&walk, &block, value)
                                            : read_mode(&walk, value);
     if (err == ERR_INVALID)
-        return server_field_reject(outer, value,
-                                   "a mode such as s2_auto, or a block with a mode and at most four "
-                                   "ascending rtt_thresholds");
+        return server_field_reject(
+            outer, value,
+            "a mode such as s2_auto, or a block with a mode and at most four "
+            "ascending rtt_thresholds");
     *(struct nats_config_compression *)outer->target = compression;
     return err;
 }

@@ -589,7 +589,8 @@ enum err server_settings_nats_tls_cache(const struct server_field_walk *walk,
     const struct conf_value *type = value->type == CONF_MAP ? conf_get(value, "type") : NULL;
     if ((value->type != CONF_MAP && value->type != CONF_BOOL) ||
         (type && !conf_key_equal(type->text, "none") && !conf_key_equal(type->text, "local")))
-        return server_field_reject(walk, value, "true, false, or a block of the type local or none");
+        return server_field_reject(walk, value,
+                                   "true, false, or a block of the type local or none");
     walk->settings->skips_ocsp_cache =
         type ? conf_key_equal(type->text, "none") : server_field_is_false(value);
     return ERR_OK;

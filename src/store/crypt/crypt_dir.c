@@ -89,9 +89,8 @@ static enum err format_write(const struct state *state, bool is_encrypted)
     struct store_crypt_fingerprint id = data_key_fingerprint(state);
     if (!id.text[0])
         return fail(state, "write", DATA_FORMAT_FILE, -ENOMEM);
-    return file_replace(
-        state, DATA_FORMAT_FILE,
-        data_format_print(is_encrypted ? id.text : NULL, text));
+    return file_replace(state, DATA_FORMAT_FILE,
+                        data_format_print(is_encrypted ? id.text : NULL, text));
 }
 
 static enum err key_file_write(struct state *state, enum store_crypt_phase phase)
