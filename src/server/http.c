@@ -316,8 +316,6 @@ static enum err open_masks(struct server_http *http, const struct monitor_pages_
         .is_read_only = settings->console_is_read_only,
     };
     enum err err = mask_open(&options, &http->masks);
-    if (!err && options.cluster)
-        mask_version_listen(http->masks);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
     else if (http->admin)

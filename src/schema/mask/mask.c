@@ -52,7 +52,6 @@ enum err mask_open(const struct mask_options *options, struct masks **out)
     list_init(&masks->changes);
     core_task_init(&masks->change_task, mask_change_run);
     mask_read_init(masks);
-    list_init(&masks->listener.node);
     pages_init(masks);
     mask_copies_init(masks);
     masks->masker.unmask = mask_unmask_serve;
@@ -80,7 +79,6 @@ void mask_close(struct masks *masks)
         return;
     broker_mask_serve(masks->options.broker, NULL);
     core_task_cancel(&masks->change_task);
-    list_remove(&masks->listener.node);
     mask_copies_deinit(masks);
     mask_read_deinit(masks);
     free(masks);

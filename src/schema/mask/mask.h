@@ -33,8 +33,6 @@ struct mask_options {
 
 /* Call before the reactor runs. */
 NODISCARD enum err mask_open(const struct mask_options *options, struct masks **out);
-/* For a member of a cluster: from now on, restores each setting that a late write replaces. */
-void mask_version_listen(struct masks *masks);
 struct admin_pages *mask_pages(struct masks *masks);
 /* Call at shutdown, before the broker drains. Later masked reads fail. Accepts NULL. */
 void mask_stop(struct masks *masks);

@@ -42,10 +42,7 @@ struct masks {
     struct list changes; /* the first one is in progress */
     struct core_task change_task;
     bool is_stopping;
-    bool has_adopted;                 /* the masks of a cluster */
-    struct cluster_listener listener; /* version.c, as are the next two */
-    uint64_t changes_checked;         /* cluster_image_default_changes() + 1, or 0 */
-    bool is_restoring;
+    bool has_adopted; /* the masks of a cluster */
     struct {
         struct broker_topic_listener local, cluster;
         struct core_timer timer;

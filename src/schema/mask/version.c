@@ -2,16 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A change sets "leat.mask.NAME". In the same atomic request, it sets a copy, and deletes the
-// copies that existed when it read the mask. A copy is named "leat.mask.\1NUMBER.NAME", which
-// released nodes ignore. NUMBER is the version of the writer's lock, and the value of a deletion is
-// "null".
+// copies that existed when it read the mask. A copy is named "leat.mask.\1NUMBER.NAME". NUMBER
+// is the version of the writer's lock, and the value of a deletion is "null".
 //
 // A write that arrives after that of a later holder cannot have deleted that holder's copy. So if
 // the setting equals any copy, the copy with the greatest number is in effect. Any other value
-// comes from a released node or a Kafka request, and is in effect itself.
-//
-// Released nodes read only the setting, so every node that sees a late write repeats the newest
-// one. That needs no lock, because the repetition has the same number.
+// comes from an older release or a Kafka request, and is in effect itself.
 #include "schema/mask/version.h"
 
 #include <inttypes.h>
@@ -139,80 +135,4 @@ enum err mask_version_write(const struct mask_version *version, struct arena *ar
     alter->settings = settings;
     alter->setting_count = count;
     return ERR_OK;
-}
-
-/* --- restoring a setting ---------------------------------------------------------------------- */
-
-struct restore {
-    struct cluster_alter alter;
-    struct masks *masks;
-    struct arena arena;
-};
-
-static void restore_free(struct restore *restore)
-{
-    arena_deinit(&restore->arena);
-    free(restore);
-}
-
-static void restored(struct cluster_alter *alter)
-{
-    struct restore *restore = CONTAINER_OF(alter, struct restore, alter);
-    struct masks *masks = restore->masks;
-    struct slice key = alter->settings->name;
-    masks->is_restoring = false;
-    if (alter->err == ERR_TIMEOUT || alter->err == ERR_NO_MEMORY)
-        masks->changes_checked = 0;
-    else if (alter->err && alter->err != ERR_CANCELLED)
-        log_warn(core_logger(masks->core), "mask",
-                 "cannot restore the setting %.*s after a late write: %s; nodes of version 0.4 use "
-                 "an outdated mask until it is changed again",
-                 (int)key.size, (const char *)key.data, err_text(alter->err));
-    restore_free(restore);
-}
-
-static enum err restore_start(struct masks *masks, const struct mask_version *version)
-{
-    static const uint8_t loopback[16] = {[15] = 1};
-    struct restore *restore = calloc(1, sizeof(*restore));
-    if (!restore)
-        return ERR_NO_MEMORY;
-    restore->masks = masks;
-    restore->alter =
-        (struct cluster_alter){.done = restored, .address = slice_make(loopback, sizeof(loopback))};
-    arena_init(&restore->arena, 0);
-    enum err err = mask_version_write(version, &restore->arena, &restore->alter);
-    masks->is_restoring = !err;
-    if (err)
-        restore_free(restore);
-    else
-        cluster_alter(masks->options.cluster, &restore->alter);
-    return err;
-}
-
-/* A restored setting changes the metadata, which leads to the next one. */
-static void metadata_changed(struct cluster_listener *listener)
-{
-    struct masks *masks = CONTAINER_OF(listener, struct masks, listener);
-    const struct cluster_image *image = cluster_ops.metadata(masks->options.cluster);
-    if (!image || masks->is_restoring || masks->is_stopping ||
-        masks->changes_checked == cluster_image_default_changes(image) + 1)
-        return;
-    struct mask_version *versions;
-    size_t count;
-    struct arena arena;
-    arena_init(&arena, 0);
-    enum err err = mask_version_list(image, &arena, &versions, &count);
-    for (size_t i = 0; !err && i < count && !masks->is_restoring; i++)
-        if (versions[i].copy_count > 1 && versions[i].number != NOT_A_COPY)
-            err = restore_start(masks, &versions[i]);
-    arena_deinit(&arena);
-    if (!err)
-        masks->changes_checked = cluster_image_default_changes(image) + 1;
-}
-
-void mask_version_listen(struct masks *masks)
-{
-    masks->listener.changed = metadata_changed;
-    cluster_listen(masks->options.cluster, &masks->listener);
 }
