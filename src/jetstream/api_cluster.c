@@ -28,21 +28,6 @@
 
 /* --- checks ----------------------------------------------------------------------------------- */
 
-/* A node of an earlier release would ignore `consumer`, and copy the whole origin again. */
-static bool is_known_to_all_nodes(struct jetstream_call *call)
-{
-    const struct jetstream_stream_config *config = call->config;
-    bool has_consumer = config->mirror_count > 0 && config->mirror->has_consumer;
-    struct diag why;
-    for (size_t i = 0; i < config->source_count; i++)
-        has_consumer |= config->sources[i].has_consumer;
-    if (!has_consumer ||
-        broker_registry_node_check_levels(call->request->js->core, "consumer", &why) == ERR_OK)
-        return true;
-    jetstream_api_error_format(&call->error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG, "%s", why.text);
-    return false;
-}
-
 /* Returns the stored form of call->config in the request's arena, or null after setting the error.
  * The limits are those of the topic settings in which a single node stores a stream. */
 static struct slice encode_config(struct jetstream_call *call, struct slice topic)
@@ -304,7 +289,7 @@ static void decide_creation(struct jetstream_call *call)
         jetstream_api_call_refuse_with(call, JETSTREAM_ERROR_STREAM_NAME_EXIST);
     else if (row)
         await_ready(call);
-    else if (!is_known_to_all_nodes(call) || !admit_creation(call, &entry))
+    else if (!admit_creation(call, &entry))
         refuse_or_wait(call);
     else if (!call->is_checked)
         check_local_streams(call, jetstream_api_call_decide_again);
@@ -526,7 +511,6 @@ static void decide_update(struct jetstream_call *call)
         jetstream_api_error_set(&call->error, JETSTREAM_ERROR_STREAM_OFFLINE);
     else if ((!is_of_topic || jetstream_topic_limits_read(call, &entry)) &&
              jetstream_stream_config_may_change(entry.config, call->config, &call->error) &&
-             is_known_to_all_nodes(call) &&
              jetstream_admit_check(call->request, call->config, &call->error) &&
              plan_replicas(call, row, &entry))
         entry.config_json = encode_config(call, entry.topic);

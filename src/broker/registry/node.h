@@ -8,10 +8,8 @@
 #include "lib/base/text.h"
 
 #define BROKER_REGISTRY_NODE_PREFIX "node/"
-/* The level of the formats of registry entries and side logs that this version reads. Level 2 adds
- * the entries subjects/<id>, and mirrors and sources with a consumer. Level 3 adds Iceberg tables
- * that are merged or partitioned. Level 4 adds the records with the changes of consumers, and
- * the SQL functions of version 0.6. Level 5 adds the SQL options of version 0.7. */
+/* The level of the formats of registry entries, side logs and SQL definitions that this version
+ * reads. The previous release has the level 4. */
 #define BROKER_REGISTRY_NODE_LEVEL    5
 #define BROKER_REGISTRY_NODE_KEY_SIZE 32
 /* A node with this tag gets no streams, as in nats-server. */
@@ -34,7 +32,7 @@ struct broker_registry_node {
     int64_t storage_size_max;
     int64_t level;
     /* The accounts whose streams it should not lead, because a leaf connection is down. Each name
-     * is followed by a line feed. Earlier releases ignore the field. */
+     * is followed by a line feed. */
     struct slice unlinked;
     bool is_memory_full; /* it refuses new state, so other nodes get new streams first */
     enum broker_registry_wanted wanted; /* not part of node/<id> */
@@ -50,13 +48,10 @@ void broker_registry_node_write(const struct broker_registry_node *node, struct 
 /* Returns the key with this prefix and id, which is stored in memory. */
 struct slice broker_registry_node_key(const char *prefix, int32_t id,
                                       char memory[BROKER_REGISTRY_NODE_KEY_SIZE]);
-/* Returns ERR_INVALID if a registered node has a level below 2, or ERR_NO_MEMORY, each with a
- * message that names the feature. A node without an entry counts as current. Core 0 only. */
-NODISCARD enum err broker_registry_node_check_levels(struct core *core, const char *feature,
-                                                     struct diag *diag);
-/* The same for any level. */
-NODISCARD enum err broker_registry_node_check_level(struct core *core, int64_t level,
-                                                    const char *feature, struct diag *diag);
+/* Returns ERR_INVALID if a registered node has a lower level than this one, or ERR_NO_MEMORY, each
+ * with a message that names the feature. A node without an entry counts as current. Core 0 only. */
+NODISCARD enum err broker_registry_node_check_level(struct core *core, const char *feature,
+                                                    struct diag *diag);
 bool broker_registry_node_is_unlinked(const struct broker_registry_node *node,
                                       struct slice account);
 /* Compares tags without regard to case, as nats-server does. */

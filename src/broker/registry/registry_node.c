@@ -51,21 +51,15 @@ enum err broker_registry_node_parse(const struct broker_registry_entry *entry, s
     return ERR_OK;
 }
 
-enum err broker_registry_node_check_levels(struct core *core, const char *feature,
-                                           struct diag *diag)
+enum err broker_registry_node_check_level(struct core *core, const char *feature, struct diag *diag)
 {
-    return broker_registry_node_check_level(core, 2, feature, diag);
-}
-
-enum err broker_registry_node_check_level(struct core *core, int64_t level, const char *feature,
-                                          struct diag *diag)
-{
+    const int64_t level = BROKER_REGISTRY_NODE_LEVEL;
     const struct broker *broker = broker_of(core);
     const struct cluster_image *image =
         broker->cluster_ops ? broker->cluster_ops->metadata(broker->cluster) : NULL;
     const struct cluster_entry *at =
         image ? cluster_image_first(image, CLUSTER_RECORD_REGISTER_BROKER) : NULL;
-    struct broker_registry_node node = {.level = BROKER_REGISTRY_NODE_LEVEL};
+    struct broker_registry_node node = {.level = level};
     struct arena arena;
     enum err err = ERR_OK;
     arena_init(&arena, 0);

@@ -267,8 +267,7 @@ static void set_timer(struct jetstream_dispatcher *dispatcher)
 {
     struct core *core = dispatcher->stream->js->core;
     int64_t deadline_ns = jetstream_consumer_deadline(dispatcher->consumer);
-    if (dispatcher->is_denied || dispatcher->is_refused || dispatcher->is_stopped ||
-        dispatcher->has_changes)
+    if (dispatcher->is_denied || dispatcher->is_refused || dispatcher->is_stopped)
         deadline_ns = MIN(deadline_ns, jetstream_state_now_ns(dispatcher->stream->js) + RETRY_NS);
     if (deadline_ns == INT64_MAX) {
         core_timer_cancel(core, &dispatcher->timer);

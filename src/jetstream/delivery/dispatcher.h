@@ -41,7 +41,6 @@ struct jetstream_dispatcher {
     bool has_record;       /* it comes from a record, or a cut has one */
     bool has_changes;      /* it may have a second record: state_store.h */
     uint32_t tag;          /* of its last whole record */
-    uint64_t whole_due_ns; /* with has_changes: when that record is replaced, on the core's clock */
     struct list waiters;   /* in the stream's list of waiting dispatchers */
     struct jetstream_consumer_match *matches;
     size_t match_count;

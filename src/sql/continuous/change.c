@@ -441,11 +441,10 @@ static enum err check_server(struct continuous_change *change)
 static enum err check_releases(struct continuous_change *change)
 {
     struct diag why;
-    enum err err =
-        change->statement.is_after_0_6
-            ? broker_registry_node_check_level(change->continuous->core, BROKER_REGISTRY_NODE_LEVEL,
-                                               "The statement has a newer form", &why)
-            : ERR_OK;
+    enum err err = change->statement.is_after_0_6
+                       ? broker_registry_node_check_level(change->continuous->core,
+                                                          "The statement has a newer form", &why)
+                       : ERR_OK;
     if (err == ERR_NO_MEMORY)
         return continuous_change_fail_for_memory(change);
     return err ? continuous_change_fail(change, ERR_INVALID, "%s.", why.text) : ERR_OK;
