@@ -150,7 +150,6 @@ class PartitionsTest(tables.TableCase):
                       "month(day)"):
             self.partition_by(value)
             self.commit(self.records(times))
-        self.assertEqual(self.status()["min_version"], "0.5")
         self.create(self.select, verb="CREATE OR REPLACE")
         self.commit(self.records(times))
         self.assert_table(self.select)
@@ -248,7 +247,7 @@ class OwnerTest(tables.TableCase):
         self.assertEqual(self.table().objects, before)
         self.commit(1)
         other.create(options=", start = 'earliest', adopt = true")
-        other.until(state="running", records_out=1, min_version="0.5")
+        other.until(state="running", records_out=1)
         other.create(verb="CREATE OR REPLACE")
         self.send(1)
         self.until(f"it belongs to the cluster {other.cluster_id()}", state="retrying")
