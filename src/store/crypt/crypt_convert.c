@@ -13,6 +13,7 @@
 #include "lib/os/entry.h"
 #include "lib/os/times.h"
 #include "store/crypt/crypt_name.h"
+#include "store/disk/sync_dir.h"
 
 #define BUFFER_SIZE ((size_t)1 << 20)
 #define PROGRESS_NS 5000000000ull
@@ -31,16 +32,6 @@ struct walk {
     uint64_t size_done;
     uint64_t reported_ns;
 };
-
-int store_crypt_convert_sync_dir(struct os *os, const char *path)
-{
-    int fd = os->ops->open(os, path, OS_OPEN_READ | OS_OPEN_DIRECTORY);
-    if (fd < 0)
-        return fd;
-    int error = os->ops->fsync(os, fd);
-    (void)os->ops->close(os, fd);
-    return error;
-}
 
 int store_crypt_convert_write(struct os *os, int fd, struct slice bytes, uint64_t offset)
 {
@@ -178,7 +169,7 @@ static int file_copy(struct walk *walk)
     if (error == 0)
         error = other_set(walk, (size_t)(strrchr(walk->path.data, '/') - walk->path.data), "");
     if (error == 0)
-        error = store_crypt_convert_sync_dir(os, walk->other.data);
+        error = sync_dir(os, walk->other.data);
     return error == 0 ? os->ops->unlink(os, walk->path.data) : error;
 }
 
@@ -268,7 +259,7 @@ static int tree_walk(struct walk *walk, enum level level)
     }
     text_deinit(&entries);
     if (error == 0 && walk->visit != file_measure && walk->visit != file_survey)
-        error = store_crypt_convert_sync_dir(os, walk->path.data);
+        error = sync_dir(os, walk->path.data);
     return error;
 }
 

@@ -22,6 +22,5 @@ NODISCARD enum err store_crypt_convert_survey(const struct store_crypt_convert *
  */
 NODISCARD enum err store_crypt_convert_copy(const struct store_crypt_convert *convert);
 NODISCARD enum err store_crypt_convert_rename(const struct store_crypt_convert *convert);
-/* Both return 0 or a negative errno. */
-int store_crypt_convert_sync_dir(struct os *os, const char *path);
+/* Returns 0 or a negative errno. */
 int store_crypt_convert_write(struct os *os, int fd, struct slice bytes, uint64_t offset);

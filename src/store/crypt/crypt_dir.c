@@ -13,6 +13,8 @@
 #include "lib/base/data_format.h"
 #include "lib/os/entry.h"
 #include "store/crypt/crypt_convert.h"
+#include "store/disk/replace_file.h"
+#include "store/disk/sync_dir.h"
 
 #define PATH_SIZE 4200
 
@@ -61,21 +63,12 @@ static enum err file_read(const struct state *state, const char *name, struct io
 
 static enum err file_replace(const struct state *state, const char *name, struct slice bytes)
 {
-    struct os *os = state->dir->os;
     char path[PATH_SIZE], temporary[PATH_SIZE];
     (void)snprintf(temporary, sizeof(temporary), "%s/%s.tmp", state->dir->path, name);
-    int fd = os->ops->open(os, temporary, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
-    if (fd < 0)
-        return fail(state, "write", name, fd);
-    int error = store_crypt_convert_write(os, fd, bytes, 0);
-    if (error == 0)
-        error = os->ops->fsync(os, fd);
-    (void)os->ops->close(os, fd);
-    if (error == 0)
-        error = os->ops->rename(os, temporary, path_of(state, name, path));
-    if (error == 0)
-        error = store_crypt_convert_sync_dir(os, state->dir->path);
-    return error < 0 ? fail(state, "write", name, error) : ERR_OK;
+    enum err err = replace_file(state->dir->os, path_of(state, name, path), temporary, bytes);
+    if (err)
+        diag_set(state->diag, "cannot write %s: %s", path, err_text(err));
+    return err;
 }
 
 static struct store_crypt_fingerprint data_key_fingerprint(const struct state *state)
@@ -374,7 +367,7 @@ static enum err decrypt_locked(struct state *state)
         return err;
     int error = os->ops->unlink(os, path_of(state, DATA_KEY_FILE, path));
     if (error == 0)
-        error = store_crypt_convert_sync_dir(os, state->dir->path);
+        error = sync_dir(os, state->dir->path);
     return error < 0 ? fail(state, "remove", DATA_KEY_FILE, error) : ERR_OK;
 }
 
