@@ -192,19 +192,16 @@ class PagesTest(Case):
 
 
 class ReferenceTest(Case):
-    """Only ./dev docs-test runs the examples in the reference."""
+    """Only ./dev docs-test runs the examples of the ACLs and in the reference."""
 
     def test_acls(self):
-        self.follow("reference/acls.md")
+        self.follow("acls.md")
 
     def test_cluster(self):
         self.follow("reference/cluster.md")
 
     def test_continuous_queries(self):
         self.follow("reference/continuous-queries.md")
-
-    def test_privacy(self):
-        self.follow("reference/privacy.md")
 
 
 class MigrationTest(Case):
