@@ -49,7 +49,7 @@ def flink_path(build: pathlib.Path) -> pathlib.Path:
 
 def fetch_flink(build: pathlib.Path) -> bool:
     return subprocess.run(
-        [results.ROOT / "tools/flink_jars", flink_path(build).parent], stdout=subprocess.DEVNULL,
+        [results.ROOT / "tools/jars/flink", flink_path(build).parent], stdout=subprocess.DEVNULL,
         check=False).returncode == 0
 
 

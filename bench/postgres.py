@@ -1,7 +1,7 @@
 """Benchmarks a sink into PostgreSQL beside programs that write the same rows from memory."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# usage: LEATD=build/release/leatd /usr/bin/python3 bench/postgres.py [--help]
+# usage: LEATD=build/release/leatd build/python/bin/python bench/postgres.py [--help]
 #
 # A load has phases, which the sides apply in turn to a new table. A sink's first phase runs from
 # CREATE until its lag is 0. It is then paused, and each later phase runs from RESUME.

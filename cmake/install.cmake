@@ -26,12 +26,12 @@ function(leat_printed file folder)
   add_custom_command(
     OUTPUT ${path} COMMAND ${ARGN} > ${path}.new
     COMMAND ${CMAKE_COMMAND} -E rename ${path}.new ${path}
-    DEPENDS ${LEAT_PROGRAMS} tools/man.py src/broker/settings.def etc/leat.conf VERBATIM)
+    DEPENDS ${LEAT_PROGRAMS} tools/generate/man.py src/broker/settings.def etc/leat.conf VERBATIM)
   set_property(DIRECTORY APPEND PROPERTY LEAT_PRINTED ${path})
   install(FILES ${path} DESTINATION ${folder})
 endfunction()
 
-set(man ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/man.py)
+set(man ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/generate/man.py)
 set(share ${CMAKE_INSTALL_DATADIR})
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/install)
 leat_printed(leatd.8 ${CMAKE_INSTALL_MANDIR}/man8

@@ -107,9 +107,9 @@ function(leat_suite name)
   endforeach()
 endfunction()
 
-set(inputs test/SUITES .ci/repeat-on-timeout tools/suites.py tools/suites_cmake.py)
+set(inputs test/SUITES .ci/repeat-on-timeout tools/suites/suites.py tools/suites/suites_cmake.py)
 list(TRANSFORM inputs PREPEND ${CMAKE_SOURCE_DIR}/)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${inputs})
-execute_process(COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tools/suites_cmake.py
+execute_process(COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tools/suites/suites_cmake.py
                 OUTPUT_VARIABLE calls COMMAND_ERROR_IS_FATAL ANY)
 cmake_language(EVAL CODE "${calls}")

@@ -12,12 +12,12 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-import layout_clocks
-import layout_invariants
-import layout_links
-import layout_modes
-import layout_seams
-import layout_wording
+from rules import layout_clocks
+from rules import layout_invariants
+from rules import layout_links
+from rules import layout_modes
+from rules import layout_seams
+from rules import layout_wording
 
 LINES_MAX = 720
 COLUMNS_MAX = 100

@@ -7,8 +7,8 @@ import tempfile
 import unittest
 
 import layout
-import layout_clocks
-import layout_modes
+from rules import layout_clocks
+from rules import layout_modes
 
 HEAD = "// A file of the example.\n// SPDX-License-Identifier: Apache-2.0\n"
 ROOMS = "base:\nos: base\nstore: base os\nkafka: base\n"

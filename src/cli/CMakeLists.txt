@@ -4,9 +4,9 @@ endif()
 set(steps ${CMAKE_BINARY_DIR}/gen/cli/upgrade_steps.c)
 add_custom_command(
   OUTPUT ${steps}
-  COMMAND Python3::Interpreter ${CMAKE_SOURCE_DIR}/tools/upgrade_steps.py
+  COMMAND Python3::Interpreter ${CMAKE_SOURCE_DIR}/tools/generate/upgrade_steps.py
           ${CMAKE_SOURCE_DIR}/CHANGELOG.md ${steps}
-  DEPENDS ${CMAKE_SOURCE_DIR}/tools/upgrade_steps.py ${CMAKE_SOURCE_DIR}/CHANGELOG.md
+  DEPENDS ${CMAKE_SOURCE_DIR}/tools/generate/upgrade_steps.py ${CMAKE_SOURCE_DIR}/CHANGELOG.md
   COMMENT "Generating the upgrade steps"
   VERBATIM)
 leat_room(cli GENERATED ${steps}

@@ -12,7 +12,7 @@ struct cli_upgrade_step {
     const char *action;
 };
 
-/* tools/upgrade_steps.py generates these. The last has no condition. */
+/* tools/generate/upgrade_steps.py generates these. The last has no condition. */
 extern const char cli_upgrade_release[]; /* from which the steps lead, such as "0.6" */
 extern const struct cli_upgrade_step cli_upgrade_steps[];
 

@@ -1,4 +1,4 @@
-"""leat demo --all fills every panel of its dashboard, and tools/demo.py cleans up after itself."""
+"""leat demo --all fills every panel of its dashboard, and ./dev demo cleans up after itself."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import decimal
@@ -158,7 +158,7 @@ class ToolTest(unittest.TestCase):
             (build / name).symlink_to(pathlib.Path(path).resolve())
         with subprocess.Popen(
                 [*leatd.UNSHARE, "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "-",
-                 sys.executable, api.ROOT / "tools/demo.py", build],
+                 sys.executable, api.ROOT / "tools/dev/demo.py", build],
                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                 env=os.environ | {"TMPDIR": str(folder)}) as process:
             try:

@@ -154,7 +154,7 @@ class DebeziumTest(unittest.TestCase):
 
     @classmethod
     def start_connect(cls):
-        jars = run(ROOT / "tools" / "debezium_jars", ROOT / "build" / "compat")
+        jars = run(ROOT / "tools/jars/debezium", ROOT / "build" / "compat")
         places = {"127.0.0.1:9092": ",".join(node.address for node in cls.nodes),
                   "8083": str(leatd.free_port()), "5432": str(cls.port)}
         files = "worker.properties", "shop.properties"

@@ -67,7 +67,7 @@ class FilesTest(Case):
         run("shellcheck", "--shell=sh", "-", input=script)
 
     def test_dockerfile_installs_what_dev_installs(self):
-        script = ('. tools/dev_packages.sh; need_command() { echo "$2"; }; '
+        script = ('. tools/dev/packages.sh; need_command() { echo "$2"; }; '
                   'need_header() { echo "$2"; }; need_toolchains() { :; }; need_for_leat')
         stage = (ROOT / "Dockerfile").read_text().split("\nFROM ")[1]
         self.assertEqual(set(run("sh", "-c", script, cwd=ROOT).split()) - set(stage.split()), set())
@@ -274,7 +274,7 @@ class ClusterTest(Case):
 
     def test_dev_cluster(self):
         pathlib.Path("/etc/hosts").write_text("127.0.0.1 localhost\n")
-        with subprocess.Popen([sys.executable, ROOT / "tools/cluster.py", leatd.BINARY,
+        with subprocess.Popen([sys.executable, ROOT / "tools/dev/cluster.py", leatd.BINARY,
                                self.folder()], stdout=subprocess.PIPE, text=True) as process:
             try:
                 self.assertIn("Three nodes are ready", process.stdout.readline())

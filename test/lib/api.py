@@ -17,8 +17,6 @@ sys.path.append(str(ROOT / "tools"))
 
 import schema_model
 
-sys.path.remove(str(ROOT / "tools"))  # Its cluster.py would hide the package test/cluster.
-
 LAYOUTS = {"bool": "?", "int8": "b", "int16": "h", "uint16": "H", "int32": "i", "uint32": "I",
            "int64": "q", "float64": "d"}
 EMPTY = {"string": "", "bytes": b"", "records": b"", "uuid": bytes(16), "bool": False}

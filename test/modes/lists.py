@@ -7,10 +7,8 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 TESTS = HERE.parent
-sys.path.append(str(TESTS.parent / "tools"))
+sys.path.append(str(TESTS.parent / "tools/suites"))
 import suites
-
-sys.path.pop()  # tools/cluster.py would hide the directory test/cluster
 
 LISTS = ("exceptions.txt", "differences.txt", "sample.txt")
 # `./dev compare` runs these, and ctest does not.

@@ -14,9 +14,9 @@ endif()
 
 add_custom_command(
   OUTPUT ${assets}
-  COMMAND Python3::Interpreter ${CMAKE_SOURCE_DIR}/tools/console.py ${npm} ${CMAKE_SOURCE_DIR}/web
-          ${CMAKE_BINARY_DIR}/web ${assets}
-  DEPENDS ${CMAKE_SOURCE_DIR}/tools/console.py ${CMAKE_SOURCE_DIR}/web/build.mjs
+  COMMAND Python3::Interpreter ${CMAKE_SOURCE_DIR}/tools/generate/console.py ${npm}
+          ${CMAKE_SOURCE_DIR}/web ${CMAKE_BINARY_DIR}/web ${assets}
+  DEPENDS ${CMAKE_SOURCE_DIR}/tools/generate/console.py ${CMAKE_SOURCE_DIR}/web/build.mjs
           ${CMAKE_SOURCE_DIR}/web/package-lock.json ${pages}
   COMMENT "Building the console"
   VERBATIM)

@@ -1,4 +1,4 @@
-// The static files of the web console, embedded by tools/console.py.
+// The static files of the web console, embedded by tools/generate/console.py.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

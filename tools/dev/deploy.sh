@@ -8,7 +8,7 @@ run_cluster() {
     build release leatd
     LEAT_KAFKA_JARS=$(controller_jars)
     export LEAT_KAFKA_JARS
-    exec "$python" "$root/tools/cluster.py" "$root/build/release/leatd" "$root/build/cluster"
+    exec "$python" "$root/tools/dev/cluster.py" "$root/build/release/leatd" "$root/build/cluster"
 }
 
 # Debian has neither helm nor a current Docker Compose.

@@ -10,7 +10,7 @@ import subprocess
 import sys
 from xml.etree import ElementTree
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 SLOWEST_COUNT = 20
 RESULT = re.compile(r"^ *\d+/\d+ Test +#\d+: (\S+) \.* *(?:\*\*\*)?(.+?) +(\d+\.\d+) sec$")
 SUMMARY = re.compile(r"^\d+% tests passed, (\d+) tests? failed")

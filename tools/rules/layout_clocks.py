@@ -8,10 +8,12 @@ import dataclasses
 import enum
 import pathlib
 import re
+import sys
 from collections.abc import Callable
 from collections.abc import Iterable
 from collections.abc import Iterator
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "suites"))
 import suites
 
 # Code without these words is not analysed, which saves most of the time.

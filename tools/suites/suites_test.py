@@ -34,7 +34,7 @@ add_subdirectory(test)
 class Case(unittest.TestCase):
     def setUp(self):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory("-leat-suites")))
-        self.copy("tools/ci.py", "tools/suites.py", "tools/suites_run.py")
+        self.copy("tools/suites/ci.py", "tools/suites/suites.py", "tools/suites/suites_run.py")
 
     def put(self, name, text=""):
         (self.root / name).parent.mkdir(parents=True, exist_ok=True)
@@ -61,7 +61,7 @@ class RulesTest(Case):
     def mistakes(self, *rows):
         self.put("dev")
         self.put("test/kafka/a.py", "    unittest.main()")
-        self.put("tools/dev_suites.sh", "    soak) run_soak ;;\n")
+        self.put("tools/dev/suites.sh", "    soak) run_soak ;;\n")
         self.table(*rows)
         return "\n".join(suites.mistakes(self.root))
 
@@ -94,7 +94,7 @@ class RulesTest(Case):
 class CMakeTest(Case):
     def configure(self, sanitizer, *rows):
         """Returns the exit code and the output of CMake, or the names of the tests."""
-        self.copy("tools/suites_cmake.py", "cmake/rooms.cmake", "test/CMakeLists.txt",
+        self.copy("tools/suites/suites_cmake.py", "cmake/rooms.cmake", "test/CMakeLists.txt",
                   ".ci/repeat-on-timeout")
         for folder in suites.ROOT.glob("test/*/CMakeLists.txt"):
             self.put(folder.relative_to(suites.ROOT))
@@ -154,7 +154,7 @@ class RotationTest(Case):
         return self.git("rev-parse", "--short=8", "HEAD")
 
     def tool(self, *arguments):
-        return self.call("tools/suites_run.py", *arguments)
+        return self.call("tools/suites/suites_run.py", *arguments)
 
     def calls(self):
         return (self.root / "build/calls").read_text().split()

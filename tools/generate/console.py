@@ -11,7 +11,7 @@ import sys
 
 TYPES = {".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8",
          ".css": "text/css; charset=utf-8"}
-HEAD = """// The files of the console, made by tools/console.py.
+HEAD = """// The files of the console, made by tools/generate/console.py.
 // SPDX-License-Identifier: Apache-2.0
 #include "http/console/assets.h"
 

@@ -4,7 +4,7 @@ import pathlib
 import re
 from collections.abc import Iterator
 
-import layout_links
+from rules import layout_links
 
 LINK = re.compile(r"\[([^\]]+)\]")
 DEFINITION = re.compile(r"\[([^\]]+)\]: (\S+?)#(\S+)$")

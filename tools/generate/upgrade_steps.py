@@ -6,7 +6,7 @@ import json
 import pathlib
 import re
 
-HEAD = """// The upgrade steps of CHANGELOG.md, made by tools/upgrade_steps.py.
+HEAD = """// The upgrade steps of CHANGELOG.md, made by tools/generate/upgrade_steps.py.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/upgrade_check.h"
 

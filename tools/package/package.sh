@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 set -eu
 
-root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
+root=$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)
 if [ $# -ne 2 ] && [ $# -ne 3 ]; then
     echo "usage: package.sh BUILD FOLDER [JARS]    writes the packages of BUILD into FOLDER;" >&2
     echo "                                         leat-controller only with its JARS" >&2
@@ -14,7 +14,7 @@ mkdir -p "$2"
 folder=$(CDPATH='' cd -- "$2" && pwd)
 rm -f "$folder"/leat_*.deb "$folder"/leat-nats-server_*.deb "$folder"/leat-controller_*.deb
 
-commit=$("$root/tools/commit.sh")
+commit=$("$root/tools/package/commit.sh")
 export SOURCE_DATE_EPOCH="${commit% *}"
 version="${commit#* }-1"
 architecture=$(dpkg --print-architecture)

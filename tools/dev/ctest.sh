@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=sh disable=SC2154  # ./dev sets the variables
 
-# run_ctest PRESET [ARGS]: tools/suites_cmake.py gives each test its share of the slots.
+# run_ctest PRESET [ARGS]: tools/suites/suites_cmake.py gives each test its share of the slots.
 run_ctest() {
     preset=$1
     shift
@@ -11,7 +11,7 @@ run_ctest() {
     code=0
     ctest --test-dir "$root/build/$preset" -j $((12 * jobs)) --output-on-failure --progress \
         --no-tests=error --no-label-summary --output-junit "$results" "$@" || code=$?
-    [ ! -e "$results" ] || "$python" -B "$root/tools/ci.py" result "$results"
+    [ ! -e "$results" ] || "$python" -B "$root/tools/suites/ci.py" result "$results"
     return "$code"
 }
 
@@ -86,5 +86,5 @@ run_coverage() {
 run_cost() {
     provide_tests layout browser postgres
     build dev
-    exec "$python" "$root/tools/suites_run.py" cost "$@"
+    exec "$python" "$root/tools/suites/suites_run.py" cost "$@"
 }

@@ -16,7 +16,7 @@ run_iceberg_test() {
         set -- -k each_type -k are_added -k promotes -k Manual
     else
         require javac mvn
-        ICEBERG_JARS=$("$root/tools/iceberg_jars" "$root/build/compat")
+        ICEBERG_JARS=$("$root/tools/jars/iceberg" "$root/build/compat")
         export ICEBERG_JARS
     fi
     install_stores

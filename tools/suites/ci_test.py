@@ -13,7 +13,7 @@ sys.dont_write_bytecode = True
 import ci
 import suites
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 # A stage fails the first time if there is a file STAGE.out, which is then its output.
 DEV = """#!/bin/sh
 cd "$(dirname "$0")"
@@ -42,9 +42,9 @@ class RunTest(unittest.TestCase):
         root = pathlib.Path(tempfile.mkdtemp(prefix="leat-ci-"))
         self.addCleanup(shutil.rmtree, root)
         shutil.copytree(ROOT / ".ci", root / ".ci")
-        (root / "tools").mkdir()
+        (root / "tools/suites").mkdir(parents=True)
         for name in ("ci.py", "suites.py", "suites_run.py"):
-            shutil.copy(ROOT / "tools" / name, root / "tools")
+            shutil.copy(ROOT / "tools/suites" / name, root / "tools/suites")
         (root / "test").mkdir()
         (root / "test/SUITES").write_text(TABLE)
         (root / ".ci/repeat-on-timeout").write_text("talk_slow: it starts a browser\n")
@@ -160,8 +160,8 @@ class TidyTest(unittest.TestCase):
         for divisor, code, passes in (1, 0, 1), (1, 0, 1), (0, 1, 1), (0, 1, 1), (2, 0, 2):
             header.write_text(f"#define DIVISOR {divisor}\n")
             subprocess.run(["ninja", "-C", build], check=True, capture_output=True)
-            done = subprocess.run([sys.executable, "-B", ROOT / "tools/tidy.py", build], text=True,
-                                  input=str(source), capture_output=True, check=False,
+            done = subprocess.run([sys.executable, "-B", ROOT / "tools/suites/tidy.py", build],
+                                  text=True, input=str(source), capture_output=True, check=False,
                                   env={**os.environ, "XDG_CACHE_HOME": str(build)})
             self.assertEqual(done.returncode, code, done.stdout + done.stderr)
             self.assertEqual(len(list(build.glob("leat/tidy/*"))), passes)

@@ -7,7 +7,7 @@ import pathlib
 import re
 from collections.abc import Iterator
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 TABLE = "test/SUITES"
 SANITIZED = "+asan"
 NEVER = "never"
@@ -104,7 +104,7 @@ def row_mistakes(root: pathlib.Path, suite: Suite) -> Iterator[str]:
 def unlisted(root: pathlib.Path, suites: list[Suite]) -> Iterator[str]:
     """Names the scripts and the commands of ./dev that no suite runs whole."""
     runners = "".join(path.read_text(encoding="utf-8")
-                      for path in (*root.glob("tools/dev_*.sh"), *root.glob("tools/compat")))
+                      for path in (*root.glob("tools/dev/*.sh"), *root.glob("tools/compat")))
     commands = [suite.arguments for suite in suites if suite.is_command]
     whole = {suite.script for suite in suites if not suite.arguments}
     # A command can name a module, which is how test/compat is run.

@@ -16,7 +16,7 @@ import sys
 import ci
 
 PROGRAM = "clang-tidy-22"
-ROOT = pathlib.Path(__file__).resolve().parents[1]
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 # With its own limit of 225,000 states for a function, the analyzer takes five times as long.
 FOR_SOURCES = [f"--extra-arg={word}"
                for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=30000")]

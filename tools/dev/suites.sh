@@ -223,7 +223,7 @@ run_simulate() {
 run_planted() {
     provide build unit_tests
     build dev sim_server_test
-    "$python" "$root/tools/planted.py" "$root/build/dev" "$@"
+    "$python" "$root/tools/suites/planted.py" "$root/build/dev" "$@"
 }
 
 run_leaf_soak() {
@@ -283,7 +283,7 @@ run_flink_test() {
     require javac mvn
     provide talk
     build dev leatd
-    jars=$("$root/tools/flink_jars" "$root/build/compat")
+    jars=$("$root/tools/jars/flink" "$root/build/compat")
     FLINK_JARS="$jars" LEATD="$root/build/dev/leatd" PYTHONPATH="$root/test" \
         PYTHONDONTWRITEBYTECODE=1 "$python" "$root/test/compat/flink.py" -v
 }
@@ -392,7 +392,7 @@ run_fuzz() {
     [ -z "$failed" ] || die "fuzz: these targets have failed:$failed"
 }
 
-# tools/suites.py checks that the table has a row for each of these commands.
+# tools/suites/suites.py checks that the table has a row for each of these commands.
 run_suite() {
     suite=$1
     shift

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 set -eu
 
-root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
+root=$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)
 number=$(sed -n 's/^project(leat VERSION \([0-9.]*\).*/\1/p' "$root/CMakeLists.txt")
 
 # In a release archive, git archive has expanded etc/commit to the same three fields.

@@ -17,7 +17,7 @@ TEST_PACKAGES = ("libcmocka-dev", "libnats-dev")  # ./dev arm-test builds tests 
 
 def write(build: pathlib.Path, architecture: str, folder: pathlib.Path) -> pathlib.Path:
     """The same commit gives the same bytes."""
-    epoch, version = image.output(str(image.ROOT / "tools/commit.sh")).split()
+    epoch, version = image.output(str(image.ROOT / "tools/package/commit.sh")).split()
     name = f"leat-{version}-linux-{architecture}"
 
     def normalize(entry: tarfile.TarInfo) -> tarfile.TarInfo:

@@ -14,7 +14,7 @@ import subprocess
 import sys
 import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 PATCHES = ROOT / "test/sim/server/planted"
 TARGET = "sim_server_test"
 FIRST_SEED = int(os.environ.get("LEAT_SEED", "1"))

@@ -18,7 +18,7 @@ import image_packages
 from image_oci import Layer
 from image_oci import Layout
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 USER = 65532
 DATA = "var/lib/leat"
 # Packages in the image besides the libraries: a shell with its tools, common licences, CA
@@ -283,7 +283,7 @@ def options_of(arguments: list[str]) -> argparse.Namespace:
 
 def main(arguments: list[str]) -> int:
     options = options_of(arguments)
-    epoch, options.version = output(str(ROOT / "tools/commit.sh")).split()
+    epoch, options.version = output(str(ROOT / "tools/package/commit.sh")).split()
     options.epoch = int(epoch)
     options.native = output("dpkg", "--print-architecture")
     options.folder.mkdir(parents=True, exist_ok=True)
