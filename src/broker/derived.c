@@ -132,15 +132,10 @@ enum err broker_derived_announce(struct core *core, const struct broker_derived_
     struct table_entry **entries = calloc(count + 1, sizeof(*entries));
     if (!entries)
         return ERR_NO_MEMORY;
-    enum err err = ERR_OK;
-    for (size_t i = 0; i <= count && !err; i++) {
-        entries[i] = i < count ? entry_new(core, &queries->outputs[i]) : summary_new(core, queries);
-        err = entries[i] ? ERR_OK : ERR_NO_MEMORY;
-    }
-    for (size_t i = 0; i <= count && err; i++)
-        broker_table_entry_unref(entries[i]);
-    if (!err)
-        err = broker_derived_links_adopt_queries(core, entries, count + 1);
+    for (size_t i = 0; i < count; i++)
+        entries[i] = entry_new(core, &queries->outputs[i]);
+    entries[count] = summary_new(core, queries);
+    enum err err = broker_derived_links_adopt_queries(core, entries, count + 1);
     free(entries);
     return err;
 }
