@@ -230,7 +230,7 @@ class Compression(leaves.Case):
         hub = self.hub("compression: accept")
         leaf = self.framed_leaf(hub)
         hub.write("compression: s2_slow", listens=True).reload()
-        hub.wait_log("without effect in Leat: compression")
+        hub.wait_log("must be a mode such as s2_auto")
         hub.write("compression: off", listens=True).reload()
         self.assertEqual((leaf.frames(), self.leaf(hub).info["compression"]), ([], "off"))
 
