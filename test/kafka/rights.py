@@ -233,11 +233,12 @@ class RightsTest(case.ServerCase):
         self.addCleanup(client.close)
         return client
 
-    def each_right(self, w, need):
+    def each_right(self, w, need, *others):
         """Grants all other operations, then only the needed one, then the others again. Yields
-        whether access is allowed."""
+        whether access is allowed. The other needs are always granted."""
         for is_allowed in (False, True, False):
-            self.grant(w, [(need, need.operations if is_allowed else need.lacking())])
+            self.grant(w, [(need, need.operations if is_allowed else need.lacking()),
+                           *((other, other.operations) for other in others)])
             yield is_allowed
 
     def test_nats_publishes(self):
@@ -373,7 +374,8 @@ class RightsTest(case.ServerCase):
         for client in (user, admin):
             client.send(b"SUB free 2\r\n")
             client.flush()
-        for is_allowed in self.each_right(w, rights.topic(rights.READ, name="stream")):
+        for is_allowed in self.each_right(w, rights.topic(rights.READ, name="stream"),
+                                          rights.group(rights.READ, name="stream")):
             with self.subTest(is_allowed=is_allowed):
                 admin.send(f"PUB {w.stream}.x 6\r\nsecret\r\n".encode())
                 self.assertEqual(admin.message()[1], b"secret")

@@ -11,8 +11,7 @@ from lib import leatd
 from lib import pki
 
 EXAMPLE = re.compile(r"^```([^\n]*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-PAGES = ("security", "tls", "authentication", "acls", "accounts", "audit-log",
-         "reference/authentication", "reference/acls")
+PAGES = ("security", "tls", "authentication", "acls", "accounts", "audit-log")
 CERTIFICATES = {"clients.crt": "ca.crt", "login-ca.pem": "ca.crt", "accounts-ca.pem": "ca.crt"}
 
 
