@@ -456,8 +456,6 @@ class SettingsTest(FakeJavaCase):
                 (QUICK, "inter.broker.listener.name: X", "remove the inter-broker settings"),
                 ("cluster {", "authorization { stored_users: true }\ncluster {",
                  "any host that opens a route could create users"),
-                ("kafka {", f"accounts {{ {'A' * 65} {{ jetstream: enabled }} }}\nkafka {{\n"
-                            f"{AUTHORIZER}", "needs a name of at most 64 bytes"),
                 (QUICK, AUTHORIZER, "the nodes must authenticate")):
             node.config = good.replace(old, new)
             self.refused(node, message)

@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_authorizer.h"
 
-#include "broker/account.h"
 #include "lib/base/text.h"
 #include "server/settings/settings_unsupported.h"
 
@@ -86,23 +85,6 @@ static enum err read_super_users(struct server_settings *settings, struct slice 
     return ERR_OK;
 }
 
-/* An account with a longer name cannot have ACLs, so its streams would stay closed. */
-static enum err check_accounts(const struct nats_config *config, struct diag *diag)
-{
-    const struct nats_account *account;
-    for (size_t position = 0; (account = map_next(&config->accounts, &position));) {
-        if (account->name.size <= BROKER_ACCOUNT_SIZE_MAX || !account->jetstream.has_jetstream)
-            continue;
-        diag_set(diag,
-                 "with an authorizer, an account with JetStream needs a name of at most %d bytes: "
-                 "shorten the name of the account %.*s",
-                 BROKER_ACCOUNT_SIZE_MAX, (int)account->name.size,
-                 (const char *)account->name.data);
-        return ERR_INVALID;
-    }
-    return ERR_OK;
-}
-
 static enum err read_authorizer(struct server_settings *settings, struct diag *diag)
 {
     const struct server_guard_words *input = &settings->guard_words;
@@ -116,10 +98,9 @@ static enum err read_authorizer(struct server_settings *settings, struct diag *d
         return conf_complain(diag, &input->allows_without->value.place,
                              "allow.everyone.if.no.acl.found must be true or false");
     settings->authorizer = authorizer;
-    enum err err = check_accounts(settings->nats, diag);
-    return !err && input->super_users
+    return input->super_users
                ? read_super_users(settings, input->super_users->value.text, authorizer, diag)
-               : err;
+               : ERR_OK;
 }
 
 enum err server_settings_authorizer_finish(struct server_settings *settings, struct diag *diag)
