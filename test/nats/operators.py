@@ -307,9 +307,14 @@ class Life(unittest.TestCase):
         self.assertEqual(health({"nbf": 2**32}),
                          (503, prefix + "is not valid before 2106-02-07T06:28:16Z"))
 
-    def test_a_mapping_needs_no_quotes(self):
-        program = self.start("mappings { a.* b.{{wildcard(1)}} }")
+    def test_files_with_which_nats_server_starts(self):
+        program = self.start(f'trusted_keys: ["{OPERATOR.public}"]')
+        with log_in(program.port, user(USER), USER) as client:
+            self.assertEqual(client.until_closed(), VIOLATION)
+        program = self.start("tls {}\nallow_non_tls: true\nmappings { a.* b.{{wildcard(1)}} }")
         with jetstream.Client(program.port) as client:
+            self.assertEqual([client.info.get(name) for name in ("tls_available", "tls_required")],
+                             [True, None])
             client.subscribe("b.>")
             client.publish("a.one")
             self.assertEqual(client.read().subject, "b.one")

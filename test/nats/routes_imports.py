@@ -81,6 +81,10 @@ class OtherLinks(gateways.Case):
     def test_no_leat_exports_a_request_from_a_leaf(self):
         self.assertEqual(self.exported(*self.linked("LL")), [])
 
+    def test_no_leat_exports_a_request_from_a_gateway(self):
+        (near,), (far,) = self.regions("L", "L", config=QUOTES)
+        self.assertEqual(self.exported(near, far), [])
+
     def test_nats_server_does(self):
         for kinds in "NN", "LN", "NL":
             (near,), (far,) = self.regions(*kinds, config=QUOTES)

@@ -161,6 +161,7 @@ struct nats_config_tls {
     unsigned
         first_ms; /* time in which clients may start TLS before INFO is sent; 0: INFO comes first */
     bool is_on;   /* the block `tls` is present; not set for WebSocket clients */
+    bool is_external; /* the block is empty, because a proxy provides TLS */
     bool is_optional; /* also admits clients without TLS */
     bool verifies;    /* requires a client certificate */
     bool maps;        /* the certificate names the user */

@@ -104,7 +104,7 @@ void nats_info_send(struct nats_conn *conn, bool is_connect_info)
             nats_config_needs_login(config) && (!config->no_auth_user || config->is_open),
         .tls_required = has_tls && !config->tls.is_optional,
         .tls_verify = has_tls && config->tls.verifies,
-        .tls_available = has_tls && config->tls.is_optional,
+        .tls_available = (has_tls || config->tls.is_external) && config->tls.is_optional,
         .max_payload = nats_conn_payload_max(conn),
         .client_id = conn->id,
         .client_ip = client->awaits_proxy ? SLICE_NULL : slice_text(client_ip),

@@ -62,10 +62,11 @@ struct nats_link {
     bool reads_lmsg;
     bool traces;
     bool reports_answers;
-    bool has_shares; /* see share.h */
-    bool is_short;   /* it lacks the memory for further subscriptions */
-    bool is_member;  /* both servers are members of a KRaft cluster */
-    bool precedes;   /* it is a member, and has a lower node id than this one */
+    bool has_shares;       /* see share.h */
+    bool reads_unexported; /* a gateway that knows NATS_PEERS_UNEXPORTED */
+    bool is_short;         /* it lacks the memory for further subscriptions */
+    bool is_member;        /* both servers are members of a KRaft cluster */
+    bool precedes;         /* it is a member, and has a lower node id than this one */
     bool is_gateway;
     bool is_outbound;  /* a gateway that takes messages */
     bool shares_users; /* a gateway whose ends believe the user names of each other */

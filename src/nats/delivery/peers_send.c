@@ -362,7 +362,7 @@ static enum bus_send_result send_message(struct nats_core *home, struct nats_lin
         is_complete = nats_gateways_extend(home, link, message, &frame, &scratch);
     else
         is_complete = restrict_frame(home, link, message, &frame, &scratch);
-    if ((message->via & NATS_VIA_UNEXPORTED) && link->peer.is_leat) {
+    if ((message->via & NATS_VIA_UNEXPORTED) && (link->peer.is_leat || link->reads_unexported)) {
         group_add(link, SLICE_LITERAL(NATS_PEERS_UNEXPORTED));
         frame.groups = text_slice(&link->groups);
     }

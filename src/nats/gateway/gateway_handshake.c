@@ -49,6 +49,7 @@ static bool adopt(struct nats_route *route, const struct json_node *root)
         is_true(root, "leat_jetstream") && route->routes->first_config->has_jetstream;
     info->shares_users = info->peer.has_jetstream && is_true(root, "leat_shared_users") &&
                          route->routes->home->peers->bus.shares_users;
+    info->reads_unexported = is_true(root, "leat_unexported");
     info->has_headers = is_true(root, "headers") && !route->routes->config->no_headers;
     info->traces = json_get_int(root, "proto") >= NATS_ROUTE_PROTOCOL;
     route->has_info = info->cluster.data && info->peer.id.size > 0 && info->peer.name.data;

@@ -66,6 +66,7 @@ void nats_gateway_info_send(struct nats_route *route)
     add_cluster_urls(w, route);
     json_bool(w, "gateway_nrp", true);
     json_bool(w, "gateway_iom", true);
+    json_bool(w, "leat_unexported", true);
     json_flag(w, "leat_jetstream", routes->first_config->has_jetstream);
     json_flag(w, "leat_shared_users", routes->home->peers->bus.shares_users);
     finish(route, w);

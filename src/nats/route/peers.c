@@ -193,6 +193,7 @@ static struct nats_link *link_new(const struct nats_route *route, enum bus_peer_
         .has_shares = info->has_shares,
         .is_short = info->is_short,
         .shares_users = info->shares_users,
+        .reads_unexported = info->reads_unexported,
         .is_member = own_id != BUS_NODE_NONE && info->peer.node_id != BUS_NODE_NONE,
         .is_gateway = nats_route_is_gateway(route),
         .is_outbound = route->is_solicited,

@@ -34,8 +34,9 @@ struct nats_route_info {
     bool names_leaf;
     bool reads_lmsg;
     bool needs_login;
-    bool reports_answers; /* see queue.c */
-    bool has_shares;      /* see nats/delivery/share.h */
+    bool reports_answers;  /* see queue.c */
+    bool has_shares;       /* see nats/delivery/share.h */
+    bool reads_unexported; /* see nats/delivery/peers.h */
     bool traces;
     bool limits_export; /* a nats-server drops the subscriptions that it may not serve */
     bool shares_users;  /* both ends of a gateway believe the user names of the other */

@@ -226,6 +226,9 @@ static enum err read_resolver(struct server_settings *settings, struct diag *dia
     const struct conf_value *value = settings->nats_operator.resolver;
     if (!value && settings->nats->operator_url.data)
         return use_url_resolver(settings, settings->nats->operator_url, diag);
+    /* nats-server then has no accounts. It ignores preloaded ones, so such a file is refused. */
+    if (!value && settings->nats_operator.keys && !settings->nats_operator.preload)
+        return ERR_OK;
     if (!value) {
         diag_set(diag, "operators require an account resolver to be configured");
         return ERR_INVALID;

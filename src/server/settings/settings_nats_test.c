@@ -78,6 +78,9 @@ static void test_resolver(void **state)
         server_settings_deinit(&fixture.settings);
     }
     assert_refused(OPERATOR, "operators require an account resolver");
+    assert_refused("trusted_keys: [OCFIRY65OQE7DFP5KLNS2PF2LVZMUZYJX4OZIEQ36N2IQANUB5XVYOCS]\n"
+                   "resolver_preload {}",
+                   "operators require an account resolver");
     assert_refused(OPERATOR "resolver: URL(ftp://a.example/)",
                    "the resolver must be an address such as");
     assert_refused(OPERATOR "resolver: URL(http://a.example/)\nresolver_preload { A: b }",

@@ -385,6 +385,9 @@ enum err server_settings_nats_tls(const struct server_field_walk *walk,
     if (value->type != CONF_MAP)
         return conf_complain(walk->diag, &value->place,
                              "'tls' must be a map: tls { cert_file: ... }");
+    walk->settings->nats->tls.is_external = !value->pairs;
+    if (!value->pairs)
+        return ERR_OK;
     enum err err = begin(walk->settings, walk->diag, &reading);
     return err ? err : read_block(&reading, value);
 }
@@ -632,6 +635,10 @@ enum err server_settings_nats_tls_finish(struct server_settings *settings, struc
     struct server_tls *tls = settings->tls;
     settings->nats->tls.is_on = tls != NULL;
     settings->nats->tls.verifies = tls && tls->clients == SECURITY_TLS_CLIENTS_REQUIRED;
+    if (!tls && settings->nats->tls.is_external && !settings->nats->tls.is_optional) {
+        diag_set(diag, "'tls' needs a certificate: cert_file and key_file");
+        return ERR_INVALID;
+    }
     if (tls && tls->peer.is_on && !settings->nats->tls.verifies) {
         diag_set(diag, "ocsp_peer of tls needs verify: true");
         return ERR_INVALID;

@@ -148,7 +148,9 @@ static void test_block_refuses(void **state)
 {
     static const char *const wrong[][2] = {
         {"tls { cert_file: c }", "no key_file"},
+        {"tls {}", "needs a certificate"},
         {"tls { verify: true }", "needs a certificate"},
+        {"tls { verify: true }\nallow_non_tls: true", "needs a certificate"},
         {"tls { " PAIR ", certs: [{" PAIR "}] }", "cannot be used together"},
         {"tls { " PAIR ", min_version: \"1.1\" }", "\"1.2\" or \"1.3\""},
         {"tls { " PAIR ", pinned_certs: [\"AB\"] }", "64 digits"},
