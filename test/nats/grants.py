@@ -105,6 +105,13 @@ class GrantsTest(binding_rights.Case):
         client.others = client.settle()
         return client
 
+    def await_return(self, owner, stream, consumer):
+        """Waits until the consumer has tried to deliver, and has taken everything back."""
+        def read():
+            delivered = owner.api(f"CONSUMER.INFO.{stream}.{consumer}")["delivered"]
+            return "last_active" in delivered, delivered["consumer_seq"]
+        case.eventually_equal(read, (True, 0), TIMEOUT_S)
+
     def test_a_reader_takes_nothing_from_a_push_consumer(self):
         for (admin, _, user), group in itertools.product(ACCOUNTS, ("workers", "")):
             name, owner = self.stream(admin), self.dial(admin)
@@ -125,6 +132,19 @@ class GrantsTest(binding_rights.Case):
             self.assertEqual(sorted(worker.read().data for _ in jobs), jobs)
             self.assertEqual([heard(each, owner) for each in readers], [[]] * len(readers))
             self.assertEqual(heard(worker, owner), [])
+
+            # Only readers subscribe, on every core and node. They neither make a consumer skip
+            # messages nor use up its attempts.
+            away, once = f"away.{name}.*", {"ack_policy": "explicit", "max_deliver": 1}
+            crowd = [self.member(user, away, each) for each in sorted([group, "", "other"] * 3)]
+            self.settle()
+            for consumer, config in ("none", read), ("once", read | once):
+                config = config | {"deliver_subject": away.replace("*", consumer)}
+                self.assertEqual(self.consumer(owner, name, consumer, **config), "")
+                self.await_return(owner, name, consumer)
+            late, wanted = self.member(admin, away, group), sorted([*jobs, b"job"] * 2)
+            self.assertEqual(sorted(late.next(late.sid).data for _ in wanted), wanted)
+            self.assertEqual([heard(each, owner) for each in (late, *crowd)], [[]] * 10)
 
             own = self.member(user, f"own.{name}", group)
             self.assertEqual(self.consumer(self.dial(user), name, "own",

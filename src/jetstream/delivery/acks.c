@@ -5,6 +5,7 @@
 //   $JS.ACK.<domain or _>.<account hash>.<stream>.<consumer>.<the same five>[.<more>]
 #include "jetstream/delivery/acks.h"
 
+#include "broker/authorizer.h"
 #include "jetstream/config/request.h"
 #include "jetstream/consumer/consumer_busy.h"
 #include "jetstream/delivery/dispatcher.h"
@@ -202,17 +203,13 @@ void jetstream_acks_receive_refusal(struct jetstream_stream *stream,
                 : read_any(stream->account, message->subject, &delivery);
     if (!dispatcher)
         return;
-    const struct jetstream_consumer_config *config =
-        jetstream_consumer_config_of(dispatcher->consumer);
-    struct slice deliver = config->deliver_subject;
-    if (message->payload.size > 0 &&
-        !slice_equal(buf_range_slice(message->payload), config->deliver_group))
-        return;
+    struct slice deliver = jetstream_consumer_config_of(dispatcher->consumer)->deliver_subject;
     if (is_pull) {
         jetstream_consumer_pull_cancel(dispatcher->consumer, message->reply);
     } else if (!deliver.data || slice_equal(deliver, message->reply)) {
         jetstream_consumer_refused(dispatcher->consumer, &delivery, message->reply);
         dispatcher->is_refused = deliver.data != NULL;
+        dispatcher->needs_trial = deliver.data && broker_authorizer_is_enabled(stream->js->core);
     }
     jetstream_dispatcher_wake(dispatcher);
 }

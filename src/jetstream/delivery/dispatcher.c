@@ -7,6 +7,7 @@
 #include "broker/asker.h"
 #include "broker/authorizer.h"
 #include "broker/run_as.h"
+#include "jetstream/consumer/consumer_busy.h"
 #include "jetstream/delivery/consumer_match.h"
 #include "jetstream/delivery/delivery_run.h"
 #include "jetstream/delivery/dispatcher_record.h"
@@ -18,6 +19,7 @@
 #include "jetstream/stream/sharing.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/shrinkable.h"
+#include "lib/bus/pause.h"
 #include "lib/bus/peers.h"
 
 /* Estimated bytes for a consumer's filter entries, its lines in /metrics and malloc overhead. */
@@ -26,6 +28,9 @@
 #define CLOCK_CHECK_EVERY SHRINKABLE("jetstream/delivery: steps", 32u, 2)
 #define RETRY_NS          INT64_C(1000000000) /* interval for rechecking denied deliveries */
 #define JUMP_NS           INT64_C(1000000000) /* a smaller change of the clock is ignored */
+
+#define TRIAL_NS    (250 * NS_PER_MS) /* the time for a refusal to return */
+#define TRIAL_TOKEN UINT64_C(2)       /* the tokens of busy queues are odd */
 
 #define ASKER_NOBODY UINT64_C(4) /* broker_asker_of() never returns it */
 
@@ -118,6 +123,16 @@ static struct slice header_for(const struct jetstream_dispatcher *dispatcher,
     return has_failed ? SLICE_NULL : header;
 }
 
+/* A refused delivery cannot be taken back after a later one has succeeded. While subscribers are
+ * being refused, each attempt is therefore a single message, followed by a short pause. */
+static void await_trial(struct jetstream_dispatcher *dispatcher)
+{
+    int64_t end_ns = jetstream_state_now_ns(dispatcher->stream->js) + (int64_t)TRIAL_NS;
+    dispatcher->needs_trial = false;
+    jetstream_consumer_busy_wait(dispatcher->consumer, TRIAL_TOKEN, dispatcher->step.to,
+                                 end_ns - (int64_t)BUS_PAUSE_NS);
+}
+
 static void send_message(struct jetstream_dispatcher *dispatcher,
                          const struct jetstream_read_result *found)
 {
@@ -149,6 +164,8 @@ static void send_message(struct jetstream_dispatcher *dispatcher,
         jetstream_consumer_undelivered(dispatcher->consumer, &step->delivery, step->to);
         dispatcher->is_refused =
             jetstream_consumer_config_of(dispatcher->consumer)->deliver_subject.size > 0;
+    } else if (dispatcher->needs_trial) {
+        await_trial(dispatcher);
     }
     if (has_more)
         text_deinit(&header);

@@ -29,6 +29,7 @@ struct jetstream_dispatcher {
     bool is_stopped;      /* the next message is damaged, or its mask cannot parse it */
     uint64_t omitted_seq; /* a message that the mask omits; 0 if none */
     bool is_refused;      /* no subscriber accepted the last push delivery */
+    bool needs_trial;     /* under ACLs, the last one was refused on another core or node */
     struct jetstream_wait wait;         /* waits for the next message to be read */
     struct jetstream_step step;         /* the step being executed */
     struct jetstream_read_result found; /* the message of step */

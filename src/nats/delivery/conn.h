@@ -377,6 +377,9 @@ bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_mess
                      struct slice group);
 /* The same for a delivery that goes to no other core. If it is refused, a notice returns. */
 bool nats_parcel_add_sole(struct nats_core *home, uint32_t to, const struct nats_message *message);
+/* Has that core count a refusal for its ticket (outcome.h). */
+bool nats_parcel_add_refusal(struct nats_core *home, uint32_t to, const struct nats_message *notice,
+                             uint64_t ticket);
 /* nats_parcel_add() for the receiver of that core's bus: see bus_message.pass_tag. */
 bool nats_parcel_add_passed(struct nats_core *home, uint32_t to, const struct nats_message *message,
                             uint64_t tag);

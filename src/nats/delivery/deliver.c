@@ -14,6 +14,7 @@
 #include "nats/delivery/foreign.h"
 #include "nats/delivery/gateways.h"
 #include "nats/delivery/move.h"
+#include "nats/delivery/outcome.h"
 #include "nats/delivery/output.h"
 #include "nats/delivery/pace.h"
 #include "nats/delivery/share.h"
@@ -325,6 +326,8 @@ static void count_out(struct nats_core *home, const struct nats_message *message
 {
     metric_add(&home->counters.out_messages, count);
     metric_add(&home->counters.out_bytes, count * message->payload.size);
+    if (home->visit)
+        home->visit->is_taken |= count > 0;
 }
 
 size_t nats_deliver_plain(struct nats_core *home, struct nats_message *message,

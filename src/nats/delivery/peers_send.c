@@ -10,6 +10,7 @@
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/gateways.h"
 #include "nats/delivery/leaves.h"
+#include "nats/delivery/outcome.h"
 #include "nats/delivery/pace.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/share.h"
@@ -362,6 +363,10 @@ static enum bus_send_result send_message(struct nats_core *home, struct nats_lin
         is_complete = nats_gateways_extend(home, link, message, &frame, &scratch);
     else
         is_complete = restrict_frame(home, link, message, &frame, &scratch);
+    if (home->visit && link->peer.is_leat && frame.op == WIRE_NATS_ROUTE_EXTENDED)
+        frame.extension.ticket = nats_outcome_add(home, message);
+    else if (home->visit)
+        home->visit->is_taken = true;
     if ((message->via & NATS_VIA_UNEXPORTED) && (link->peer.is_leat || link->reads_unexported)) {
         group_add(link, SLICE_LITERAL(NATS_PEERS_UNEXPORTED));
         frame.groups = text_slice(&link->groups);

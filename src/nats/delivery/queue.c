@@ -14,7 +14,6 @@
 #include "nats/delivery/peers.h"
 #include "nats/delivery/queue_load.h"
 #include "nats/delivery/queue_sweep.h"
-#include "nats/delivery/refusal.h"
 #include "nats/delivery/share.h"
 #include "nats/delivery/trace.h"
 
@@ -465,10 +464,7 @@ bool nats_queue_spread(struct nats_core *home, struct nats_message *message,
         if (slice_equal_text(name, NATS_PEERS_BOUND_GROUP) ||
             slice_equal_text(name, NATS_PEERS_UNEXPORTED))
             continue;
-        if (send_by_name(home, message, match, name))
-            is_taken = true;
-        else
-            nats_refusal_send_group(home, message, name);
+        is_taken |= send_by_name(home, message, match, name);
     }
     return is_taken;
 }

@@ -10,9 +10,8 @@
 #include "nats/delivery/account_interest.h"
 #include "nats/delivery/account_reply.h"
 #include "nats/delivery/account_state.h"
+#include "nats/delivery/outcome.h"
 #include "nats/delivery/peers.h"
-#include "nats/delivery/queue_sweep.h"
-#include "nats/delivery/share.h"
 #include "nats/delivery/view.h"
 
 #define ACK_PREFIX  "$JS.ACK."
@@ -63,16 +62,14 @@ bool nats_refusal_find_core(struct nats_core *home, const struct nats_message *m
 
 void nats_refusal_return(struct nats_core *home, const struct nats_message *message, uint32_t to)
 {
-    const struct nats_message notice = {.account = message->account,
-                                        .subject = message->reply,
-                                        .reply = message->to,
-                                        .payload = {message->payload.buf, 0, 0}};
-    (void)nats_parcel_add_passed(home, to, &notice, BUS_REFUSAL_TAG);
+    const struct nats_message notice =
+        nats_outcome_notice(message->account, message->to, message->reply, message->payload.buf);
+    (void)nats_parcel_add_refusal(home, to, &notice, 0);
 }
 
 void nats_refusal_send(struct nats_core *home, const struct nats_message *message)
 {
-    if (message->peer == 0 || !is_delivery(message))
+    if (message->peer == 0 || home->visit || !is_delivery(message))
         return;
     const struct nats_link *link = home->peers->places[message->peer];
     const struct interest_match *match = match_of(home, message->account, message->to);
@@ -85,39 +82,6 @@ void nats_refusal_send(struct nats_core *home, const struct nats_message *messag
         .endpoint = SLICE_LITERAL(BUS_REFUSAL_ENDPOINT),
         .message = {.account = message->account, .subject = message->reply, .reply = message->to}};
     (void)nats_peers_send_addressed(&home->peers->bus, &link->peer, &notice);
-}
-
-/* After its hops the message no longer shows where the consumer is, so every place gets a notice.
- */
-void nats_refusal_send_group(struct nats_core *home, const struct nats_message *message,
-                             struct slice group)
-{
-    /* Another share of the group may have taken the message. */
-    if (!home->is_guarded || !nats_queue_sweep_is_pushed(message) || nats_share_is(group))
-        return;
-    group = nats_leaves_group_name(group);
-    struct buf *buf =
-        buf_pool_get(core_buffers(home->core), group.size + message->reply.size + message->to.size);
-    if (!buf)
-        return;
-    uint8_t *ack = slice_put(buf->data, group), *to = slice_put(ack, message->reply);
-    (void)slice_put(to, message->to);
-    const struct nats_message notice = {.account = message->account,
-                                        .subject = slice_make(ack, message->reply.size),
-                                        .reply = slice_make(to, message->to.size),
-                                        .payload = {buf, 0, (uint32_t)group.size}};
-    const struct bus_addressed addressed = {.endpoint = SLICE_LITERAL(BUS_REFUSAL_ENDPOINT),
-                                            .message = {.account = notice.account,
-                                                        .subject = notice.subject,
-                                                        .reply = notice.reply,
-                                                        .payload = notice.payload}};
-    for (uint32_t core = 0; core < home->nats->core_count; core++)
-        (void)nats_parcel_add_passed(home, core, &notice, BUS_REFUSAL_TAG);
-    if (home->peers)
-        list_for_each (node, &home->peers->links)
-            (void)nats_peers_send_addressed(
-                &home->peers->bus, &LIST_ENTRY(node, struct nats_link, node)->peer, &addressed);
-    buf_unref(buf);
 }
 
 bool nats_refusal_is_final(struct nats_core *home, uint32_t place, uint32_t account,

@@ -11,6 +11,7 @@
 #include "nats/delivery/bus.h"
 #include "nats/delivery/gateways.h"
 #include "nats/delivery/leaves.h"
+#include "nats/delivery/outcome.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/publish.h"
 #include "nats/delivery/queue_sweep.h"
@@ -88,8 +89,15 @@ void nats_route_receive_addressed(struct nats_core *home, struct nats_route *rou
     struct bus_endpoint *endpoint = nats_route_receive_endpoint(home, frame);
     if (nats_route_is_gateway(route) && !(endpoint && endpoint->is_for_regions))
         return; /* invariant 1 of nats/gateway */
-    if (slice_equal_text(addressed.endpoint, BUS_REFUSAL_ENDPOINT) && frame->payload.size == 0 &&
-        !nats_refusal_is_final(home, route->place, account, frame->reply))
+    bool is_refusal = slice_equal_text(addressed.endpoint, BUS_REFUSAL_ENDPOINT);
+    if (is_refusal && extension->ticket != 0) {
+        const struct nats_message notice =
+            nats_outcome_notice(account, frame->reply, frame->subject, buf);
+        nats_outcome_report(home, &notice, extension->ticket);
+        core_task_post(home->core, &home->peers->task); /* flushes the parcel */
+        return;
+    }
+    if (is_refusal && !nats_refusal_is_final(home, route->place, account, frame->reply))
         return;
     nats_announce_flush(home);
     if (endpoint)
@@ -354,6 +362,20 @@ static void receive_message(struct nats_route *route, const struct wire_nats_rou
         nats_trace_end(home, message.trace);
 }
 
+static NOINLINE void receive_counted(struct nats_route *route,
+                                     const struct wire_nats_route_frame *frame, struct buf *buf,
+                                     uint32_t account)
+{
+    struct nats_core *home = route->io.client->home;
+    struct nats_outcome_visit visit = {
+        .notice = nats_outcome_notice(account, frame->subject, frame->reply, buf),
+        .parent = frame->extension.ticket,
+        .peer = (uint16_t)route->place};
+    nats_outcome_begin(home, &visit);
+    receive_message(route, frame, buf);
+    nats_outcome_end(home, &visit);
+}
+
 /* Makes the route's client the anonymous user of the account. */
 static void enter_account(struct nats_route *route, uint32_t account)
 {
@@ -393,7 +415,10 @@ void nats_route_receive(struct nats_route *route, const struct wire_nats_route_f
         return;
     }
     enter_account(route, account);
-    receive_message(route, frame, buf);
+    if (extension && extension->ticket != 0 && nats_route_is_leat(route))
+        receive_counted(route, frame, buf, account);
+    else
+        receive_message(route, frame, buf);
     route->io.client->principal =
         &security_principal_anonymous; /* a name may point into the frame */
 }
