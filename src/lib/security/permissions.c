@@ -19,7 +19,7 @@ struct security_permissions_index {
     struct link {
         uint32_t hash; /* of the prefix */
         uint32_t next; /* in the bucket, or NONE */
-    } * links;         /* one for each rule */
+    } *links;          /* one for each rule */
     uint32_t *buckets; /* the first rule of each, or NONE */
     size_t bucket_mask;
     size_t prefix_size_max;

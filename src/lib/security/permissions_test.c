@@ -17,10 +17,7 @@
     {                                                                                              \
         SLICE_LITERAL(text), SLICE_LITERAL(name)                                                   \
     }
-#define RULES(array)                                                                               \
-    {                                                                                              \
-        array, COUNT_OF(array), true, NULL                                                         \
-    }
+#define RULES(array) {array, COUNT_OF(array), true, NULL}
 
 static bool may_publish(const struct security_permissions *permissions, const char *subject)
 {
