@@ -574,7 +574,8 @@ class WaitingForReads(jetstream.StreamCase):
         running = {client.subscribe(f"backup.{number}") for number in range(4)}
         for number in range(4):
             client.publish("$JS.API.STREAM.SNAPSHOT.SHARED", json.dumps(
-                {"deliver_subject": f"backup.{number}", "chunk_size": 32768}))
+                {"deliver_subject": f"backup.{number}", "chunk_size": 32768,
+                 "window_size": 2**20}))  # a late reader must not become a slow consumer
         get, sequences = client.ask("$JS.API.DIRECT.GET.SHARED", self.BATCH), []
         running.add(get)
         while running:
