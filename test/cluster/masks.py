@@ -118,9 +118,11 @@ class MasksTest(queries.Case):
             18, "access_control_entry", 0, id=b"\7" * 16, resource_type=4,
             resource_name="kafka-cluster", pattern_type=3, principal="User:ops", host="*",
             operation=ALTER_CONFIGS, permission_type=3))
-        answer = self.kafka("ops").ask("IncrementalAlterConfigs", resources=[
-            {"resource_type": 4, "configs": [{"name": "leat.mask.m", "value": "{}"}]}])
-        self.assertEqual(browser.error_codes(answer), {POLICY_VIOLATION})
+        ops = self.kafka("ops")
+        case.eventually_equal(lambda: browser.error_codes(ops.ask(
+            "IncrementalAlterConfigs", resources=[
+                {"resource_type": 4, "configs": [{"name": "leat.mask.m", "value": "{}"}]}]
+        )), {POLICY_VIOLATION}, WAIT_S)
         answer = self.kafka("ops").ask("AlterConfigs", resources=[{"resource_type": 4}])
         self.assertEqual(browser.error_codes(answer), {POLICY_VIOLATION})
 
