@@ -25,6 +25,8 @@ ACCOUNTS = """accounts {
                 { service: { account: A, subject: "$JS.ACK.>" } }
                 { service: { account: A, subject: "s.>" } }
                 { stream: { account: A, subject: "out.>" } }] }
+  C { jetstream: true, users: [{ user: c, password: c }]
+      imports: [{ stream: { account: A, subject: "out.>" }, prefix: a }] }
 }
 kafka { anonymous: true }"""
 
@@ -287,6 +289,30 @@ class Tests:
         self.assertNotIn("error", other.create("S", mirror={
             "name": "S", "external": {"api": "a.API", "deliver": "out"}}))
         trio.until(lambda: count(other, "S") == 1, lambda: other.api("STREAM.WHY.S"))
+
+    def test_streams_store_imported_messages_once_from_every_node(self):
+        self.start("a", ACCOUNTS)
+        for own, importing in (self.east, self.west), (self.west, self.east):
+            word = own.name
+            streams = [(self.client(own, "a"), f"out.{word}.*"),
+                       (self.client(importing, "b"), f"out.{word}.*"),
+                       (self.client(own, "c"), f"a.out.{word}.*")]
+            for client, subject in streams:
+                self.assertNotIn("error", client.create(word, subjects=[subject]))
+
+            def stored(last, word=word, streams=streams):
+                return [client.must(f"STREAM.INFO.{word}", {"subjects_filter": subject[:-1] + last})
+                        ["state"].get("subjects", {}).get(subject[:-1] + last, 0)
+                        for client, subject in streams]
+            for place in self.east, self.west:
+                for index, node in enumerate(place.nodes):
+                    publisher, subject = self.client(place, "a", index), f"out.{word}.{node.name}"
+                    trio.until(lambda publisher=publisher, subject=subject, node=node: (
+                        publisher.publish(f"{subject}-probe") or all(stored(f"{node.name}-probe"))))
+                    for last in [""] * 5 + ["-end"]:
+                        publisher.publish(subject + last)
+                    trio.until(lambda node=node: all(stored(f"{node.name}-end")))
+                    self.assertEqual(stored(node.name), [5, 5, 5])
 
     def test_a_backup_is_restored_into_another_region(self):
         self.start()

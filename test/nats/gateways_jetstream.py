@@ -10,6 +10,15 @@ from lib import nkey
 from lib import pushes
 from lib.routes import until
 
+IMPORTING = """accounts {
+  SYS {}
+  SHOP { users: [{ user: shop, password: x }], exports: [{ stream: "events.>" }] }
+  AUDIT { %s users: [{ user: audit, password: x }]
+          imports: [{ stream: { account: SHOP, subject: "events.>" } }] }
+}
+system_account: SYS
+"""
+
 
 def enabled(node):
     return f'jetstream {{ store_dir: "{node.folder}/js" }}\n'
@@ -25,8 +34,9 @@ def create(client, name, **config):
 
 
 class JetStreamTest(gateways.Case):
-    def user(self, node):
-        return self.enterContext(jetstream.Client(node.port))
+    def user(self, node, name=None):
+        login = {"user": name, "pass": "x"} if name else {}
+        return self.enterContext(jetstream.Client(node.port, **login))
 
     def use(self, client):
         """Stores a message in S, and consumes it."""
@@ -69,6 +79,26 @@ class JetStreamTest(gateways.Case):
         create(near, "S", placement={"cluster": "R0"}, allow_direct=True)
         frozen_link.check_batch(self, near, self.user(other), other)
         self.assertEqual([node.get("/varz")["slow_consumers"] for node in (home, other)], [0, 0])
+
+    def test_a_stream_stores_what_it_imports_from_regions_and_their_leaves(self):
+        nodes = gateways.nodes_of(self.regions("L", "L", "N", config=lambda node: (
+            enabled(node) + IMPORTING % "jetstream: true," if node.region == "R0"
+            else IMPORTING % "")))
+        nodes += [self.spoke(node.remote("shop:x@")) for node in nodes]
+        audit = self.user(nodes[0], "audit")
+        create(audit, "S", subjects=["events.>"])
+
+        def stored(subject):
+            state = audit.must("STREAM.INFO.S", {"subjects_filter": subject})["state"]
+            return state.get("subjects", {}).get(subject, 0)
+        for index, node in enumerate(nodes):
+            shop, subject = self.user(node, "shop" if index < 3 else None), f"events.{index}"
+            until(lambda shop=shop, probe=f"{subject}.probe": shop.publish(probe) or stored(probe),
+                  f"nothing arrives from server {index}")
+            for last in [""] * 5 + [".end"]:
+                shop.publish(subject + last)
+            until(lambda end=f"{subject}.end": stored(end), "the last message is missing")
+            self.assertEqual(stored(subject), 5)
 
     def test_the_accounts_of_an_operator(self):
         nodes = gateways.nodes_of(self.regions("L", "L", config=lambda node: enabled(node) +

@@ -480,6 +480,20 @@ bool nats_account_import_publish(struct nats_core *home, struct nats_message *me
            is_taken;
 }
 
+/* The sender has chosen a server for the streams of each account separately. */
+static void forward_foreign(struct nats_core *home, struct nats_message *message,
+                            const struct nats_import_route *route)
+{
+    char memory[NATS_ACCOUNT_INTEREST_GROUP_SIZE];
+    uint32_t via = message->via;
+    message->via &= (uint32_t)~NATS_VIA_SERVICE_GROUP;
+    if (home->named_groups.size > 0 &&
+        nats_leaves_is_named(home, nats_account_interest_group(route, memory)))
+        message->via |= NATS_VIA_SERVICE_GROUP;
+    (void)forward(home, message, route, (struct chain){0});
+    message->via = via;
+}
+
 void nats_account_import_receive(struct nats_core *home, struct nats_message *message,
                                  uint64_t route_rtt_ns)
 {
@@ -499,7 +513,7 @@ void nats_account_import_receive(struct nats_core *home, struct nats_message *me
         is_exported ? nats_account_state_routes(home, message->account) : NULL;
     for (; at; at = at->next)
         if (!at->is_service && nats_account_interest_matches(home, at, to))
-            (void)forward(home, message, at, (struct chain){0});
+            forward_foreign(home, message, at);
 }
 
 bool nats_account_import_needs_run_as(const struct nats_conn *conn)

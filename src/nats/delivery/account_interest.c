@@ -2,10 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/delivery/account_interest.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "lib/base/hash.h"
 #include "lib/base/subject.h"
 #include "nats/delivery/account_import.h"
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/mapping.h"
+#include "nats/delivery/peers.h"
 #include "nats/delivery/view.h"
 
 bool nats_account_interest_matches(const struct nats_core *home,
@@ -48,6 +53,16 @@ void nats_account_interest_unmap(const struct nats_import_route *route, struct s
     if (!both.failed)
         subject_transform_apply(&route->inverse, text_slice(&both), 0, out);
     text_deinit(&both);
+}
+
+struct slice nats_account_interest_group(const struct nats_import_route *route,
+                                         char memory[NATS_ACCOUNT_INTEREST_GROUP_SIZE])
+{
+    uint64_t key[2] = {0, 0}; /* the same on all servers */
+    key[0] = hash_siphash(key, route->to->name);
+    (void)snprintf(memory, NATS_ACCOUNT_INTEREST_GROUP_SIZE, NATS_PEERS_IMPORT_GROUP "%016" PRIx64,
+                   hash_siphash(key, route->to_filter));
+    return slice_text(memory);
 }
 
 struct query {

@@ -6,6 +6,8 @@
 
 #define NATS_ACCOUNT_INTEREST_DEPTH_MAX 8 /* accounts that one request may pass through */
 
+#define NATS_ACCOUNT_INTEREST_GROUP_SIZE 32
+
 /* Returns whether this interest has the kind of subscriber that the caller looks for. */
 typedef bool (*nats_account_interest_fn)(const void *arg, struct interest *interest,
                                          struct slice subject);
@@ -21,6 +23,11 @@ bool nats_account_interest_any(struct nats_core *home, uint32_t account, struct 
                                nats_account_interest_fn has, const void *arg);
 /* Whether a message on the literal subject has a subscriber in any account, on any core. */
 bool nats_account_interest_exists(struct nats_core *home, uint32_t account, struct slice subject);
+/* Returns the queue group in which the exporting account announces the JetStream streams that a
+ * stream import feeds. Each import has its own, because one message may be due in the streams of
+ * several accounts, which may be in different regions. */
+struct slice nats_account_interest_group(const struct nats_import_route *route,
+                                         char memory[NATS_ACCOUNT_INTEREST_GROUP_SIZE]);
 /* Implements bus_ops.exporter_of. */
 uint32_t nats_account_interest_exporter(struct nats_core *home, uint32_t account,
                                         const struct bus_import *import);

@@ -235,7 +235,7 @@ void nats_announce_client(const struct nats_sub *sub, int8_t delta)
                                        .subject = interest_subject(&sub->interest),
                                        .queue =
                                            nats_leaves_group_name(interest_queue(&sub->interest)),
-                                       .audience = NATS_AUDIENCE_ALL | NATS_AUDIENCE_CLIENT,
+                                       .audience = NATS_AUDIENCE_ALL | NATS_AUDIENCE_IMPORTED,
                                        .delta = delta,
                                        .leaf = sub->conn->leaf_cluster};
     bool is_hub = sub->conn->via & NATS_VIA_HUB;
@@ -267,6 +267,8 @@ void nats_announce_service(struct nats_core *home, const struct nats_sub *sub, i
         .queue = service->queue,
         .audience = service->reach == BUS_REACH_CLUSTER ? NATS_AUDIENCE_ALL : NATS_AUDIENCE_FOREIGN,
         .delta = delta};
+    if (service->is_stream || !service->queue.data)
+        change.audience |= NATS_AUDIENCE_IMPORTED;
     bool is_copy = service->is_on_every_core && core_id(home->core) != 0;
     if (home->peers && service->reach != BUS_REACH_NODE && !is_copy)
         nats_announce_for_routes(home, &change);

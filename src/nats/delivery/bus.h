@@ -26,6 +26,8 @@ static inline struct bus_sender *nats_bus_sender(struct nats_conn *conn)
     return (struct bus_sender *)conn;
 }
 
+/* Returns whether a JetStream stream is among the subscribers of this core. */
+bool nats_bus_has_stream(const struct interest_match *match);
 /* Delivers a message to the service that owns the subscription. */
 bool nats_bus_receive(struct nats_core *home, const struct nats_sub *sub,
                       struct nats_message *message);

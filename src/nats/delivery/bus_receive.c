@@ -75,6 +75,17 @@ static bool receive(struct bus_service *service, struct nats_message *message,
     return is_taken;
 }
 
+bool nats_bus_has_stream(const struct interest_match *match)
+{
+    for (uint32_t i = 0; i < match->plain_count; i++) {
+        const struct nats_sub *sub =
+            match->plain[i] ? CONTAINER_OF(match->plain[i], struct nats_sub, interest) : NULL;
+        if (sub && !sub->conn && sub->service->is_stream)
+            return true;
+    }
+    return false;
+}
+
 bool nats_bus_receive(struct nats_core *home, const struct nats_sub *sub,
                       struct nats_message *message)
 {

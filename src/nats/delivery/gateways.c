@@ -10,6 +10,7 @@
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/answers.h"
 #include "nats/delivery/authorizer.h"
+#include "nats/delivery/bus.h"
 #include "nats/delivery/reply.h"
 #include "nats/delivery/share.h"
 #include "nats/delivery/view.h"
@@ -68,7 +69,7 @@ static const struct interest_match *match_in(struct nats_core *home, uint32_t ac
 }
 
 /* Another cluster announces the members of an importing account in the exporting one. The members
- * of this cluster are found only in the importing account, and must not get a second copy. */
+ * and streams of this cluster are found only in the importing account, and are preferred. */
 static bool is_imported_near(struct nats_core *home, const struct nats_message *message,
                              struct slice name)
 {
@@ -82,6 +83,9 @@ static bool is_imported_near(struct nats_core *home, const struct nats_message *
         nats_account_interest_map(home, at, to, &subject);
         const struct interest_match *match =
             subject.failed ? NULL : match_in(home, at->to->shared->number, text_slice(&subject));
+        char memory[NATS_ACCOUNT_INTEREST_GROUP_SIZE];
+        is_found = match && nats_bus_has_stream(match) &&
+                   slice_equal(name, nats_account_interest_group(at, memory));
         for (uint32_t i = 0; match && i < match->group_count; i++) {
             const struct interest_group *group = &match->groups[i];
             is_found |=

@@ -11,6 +11,8 @@
 #define NATS_PEERS_GROUP_PREFIX BUS_JETSTREAM_GROUP
 /* The queue group in which a node announces the subjects that are bound to its topics. */
 #define NATS_PEERS_BOUND_GROUP NATS_PEERS_GROUP_PREFIX "bound"
+/* Begins the names of nats_account_interest_group(). */
+#define NATS_PEERS_IMPORT_GROUP NATS_PEERS_GROUP_PREFIX "import_"
 
 /* Among the groups of a frame to another Leat, this word stands for NATS_VIA_UNEXPORTED. It lacks
  * the prefix, so that a server which does not know it takes it for a group without members. */
@@ -34,7 +36,7 @@ enum nats_audience {
     NATS_AUDIENCE_LEAT = 1,
     NATS_AUDIENCE_FOREIGN = 2, /* nats-servers */
     NATS_AUDIENCE_ALL = 3,
-    NATS_AUDIENCE_CLIENT = 4, /* a client's subscription, which imported streams reach as well */
+    NATS_AUDIENCE_IMPORTED = 4, /* also in the accounts from which its own imports a stream */
 };
 
 /* A change in this node's subscriptions. */

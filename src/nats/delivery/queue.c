@@ -10,6 +10,7 @@
 #include "lib/base/hash.h"
 #include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
+#include "nats/delivery/bus.h"
 #include "nats/delivery/leaves.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/queue_load.h"
@@ -367,17 +368,6 @@ static bool has_foreign_member(const struct nats_core *home, const struct intere
     return false;
 }
 
-static bool has_stream(const struct interest_match *match)
-{
-    for (uint32_t i = 0; i < match->plain_count; i++) {
-        const struct nats_sub *sub =
-            match->plain[i] ? CONTAINER_OF(match->plain[i], struct nats_sub, interest) : NULL;
-        if (sub && !sub->conn && sub->service->is_stream)
-            return true;
-    }
-    return false;
-}
-
 /* Returns whether a message that was published on this node is for the group. */
 static bool is_due(const struct nats_core *home, const struct nats_message *message,
                    const struct interest_match *match, const struct interest_group *group)
@@ -394,7 +384,7 @@ static bool is_due(const struct nats_core *home, const struct nats_message *mess
         return message->publisher && !match->tap && !(message->via & NATS_VIA_BOUND_GROUP);
     /* Streams of two regions can have one subject. Only the nearest stores a message. */
     if (slice_equal_text(nats_leaves_group_name(group->name), BUS_JETSTREAM_GROUP) &&
-        (message->source || has_stream(match)))
+        (message->source || nats_bus_has_stream(match)))
         return false;
     if (message->source && message->source->is_cluster_topic)
         return home->peers->is_first;

@@ -33,9 +33,9 @@ struct announced {
     struct slice account_name;
     uint32_t counts[OLD]; /* all nats-servers have that of FOREIGN */
     uint32_t told[KIND_COUNT];
-    uint32_t leaves;   /* the sum of the entries of leaf clusters */
-    uint32_t clients;  /* among the counts and the leaves */
-    uint32_t imported; /* subscriptions of other accounts, for nats-servers */
+    uint32_t leaves;    /* the sum of the entries of leaf clusters */
+    uint32_t importers; /* those of the counts and the leaves that imports reach */
+    uint32_t imported;  /* subscriptions of other accounts, for nats-servers */
     /* Only a server with gateways counts the subscriptions of its peers. */
     uint32_t peers;
     uint32_t leat_peers;     /* among them */
@@ -243,11 +243,15 @@ static void count_imported(struct nats_routes *routes, const struct announced *e
         if (!subject_collide(subject_of(entry), at->route->to_filter))
             continue;
         struct text subject = {0};
+        char memory[NATS_ACCOUNT_INTEREST_GROUP_SIZE];
+        struct slice queue = slice_equal_text(queue_of(entry), BUS_JETSTREAM_GROUP)
+                                 ? nats_account_interest_group(at->route, memory)
+                                 : queue_of(entry);
         nats_account_interest_unmap(at->route, subject_of(entry), &subject);
-        struct announced *source =
-            subject.failed ? NULL
-                           : entry_open(routes, at->route->from->shared->number,
-                                        text_slice(&subject), queue_of(entry), SLICE_NULL);
+        struct announced *source = subject.failed
+                                       ? NULL
+                                       : entry_open(routes, at->route->from->shared->number,
+                                                    text_slice(&subject), queue, SLICE_NULL);
         text_deinit(&subject);
         if (!source)
             continue;
@@ -294,8 +298,8 @@ void nats_route_announce(struct nats_core *home, const struct nats_route_change 
         count_add(&entry->leaves, change->delta);
     if (part && part != entry)
         entry_sync(routes, part);
-    if (change->audience & NATS_AUDIENCE_CLIENT) {
-        count_add(&entry->clients, change->delta);
+    if (change->audience & NATS_AUDIENCE_IMPORTED) {
+        count_add(&entry->importers, change->delta);
         count_imported(routes, entry, change->delta, 0, true);
     }
     entry_sync(routes, entry);
@@ -388,8 +392,8 @@ void nats_route_announce_imports(struct nats_routes *routes)
             add_import(routes, at);
     list_for_each (node, &routes->announced_order) {
         const struct announced *entry = LIST_ENTRY(node, struct announced, node);
-        if (entry->clients > 0 || entry->leat_peers > 0)
-            count_imported(routes, entry, entry->clients, entry->leat_peers, false);
+        if (entry->importers > 0 || entry->leat_peers > 0)
+            count_imported(routes, entry, entry->importers, entry->leat_peers, false);
     }
     list_for_each_safe (node, following, &routes->announced_order)
         entry_sync(routes, LIST_ENTRY(node, struct announced, node));

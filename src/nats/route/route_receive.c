@@ -164,7 +164,8 @@ static uint32_t read_groups(struct slice groups)
     while (wire_nats_route_next_word(&groups, &name))
         if (slice_equal_text(name, NATS_PEERS_UNEXPORTED))
             via |= NATS_VIA_UNEXPORTED;
-        else if (nats_peers_is_own_group(name))
+        else if (nats_peers_is_own_group(name) &&
+                 !slice_has_prefix_text(name, NATS_PEERS_IMPORT_GROUP))
             via |= slice_equal_text(name, NATS_PEERS_BOUND_GROUP) ? NATS_VIA_BOUND_GROUP
                                                                   : NATS_VIA_SERVICE_GROUP;
     return via;
