@@ -30,7 +30,8 @@ struct nats_outcome_visit {
 static inline struct nats_message nats_outcome_notice(uint32_t account, struct slice to,
                                                       struct slice ack, struct buf *buf)
 {
-    return (struct nats_message){.account = account, .subject = ack, .reply = to, .payload = {buf}};
+    return (struct nats_message){
+        .account = account, .subject = ack, .reply = to, .payload = {.buf = buf}};
 }
 
 /* The visit is nats_core.visit between these calls. Parcels must be flushed afterwards. A first
