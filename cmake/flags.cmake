@@ -28,10 +28,12 @@ elseif(CMAKE_BUILD_TYPE STREQUAL "Release")
                       -ffile-prefix-map=${CMAKE_BINARY_DIR}=build)
   # Clang warns about a function that only DCHECK calls.
   add_compile_options($<$<C_COMPILER_ID:Clang>:-Wno-unneeded-internal-declaration>)
-  # Ubuntu's compilers define _FORTIFY_SOURCE themselves.
-  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
   add_compile_options(-fstack-protector-strong -fstack-clash-protection -fPIE)
   add_link_options(-pie -Wl,-z,relro,-z,now,-z,noexecstack -Wl,--as-needed)
+endif()
+# The tests check the same bounds as a release. Ubuntu's compilers define the macro themselves.
+if(CMAKE_BUILD_TYPE MATCHES "^Rel")
+  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
 endif()
 if(LEAT_COVERAGE)
   add_compile_options(--coverage)

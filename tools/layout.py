@@ -322,7 +322,7 @@ def check_wall(tree: Tree, path: pathlib.Path, number: int, target: str) -> Iter
 
 
 def check_headers_alone(tree: Tree, build: pathlib.Path | None) -> Iterator[Finding]:
-    command = ["gcc", "-fsyntax-only", "-std=gnu2x", "-D_GNU_SOURCE", "-Wall", "-Werror",
+    command = ["gcc", "-fsyntax-only", "-std=gnu23", "-D_GNU_SOURCE", "-Wall", "-Werror",
                "-iquote", str(tree.root / "src")]
     compiled: set[str] = set()
     if build:

@@ -212,7 +212,7 @@ def write_header(file: File) -> str:
         code.add("/* Reads one from a cursor and steps behind it; errors stick in the cursor. */")
         code.add(made["read"] + ";")
         code.add("/* As wire_kafka_codec_decode. */")
-        code.add("NODISCARD " + made["decode"] + ";")
+        code.add(made["decode"] + ";")
         code.add("/* Writes it; errors stick in the writer. The version must be supported. */")
         code.add(made["encode"] + ";")
         code.add("extern const struct kafka_codec %s_codec;" % message.c_name)

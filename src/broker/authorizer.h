@@ -50,8 +50,7 @@ struct text;
 bool broker_authorizer_adopt(void *arg, const struct cluster_image *image);
 /* For an import: appends the catalogue key for this AccessControlEntryRecord. Returns ERR_INVALID
  * and a message if Leat does not accept the ACL. */
-NODISCARD enum err broker_authorizer_import(struct slice record, struct text *out_key,
-                                            struct diag *diag);
+enum err broker_authorizer_import(struct slice record, struct text *out_key, struct diag *diag);
 /* Whether the cluster's ACLs have reached all cores. */
 bool broker_authorizer_is_adopted(const struct core *core);
 /* Changes whenever the ACLs or the masks change, which invalidates cached decisions. 0 without an

@@ -19,9 +19,9 @@ struct broker_authorizer_binding {
 
 /* Returns ERR_ACCESS and a message if the user may not add one of the subjects. Returns ERR_AGAIN
  * instead if the user may have logged in with a JWT that has not reached this node yet. */
-NODISCARD enum err broker_authorizer_binding_check(struct core *core,
-                                                   struct broker_authorizer_binding *binding,
-                                                   struct diag *diag);
+enum err broker_authorizer_binding_check(struct core *core,
+                                         struct broker_authorizer_binding *binding,
+                                         struct diag *diag);
 /* Whether the subject lies within the name of the topic, stream or bucket, in any case. */
 bool broker_authorizer_binding_is_own(struct slice name, struct slice subject);
 

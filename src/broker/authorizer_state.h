@@ -17,9 +17,8 @@ struct authorizer_entry {
 };
 
 /* Copies the ACL into an entry with one reference. */
-NODISCARD enum err broker_authorizer_entry_new(struct core *core, const struct uuid *id,
-                                               struct slice account, const struct security_acl *acl,
-                                               struct table_entry **out);
+enum err broker_authorizer_entry_new(struct core *core, const struct uuid *id, struct slice account,
+                                     const struct security_acl *acl, struct table_entry **out);
 
 /* Returns the ACLs of an account, or of $G for a null one. NULL if no authorizer is configured. */
 const struct security_acl_set *broker_authorizer_set(const struct core *core, struct slice account);
@@ -45,8 +44,8 @@ bool broker_authorizer_subject_allows(const struct core *core, const struct brok
 void broker_authorizer_record_encode(const struct uuid *id, const struct security_acl *acl,
                                      struct text *out);
 /* The strings in out point into value. Returns ERR_CORRUPT if the record is invalid. */
-NODISCARD enum err broker_authorizer_record_decode(struct slice value, struct uuid *out_id,
-                                                   struct security_acl *out);
+enum err broker_authorizer_record_decode(struct slice value, struct uuid *out_id,
+                                         struct security_acl *out);
 /* Decodes an ACL from a cluster, which need not satisfy Leat's rules for new ACLs. */
-NODISCARD enum err broker_authorizer_record_adopt(struct slice value, struct uuid *out_id,
-                                                  struct security_acl *out);
+enum err broker_authorizer_record_adopt(struct slice value, struct uuid *out_id,
+                                        struct security_acl *out);

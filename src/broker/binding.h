@@ -36,14 +36,13 @@ void broker_binding_unref(struct broker_binding *binding);
 bool broker_binding_is_reserved(struct slice subject);
 
 /* Applies one change and replaces *binding (NULL: no filters). ERR_INVALID with a message. */
-NODISCARD enum err broker_binding_change(struct broker_binding **binding,
-                                         const struct broker_setting_change *change,
-                                         struct diag *diag);
+enum err broker_binding_change(struct broker_binding **binding,
+                               const struct broker_setting_change *change, struct diag *diag);
 
 /* Core 0. Checks the binding (may be NULL). ERR_INVALID with a message: it overlaps another topic's
  * binding or the view prefix. */
-NODISCARD enum err broker_binding_check(struct core *core, const struct uuid *id,
-                                        const struct broker_binding *binding, struct diag *diag);
+enum err broker_binding_check(struct core *core, const struct uuid *id,
+                              const struct broker_binding *binding, struct diag *diag);
 /* Core 0. Returns false if it is certain that no topic, other than the one with this id (may be
  * NULL), is bound to a subject that overlaps one of the filters. */
 bool broker_binding_may_overlap(struct core *core, const struct uuid *id,
@@ -54,20 +53,19 @@ bool broker_binding_overlaps(struct core *core, const struct uuid *id, const str
                              size_t count);
 /* Core 0. Records the topic's claim on these subjects without a check; while a topic changes it may
  * hold two claims. ERR_NO_MEMORY. NULL is allowed. */
-NODISCARD enum err broker_binding_claim(struct core *core, const struct uuid *id,
-                                        struct broker_binding *binding);
+enum err broker_binding_claim(struct core *core, const struct uuid *id,
+                              struct broker_binding *binding);
 /* broker_binding_check(), then broker_binding_claim(). */
-NODISCARD enum err broker_binding_take(struct core *core, const struct uuid *id,
-                                       struct broker_binding *binding, struct diag *diag);
+enum err broker_binding_take(struct core *core, const struct uuid *id,
+                             struct broker_binding *binding, struct diag *diag);
 /* Releases one claim. */
 void broker_binding_release(struct core *core, const struct uuid *id,
                             const struct broker_binding *binding);
 /* The same functions for any list of claims: a plan's or core 0's. */
 void broker_binding_claims_init(struct binding_claims *claims);
-NODISCARD enum err broker_binding_check_among(const struct binding_claims *claims,
-                                              struct slice view_prefix, const struct uuid *id,
-                                              const struct broker_binding *binding,
-                                              struct diag *diag);
-NODISCARD enum err broker_binding_claim_among(struct binding_claims *claims, const struct uuid *id,
-                                              struct broker_binding *binding);
+enum err broker_binding_check_among(const struct binding_claims *claims, struct slice view_prefix,
+                                    const struct uuid *id, const struct broker_binding *binding,
+                                    struct diag *diag);
+enum err broker_binding_claim_among(struct binding_claims *claims, const struct uuid *id,
+                                    struct broker_binding *binding);
 void broker_binding_free_claims(struct binding_claims *claims);

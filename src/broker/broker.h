@@ -72,8 +72,7 @@ struct broker_options {
 /* Loads the catalogue's facts, creates topics and logs, and creates the cluster id if missing. Call
  * between store_open and reactor_run, on core 0's thread. ERR_CORRUPT: diag names the unreadable
  * fact. */
-NODISCARD enum err broker_open(const struct broker_options *options, struct broker **out,
-                               struct diag *diag);
+enum err broker_open(const struct broker_options *options, struct broker **out, struct diag *diag);
 /* Refuses new appends and changes (ERR_CLOSED), finishes those in flight, then calls done. Runs on
  * core 0. */
 void broker_drain(struct broker *broker, void (*done)(void *arg), void *arg);
@@ -410,8 +409,8 @@ void broker_topic_read(struct core *core, const struct broker_topic *topic, int3
 void broker_read_release(struct broker_read *read);
 /* For a read that skipped damage and found no records after it: returns an empty batch that covers
  * the span, so that clients advance. ERR_BUSY: no memory. */
-NODISCARD enum err broker_read_stand_in(struct core *core, const struct broker_partition *partition,
-                                        struct broker_read *read, struct broker_span span);
+enum err broker_read_stand_in(struct core *core, const struct broker_partition *partition,
+                              struct broker_read *read, struct broker_span span);
 /* For read_committed reads: whether the batch belongs to an aborted transaction. */
 bool broker_read_is_aborted(const struct broker_read *read, const struct batch_header *header);
 

@@ -27,11 +27,11 @@ void broker_settings_written(struct broker *broker, const char *name);
 /* Returns ERR_INVALID with a message in alter->call.diag if the changes would make a topic of
  * the cluster delete the server's state or a table's rows. The controller checks everything else.
  * Any core. */
-NODISCARD enum err broker_settings_check_state(struct core *core, const struct broker_topic *topic,
-                                               struct broker_settings_alter *alter);
+enum err broker_settings_check_state(struct core *core, const struct broker_topic *topic,
+                                     struct broker_settings_alter *alter);
 /* Checks the changes of a cluster stream's topic as a standalone server does, with a message in
  * alter->call.diag. Sets those limits in *out that the changes name. Any core. */
 struct broker_stream_config_retain;
-NODISCARD enum err broker_settings_check_stream(struct core *core, const struct broker_topic *topic,
-                                                struct broker_settings_alter *alter,
-                                                struct broker_stream_config_retain *out);
+enum err broker_settings_check_stream(struct core *core, const struct broker_topic *topic,
+                                      struct broker_settings_alter *alter,
+                                      struct broker_stream_config_retain *out);

@@ -52,8 +52,8 @@ const char *broker_config_name_at(struct config_rules rules, size_t offset);
 /* The static text of the table word equal to text, or NULL. */
 const char *broker_config_word(struct slice text);
 /* Checks the value and sets object's field. ERR_INVALID: diag has setting, value and rule. */
-NODISCARD enum err broker_config_parse(const struct config_rule *rule, struct slice text,
-                                       void *object, struct diag *diag);
+enum err broker_config_parse(const struct config_rule *rule, struct slice text, void *object,
+                             struct diag *diag);
 /* The value as text; buffer holds numbers. */
 const char *broker_config_text(const struct config_rule *rule, const void *object,
                                char buffer[CONFIG_VALUE_SIZE]);
@@ -62,9 +62,8 @@ void broker_config_copy(const struct config_rule *rule, void *to, const void *fr
 size_t broker_config_set_count(config_set set);
 bool broker_config_equal(const struct config_rule *rule, const void *a, const void *b);
 /* Applies one change to the layer. ERR_INVALID with a message, also for unknown names. */
-NODISCARD enum err broker_config_change(struct config_layer *layer,
-                                        const struct broker_setting_change *change,
-                                        struct diag *diag);
+enum err broker_config_change(struct config_layer *layer,
+                              const struct broker_setting_change *change, struct diag *diag);
 
 /* --- config_reset.c --- */
 /* latest, earliest, or by_duration: followed by an ISO 8601 duration in days to seconds. */
@@ -87,5 +86,5 @@ void broker_settings_synonyms(struct core *core, const struct config_own *own, c
 /* --- facts.c: explicit values of a table as stored in the catalogue --- */
 /* Out of memory sets out->failed. */
 void broker_facts_settings_encode(const struct config_layer *layer, struct text *out);
-NODISCARD enum err broker_facts_settings_decode(struct slice value, struct config_layer *layer,
-                                                struct diag *diag);
+enum err broker_facts_settings_decode(struct slice value, struct config_layer *layer,
+                                      struct diag *diag);

@@ -57,9 +57,9 @@ struct broker_derived_removal {
 /* Returns ERR_INVALID if a user could afterwards read data that the mask now keeps from that user.
  * Other errors: ERR_BUSY while the queries are not known, ERR_NO_MEMORY. Each has a message. Any
  * core. */
-NODISCARD enum err broker_derived_removal_check(struct core *core,
-                                                const struct broker_derived_removal *removal,
-                                                struct diag *diag);
+enum err broker_derived_removal_check(struct core *core,
+                                      const struct broker_derived_removal *removal,
+                                      struct diag *diag);
 
 /* --- for the room that runs the queries --- */
 
@@ -79,8 +79,7 @@ struct broker_derived_queries {
 };
 /* Replaces the outputs of queries on all cores with copies of these. Before the first call, every
  * topic is pending. Core 0 only. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err broker_derived_announce(struct core *core,
-                                           const struct broker_derived_queries *queries);
+enum err broker_derived_announce(struct core *core, const struct broker_derived_queries *queries);
 /* Returns 0 unless this is the name of a state topic in a cluster. */
 uint64_t broker_derived_digest_of_state(struct slice name);
 

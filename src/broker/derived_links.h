@@ -14,7 +14,7 @@ extern const struct broker_module broker_derived_links_module;
 /* Puts the links of the copies that a mask now protects into effect on this node. Call it when
  * masks, queries or derived topics have changed. out_is_due is set if the caller should then call
  * broker_derived_links_store(). Errors: ERR_NO_MEMORY. */
-NODISCARD enum err broker_derived_links_notice(struct core *core, bool *out_is_due);
+enum err broker_derived_links_notice(struct core *core, bool *out_is_due);
 /* Stores the noticed links, and deletes the unused links of deleted topics. */
 void broker_derived_links_store(struct core *core, struct broker_call *call);
 
@@ -52,9 +52,8 @@ const struct broker_derived_link *broker_derived_links_next(const struct core *c
                                                             size_t *position);
 /* Replaces the entries of the table that describe the queries. Their keys must begin with a byte
  * below 'a'. On error the entries are freed. */
-NODISCARD enum err broker_derived_links_adopt_queries(struct core *core,
-                                                      struct table_entry **take_entries,
-                                                      size_t count);
+enum err broker_derived_links_adopt_queries(struct core *core, struct table_entry **take_entries,
+                                            size_t count);
 /* Whether the entry describes the queries. */
 bool broker_derived_links_is_of_queries(const struct table_entry *entry);
 

@@ -6,7 +6,7 @@
 #include "store/log/store_sync.h"
 
 /* Like store_log_sync(). Call it on the hook's core. */
-NODISCARD enum err broker_hook_sync(struct broker_partition *partition, struct store_sync *sync);
+enum err broker_hook_sync(struct broker_partition *partition, struct store_sync *sync);
 /* Returns the high watermark, which the hook's callback reports only later in the turn. */
 int64_t broker_hook_visible(const struct broker_partition *partition);
 /* Like store_log_is_in_tail(). Returns false unless the partition is on this core. */

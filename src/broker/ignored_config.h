@@ -24,7 +24,7 @@ struct config_rules broker_ignored_config_rules(bool for_topics);
 const char *broker_ignored_config_default(const struct config_rule *rule);
 /* Applies one change and replaces *ignored with the new map. Returns ERR_NOT_FOUND if the name is
  * not in ignored_config.def, or ERR_INVALID with a message in diag. */
-NODISCARD enum err broker_ignored_config_change(struct broker_ignored_config **ignored,
-                                                struct config_rules rules,
-                                                const struct broker_setting_change *change,
-                                                struct diag *diag);
+enum err broker_ignored_config_change(struct broker_ignored_config **ignored,
+                                      struct config_rules rules,
+                                      const struct broker_setting_change *change,
+                                      struct diag *diag);

@@ -120,8 +120,8 @@ void broker_cluster_settings_close(struct cluster_defaults *defaults);
 /* --- cluster_read.c --- */
 struct cluster_read;
 /* Moves the records of another broker's response into read. On an error they are dropped. */
-NODISCARD enum err broker_cluster_read_take(struct core *core, struct cluster_read *remote,
-                                            struct broker_read *read);
+enum err broker_cluster_read_take(struct core *core, struct cluster_read *remote,
+                                  struct broker_read *read);
 /* Marks read as refused if the other broker has stopped it at damage (loss.h). */
 void broker_cluster_read_refusal(struct core *core, const struct cluster_read *remote,
                                  struct broker_read *read);

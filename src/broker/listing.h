@@ -37,7 +37,7 @@ struct broker_listing {
 };
 
 /* Errors: ERR_LOADING (the node has no metadata, or has left its cluster), ERR_NO_MEMORY. */
-NODISCARD enum err broker_listing_open(struct broker_listing *listing, struct core *core);
+enum err broker_listing_open(struct broker_listing *listing, struct core *core);
 /* These two allocate in the listing's arena, and set has_failed if they cannot. */
 void *broker_listing_alloc(struct broker_listing *listing, size_t count, size_t size);
 struct slice broker_listing_copy(struct broker_listing *listing, struct slice text);

@@ -72,15 +72,14 @@ const struct broker_mask *broker_mask_get(const struct core *core, uint64_t id);
 /* Whether the caller may receive a message that was read from this local topic through the mask,
  * which is 0 for a clear message. Returns ERR_OK, ERR_ACCESS, or ERR_NOT_FOUND if the topic belongs
  * to another account, whose exports decide. */
-NODISCARD enum err broker_mask_may_receive(const struct core *core,
-                                           const struct broker_caller *caller,
-                                           const struct uuid *topic_id, uint64_t mask);
+enum err broker_mask_may_receive(const struct core *core, const struct broker_caller *caller,
+                                 const struct uuid *topic_id, uint64_t mask);
 
 /* --- For the room that defines and applies the rules --- */
 
 /* For the table's broker_table_kind. */
-NODISCARD enum err broker_mask_compile(struct core *core, const struct map *entries,
-                                       const void *base, void **out);
+enum err broker_mask_compile(struct core *core, const struct map *entries, const void *base,
+                             void **out);
 void broker_mask_release(void *compiled);
 /* Returns broker_options.mask_key. */
 struct slice broker_mask_hash_key(const struct core *core);

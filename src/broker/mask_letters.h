@@ -17,8 +17,7 @@ bool broker_mask_letters_have_name(struct slice stored);
 bool broker_mask_letters_are_in(const struct broker_topic *topic);
 /* Returns ERR_INVALID and a message in the call if the change would take these settings from dead
  * letters that a mask protects. Any core. */
-NODISCARD enum err broker_mask_letters_check_change(const struct core *core,
-                                                    const struct broker_topic *topic,
-                                                    struct broker_settings_alter *alter);
+enum err broker_mask_letters_check_change(const struct core *core, const struct broker_topic *topic,
+                                          struct broker_settings_alter *alter);
 /* Whether a mask protects the dead letters now, but would not without their query. */
 bool broker_mask_letters_needs_query(const struct core *core, const struct broker_topic *topic);

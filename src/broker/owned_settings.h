@@ -11,8 +11,7 @@ struct settings_version;
 
 /* Replaces the stored names of the topics of keyed sources on all cores. Core 0 only. Errors:
  * ERR_NO_MEMORY. */
-NODISCARD enum err broker_owned_settings_announce(struct core *core, const struct slice *names,
-                                                  size_t count);
+enum err broker_owned_settings_announce(struct core *core, const struct slice *names, size_t count);
 /* States that the announced names include every keyed source that existed at this time. Core 0
  * only. */
 void broker_owned_settings_confirm(struct core *core, uint64_t known_ns);
@@ -31,17 +30,14 @@ size_t broker_owned_settings_inherited(const struct broker_topic *topic,
                                        const char *out[static BROKER_OWNED_SETTINGS_LIMITS]);
 /* Returns ERR_INVALID and a message if the topic of a query or a keyed source would delete
  * records by such a limit with the settings after. Any core. */
-NODISCARD enum err broker_owned_settings_check(const struct core *core,
-                                               const struct broker_topic *topic,
-                                               const struct topic_settings *before,
-                                               const struct topic_settings *after,
-                                               struct diag *diag);
+enum err broker_owned_settings_check(const struct core *core, const struct broker_topic *topic,
+                                     const struct topic_settings *before,
+                                     const struct topic_settings *after, struct diag *diag);
 /* Whether the partition inherits a limit that must not be applied now. Its home core only. */
 bool broker_owned_settings_hold_retention(struct core *core, struct broker_partition *partition);
 /* Call on the partition's home core when it has new settings. */
 void broker_owned_settings_notice(struct broker_partition *partition,
                                   const struct topic_settings *old);
 /* Returns ERR_INVALID and a message if more partitions would revive rows of a keyed source. */
-NODISCARD enum err broker_owned_settings_check_growth(const struct core *core,
-                                                      const struct broker_topic *topic,
-                                                      struct diag *diag);
+enum err broker_owned_settings_check_growth(const struct core *core,
+                                            const struct broker_topic *topic, struct diag *diag);

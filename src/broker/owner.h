@@ -44,8 +44,7 @@ void broker_owner_end(struct core *core, struct broker_call *call, enum err err)
 
 /* Locks the topic name for the call. ERR_AGAIN: locked by another call; call->serve runs again when
  * the name is free. */
-NODISCARD enum err broker_owner_lock(struct core *core, struct slice name,
-                                     struct broker_call *call);
+enum err broker_owner_lock(struct core *core, struct slice name, struct broker_call *call);
 void broker_owner_unlock(struct core *core, struct slice name);
 
 /* An update for all cores: a topic put or removed, the broker's settings, or what apply does. */
@@ -74,15 +73,15 @@ void broker_owner_spread(struct core *core, struct spread *take_spread);
 
 /* --- settings_alter.c --- */
 void broker_settings_refresh(struct core *core);
-NODISCARD enum err broker_settings_pairs_apply(struct topic_settings *settings,
-                                               const struct broker_setting_pair *pairs,
-                                               size_t count, struct diag *diag);
+enum err broker_settings_pairs_apply(struct topic_settings *settings,
+                                     const struct broker_setting_pair *pairs, size_t count,
+                                     struct diag *diag);
 
 /* --- topic_create.c, topic_change.c; the topic's name is locked --- */
 
 /* ERR_LIMIT: raising the topic's partition count from before to count exceeds a limit. */
-NODISCARD enum err broker_topic_count_check(struct core *core, int32_t count, int32_t before,
-                                            struct diag *diag);
+enum err broker_topic_count_check(struct core *core, int32_t count, int32_t before,
+                                  struct diag *diag);
 struct partitions_new {
     struct uuid id;
     struct topic_settings *settings;
@@ -90,9 +89,8 @@ struct partitions_new {
     uint32_t count;
 };
 /* Creates partitions with this core as home; all or none. */
-NODISCARD enum err broker_topic_partitions_new(struct core *core,
-                                               const struct partitions_new *options,
-                                               struct broker_partition **out);
+enum err broker_topic_partitions_new(struct core *core, const struct partitions_new *options,
+                                     struct broker_partition **out);
 void broker_topic_partitions_drop(struct broker_partition **partitions, uint32_t count);
 
 typedef void (*topic_change_done_fn)(struct core *core, struct broker_call *call, enum err err);
@@ -108,20 +106,19 @@ struct topic_put {
 };
 /* Publishes a new version. ERR_OK: done follows. After an error nothing has changed and the name is
  * still locked. */
-NODISCARD enum err broker_topic_put(struct core *core, const struct topic_put *put);
+enum err broker_topic_put(struct core *core, const struct topic_put *put);
 /* Finds the topic and locks its name; ERR_NOT_FOUND, ERR_AGAIN (see broker_owner_lock). */
-NODISCARD enum err broker_topic_lock(struct core *core, const struct uuid *id,
-                                     struct broker_call *call, const struct broker_topic **out);
+enum err broker_topic_lock(struct core *core, const struct uuid *id, struct broker_call *call,
+                           const struct broker_topic **out);
 
 /* --- topic_name.c --- */
 /* Applies the rules of broker/topic_name.h; ERR_INVALID with a message. */
-NODISCARD enum err broker_topic_name_check(struct slice name, struct diag *diag);
+enum err broker_topic_name_check(struct slice name, struct diag *diag);
 /* The same for a topic that a client or the configuration creates, which cannot be an internal one.
  */
-NODISCARD enum err broker_topic_name_check_new(struct slice name, struct diag *diag);
+enum err broker_topic_name_check_new(struct slice name, struct diag *diag);
 /* Reserves the name; ERR_INVALID: an existing name differs only in '.' and '_'. */
-NODISCARD enum err broker_topic_name_claim(struct owner *owner, struct slice name,
-                                           struct diag *diag);
+enum err broker_topic_name_claim(struct owner *owner, struct slice name, struct diag *diag);
 void broker_topic_name_release(struct owner *owner, struct slice name);
 /* Records the deletion of a topic of this name. */
 void broker_topic_name_deleted(struct core *core, struct slice name);
@@ -144,11 +141,11 @@ void broker_facts_topic_key(const struct uuid *id, uint8_t out[FACT_TOPIC_KEY_SI
 /* Out of memory sets out->failed. */
 void broker_facts_topic_encode(const struct fact_topic *topic, struct text *out);
 /* name points into value; settings get the explicit values, unresolved. */
-NODISCARD enum err broker_facts_topic_decode(struct slice key, struct slice value,
-                                             struct fact_topic *topic, struct diag *diag);
+enum err broker_facts_topic_decode(struct slice key, struct slice value, struct fact_topic *topic,
+                                   struct diag *diag);
 bool broker_facts_is_topic(struct slice key);
 void broker_facts_number_encode(int64_t number, struct text *out);
-NODISCARD enum err broker_facts_number_decode(struct slice value, int64_t *out);
+enum err broker_facts_number_decode(struct slice value, int64_t *out);
 #define FACT_CLUSTER_KEY          "cluster-id"
 #define FACT_PRODUCER_KEY         "producer-ids"
 #define FACT_SETTINGS_CLUSTER_KEY "settings-cluster"

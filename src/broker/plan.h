@@ -33,10 +33,9 @@ struct broker_plan_fault {
 
 /* Checks all that needs no data: names, counts, settings, overlapping subjects. ERR_INVALID or
  * ERR_LIMIT with a message and out_fault, ERR_NO_MEMORY. Any thread. */
-NODISCARD enum err broker_plan_check(const struct broker_plan *plan,
-                                     const struct broker_settings *settings,
-                                     struct slice view_prefix, struct broker_plan_fault *out_fault,
-                                     struct diag *diag);
+enum err broker_plan_check(const struct broker_plan *plan, const struct broker_settings *settings,
+                           struct slice view_prefix, struct broker_plan_fault *out_fault,
+                           struct diag *diag);
 
 enum broker_plan_limit {
     BROKER_PLAN_MAKING_MAX = 64,
@@ -74,7 +73,7 @@ struct broker_plan_apply {
  * or may remain. In a cluster it only changes the local topics that exist, and creates none. */
 void broker_plan_apply(struct core *core, struct broker_plan_apply *apply);
 /* Sets out to the subjects of `now` that `planned` lacks, with commas. Either may be NULL. */
-NODISCARD enum err broker_plan_surplus(const struct broker_binding *now,
-                                       const struct broker_binding *planned, struct text *out);
+enum err broker_plan_surplus(const struct broker_binding *now, const struct broker_binding *planned,
+                             struct text *out);
 /* Frees the memory of an apply that will not finish; no effect on one that is zeroed or done. */
 void broker_plan_forget(struct broker_plan_apply *apply);

@@ -15,10 +15,9 @@ struct broker_plan_making {
 
 /* The planned settings over the topic's present ones (now NULL: a new topic). ERR_INVALID with a
  * message. */
-NODISCARD enum err broker_plan_settings(const struct broker_plan_topic *topic,
-                                        const struct broker_topic *now,
-                                        const struct settings_version *base,
-                                        struct topic_settings **out, struct diag *diag);
+enum err broker_plan_settings(const struct broker_plan_topic *topic, const struct broker_topic *now,
+                              const struct settings_version *base, struct topic_settings **out,
+                              struct diag *diag);
 /* Core 0: checks the whole plan against the existing topics; errors of broker_plan_check(). */
-NODISCARD enum err broker_plan_check_here(struct core *core, const struct broker_plan *plan,
-                                          struct broker_plan_fault *out_fault, struct diag *diag);
+enum err broker_plan_check_here(struct core *core, const struct broker_plan *plan,
+                                struct broker_plan_fault *out_fault, struct diag *diag);

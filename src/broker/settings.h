@@ -28,7 +28,7 @@ struct broker_settings {
 void broker_settings_init(struct broker_settings *settings);
 /* Checks that ranges cannot express, as Kafka does: unusable values and conflicting settings.
  * ERR_INVALID with a message that begins with the setting's name. */
-NODISCARD enum err broker_settings_check(const struct broker_settings *settings, struct diag *diag);
+enum err broker_settings_check(const struct broker_settings *settings, struct diag *diag);
 /* The compaction settings for a server with memory_size bytes. */
 struct store_compaction;
 void broker_settings_compaction(const struct broker_settings *settings, size_t memory_size,

@@ -50,8 +50,8 @@ struct topic_settings {
 
 struct config_rules broker_topic_config_rules(void);
 /* Copies the file's values; ERR_INVALID: a text is not a word of its table. */
-NODISCARD enum err broker_settings_version_new(const struct broker_settings *file,
-                                               struct settings_version **out);
+enum err broker_settings_version_new(const struct broker_settings *file,
+                                     struct settings_version **out);
 struct settings_version *broker_settings_version_copy(const struct settings_version *version);
 /* Resolves values from the layers. */
 void broker_settings_version_resolve(struct settings_version *version);
@@ -70,16 +70,13 @@ struct topic_settings *broker_topic_config_copy(const struct topic_settings *set
 void broker_topic_config_resolve(struct topic_settings *settings,
                                  const struct settings_version *base);
 /* Checks the effective values against each other. ERR_INVALID with a message. */
-NODISCARD enum err broker_topic_config_check(const struct topic_settings *settings,
-                                             struct diag *diag);
+enum err broker_topic_config_check(const struct topic_settings *settings, struct diag *diag);
 /* The part of that check which concerns the bucket. before: the earlier settings, or NULL. */
-NODISCARD enum err broker_topic_config_check_tier(const struct topic_settings *before,
-                                                  const struct topic_settings *settings,
-                                                  struct diag *diag);
+enum err broker_topic_config_check_tier(const struct topic_settings *before,
+                                        const struct topic_settings *settings, struct diag *diag);
 /* Applies one change to the explicit values; ERR_INVALID with a message. */
-NODISCARD enum err broker_topic_config_change(struct topic_settings *settings,
-                                              const struct broker_setting_change *change,
-                                              struct diag *diag);
+enum err broker_topic_config_change(struct topic_settings *settings,
+                                    const struct broker_setting_change *change, struct diag *diag);
 struct topic_settings *broker_topic_config_ref(struct topic_settings *settings);
 void broker_topic_config_unref(struct topic_settings *settings);
 
@@ -142,10 +139,9 @@ struct broker_partition {
     struct broker_usage usage;
 };
 
-NODISCARD enum err broker_partition_new(struct broker *broker, struct core *core,
-                                        const struct store_log_key *key,
-                                        struct topic_settings *settings,
-                                        struct broker_partition **out);
+enum err broker_partition_new(struct broker *broker, struct core *core,
+                              const struct store_log_key *key, struct topic_settings *settings,
+                              struct broker_partition **out);
 /* The same for a log that is lent: the caller sets leader or followed. NULL: out of memory. */
 NODISCARD struct broker_partition *broker_partition_lend(struct core *core,
                                                          const struct store_log_key *key,
@@ -161,7 +157,7 @@ void broker_partition_settings_set(struct broker_partition *partition,
                                    struct topic_settings *settings);
 /* damage.c. Loads the damage known from the last run, after the topics; from then on reports damage
  * found by the store. */
-NODISCARD enum err broker_damage_open(struct broker *broker);
+enum err broker_damage_open(struct broker *broker);
 /* Before the reactor runs, after the store has reported its damage: reads the recorded places
  * again; readable ones are no longer damaged. */
 void broker_damage_check(struct broker *broker);
@@ -238,9 +234,9 @@ struct broker_record_result {
 };
 /* Checks each uncompressed record. ERR_TIMESTAMP, ERR_RECORD_INVALID: see faults and diag;
  * ERR_CORRUPT, ERR_NO_MEMORY. Any thread. */
-NODISCARD enum err broker_append_validate(const struct broker_record_rules *rules,
-                                          const struct batch_header *header, struct slice records,
-                                          struct broker_record_result *out, struct diag *diag);
+enum err broker_append_validate(const struct broker_record_rules *rules,
+                                const struct batch_header *header, struct slice records,
+                                struct broker_record_result *out, struct diag *diag);
 
 /* --- recode.c --- */
 

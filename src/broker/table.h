@@ -119,19 +119,19 @@ struct core *broker_table_change_core(const struct broker_table_change *change);
 /* Finds an entry as modified by the change so far. Returns NULL if there is none. */
 const void *broker_table_change_find(const struct broker_table_change *change, struct slice key);
 /* Adds or replaces an entry. Errors: ERR_LIMIT (count_max reached), ERR_NO_MEMORY. */
-NODISCARD enum err broker_table_change_put(struct broker_table_change *change,
-                                           struct table_entry *take_entry);
+enum err broker_table_change_put(struct broker_table_change *change,
+                                 struct table_entry *take_entry);
 /* Removes an entry; a missing one is not an error. */
-NODISCARD enum err broker_table_change_remove(struct broker_table_change *change, struct slice key);
+enum err broker_table_change_remove(struct broker_table_change *change, struct slice key);
 
 /* --- entries of a cluster: on core 0 --- */
 
 enum broker_table_source { BROKER_TABLE_METADATA, BROKER_TABLE_REGISTRY, BROKER_TABLE_SOURCES };
 /* Replaces the entries from that source on all cores, without changing the catalogue. A NULL entry
  * counts as a failed allocation. On error the entries are freed and the table is unchanged. */
-NODISCARD enum err broker_table_adopt(struct core *core, const struct broker_table_kind *kind,
-                                      enum broker_table_source source,
-                                      struct table_entry **take_entries, size_t count);
+enum err broker_table_adopt(struct core *core, const struct broker_table_kind *kind,
+                            enum broker_table_source source, struct table_entry **take_entries,
+                            size_t count);
 /* Whether every core has the shared entries of all tables. True on a standalone server. Any core.
  */
 bool broker_table_has_shared(const struct core *core);
@@ -147,9 +147,8 @@ const struct broker_table_kind *broker_table_kind_at(const struct broker *broker
 /* Whether a catalogue entry belongs to this table. */
 bool broker_table_owns(const struct broker_table_kind *kind, struct slice catalogue_key);
 /* Decodes a catalogue entry and adds it to the table. */
-NODISCARD enum err broker_table_load(struct broker *broker, const struct broker_table_kind *kind,
-                                     struct slice catalogue_key, struct slice value,
-                                     struct diag *diag);
+enum err broker_table_load(struct broker *broker, const struct broker_table_kind *kind,
+                           struct slice catalogue_key, struct slice value, struct diag *diag);
 /* Publishes the tables to every core, once all catalogue entries are loaded. */
-NODISCARD enum err broker_table_loaded(struct broker *broker);
+enum err broker_table_loaded(struct broker *broker);
 void broker_table_close(struct broker *broker);

@@ -14,5 +14,5 @@ struct broker_table_delta {
 
 /* Like broker_table_adopt() for the source, which must have preceded it, and must follow an
  * error. Errors: ERR_EXISTS (the source already has the key of an added entry), ERR_NO_MEMORY. */
-NODISCARD enum err broker_table_delta_adopt(struct core *core, const struct broker_table_kind *kind,
-                                            const struct broker_table_delta *delta);
+enum err broker_table_delta_adopt(struct core *core, const struct broker_table_kind *kind,
+                                  const struct broker_table_delta *delta);

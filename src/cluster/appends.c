@@ -135,6 +135,6 @@ void cluster_appends_send(struct cluster *cluster, struct cluster_append *append
     append->base_offset = -1;
     append->error_text.text[0] = 0;
     cluster_rpc_operation_init(&append->operation, cluster, append_return);
-    enum err err = cluster_rpc_operation_add(&append->operation, leader, queue_of(append));
+    enum err err = cluster_rpc_operation_try(&append->operation, leader, queue_of(append));
     append->err = err ? err : ERR_TIMEOUT;
 }

@@ -54,5 +54,5 @@ void cluster_call_send(struct cluster *cluster, struct core *core, struct cluste
                        void (*serve)(struct cluster_call *call));
 void cluster_call_finish(struct cluster_call *call, enum err err);
 /* Copies a response to the call's arena, and makes it the call's answer. */
-NODISCARD enum err cluster_call_keep(struct cluster_call *call, const void *response);
+enum err cluster_call_keep(struct cluster_call *call, const void *response);
 struct cluster_requester cluster_call_requester(const struct cluster_call *call);

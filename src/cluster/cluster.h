@@ -76,8 +76,8 @@ struct cluster_options {
 
 /* Call before reactor_run(). The strings and arrays in options must outlive the cluster. Fails with
  * a message if the data directory belongs to another node or cluster. */
-NODISCARD enum err cluster_open(const struct cluster_options *options, struct cluster **out,
-                                struct diag *diag);
+enum err cluster_open(const struct cluster_options *options, struct cluster **out,
+                      struct diag *diag);
 /* Core 0: replaces the bootstrap addresses. A cluster that was opened without any starts at the
  * first call, and must then have this id. The arguments must outlive the cluster. */
 void cluster_set_controllers(struct cluster *cluster, const char *cluster_id,

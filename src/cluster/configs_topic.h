@@ -18,8 +18,7 @@ void cluster_configs_defaults_add(struct cluster_configs_defaults *defaults,
                                   struct kafka_describe_configs_response_result *sample);
 /* Errors: ERR_AGAIN (the controller's description of this topic has a default that is needed),
  * ERR_UNSUPPORTED (only a controller can describe the resource), ERR_NO_MEMORY. */
-NODISCARD enum err
-cluster_configs_topic(const struct cluster_configs_defaults *defaults,
-                      const struct cluster_image *image,
-                      const struct kafka_describe_configs_request_resource *resource,
-                      struct kafka_describe_configs_response_result *out);
+enum err cluster_configs_topic(const struct cluster_configs_defaults *defaults,
+                               const struct cluster_image *image,
+                               const struct kafka_describe_configs_request_resource *resource,
+                               struct kafka_describe_configs_response_result *out);

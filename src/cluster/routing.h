@@ -62,8 +62,8 @@ static inline struct cluster_target cluster_routing_to_coordinator(struct slice 
 /* Finds the broker of a target other than the controller. Fails with ERR_OFFLINE if there is none
  * or if this node does not contact brokers, and with ERR_MOVED if the target excludes this node and
  * this node is the broker. */
-NODISCARD enum err cluster_routing_find(const struct cluster *cluster, struct cluster_target target,
-                                        int32_t *out_broker);
+enum err cluster_routing_find(const struct cluster *cluster, struct cluster_target target,
+                              int32_t *out_broker);
 /* Returns the partition's leader according to this node's metadata, or -1 if there is none. */
 int32_t cluster_routing_leader(const struct cluster *cluster, const struct uuid *topic,
                                int32_t partition);

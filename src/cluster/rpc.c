@@ -211,7 +211,7 @@ void cluster_rpc_operation_end(struct list *node)
         core_send(operation->cluster->core, operation->core_id, &operation->message);
 }
 
-enum err cluster_rpc_operation_add(struct cluster_operation *operation,
+enum err cluster_rpc_operation_try(struct cluster_operation *operation,
                                    struct cluster_target target,
                                    const struct cluster_batch_ops *ops)
 {
@@ -223,4 +223,10 @@ enum err cluster_rpc_operation_add(struct cluster_operation *operation,
     else
         cluster_client_add(operation->cluster->client, broker, ops, &operation->node);
     return err;
+}
+
+void cluster_rpc_operation_add(struct cluster_operation *operation, struct cluster_target target,
+                               const struct cluster_batch_ops *ops)
+{
+    (void)cluster_rpc_operation_try(operation, target, ops);
 }

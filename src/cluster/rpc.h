@@ -116,8 +116,11 @@ struct cluster_operation {
 void cluster_rpc_operation_init(struct cluster_operation *operation, struct cluster *cluster,
                                 void (*run)(struct core *core, struct core_message *message));
 /* Queues the operation for one attempt at a broker. If cluster_routing_find() fails, the operation
- * ends, and the sender may still derive its result from the returned error. */
-enum err cluster_rpc_operation_add(struct cluster_operation *operation,
+ * ends with its preset result. */
+void cluster_rpc_operation_add(struct cluster_operation *operation, struct cluster_target target,
+                               const struct cluster_batch_ops *ops);
+/* Does the same, and returns the error of cluster_routing_find(), for a more exact result. */
+enum err cluster_rpc_operation_try(struct cluster_operation *operation,
                                    struct cluster_target target,
                                    const struct cluster_batch_ops *ops);
 /* Removes the operation with this node from its queue, and posts its completion. */

@@ -41,9 +41,8 @@ void jetstream_backup_init(struct jetstream_backup *backup);
 void jetstream_backup_deinit(struct jetstream_backup *backup);
 /* Reads the next item. *out points into the backup and is valid until the next call. Returns
  * ERR_AGAIN if more input is needed. Other errors: ERR_CORRUPT, ERR_TOO_LARGE, ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_backup_next(struct jetstream_backup *backup,
-                                         struct jetstream_backup_item *out);
+enum err jetstream_backup_next(struct jetstream_backup *backup, struct jetstream_backup_item *out);
 
 /* Appends an entry in the newer format. With is_first, the archive header is written before it. */
-NODISCARD enum err jetstream_backup_write(const struct jetstream_backup_item *item, bool is_first,
-                                          struct codec_output *out);
+enum err jetstream_backup_write(const struct jetstream_backup_item *item, bool is_first,
+                                struct codec_output *out);

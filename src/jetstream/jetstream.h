@@ -7,12 +7,11 @@
 struct jetstream;
 
 /* Call on core 0, after broker_open() and before the reactor runs. */
-NODISCARD enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out);
+enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out);
 /* Takes storage_size_max, memory_size_max and limits from the options. Existing streams and
  * consumers keep their configurations. Call on core 0. After ERR_NO_MEMORY, some cores may have the
  * previous limits. */
-NODISCARD enum err jetstream_set_limits(struct jetstream *js,
-                                        const struct jetstream_options *options);
+enum err jetstream_set_limits(struct jetstream *js, const struct jetstream_options *options);
 /* Commits a last cut of each cluster stream that this node leads, and then calls done, possibly
  * synchronously. Call on core 0, before the node gives up its leaderships. */
 void jetstream_hand_over(struct jetstream *js, void (*done)(void *arg), void *arg);

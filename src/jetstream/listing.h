@@ -18,8 +18,8 @@ struct jetstream_listing {
 
 /* Lists more subjects. Returns ERR_OK when request->listing is complete, ERR_AGAIN if the request
  * must be requeued, or ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_listing_find(const struct jetstream_stream *stream,
-                                          struct jetstream_request *request,
-                                          const struct jetstream_request_info *params);
+enum err jetstream_listing_find(const struct jetstream_stream *stream,
+                                struct jetstream_request *request,
+                                const struct jetstream_request_info *params);
 /* Accepts NULL. */
 void jetstream_listing_free(struct jetstream_listing *listing);

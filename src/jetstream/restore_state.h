@@ -82,5 +82,5 @@ bool jetstream_restore_cluster_attach(struct jetstream_stream *stream);
 
 /* Adds a message, deletion or consumer of the backup to the restore. After ERR_BUSY, the item must
  * be passed again once the collected records are in the log. */
-NODISCARD enum err jetstream_restore_item_add(struct jetstream_restore *restore,
-                                              const struct jetstream_backup_item *item);
+enum err jetstream_restore_item_add(struct jetstream_restore *restore,
+                                    const struct jetstream_backup_item *item);

@@ -6,9 +6,9 @@
 #include "jetstream/api_call.h"
 
 /* Implements the guard of a struct jetstream_main. */
-NODISCARD enum err jetstream_topic_limits_check_local(struct broker_stream_config_guard *guard,
-                                                      const struct broker_topic *topic,
-                                                      int64_t retention_bytes, struct diag *diag);
+enum err jetstream_topic_limits_check_local(struct broker_stream_config_guard *guard,
+                                            const struct broker_topic *topic,
+                                            int64_t retention_bytes, struct diag *diag);
 /* Call it for the front, after the meta is open. */
 void jetstream_topic_limits_open(struct jetstream *js);
 /* For a STREAM.UPDATE that has a question: sets call->config to the entry's configuration with the

@@ -55,7 +55,6 @@ void kafka_group_describe(struct kafka_request *request, const struct kafka_grou
 void kafka_group_describe_operations(const struct kafka_group_part *part, int32_t *operations);
 /* Groups partitions by topic, in the part's arena, and omits deleted topics. ERR_ACCESS: the caller
  * lacks DESCRIBE on a topic. ERR_NO_MEMORY. */
-NODISCARD enum err kafka_group_describe_assignment(struct kafka_group_part *part,
-                                                   const struct group_parts *parts,
-                                                   struct kafka_group_topic **out,
-                                                   size_t *out_count);
+enum err kafka_group_describe_assignment(struct kafka_group_part *part,
+                                         const struct group_parts *parts,
+                                         struct kafka_group_topic **out, size_t *out_count);

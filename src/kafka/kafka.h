@@ -53,7 +53,7 @@ struct kafka_listener_options {
     bool has_both_families;              /* 0.0.0.0 accepts IPv6 too */
 };
 
-NODISCARD enum err kafka_open(const struct kafka_options *options, struct kafka **out);
+enum err kafka_open(const struct kafka_options *options, struct kafka **out);
 struct reactor *kafka_reactor(const struct kafka *kafka);
 /* Before the reactor runs: this node is a member of the cluster, and answers clients for it. */
 struct cluster_options;
@@ -61,14 +61,14 @@ void kafka_join(struct kafka *kafka, struct cluster *cluster,
                 const struct cluster_options *options);
 /* After the reactor has stopped. */
 void kafka_close(struct kafka *kafka);
-NODISCARD enum err kafka_listen(struct kafka *kafka, const struct kafka_listener_options *options,
-                                struct listener **out, struct diag *diag);
+enum err kafka_listen(struct kafka *kafka, const struct kafka_listener_options *options,
+                      struct listener **out, struct diag *diag);
 /* Core 0: new connections of a listener that has TLS get this one. A reference is added. */
 void kafka_secure(struct kafka *kafka, const struct listener *listener, struct security_tls *tls);
 /* Core 0: the configuration's users of a listener are now these; copied. Connections of those who
  * are gone, or have another password, end with their next request. */
-NODISCARD enum err kafka_users_change(struct kafka *kafka, const struct listener *listener,
-                                      const struct kafka_sasl_user *users, size_t count);
+enum err kafka_users_change(struct kafka *kafka, const struct listener *listener,
+                            const struct kafka_sasl_user *users, size_t count);
 
 /* For logins with a password that come by another way than Kafka's protocol. */
 struct security_credential;

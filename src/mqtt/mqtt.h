@@ -20,10 +20,10 @@ struct mqtt_options {
 
 /* Call before the reactor runs, and after the WebSocket listener has been opened. Every member of a
  * cluster needs the room, also without a listener, because it may come to keep the sessions. */
-NODISCARD enum err mqtt_open(const struct mqtt_options *options, struct mqtt **out);
+enum err mqtt_open(const struct mqtt_options *options, struct mqtt **out);
 /* Core 0. */
-NODISCARD enum err mqtt_listen(struct mqtt *mqtt, const struct sockaddr_storage *address,
-                               socklen_t address_size, struct listener **out, struct diag *diag);
+enum err mqtt_listen(struct mqtt *mqtt, const struct sockaddr_storage *address,
+                     socklen_t address_size, struct listener **out, struct diag *diag);
 /* Core 0. Sets the certificates for new connections, and adds a reference. */
 void mqtt_set_tls(struct mqtt *mqtt, struct security_tls *tls);
 

@@ -5,7 +5,7 @@
 #include "nats/delivery/bus.h"
 
 /* Creates the bus of every core. */
-NODISCARD enum err nats_bus_open(struct nats *nats);
+enum err nats_bus_open(struct nats *nats);
 /* Also removes the subscriptions that services left behind. */
 void nats_bus_close(struct nats *nats);
 /* The interest_options.announce callback for the accounts of a core. */

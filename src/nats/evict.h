@@ -5,6 +5,6 @@
 #include "nats/delivery/state.h"
 
 /* Call after the routes are opened. It has no effect without routes. */
-NODISCARD enum err nats_evict_open(struct nats *nats);
+enum err nats_evict_open(struct nats *nats);
 /* Call before the routes are closed. */
 void nats_evict_close(struct nats *nats);

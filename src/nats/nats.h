@@ -11,32 +11,29 @@ struct nats;
 struct bus;
 
 /* Call before the reactor runs. */
-NODISCARD enum err nats_open(const struct nats_options *options, struct nats **out);
+enum err nats_open(const struct nats_options *options, struct nats **out);
 /* Call after the reactor has stopped and its connections are closed. */
 void nats_close(struct nats *nats);
 /* Core 0. INFO announces the first address. */
-NODISCARD enum err nats_listen(struct nats *nats, const struct sockaddr_storage *address,
-                               socklen_t address_size, struct listener **out, struct diag *diag);
+enum err nats_listen(struct nats *nats, const struct sockaddr_storage *address,
+                     socklen_t address_size, struct listener **out, struct diag *diag);
 /* Core 0. Before nats_listen(): clients use TLS as configured (struct nats_config_tls); later:
  * replaces the certificates for new connections. Adds a reference. */
 void nats_tls_set(struct nats *nats, struct security_tls *tls);
 /* The same for WebSocket clients, if the configuration has their block. nats_websocket_set_tls()
  * comes after it. */
-NODISCARD enum err nats_listen_websocket(struct nats *nats, const struct sockaddr_storage *address,
-                                         socklen_t address_size, struct listener **out,
-                                         struct diag *diag);
+enum err nats_listen_websocket(struct nats *nats, const struct sockaddr_storage *address,
+                               socklen_t address_size, struct listener **out, struct diag *diag);
 void nats_websocket_set_tls(struct nats *nats, struct security_tls *tls);
 /* Core 0, if the configuration has a `cluster` block. Opens the listener for routes, and begins to
  * connect to the configured ones. */
-NODISCARD enum err nats_listen_routes(struct nats *nats, const struct sockaddr_storage *address,
-                                      socklen_t address_size, struct listener **out,
-                                      struct diag *diag);
+enum err nats_listen_routes(struct nats *nats, const struct sockaddr_storage *address,
+                            socklen_t address_size, struct listener **out, struct diag *diag);
 /* Sets the certificates for the routes that this server accepts, or for the ones it opens. */
 void nats_routes_set_tls(struct nats *nats, bool is_outgoing, struct security_tls *tls);
 /* The same two for the `gateway` block. */
-NODISCARD enum err nats_listen_gateways(struct nats *nats, const struct sockaddr_storage *address,
-                                        socklen_t address_size, struct listener **out,
-                                        struct diag *diag);
+enum err nats_listen_gateways(struct nats *nats, const struct sockaddr_storage *address,
+                              socklen_t address_size, struct listener **out, struct diag *diag);
 void nats_gateways_set_tls(struct nats *nats, bool is_outgoing, struct security_tls *tls);
 /* Core 0. Appends the subject of the certificate of the peer with this server id. Sets out->failed
  * if there is none. */
@@ -44,7 +41,7 @@ void nats_routes_subject(const struct nats *nats, struct slice id, struct text *
 /* Core 0. Applies a new configuration to all connections; closes those that it does not admit. Adds
  * a reference. Options fixed when a listener opened (write deadline, stalling of producers) stay.
  * ERR_NO_MEMORY: unchanged. */
-NODISCARD enum err nats_reload(struct nats *nats, struct nats_config *config);
+enum err nats_reload(struct nats *nats, struct nats_config *config);
 /* Core 0, after the listeners are closed: asks clients to reconnect elsewhere and closes
  * connections gradually after the grace period. done is called on core 0 when none is left,
  * possibly synchronously. */

@@ -5,4 +5,4 @@
 #include "nats/delivery/conn.h"
 
 /* Core 0. As nats_reload(), for a configuration that has all its accounts. */
-NODISCARD enum err nats_reload_apply(struct nats *nats, struct nats_config *config);
+enum err nats_reload_apply(struct nats *nats, struct nats_config *config);

@@ -18,8 +18,8 @@ struct server_backup {
 
 /* Call on core 0, before the reactor runs. On failure diag has the reason, and the server can run
  * without the socket. data_dir must be absolute and locked by the store. */
-NODISCARD enum err server_backup_open(struct server_backup *backup, struct core *core,
-                                      struct store *store, const char *data_dir, struct diag *diag);
+enum err server_backup_open(struct server_backup *backup, struct core *core, struct store *store,
+                            const char *data_dir, struct diag *diag);
 /* Closes the socket. A running backup continues until its connection closes. */
 void server_backup_stop_listening(struct server_backup *backup);
 /* Call after the reactor has stopped and before the store closes. */

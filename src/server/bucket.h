@@ -5,7 +5,7 @@
 #include "server/server.h"
 
 /* Does nothing without a bucket. Call after the store has opened, and before the broker. */
-NODISCARD enum err server_bucket_open(struct server *server, struct diag *diag);
+enum err server_bucket_open(struct server *server, struct diag *diag);
 /* Replaces server_topics_start(), which it calls after the restore: the configured topics must not
  * be created with new ids. */
 void server_bucket_restore(struct server *server);

@@ -5,4 +5,4 @@
 #include "server/state.h"
 
 /* Does nothing without a `gateway` block. Call before the routes are opened. */
-NODISCARD enum err server_gateways_open(struct server *server, struct diag *diag);
+enum err server_gateways_open(struct server *server, struct diag *diag);

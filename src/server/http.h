@@ -50,16 +50,15 @@ struct server_http {
 };
 
 /* Creates the HTTP server, if the settings enable it. */
-NODISCARD enum err server_http_open(struct server_http *http, struct reactor *reactor,
-                                    struct nats *nats, const struct server_settings *settings,
-                                    struct diag *diag);
+enum err server_http_open(struct server_http *http, struct reactor *reactor, struct nats *nats,
+                          const struct server_settings *settings, struct diag *diag);
 /* Call before server_http_listen(), with the targets of sinks. mqtt may be NULL. */
 void server_http_set_targets(struct server_http *http, const struct server_options *options,
                              struct mqtt *mqtt);
 /* Registers the endpoints and starts listening. Sets pages->http_port. */
-NODISCARD enum err server_http_listen(struct server_http *http, struct monitor_pages_options *pages,
-                                      const struct server_places *places,
-                                      const struct server_settings *settings, struct diag *diag);
+enum err server_http_listen(struct server_http *http, struct monitor_pages_options *pages,
+                            const struct server_places *places,
+                            const struct server_settings *settings, struct diag *diag);
 /* Call on core 0 after nats_reload(). Ends the requests of users that were removed. */
 void server_http_reload(struct server_http *http);
 /* Stops accepting connections and queries, at shutdown. */

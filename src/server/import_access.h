@@ -9,9 +9,8 @@ struct store;
 
 /* Stores the ACLs and SCRAM credentials atomically. Reports their number, and each entry that Leat
  * cannot use. Call before the store's reactor runs. */
-NODISCARD enum err server_import_access_store(const struct server_import_options *options,
-                                              const struct import_log_dirs *source,
-                                              struct store *store);
+enum err server_import_access_store(const struct server_import_options *options,
+                                    const struct import_log_dirs *source, struct store *store);
 /* Reports which records of the metadata log were not imported, by type and count. */
 void server_import_access_omissions(const struct server_import_options *options,
                                     const struct import_log_dirs *source);

@@ -5,4 +5,4 @@
 #include "server/state.h"
 
 /* Does nothing unless the block `leafnodes` has a port. Call it after the WebSocket listener. */
-NODISCARD enum err server_leaves_open(struct server *server, struct diag *diag);
+enum err server_leaves_open(struct server *server, struct diag *diag);

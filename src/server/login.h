@@ -36,8 +36,7 @@ struct server_login {
 
 struct server_settings;
 /* Call at the start and after a reload. On ERR_NO_MEMORY, some of the users are missing. */
-NODISCARD enum err server_login_set_users(struct server_login *login,
-                                          const struct server_settings *settings);
+enum err server_login_set_users(struct server_login *login, const struct server_settings *settings);
 /* Lets the Kafka port see the block authorization. Call before the reactor runs. */
 void server_login_share_users(struct kafka *kafka);
 /* Call at shutdown. Sends the delayed responses, so that they do not delay it. */

@@ -5,4 +5,4 @@
 #include "server/state.h"
 
 /* Call after the NATS listeners and the cluster have been opened. */
-NODISCARD enum err server_mqtt_open(struct server *server, struct diag *diag);
+enum err server_mqtt_open(struct server *server, struct diag *diag);

@@ -15,11 +15,11 @@ void server_nats_say(const struct server_options *options, const struct server_p
 void server_nats_say_fatal(const struct server_options *options, const char *words);
 /* Writes the pid file, unless path is NULL or `current`, and updates `current`. An earlier file
  * stays, because a supervisor may still read it. Describes a failure in diag. */
-NODISCARD enum err server_nats_write_pid(const struct server_options *options, const char *path,
-                                         struct text *current, struct diag *diag);
+enum err server_nats_write_pid(const struct server_options *options, const char *path,
+                               struct text *current, struct diag *diag);
 /* Writes the ports file, if the settings ask for one. */
-NODISCARD enum err server_nats_write_ports(const struct server_options *options,
-                                           const struct server_places *places, struct diag *diag);
+enum err server_nats_write_ports(const struct server_options *options,
+                                 const struct server_places *places, struct diag *diag);
 /* Stores the JWT resolver's directory for leat backup. Logs a failure. */
 void server_nats_write_resolver(const struct server_options *options,
                                 const struct server_settings *settings);

@@ -10,8 +10,7 @@
 /* Makes a new folder for this user alone below parent, and removes those of servers that were
  * killed. ERR_ACCESS and what else the system says; ERR_LIMIT: the path does not fit into size
  * bytes. */
-NODISCARD enum err server_private_folder_make(struct os *os, const char *parent, char *out,
-                                              size_t size);
+enum err server_private_folder_make(struct os *os, const char *parent, char *out, size_t size);
 /* A server has opened its store there, which holds a lock: without that it may be removed from now
  * on. */
 void server_private_folder_mark(struct os *os, const char *path);

@@ -18,6 +18,6 @@ struct server_routes {
     size_t node_count;
 };
 
-NODISCARD enum err server_routes_open(struct server *server, struct diag *diag);
+enum err server_routes_open(struct server *server, struct diag *diag);
 /* Call before the cluster is closed. */
 void server_routes_close(struct server_routes *routes);

@@ -36,20 +36,17 @@ struct server_schemas_http {
     struct admin_pages own;
 };
 
-NODISCARD enum err server_schemas_http_open(struct server_schemas_http *registry,
-                                            const struct admin_options *options, bool has_port);
+enum err server_schemas_http_open(struct server_schemas_http *registry,
+                                  const struct admin_options *options, bool has_port);
 /* Starts listening, and also adds the pages to other, unless that is NULL. */
-NODISCARD enum err server_schemas_http_listen(struct server_schemas_http *registry,
-                                              struct admin *other,
-                                              const struct server_settings *settings,
-                                              struct diag *diag);
+enum err server_schemas_http_listen(struct server_schemas_http *registry, struct admin *other,
+                                    const struct server_settings *settings, struct diag *diag);
 /* Returns the registry of the user's account, or NULL if out of memory or disabled. arg is the
  * struct server_schemas_http. */
 struct schemas *server_schemas_http_find(void *arg, const struct security_principal *principal);
 /* See query_options.schemas_authorize. */
-NODISCARD enum err server_schemas_http_authorize(void *arg, const struct broker_caller *caller,
-                                                 struct schemas_request *request,
-                                                 struct arena *arena);
+enum err server_schemas_http_authorize(void *arg, const struct broker_caller *caller,
+                                       struct schemas_request *request, struct arena *arena);
 /* Stops accepting requests, at shutdown. */
 void server_schemas_http_stop(struct server_schemas_http *registry);
 /* Call after the reactor has stopped. */

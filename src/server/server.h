@@ -42,10 +42,9 @@ struct server_options {
 
 /* Everything up to listening. Words about a failure go to diag. Blocks SIGINT, SIGTERM, SIGHUP,
  * SIGUSR1, SIGUSR2 and SIGPIPE in the calling thread: before it starts others. */
-NODISCARD enum err server_open(const struct server_options *options, struct server **out,
-                               struct diag *diag);
+enum err server_open(const struct server_options *options, struct server **out, struct diag *diag);
 /* Opens the store and closes it again, to find out whether a start would accept the directory. */
-NODISCARD enum err server_verify_store(const struct server_options *options, struct diag *diag);
+enum err server_verify_store(const struct server_options *options, struct diag *diag);
 /* Serves until SIGTERM or SIGINT, then drains: accepts no more, answers what is in flight, writes a
  * checkpoint. False: a second signal ended it before all was done. */
 bool server_run(struct server *server);

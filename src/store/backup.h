@@ -11,8 +11,8 @@ struct backup;
  * store_backup_resume() or store_backup_end(). Several servers can thus take their cuts at the same
  * moment. `held` gets the folder for hard links. Core 0 only. */
 typedef void (*store_backup_held_fn)(void *arg, const char *folder);
-NODISCARD enum err store_backup_hold(struct store *store, store_backup_held_fn held,
-                                     store_backup_fn done, void *arg);
+enum err store_backup_hold(struct store *store, store_backup_held_fn held, store_backup_fn done,
+                           void *arg);
 /* Does nothing unless the store is being held. */
 void store_backup_resume(struct store *store);
 
@@ -22,7 +22,7 @@ struct backup *backup_new(struct store *store);
 void backup_free(struct backup *backup);
 /* Called when replay finds an entry in this journal file. A cut may need the file until checkpoints
  * cover it. */
-NODISCARD enum err backup_piece_found(struct backup *backup, struct journal_piece *piece);
+enum err backup_piece_found(struct backup *backup, struct journal_piece *piece);
 /* Frees the structs of the previous run's journal files that are no longer needed. Called
  * periodically on core 0. */
 void backup_pieces_forget(struct backup *backup);

@@ -26,10 +26,10 @@ struct data_dir_contents {
 /* Locks and inspects the data directory. Refuses a directory of another kind of server, and data
  * without a catalogue. Creates only the directory and its lock file. With STORE_RECOVER_CATALOGUE,
  * renames a catalogue that is damaged beyond repair. */
-NODISCARD enum err data_dir_open(struct store *store, struct diag *diag);
+enum err data_dir_open(struct store *store, struct diag *diag);
 /* Checks that the directory's contents match the open catalogue, and creates missing
  * subdirectories. A log without its directory is reported as damaged. */
-NODISCARD enum err data_dir_check(struct store *store, struct diag *diag);
+enum err data_dir_check(struct store *store, struct diag *diag);
 bool data_dir_has(const struct data_dir_contents *folder, const struct store_log_key *key);
 /* Called once all logs are claimed. Finishes deleting the logs that have a catalogue entry but no
  * topic, warns about logs that the catalogue does not know, and frees the listing. */

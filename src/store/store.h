@@ -10,8 +10,7 @@
  * the folder. ERR_CORRUPT: a part of the folder is missing. ERR_UNSUPPORTED: the folder is another
  * server's. After an error the folder is unchanged. The caller stores a fact before the first log:
  * a folder that has logs but no fact has lost its catalogue. */
-NODISCARD enum err store_open(const struct store_options *options, struct store **out,
-                              struct diag *diag);
+enum err store_open(const struct store_options *options, struct store **out, struct diag *diag);
 /* Refuses appends from now on, commits all queued ones, and makes checkpoints for at most 5 s: the
  * journal keeps the rest. Then calls done on core 0. */
 void store_drain(struct store *store, void (*done)(void *arg), void *arg);
@@ -53,7 +52,7 @@ typedef void (*store_backup_fn)(void *arg, enum err err, const struct store_back
 /* Begins a backup of all records acknowledged so far. When done is called the caller makes a hard
  * link to every file, then calls store_backup_release(), and reads the links for as long as it
  * needs. ERR_BUSY: a backup is under way. ERR_CLOSED. */
-NODISCARD enum err store_backup_start(struct store *store, store_backup_fn done, void *arg);
+enum err store_backup_start(struct store *store, store_backup_fn done, void *arg);
 /* All files have links. Before this call the store removes no file, and the disk fills. */
 void store_backup_release(struct store *store);
 /* Ends the backup at any time after its start: done is not called any more, and the links are

@@ -30,7 +30,8 @@ def digest(path: pathlib.Path) -> str:
 
 
 def options_of(source: str) -> list[str]:
-    return FOR_TESTS if source.endswith("_test.c") else FOR_SOURCES
+    # The commands name no standard, because C23 is the default of GCC. It is not Clang's.
+    return ["--extra-arg=-std=gnu23", *(FOR_TESTS if source.endswith("_test.c") else FOR_SOURCES)]
 
 
 class Checker:

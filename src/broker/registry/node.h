@@ -40,9 +40,8 @@ struct broker_registry_node {
 
 /* Parses an entry node/<id>, and copies its strings into the arena. Errors: ERR_CORRUPT and
  * ERR_NO_MEMORY. */
-NODISCARD enum err broker_registry_node_parse(const struct broker_registry_entry *entry,
-                                              struct arena *arena,
-                                              struct broker_registry_node *out);
+enum err broker_registry_node_parse(const struct broker_registry_entry *entry, struct arena *arena,
+                                    struct broker_registry_node *out);
 /* Appends the value of the node's entry. */
 void broker_registry_node_write(const struct broker_registry_node *node, struct text *out);
 /* Returns the key with this prefix and id, which is stored in memory. */
@@ -50,8 +49,8 @@ struct slice broker_registry_node_key(const char *prefix, int32_t id,
                                       char memory[BROKER_REGISTRY_NODE_KEY_SIZE]);
 /* Returns ERR_INVALID if a registered node has a lower level than this one, or ERR_NO_MEMORY, each
  * with a message that names the feature. A node without an entry counts as current. Core 0 only. */
-NODISCARD enum err broker_registry_node_check_level(struct core *core, const char *feature,
-                                                    struct diag *diag);
+enum err broker_registry_node_check_level(struct core *core, const char *feature,
+                                          struct diag *diag);
 bool broker_registry_node_is_unlinked(const struct broker_registry_node *node,
                                       struct slice account);
 /* Compares tags without regard to case, as nats-server does. */

@@ -95,8 +95,8 @@ struct broker_registry {
 };
 
 /* --- registry.c --- */
-NODISCARD enum err broker_registry_apply(struct broker_registry *registry, int64_t offset,
-                                         struct slice key, struct slice value);
+enum err broker_registry_apply(struct broker_registry *registry, int64_t offset, struct slice key,
+                               struct slice value);
 /* Like broker_registry_after(), but without a search. `entry` is the previous result of this turn,
  * or NULL. */
 const struct broker_registry_entry *broker_registry_next(const struct broker_registry *registry,
@@ -124,10 +124,9 @@ void broker_registry_follow_deinit(struct broker_registry *registry);
 void broker_registry_write_proceed(struct broker_registry *registry);
 void broker_registry_write_deinit(struct broker_registry *registry);
 /* Builds a sealed batch. producer_id may be -1. */
-NODISCARD enum err broker_registry_write_build(struct core *core,
-                                               const struct broker_registry_change *changes,
-                                               size_t count, int64_t producer_id,
-                                               struct buf_range *out);
+enum err broker_registry_write_build(struct core *core,
+                                     const struct broker_registry_change *changes, size_t count,
+                                     int64_t producer_id, struct buf_range *out);
 /* Completes a call with the error, in a later turn. */
 void broker_registry_write_fail(struct broker_registry *registry, struct broker_registry_call *call,
                                 enum err err);
@@ -152,7 +151,7 @@ void broker_registry_lock_write(struct broker_registry *registry,
 /* --- registry_catalogue.c --- */
 void broker_registry_catalogue_init(struct broker_registry *registry);
 /* Applies the stored entries. It may be repeated after an error: ERR_CORRUPT or ERR_NO_MEMORY. */
-NODISCARD enum err broker_registry_catalogue_load(struct broker_registry *registry);
+enum err broker_registry_catalogue_load(struct broker_registry *registry);
 /* Stores the batch, applies it, and calls the listeners. done may be called synchronously after an
  * error. One batch is stored at a time. */
 void broker_registry_catalogue_store(struct broker_registry *registry, struct slice batch,
@@ -165,7 +164,7 @@ void broker_registry_tables_init(struct broker_registry *registry);
 void broker_registry_tables_update(struct broker_registry *registry);
 
 /* --- registry_grants.c --- */
-NODISCARD enum err broker_registry_grants_init(struct broker_registry *registry);
+enum err broker_registry_grants_init(struct broker_registry *registry);
 /* Begins the upgrade if it is pending, and this node knows the ACLs and the topics. */
 void broker_registry_grants_update(struct broker_registry *registry);
 void broker_registry_grants_deinit(struct broker_registry *registry);

@@ -29,7 +29,7 @@ struct statelog_batch *statelog_batch_new(struct statelog_partition *partition,
 /* Frees a batch that has completed or will not be sent. */
 void statelog_batch_free(struct statelog_batch *take_batch);
 /* Adds the record in the builder's key and value; a tombstone has no value. */
-NODISCARD enum err statelog_batch_add(struct statelog_batch *batch, bool is_tombstone);
+enum err statelog_batch_add(struct statelog_batch *batch, bool is_tombstone);
 /* Sends the batch at once. The partition's shared batch, if there is one, is sent first. */
 void statelog_batch_send(struct statelog_batch *batch);
 

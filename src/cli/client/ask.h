@@ -27,8 +27,8 @@ struct slice cli_ask_next_address(struct slice *rest);
 
 /* Connects and learns which versions the server speaks. Also ERR_PROTOCOL: what answers there is no
  * Kafka server; diag says what it seems to be. */
-NODISCARD enum err cli_ask_open(const struct cli_ask_address *address, int timeout_ms,
-                                struct cli_ask **out, struct diag *diag);
+enum err cli_ask_open(const struct cli_ask_address *address, int timeout_ms, struct cli_ask **out,
+                      struct diag *diag);
 void cli_ask_close(struct cli_ask *ask); /* NULL is allowed */
 
 struct cli_ask_call {
@@ -41,8 +41,7 @@ struct cli_ask_call {
 
 /* ERR_UNSUPPORTED: the server does not know the API, or no version that we know. ERR_TIMEOUT,
  * ERR_CLOSED, ERR_IO, ERR_CORRUPT, ERR_TOO_LARGE: the connection is of no use any more. */
-NODISCARD enum err cli_ask_call(struct cli_ask *ask, const struct cli_ask_call *call,
-                                struct diag *diag);
+enum err cli_ask_call(struct cli_ask *ask, const struct cli_ask_call *call, struct diag *diag);
 /* The newest version that both know; -1: none. */
 int16_t cli_ask_version(const struct cli_ask *ask, int16_t key);
 /* When the server's certificate ends, in ms since 1970; INT64_MAX: the connection has none. */

@@ -16,5 +16,4 @@ struct cli_sasl {
 enum cli_exit cli_sasl_open(struct cli *cli, struct cli_sasl **out);
 /* Authenticates a new connection. Errors: ERR_ACCESS if the server rejects the login, and the
  * errors of cli_ask_call(). */
-NODISCARD enum err cli_sasl_authenticate(const struct cli_sasl *sasl, struct cli_ask *ask,
-                                         struct diag *diag);
+enum err cli_sasl_authenticate(const struct cli_sasl *sasl, struct cli_ask *ask, struct diag *diag);

@@ -43,8 +43,8 @@ bool cli_flags_listed(const char *names, enum cli_flag flag);
 /* Splits argv[0, count) into flags and other arguments; "--" ends the flags. names: those that the
  * command takes besides the global ones. flags->arguments has room for count, flags->given for as
  * many as argv has bytes. On ERR_INVALID diag says what is wrong. */
-NODISCARD enum err cli_flags_parse(char **argv, size_t count, const char *names,
-                                   struct cli_flags *flags, struct diag *diag);
+enum err cli_flags_parse(char **argv, size_t count, const char *names, struct cli_flags *flags,
+                         struct diag *diag);
 /* How many arguments at the start are global flags and their values. */
 size_t cli_flags_leading(char **argv, size_t count);
 

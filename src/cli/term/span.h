@@ -26,8 +26,7 @@ struct cli_span {
 
 /* One point: start, end (also beginning, earliest, latest, now at @), N, +N, -N, @TIME with a time
  * as cli_stamp_parse_time reads it. ERR_INVALID. */
-NODISCARD enum err cli_span_parse_point(struct slice text, int64_t now_ms,
-                                        struct cli_span_point *out);
+enum err cli_span_parse_point(struct slice text, int64_t now_ms, struct cli_span_point *out);
 /* FROM, FROM:TO, :TO (from the start), FROM: (without end); in @TIME:TIME the second @ may be left
  * out. */
-NODISCARD enum err cli_span_parse(struct slice text, int64_t now_ms, struct cli_span *out);
+enum err cli_span_parse(struct slice text, int64_t now_ms, struct cli_span *out);

@@ -77,8 +77,8 @@ struct cli_template {
 
 /* Reads a format; "json" is one by name. kcat: letters as in kcat. On ERR_INVALID diag says what.
  */
-NODISCARD enum err cli_template_parse(struct slice text, bool kcat, struct arena *arena,
-                                      struct cli_template *out, struct diag *diag);
+enum err cli_template_parse(struct slice text, bool kcat, struct arena *arena,
+                            struct cli_template *out, struct diag *diag);
 /* Adds the record as the format says. */
 void cli_template_render(const struct cli_template *format, const struct cli_record *record,
                          struct text *out);
@@ -86,7 +86,7 @@ void cli_template_render(const struct cli_template *format, const struct cli_rec
 void cli_template_render_json(const struct cli_record *record, struct text *out);
 
 /* Whether records can be read by it: ERR_INVALID with the reason in diag. */
-NODISCARD enum err cli_template_check_read(const struct cli_template *format, struct diag *diag);
+enum err cli_template_check_read(const struct cli_template *format, struct diag *diag);
 
 /* Input of records; reads ahead. */
 struct cli_template_input {
@@ -108,10 +108,9 @@ void cli_template_input_deinit(struct cli_template_input *input);
  * with CR LF, and the byte-order mark of UTF-8 before the first is left out. ERR_NOT_FOUND at the
  * end; ERR_TRUNCATED, ERR_INVALID, ERR_TOO_LARGE, ERR_NO_MEMORY with words in diag. What the format
  * does not have is left as *record has it. */
-NODISCARD enum err cli_template_read(const struct cli_template *format,
-                                     struct cli_template_input *input, struct arena *arena,
-                                     struct cli_record *record, struct diag *diag);
+enum err cli_template_read(const struct cli_template *format, struct cli_template_input *input,
+                           struct arena *arena, struct cli_record *record, struct diag *diag);
 /* One line of JSON, as _render_json writes it; a text is taken for its UTF-8 bytes. Other JSON as a
  * key or value is taken as written. On an error, diag names the field. */
-NODISCARD enum err cli_template_read_json(struct slice line, struct arena *arena,
-                                          struct cli_record *record, struct diag *diag);
+enum err cli_template_read_json(struct slice line, struct arena *arena, struct cli_record *record,
+                                struct diag *diag);

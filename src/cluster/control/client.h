@@ -78,8 +78,8 @@ void cluster_client_send_read(struct cluster_client *client,
                               struct cluster_client_request *request);
 /* Queues a request for a broker: one attempt of at most 5 s. done is never called synchronously,
  * and not at all if the result is ERR_NO_MEMORY. */
-NODISCARD enum err cluster_client_send(struct cluster_client *client, int32_t broker,
-                                       struct cluster_client_request *request);
+enum err cluster_client_send(struct cluster_client *client, int32_t broker,
+                             struct cluster_client_request *request);
 /* Queues an operation for the next batch to a broker. With broker -1 it fails immediately. The
  * address of ops identifies the queue. */
 void cluster_client_add(struct cluster_client *client, int32_t broker,

@@ -22,8 +22,8 @@ struct cluster_identity {
 };
 
 /* Blocks. Returns ERR_NOT_FOUND if there is no file; ERR_CORRUPT and disk errors set a message. */
-NODISCARD enum err cluster_identity_read(struct os *os, const char *data_dir,
-                                         struct cluster_identity *out, struct diag *diag);
+enum err cluster_identity_read(struct os *os, const char *data_dir, struct cluster_identity *out,
+                               struct diag *diag);
 /* Blocks until the file is durable. */
-NODISCARD enum err cluster_identity_write(struct os *os, const char *data_dir,
-                                          const struct cluster_identity *identity);
+enum err cluster_identity_write(struct os *os, const char *data_dir,
+                                const struct cluster_identity *identity);

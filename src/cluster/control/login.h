@@ -23,5 +23,5 @@ void cluster_login_free(struct cluster_sasl_exchange *sasl); /* accepts NULL */
 /* Processes the server's message, which is null in the first call. *out_message is the next message
  * to send, valid until the next call, or null when authentication is complete. Returns ERR_ACCESS
  * with a message if the server cannot be verified. */
-NODISCARD enum err cluster_login_next(struct cluster_sasl_exchange *sasl, struct slice challenge,
-                                      struct slice *out_message, struct diag *why);
+enum err cluster_login_next(struct cluster_sasl_exchange *sasl, struct slice challenge,
+                            struct slice *out_message, struct diag *why);

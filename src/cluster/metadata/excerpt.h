@@ -25,5 +25,5 @@ void cluster_excerpt_add(struct cluster_excerpt_changes *changes, const struct c
 /* Applies changes to excerpt, which is new and empty if they replace the excerpt `before`; before
  * may be NULL. cluster_image_here_changes() then counts each partition that was added. After
  * ERR_NO_MEMORY the excerpt is incomplete. */
-NODISCARD enum err cluster_excerpt_apply(struct cluster_image *excerpt,
-                                         const struct cluster_image *before, struct slice bytes);
+enum err cluster_excerpt_apply(struct cluster_image *excerpt, const struct cluster_image *before,
+                               struct slice bytes);

@@ -56,8 +56,7 @@ void cluster_image_walk_end(struct cluster_image_walk *walk);
 /* Applies one record outside any transaction. Errors: ERR_CORRUPT (the record is inconsistent with
  * the image) and ERR_UNSUPPORTED (see cluster_record_decode()), both with a message; ERR_NO_MEMORY.
  * After an error the image is incomplete and must be rebuilt. */
-NODISCARD enum err cluster_image_apply(struct cluster_image *image, struct slice value,
-                                       struct diag *diag);
+enum err cluster_image_apply(struct cluster_image *image, struct slice value, struct diag *diag);
 
 /* Iterate over the entries of one type in key order: REGISTER_BROKER, TOPIC, PARTITION, CONFIG,
  * DELEGATION_TOKEN, USER_SCRAM_CREDENTIAL, FEATURE_LEVEL, CLIENT_QUOTA, PRODUCER_IDS,

@@ -22,19 +22,18 @@ struct cluster_image_loader {
 
 /* May return ERR_NO_MEMORY. For a snapshot, call cluster_image_loader_end() after its last batch.
  */
-NODISCARD enum err cluster_image_loader_init(struct cluster_image_loader *loader,
-                                             struct budget *budget, bool is_snapshot);
+enum err cluster_image_loader_init(struct cluster_image_loader *loader, struct budget *budget,
+                                   bool is_snapshot);
 void cluster_image_loader_deinit(struct cluster_image_loader *loader);
 
 /* Applies the next complete batch; batches below offset_next are skipped. After ERR_CORRUPT or
  * ERR_UNSUPPORTED (both with a message) or ERR_NO_MEMORY, the image is unusable. */
-NODISCARD enum err cluster_image_loader_batch(struct cluster_image_loader *loader,
-                                              struct slice batch, struct diag *diag);
+enum err cluster_image_loader_batch(struct cluster_image_loader *loader, struct slice batch,
+                                    struct diag *diag);
 /* Returns ERR_UNSUPPORTED with a message if a feature has a level that is not in features.def. A
  * level can be lowered again, so call it for an image that is about to be used. */
-NODISCARD enum err cluster_image_loader_check(const struct cluster_image_loader *loader,
-                                              struct diag *diag);
+enum err cluster_image_loader_check(const struct cluster_image_loader *loader, struct diag *diag);
 /* Finishes a snapshot, which covers the log below offset and ends in the given epoch. Returns
  * ERR_CORRUPT if the snapshot is incomplete. */
-NODISCARD enum err cluster_image_loader_end(struct cluster_image_loader *loader, int64_t offset,
-                                            int32_t epoch, struct diag *diag);
+enum err cluster_image_loader_end(struct cluster_image_loader *loader, int64_t offset,
+                                  int32_t epoch, struct diag *diag);

@@ -44,14 +44,12 @@ struct cluster_entry *cluster_image_find(const struct cluster_image *image, stru
 struct cluster_entry *cluster_image_find_prefix(const struct cluster_image *image,
                                                 struct slice prefix);
 /* Inserts or replaces the entry with the key in image->key. */
-NODISCARD enum err cluster_image_put_bytes(struct cluster_image *image, struct slice value);
-NODISCARD enum err cluster_image_put(struct cluster_image *image,
-                                     const struct cluster_record *record);
+enum err cluster_image_put_bytes(struct cluster_image *image, struct slice value);
+enum err cluster_image_put(struct cluster_image *image, const struct cluster_record *record);
 /* entry may be NULL. */
 void cluster_image_remove(struct cluster_image *image, struct cluster_entry *entry);
 /* Removes every entry whose key begins with image->key. */
 void cluster_image_remove_prefix(struct cluster_image *image);
 /* Decodes an entry into image->arena. */
-NODISCARD enum err cluster_image_decode(struct cluster_image *image,
-                                        const struct cluster_entry *entry,
-                                        struct cluster_record *out);
+enum err cluster_image_decode(struct cluster_image *image, const struct cluster_entry *entry,
+                              struct cluster_record *out);

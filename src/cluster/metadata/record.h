@@ -26,8 +26,8 @@ struct cluster_record {
 /* Slices point into value; arrays are allocated in the arena. Errors: ERR_UNSUPPORTED (a type or
  * version that Kafka 4.4 does not write) and ERR_CORRUPT (truncated, malformed or with trailing
  * bytes), both with a message; ERR_NO_MEMORY. */
-NODISCARD enum err cluster_record_decode(struct slice value, struct arena *arena,
-                                         struct cluster_record *out, struct diag *diag);
+enum err cluster_record_decode(struct slice value, struct arena *arena, struct cluster_record *out,
+                               struct diag *diag);
 /* Writes the record in the newest version of its type. */
 void cluster_record_encode(const struct cluster_record *record, struct wire_writer *w);
 /* Returns the type's name, such as "PARTITION", or NULL if it is unknown. */

@@ -35,8 +35,8 @@ struct cluster_home {
 };
 
 /* Loads the replicas of earlier runs. Call after store_open() and before store_logs_claimed(). */
-NODISCARD enum err cluster_homes_open(struct reactor *reactor, struct store *store,
-                                      struct cluster_homes **out);
+enum err cluster_homes_open(struct reactor *reactor, struct store *store,
+                            struct cluster_homes **out);
 /* Call after the store has drained, or if the reactor never ran. Accepts NULL. */
 void cluster_homes_close(struct cluster_homes *homes);
 struct cluster_home *cluster_homes_at(struct cluster_homes *homes, unsigned core_id);

@@ -63,9 +63,9 @@ struct cluster_moment {
 
 /* Applies the metadata of a partition that node_id leads: a new leader epoch, replica set or ISR.
  * On ERR_NO_MEMORY the state is unchanged. */
-NODISCARD enum err cluster_isr_update(struct cluster_isr *isr, int32_t node_id,
-                                      const struct kafka_partition_record *partition,
-                                      struct cluster_moment at);
+enum err cluster_isr_update(struct cluster_isr *isr, int32_t node_id,
+                            const struct kafka_partition_record *partition,
+                            struct cluster_moment at);
 /* Makes side the state of main's side log. Both must have had the same updates. */
 void cluster_isr_link(struct cluster_isr *main, struct cluster_isr *side);
 /* Returns NULL if the broker is not a follower of the partition. */

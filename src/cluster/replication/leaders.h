@@ -52,9 +52,8 @@ int32_t cluster_leaders_in_sync_min(const struct cluster_image *image, struct sl
 /* Records a Fetch from a follower whose log holds the offsets in `has`; has.first is -1 if the
  * follower sent no log start offset. Errors: ERR_EPOCH_UNKNOWN (the local metadata does not list
  * the follower as a replica), ERR_MOVED (its broker epoch is stale, or the log has gone back). */
-NODISCARD enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id,
-                                           int64_t broker_epoch, struct cluster_span has,
-                                           bool is_disk_full);
+enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id, int64_t broker_epoch,
+                                 struct cluster_span has, bool is_disk_full);
 /* Returns the low watermark: the lowest log start offset on live brokers, or -1 if unknown. */
 int64_t cluster_leaders_low_watermark(const struct cluster_replica *replica);
 /* Whether this node is certainly still the leader. If another node leads, records written here

@@ -123,8 +123,8 @@ static inline int32_t cluster_replicas_index(const struct cluster_replica *repli
 bool cluster_replicas_entry_read(struct slice key, struct slice value,
                                  struct store_log_key *out_log, bool *out_may_spread);
 /* Loads the home's replicas of earlier runs. */
-NODISCARD enum err cluster_replicas_open(struct cluster_home *home, struct store *store,
-                                         struct cluster_replicas **out);
+enum err cluster_replicas_open(struct cluster_home *home, struct store *store,
+                               struct cluster_replicas **out);
 /* Accepts NULL. */
 void cluster_replicas_close(struct cluster_replicas *replicas);
 /* Sets the callback for when a replica becomes ready or is removed. NULL unsets it. */

@@ -88,14 +88,14 @@ struct admin_options {
     struct slice hosts;           /* for ADMIN_HOST: "a.example,.b.example"; null: none */
 };
 
-NODISCARD enum err admin_open(const struct admin_options *options, struct admin **out);
+enum err admin_open(const struct admin_options *options, struct admin **out);
 /* After the reactor has stopped. */
 void admin_close(struct admin *admin);
 /* The pages live as long as the room. An exact path counts before a tree, a longer tree before a
  * shorter one. */
 void admin_add(struct admin *admin, struct admin_pages *pages);
-NODISCARD enum err admin_listen(struct admin *admin, const struct sockaddr_storage *address,
-                                socklen_t address_size, struct listener **out, struct diag *diag);
+enum err admin_listen(struct admin *admin, const struct sockaddr_storage *address,
+                      socklen_t address_size, struct listener **out, struct diag *diag);
 /* Core 0: new connections speak TLS. A reference is added. */
 void admin_secure(struct admin *admin, struct security_tls *tls);
 

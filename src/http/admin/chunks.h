@@ -16,8 +16,7 @@ struct admin_chunks {
 /* Continues parsing input, which holds all bytes received after the request head. Returns ERR_OK if
  * the body ends after chunks->scanned bytes, ERR_AGAIN if it is incomplete, ERR_TOO_LARGE if it
  * exceeds body_size_max or its framing is far larger than that, and ERR_INVALID for bad framing. */
-NODISCARD enum err admin_chunks_scan(struct admin_chunks *chunks, struct slice input,
-                                     size_t body_size_max);
+enum err admin_chunks_scan(struct admin_chunks *chunks, struct slice input, size_t body_size_max);
 /* Call after admin_chunks_scan() returned ERR_OK. Concatenates the chunks into memory, which needs
  * body_size bytes, and resets *chunks to zero. */
 struct slice admin_chunks_take(struct admin_chunks *chunks, struct slice input, uint8_t *memory);

@@ -25,10 +25,10 @@ struct admin_http_request {
 /* Parses the head at the start of input; slices point into it. ERR_AGAIN: it has not ended yet.
  * ERR_TOO_LARGE: it exceeds the limit. ERR_UNSUPPORTED: a transfer coding other than chunked.
  * ERR_INVALID: no request. */
-NODISCARD enum err admin_http_parse(struct slice input, struct admin_http_request *out);
+enum err admin_http_parse(struct slice input, struct admin_http_request *out);
 /* Like admin_http_parse(), but the field Last-Event-ID and the parameter `after` count only against
  * ADMIN_HTTP_RESUME_SIZE_MAX. */
-NODISCARD enum err admin_http_parse_resume(struct slice input, struct admin_http_request *out);
+enum err admin_http_parse_resume(struct slice input, struct admin_http_request *out);
 /* The value of the first field of that name, which is written in small letters; null: none. For
  * "host", the authority of the target takes precedence. */
 struct slice admin_http_field(const struct admin_http_request *request, const char *name);

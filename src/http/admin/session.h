@@ -14,8 +14,7 @@
 void admin_session_set_stamp(struct admin_call *call, uint64_t stamp);
 /* Starts a session for the call's principal. Errors: ERR_ACCESS (the call sent no password or
  * token), ERR_LIMIT, ERR_NO_MEMORY. */
-NODISCARD enum err admin_session_start(struct admin_call *call,
-                                       uint8_t out_token[ADMIN_SESSION_TOKEN_SIZE]);
+enum err admin_session_start(struct admin_call *call, uint8_t out_token[ADMIN_SESSION_TOKEN_SIZE]);
 /* Call before records are sent in a long response. If the call's session or password is no longer
  * valid, it aborts the connection and returns false. */
 bool admin_session_confirm(struct admin_call *call);

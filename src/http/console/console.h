@@ -47,7 +47,7 @@ struct console_options {
  * publish and follow NATS messages are served. */
 bool console_is_available(void);
 /* The slices in options must live as long as the console. */
-NODISCARD enum err console_open(const struct console_options *options, struct console **out);
+enum err console_open(const struct console_options *options, struct console **out);
 /* Returns the pages to pass to admin_add(). */
 struct admin_pages *console_pages(struct console *console);
 /* Call after the reactor has stopped. NULL is allowed. */

@@ -27,8 +27,8 @@ struct console {
 };
 
 /* Creates the page for a static file. The caller must close the file even after an error. */
-NODISCARD enum err console_files_open(struct console_file *file, const struct console_asset *asset,
-                                      struct slice base_path, struct admin_page *out);
+enum err console_files_open(struct console_file *file, const struct console_asset *asset,
+                            struct slice base_path, struct admin_page *out);
 
 void console_files_close(struct console_file *file);
 
@@ -62,8 +62,8 @@ void console_nodes_add_names(const struct console *console, bool with_others,
 
 /* URL-decodes a query parameter; *out is null if it is absent. The caller frees *out_memory.
  * Errors: ERR_INVALID, ERR_NO_MEMORY. */
-NODISCARD enum err console_parameter(struct slice query, const char *name, uint8_t **out_memory,
-                                     struct slice *out);
+enum err console_parameter(struct slice query, const char *name, uint8_t **out_memory,
+                           struct slice *out);
 /* Fills in the caller's identity for the broker's authorizer. Valid until the response is sent. */
 void console_caller(const struct admin_call *call, struct broker_caller *out);
 /* Finds the caller's account number on the bus. Returns false if the account no longer exists. */

@@ -16,5 +16,5 @@ enum dashboard_limit {
 bool dashboard_definition_is_name(struct slice name);
 /* Validates a document, and returns its title, which is in the arena or in the text. Errors:
  * ERR_INVALID with a message, ERR_NO_MEMORY. */
-NODISCARD enum err dashboard_definition_check(struct slice text, struct arena *arena,
-                                              struct slice *out_title, struct diag *diag);
+enum err dashboard_definition_check(struct slice text, struct arena *arena, struct slice *out_title,
+                                    struct diag *diag);

@@ -5,10 +5,10 @@
 #include "jetstream/stream/state.h"
 
 /* Call it for the front, once it has its homes, accounts, directory and local streams. */
-NODISCARD enum err jetstream_address_open(struct jetstream *js);
+enum err jetstream_address_open(struct jetstream *js);
 /* Subscribes to the API and the streams of an account that has been configured, on the core of its
  * front or home. */
-NODISCARD enum err jetstream_subscribe_enable(struct jetstream_account *account);
+enum err jetstream_subscribe_enable(struct jetstream_account *account);
 /* Stops accepting messages on all cores, and calls done when the accepted ones have reached their
  * homes. Call it before those are drained. */
 void jetstream_address_drain(struct jetstream *js, void (*done)(struct jetstream *js));

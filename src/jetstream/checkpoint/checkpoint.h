@@ -33,9 +33,9 @@ typedef void (*jetstream_checkpoint_loaded_fn)(struct jetstream_stream *stream, 
 NODISCARD bool jetstream_checkpoint_load(struct jetstream_stream *stream, bool is_ignored,
                                          jetstream_checkpoint_loaded_fn done);
 /* Called by load.c for a message that the checkpoint covers, to verify the checkpoint. */
-NODISCARD enum err jetstream_checkpoint_verify_record(struct jetstream_stream *stream,
-                                                      const struct jetstream_record_iter *iter,
-                                                      const struct record *record);
+enum err jetstream_checkpoint_verify_record(struct jetstream_stream *stream,
+                                            const struct jetstream_record_iter *iter,
+                                            const struct record *record);
 /* Call after the log is read. Returns false if the log does not match the checkpoint; the stream
  * then has no index. */
 bool jetstream_checkpoint_matches_log(struct jetstream_stream *stream);

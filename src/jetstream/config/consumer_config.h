@@ -114,8 +114,8 @@ struct jetstream_consumer_config *jetstream_consumer_config_restore(struct slice
 struct jetstream_consumer_config *jetstream_consumer_config_import(struct slice json,
                                                                    struct slice name);
 /* Like jetstream_consumer_config_import(), but tells ERR_CORRUPT from ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_consumer_config_load(struct slice json, struct slice name,
-                                                  struct jetstream_consumer_config **out);
+enum err jetstream_consumer_config_load(struct slice json, struct slice name,
+                                        struct jetstream_consumer_config **out);
 void jetstream_consumer_config_free(struct jetstream_consumer_config *config);
 bool jetstream_consumer_config_filters_equal(const struct jetstream_consumer_config *a,
                                              const struct jetstream_consumer_config *b);

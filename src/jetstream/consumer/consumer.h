@@ -45,9 +45,9 @@ jetstream_consumer_config_of(const struct jetstream_consumer *consumer);
 /* Replaces the configuration, which must have passed jetstream_consumer_config_may_change(). A new
  * deliver subject counts as unsubscribed until jetstream_consumer_interest() is called. On
  * ERR_NO_MEMORY nothing changes. */
-NODISCARD enum err jetstream_consumer_configure(struct jetstream_consumer *consumer,
-                                                struct jetstream_consumer_config *take_config,
-                                                int64_t now_ns);
+enum err jetstream_consumer_configure(struct jetstream_consumer *consumer,
+                                      struct jetstream_consumer_config *take_config,
+                                      int64_t now_ns);
 
 /* Call when the stream's configuration has been replaced. */
 void jetstream_consumer_set_stream(struct jetstream_consumer *consumer,
@@ -230,9 +230,8 @@ void jetstream_consumer_copy_bind(struct jetstream_consumer *consumer, bool is_c
 uint64_t jetstream_consumer_copy_first(struct jetstream_consumer *consumer);
 /* Finds the first such message from *seq on, and counts it and the earlier ones as delivered.
  * Errors: ERR_AGAIN (there is none, a pause or max_ack_pending applies) and ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_consumer_copy_next(struct jetstream_consumer *consumer,
-                                                uint64_t durable_seq, int64_t now_ns,
-                                                uint64_t *seq);
+enum err jetstream_consumer_copy_next(struct jetstream_consumer *consumer, uint64_t durable_seq,
+                                      int64_t now_ns, uint64_t *seq);
 /* Acknowledges the delivered messages up to seq. */
 void jetstream_consumer_copy_ack(struct jetstream_consumer *consumer, uint64_t seq, int64_t now_ns);
 /* Returns the number of unacknowledged and undelivered messages from seq on. */
@@ -284,8 +283,8 @@ void jetstream_consumer_encode(const struct jetstream_consumer *consumer, struct
 void jetstream_consumer_encode_lagging(const struct jetstream_consumer *consumer, struct text *out);
 /* Loads encoded state into a new consumer. After ERR_CORRUPT or ERR_NO_MEMORY the consumer can only
  * be freed. */
-NODISCARD enum err jetstream_consumer_restore(struct jetstream_consumer *consumer,
-                                              struct slice state, int64_t now_ns);
+enum err jetstream_consumer_restore(struct jetstream_consumer *consumer, struct slice state,
+                                    int64_t now_ns);
 /* Call after jetstream_consumer_encode(). If that state has at least count_min messages, tracks the
  * changes since, and returns true. */
 bool jetstream_consumer_track(struct jetstream_consumer *consumer, size_t count_min);
@@ -295,9 +294,8 @@ void jetstream_consumer_untrack(struct jetstream_consumer *consumer);
 NODISCARD bool jetstream_consumer_encode_changes(struct jetstream_consumer *consumer,
                                                  struct text *out);
 /* Like jetstream_consumer_restore(), for a state with its later changes, which may be null. */
-NODISCARD enum err jetstream_consumer_restore_changed(struct jetstream_consumer *consumer,
-                                                      struct slice state, struct slice changes,
-                                                      int64_t now_ns);
+enum err jetstream_consumer_restore_changed(struct jetstream_consumer *consumer, struct slice state,
+                                            struct slice changes, int64_t now_ns);
 /* Prepares a restored push consumer for a subscriber of the previous leader, which had messages up
  * to last_seq. It sends a heartbeat as soon as it is idle. If its stored state may lag, it skips
  * every consumer sequence that the previous leader may have used, so the subscriber sees a gap. */

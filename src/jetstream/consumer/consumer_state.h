@@ -183,10 +183,9 @@ uint64_t jetstream_consumer_pending(struct jetstream_consumer *consumer);
 /* --- consumer_start.c: the start position --- */
 
 /* Sets the start position. Can fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_consumer_start(struct jetstream_consumer *consumer);
+enum err jetstream_consumer_start(struct jetstream_consumer *consumer);
 /* Makes seq the next sequence, for a reset. On ERR_NO_MEMORY nothing changes. */
-NODISCARD enum err jetstream_consumer_start_again(struct jetstream_consumer *consumer,
-                                                  uint64_t seq);
+enum err jetstream_consumer_start_again(struct jetstream_consumer *consumer, uint64_t seq);
 /* Finds proven_seq after the filters have changed. */
 void jetstream_consumer_find_skipped(struct jetstream_consumer *consumer);
 /* Moves the consumer's positions to just before the first head, once the heads are found. */
@@ -202,8 +201,7 @@ void jetstream_consumer_rewind(struct jetstream_consumer *consumer, uint64_t seq
 /* --- consumer_heads.c: the last message of each subject --- */
 
 /* Starts the search for the heads from next_seq to `until`. Can fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_consumer_heads_find(struct jetstream_consumer *consumer,
-                                                 uint64_t until);
+enum err jetstream_consumer_heads_find(struct jetstream_consumer *consumer, uint64_t until);
 /* Continues the search. Returns true if it is complete or none is running. */
 bool jetstream_consumer_heads_find_some(struct jetstream_consumer *consumer);
 /* Restarts an unfinished search after the filters have changed. */

@@ -70,9 +70,8 @@ void jetstream_unacked_resend(struct jetstream_unacked *unacked,
 void jetstream_unacked_unsend(struct jetstream_unacked *unacked,
                               struct jetstream_unacked_message *message);
 /* Adds a message from durable state. Call it in sequence order, or reorder the messages next. */
-NODISCARD enum err jetstream_unacked_restore(struct jetstream_unacked *unacked,
-                                             const struct jetstream_unacked_message *message,
-                                             bool is_queued);
+enum err jetstream_unacked_restore(struct jetstream_unacked *unacked,
+                                   const struct jetstream_unacked_message *message, bool is_queued);
 void jetstream_unacked_reorder(struct jetstream_unacked *unacked);
 
 /* Returns NULL if not found. Message pointers are valid until the next message is added. */
@@ -88,12 +87,11 @@ void jetstream_unacked_remove(struct jetstream_unacked *unacked,
                               struct jetstream_unacked_message *message);
 
 /* Restarts the ack wait as if the message had been delivered at sent_ns. */
-NODISCARD enum err jetstream_unacked_touch(struct jetstream_unacked *unacked,
-                                           struct jetstream_unacked_message *message,
-                                           int64_t sent_ns);
+enum err jetstream_unacked_touch(struct jetstream_unacked *unacked,
+                                 struct jetstream_unacked_message *message, int64_t sent_ns);
 /* Appends the message to the redelivery queue, unless it is already queued. */
-NODISCARD enum err jetstream_unacked_enqueue(struct jetstream_unacked *unacked,
-                                             struct jetstream_unacked_message *message);
+enum err jetstream_unacked_enqueue(struct jetstream_unacked *unacked,
+                                   struct jetstream_unacked_message *message);
 /* Sorts the last `count` messages of the redelivery queue by sequence. */
 void jetstream_unacked_sort(struct jetstream_unacked *unacked, size_t count);
 /* Returns the next message to redeliver. */

@@ -16,12 +16,12 @@ void jetstream_copy_free(struct jetstream_source *source, bool is_deleted);
 void jetstream_copy_restart(struct jetstream_source *source);
 /* The next four functions need source->filter, which exists while the origin is open. The first two
  * may fail for a reason in source_consumer.h. */
-NODISCARD enum err jetstream_copy_describe(const struct jetstream_source *source,
-                                           struct jetstream_source_start *out);
+enum err jetstream_copy_describe(const struct jetstream_source *source,
+                                 struct jetstream_source_start *out);
 /* Reads the first durable message from seq on that the source copies. Errors: ERR_AGAIN (the source
  * is woken), ERR_NO_MEMORY, and ERR_NOT_FOUND with *out_seq set for a deleted or damaged one. */
-NODISCARD enum err jetstream_copy_read(struct jetstream_source *source, uint64_t seq,
-                                       uint64_t *out_seq, struct jetstream_read_result *out);
+enum err jetstream_copy_read(struct jetstream_source *source, uint64_t seq, uint64_t *out_seq,
+                             struct jetstream_read_result *out);
 /* Returns the number of messages from seq on that the source copies. */
 uint64_t jetstream_copy_count(const struct jetstream_source *source, uint64_t seq);
 /* Acknowledges the copied messages to the source's consumer. Without one, removes them from an

@@ -16,11 +16,11 @@ size_t jetstream_source_batch_header_size(const struct jetstream_source *source,
  * - ERR_BUSY: a counter's last value is being read; jetstream_source_resume() follows.
  * - ERR_INVALID: the destination is a counter stream, but this is not a counter message.
  * - ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_source_batch_add(struct jetstream_source_batch *self, uint64_t seq,
-                                              const struct jetstream_read_result *found);
+enum err jetstream_source_batch_add(struct jetstream_source_batch *self, uint64_t seq,
+                                    const struct jetstream_read_result *found);
 /* Appends the messages to the destination's log and frees the batch. ERR_BUSY means that the log
  * has not accepted them yet and may never do so; jetstream_source_resume() follows. After any other
  * error, nothing was appended. */
-NODISCARD enum err jetstream_source_batch_send(struct jetstream_source_batch *take_batch);
+enum err jetstream_source_batch_send(struct jetstream_source_batch *take_batch);
 /* Advances the end of the stream's log, so that the next message gets the sequence seq. */
-NODISCARD enum err jetstream_source_batch_skip_to(struct jetstream_stream *stream, uint64_t seq);
+enum err jetstream_source_batch_skip_to(struct jetstream_stream *stream, uint64_t seq);

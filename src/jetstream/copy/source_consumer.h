@@ -19,11 +19,11 @@
 void jetstream_source_consumer_identify(const struct jetstream_dispatcher *dispatcher,
                                         char out[JETSTREAM_IDENTITY_SIZE]);
 /* Completes the description of the origin. Errors: the reasons above. */
-NODISCARD enum err jetstream_source_consumer_describe(const struct jetstream_source *source,
-                                                      struct jetstream_source_start *out);
+enum err jetstream_source_consumer_describe(const struct jetstream_source *source,
+                                            struct jetstream_source_start *out);
 /* Finds the consumer's first message from *seq on. Errors: the reasons above, ERR_NO_MEMORY, and
  * ERR_AGAIN, after which the source is woken. */
-NODISCARD enum err jetstream_source_consumer_next(struct jetstream_source *source, uint64_t *seq);
+enum err jetstream_source_consumer_next(struct jetstream_source *source, uint64_t *seq);
 /* Returns the number of the consumer's messages from seq on. */
 uint64_t jetstream_source_consumer_lag(const struct jetstream_source *source, uint64_t seq);
 /* Schedules the consumer's dispatcher, if the source has one. It needs no source->filter. */

@@ -111,8 +111,8 @@ void jetstream_cut_parts_pop(struct jetstream_cut_parts *parts);
 /* Adds the next record of the log. Returns ERR_OK if body is now the whole cut with the number
  * next.number, and ERR_AGAIN if more parts are needed. A part that does not continue the cut is
  * dropped. Errors: ERR_CORRUPT, ERR_UNSUPPORTED, ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_cut_parts_add(struct jetstream_cut_parts *parts, struct slice key,
-                                           struct slice value);
+enum err jetstream_cut_parts_add(struct jetstream_cut_parts *parts, struct slice key,
+                                 struct slice value);
 
 /* --- Reading --- */
 
@@ -125,10 +125,10 @@ struct jetstream_cut {
     struct jetstream_cut_iter states;
 };
 /* Errors: ERR_CORRUPT, ERR_UNSUPPORTED (a newer release has written the cut). */
-NODISCARD enum err jetstream_cut_parse(struct slice body, struct jetstream_cut *out);
+enum err jetstream_cut_parse(struct slice body, struct jetstream_cut *out);
 /* The same for a cut whose parts are complete. Its ids begin with those of the chunks. */
-NODISCARD enum err jetstream_cut_parts_parse(const struct jetstream_cut_parts *parts,
-                                             struct jetstream_cut *out);
+enum err jetstream_cut_parts_parse(const struct jetstream_cut_parts *parts,
+                                   struct jetstream_cut *out);
 /* Each returns false at the end. */
 bool jetstream_cut_next_range(struct jetstream_cut_iter *iter, struct jetstream_cut_range *out);
 bool jetstream_cut_next_id(struct jetstream_cut_iter *iter, struct jetstream_cut_id *out);

@@ -38,7 +38,7 @@ void jetstream_dispatcher_record_acked(struct jetstream_dispatcher *dispatcher,
                                        struct bus_reply reply);
 /* Restores the consumers of a stream that has opened, except the damaged ones. After ERR_NO_MEMORY
  * the stream has none, and must not serve; their records are kept. */
-NODISCARD enum err jetstream_dispatcher_record_restore(struct jetstream_stream *stream);
+enum err jetstream_dispatcher_record_restore(struct jetstream_stream *stream);
 /* Saves the consumer in memory, to be restored when its stream reopens. Returns false if out of
  * memory. */
 NODISCARD bool jetstream_dispatcher_record_stash(const struct jetstream_dispatcher *dispatcher);

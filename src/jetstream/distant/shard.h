@@ -36,8 +36,8 @@ uint64_t jetstream_shard_digest(struct slice value);
 /* Appends a stream to the value of a shard. */
 void jetstream_shard_add(const struct jetstream_shard_stream *stream, struct text *value);
 /* Parses a value. The budget may be NULL. Errors: ERR_CORRUPT and ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_shard_parse(struct slice value, struct slice region,
-                                         struct budget *budget, struct jetstream_shard **out);
+enum err jetstream_shard_parse(struct slice value, struct slice region, struct budget *budget,
+                               struct jetstream_shard **out);
 /* These three accept NULL. */
 const struct jetstream_shard_stream *jetstream_shard_find(const struct jetstream_shard *shard,
                                                           struct slice account, struct slice name);

@@ -6,5 +6,5 @@
 
 /* Both take the front. Call the first before the reactor runs, and the second before the
  * directory and the homes are closed. */
-NODISCARD enum err jetstream_feed_open(struct jetstream *js);
+enum err jetstream_feed_open(struct jetstream *js);
 void jetstream_feed_close(struct jetstream *js);

@@ -8,8 +8,7 @@ struct jetstream_gateway_claim;
 struct jetstream_gateway_mode;
 
 /* Sets js->gateway and js->distant if the server has gateways. Call it before any home is added. */
-NODISCARD enum err jetstream_gateway_open(struct jetstream *js,
-                                          const struct jetstream_gateway_mode *mode);
+enum err jetstream_gateway_open(struct jetstream *js, const struct jetstream_gateway_mode *mode);
 /* Returns the table of a core, for its js->distant. The gateway may be NULL here and in the next
  * three functions. */
 struct jetstream_distant *jetstream_gateway_table(struct jetstream_gateway *gateway, unsigned core);
@@ -59,15 +58,13 @@ typedef void (*jetstream_gateway_done_fn)(void *arg, enum err err);
 
 /* Excuses a region or, with must_forget, also drops its copy. done is not called after
  * an error. */
-NODISCARD enum err jetstream_gateway_excuse(struct jetstream_gateway *gateway, struct slice region,
-                                            bool must_forget, jetstream_gateway_done_fn done,
-                                            void *arg);
+enum err jetstream_gateway_excuse(struct jetstream_gateway *gateway, struct slice region,
+                                  bool must_forget, jetstream_gateway_done_fn done, void *arg);
 /* Passes the present state of one of this region's streams to the regions that answer. done gets
  * ERR_OK even if some do not. It is not called after ERR_NOT_FOUND (there is no such region) or
  * ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_gateway_push(const struct jetstream_account *account,
-                                          struct slice name, jetstream_gateway_done_fn done,
-                                          void *arg);
+enum err jetstream_gateway_push(const struct jetstream_account *account, struct slice name,
+                                jetstream_gateway_done_fn done, void *arg);
 
 /* --- claims --- */
 

@@ -32,5 +32,5 @@ NODISCARD bool jetstream_gateway_frame_read(struct slice envelope,
 void jetstream_gateway_frame_add_shard(unsigned index, struct slice value, struct text *out);
 /* Reads a list into an array of null slices. Returns ERR_CORRUPT if it or a shard is malformed, or
  * ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_gateway_frame_read_shards(struct slice list,
-                                                       struct slice out[JETSTREAM_SHARD_COUNT]);
+enum err jetstream_gateway_frame_read_shards(struct slice list,
+                                             struct slice out[JETSTREAM_SHARD_COUNT]);

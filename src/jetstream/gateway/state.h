@@ -93,8 +93,8 @@ bool jetstream_gateway_survey(struct jetstream_gateway *gateway);
 struct slice jetstream_gateway_key(const char *prefix, struct slice region, unsigned index,
                                    struct arena *arena);
 /* done is not called after an error. */
-NODISCARD enum err jetstream_gateway_write(struct jetstream_gateway *gateway,
-                                           const struct jetstream_gateway_write *write);
+enum err jetstream_gateway_write(struct jetstream_gateway *gateway,
+                                 const struct jetstream_gateway_write *write);
 
 /* --- gateway_conflict.c --- */
 

@@ -73,9 +73,8 @@ struct jetstream_json_object {
 
 /* Parses JSON into *out; strings point into `json` or the arena. On ERR_INVALID, `diag` has Go's
  * error message and *out may be partly modified. Can also fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_json_read(struct slice json,
-                                       const struct jetstream_json_object *object,
-                                       struct arena *arena, void *out, struct diag *diag);
+enum err jetstream_json_read(struct slice json, const struct jetstream_json_object *object,
+                             struct arena *arena, void *out, struct diag *diag);
 /* Returns the JSON of an object-valued member, or a null slice if there is none. */
 struct slice jetstream_json_member(struct slice object, const char *name);
 /* Returns the value of a numeric member, or 0 if there is none. */

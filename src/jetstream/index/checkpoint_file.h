@@ -87,9 +87,9 @@ struct jetstream_checkpoint_file {
 void jetstream_checkpoint_file_read(struct jetstream_checkpoint_file *file);
 /* Fills the empty `ttl` with the stored timers of the index's messages. It is empty again after an
  * error. */
-NODISCARD enum err jetstream_checkpoint_file_read_ttls(const struct jetstream_checkpoint_file *file,
-                                                       const struct jetstream_index *index,
-                                                       struct jetstream_ttl *ttl);
+enum err jetstream_checkpoint_file_read_ttls(const struct jetstream_checkpoint_file *file,
+                                             const struct jetstream_index *index,
+                                             struct jetstream_ttl *ttl);
 /* Returns the bytes of the stored TTL notes. The core may call it between jobs. */
 size_t jetstream_checkpoint_file_ttls_size(const struct jetstream_checkpoint_file *file);
 /* Writes the pending runs if has_fresh, otherwise a batch of pieces. Sets is_over when the

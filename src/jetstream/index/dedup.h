@@ -30,11 +30,11 @@ void jetstream_dedup_deinit(struct jetstream_dedup *dedup);
 /* Returns the sequence of the message with this id, or 0. */
 uint64_t jetstream_dedup_find(const struct jetstream_dedup *dedup, struct slice id);
 /* Records the id of the newest message, which may be empty. Can fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_dedup_add(struct jetstream_dedup *dedup, struct slice id, uint64_t seq,
-                                       int64_t time_ms);
+enum err jetstream_dedup_add(struct jetstream_dedup *dedup, struct slice id, uint64_t seq,
+                             int64_t time_ms);
 /* The same, even beyond the budget, for a message that is already stored. */
-NODISCARD enum err jetstream_dedup_add_always(struct jetstream_dedup *dedup, struct slice id,
-                                              uint64_t seq, int64_t time_ms);
+enum err jetstream_dedup_add_always(struct jetstream_dedup *dedup, struct slice id, uint64_t seq,
+                                    int64_t time_ms);
 struct jetstream_dedup_entry {
     struct slice id;
     uint64_t seq;
@@ -52,7 +52,7 @@ bool jetstream_dedup_next(const struct jetstream_dedup *dedup, struct jetstream_
 /* Notes that a checkpoint has copied all ids. */
 void jetstream_dedup_saved(struct jetstream_dedup *dedup);
 /* Sets the id of the last message, which may be empty. Can fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_dedup_set_last(struct jetstream_dedup *dedup, struct slice id);
+enum err jetstream_dedup_set_last(struct jetstream_dedup *dedup, struct slice id);
 /* Drops the ids from `seq` on, whose messages were not stored, and restores `last`. */
 void jetstream_dedup_undo(struct jetstream_dedup *dedup, uint64_t seq);
 /* Gives the time time_ms to the oldest ids while they are later than that. They would otherwise

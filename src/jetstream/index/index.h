@@ -34,12 +34,12 @@ uint32_t jetstream_index_size_memory(size_t subject_size, size_t header_size, si
 
 /* Adds the newest message; skipped sequences count as removed. Fails without a change with
  * ERR_TOO_LARGE or ERR_NO_MEMORY, the latter also beyond UINT32_MAX messages. */
-NODISCARD enum err jetstream_index_add(struct jetstream_index *index,
-                                       const struct jetstream_message *message);
+enum err jetstream_index_add(struct jetstream_index *index,
+                             const struct jetstream_message *message);
 /* Like jetstream_index_add(), for a message that is already stored: charges the budget even beyond
  * its limit. */
-NODISCARD enum err jetstream_index_add_always(struct jetstream_index *index,
-                                              const struct jetstream_message *message);
+enum err jetstream_index_add_always(struct jetstream_index *index,
+                                    const struct jetstream_message *message);
 /* Skips sequences, so that the next message has at least `seq`. */
 void jetstream_index_skip_to(struct jetstream_index *index, uint64_t seq);
 /* Advances the time of the last message if the index is empty. The deltas do not record this. */

@@ -19,7 +19,7 @@ void jetstream_index_delta_start(struct jetstream_index *index);
  * next checkpoint must then write an image. */
 NODISCARD bool jetstream_index_delta_take(struct jetstream_index *index, struct text *out);
 /* Replays deltas. Returns ERR_CORRUPT if they do not fit the index, or ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_index_delta_apply(struct jetstream_index *index, struct slice deltas);
+enum err jetstream_index_delta_apply(struct jetstream_index *index, struct slice deltas);
 
 /* Called by index.c before an add if index->has_deltas. `chain` is that of the message's
  * subject. */

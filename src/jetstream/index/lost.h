@@ -16,8 +16,8 @@ static inline bool jetstream_lost_is_subject(struct slice subject)
 
 /* Adds entries for the sequences first_seq to next_seq - 1, which must be the newest. A very long
  * range gets them only at its two ends. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_lost_add(struct jetstream_index *index, uint64_t first_seq,
-                                      uint64_t next_seq, int64_t time_ms);
+enum err jetstream_lost_add(struct jetstream_index *index, uint64_t first_seq, uint64_t next_seq,
+                            int64_t time_ms);
 /* Returns false if the index has no such entry. */
 bool jetstream_lost_find(const struct jetstream_index *index, struct jetstream_subject *out);
 /* Returns the sequence of the last entry, or 0. */

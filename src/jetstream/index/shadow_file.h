@@ -23,12 +23,12 @@ struct jetstream_shadow_file {
 
 /* Opens the file or creates an empty one. *out_directory is malloc'ed, or null if the directory is
  * missing, corrupt or of another version. Can fail with ERR_IO or ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_shadow_file_open(struct jetstream_shadow_file *shadow, struct os *os,
-                                              const char *path, struct slice *out_directory);
+enum err jetstream_shadow_file_open(struct jetstream_shadow_file *shadow, struct os *os,
+                                    const char *path, struct slice *out_directory);
 void jetstream_shadow_file_close(struct jetstream_shadow_file *shadow);
 /* Marks a piece as in use. Call it for every piece in the directory before the first write. */
-NODISCARD enum err jetstream_shadow_file_mark(struct jetstream_shadow_file *shadow,
-                                              const struct jetstream_extent *extent);
+enum err jetstream_shadow_file_mark(struct jetstream_shadow_file *shadow,
+                                    const struct jetstream_extent *extent);
 /* Maps the marked pieces. They are not overwritten until the file is closed or mapped again.
  * Returns NULL on failure, in which case the previous mapping stays protected. */
 void *jetstream_shadow_file_map(struct jetstream_shadow_file *shadow, size_t *out_size);
@@ -42,19 +42,18 @@ struct jetstream_shadow_file_part {
 };
 /* Writes pieces to space that the current directory does not use. Can fail with ERR_DISK_FULL,
  * ERR_IO or ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_shadow_file_write(struct jetstream_shadow_file *shadow,
-                                               const struct jetstream_shadow_file_part *parts,
-                                               size_t count);
+enum err jetstream_shadow_file_write(struct jetstream_shadow_file *shadow,
+                                     const struct jetstream_shadow_file_part *parts, size_t count);
 /* Syncs the written pieces. After a failure they may be lost, so the file must be discarded. */
-NODISCARD enum err jetstream_shadow_file_sync(const struct jetstream_shadow_file *shadow);
+enum err jetstream_shadow_file_sync(const struct jetstream_shadow_file *shadow);
 /* Durably replaces the directory, and syncs all written pieces. The caller must then mark every
  * piece in the new directory; the space of all others is free. */
-NODISCARD enum err jetstream_shadow_file_publish(struct jetstream_shadow_file *shadow,
-                                                 struct slice directory);
+enum err jetstream_shadow_file_publish(struct jetstream_shadow_file *shadow,
+                                       struct slice directory);
 /* Like jetstream_shadow_file_publish(), but all pieces stay in use. The previous directory's space
  * is kept only if `stays`. */
-NODISCARD enum err jetstream_shadow_file_add(struct jetstream_shadow_file *shadow,
-                                             struct slice directory, bool stays);
+enum err jetstream_shadow_file_add(struct jetstream_shadow_file *shadow, struct slice directory,
+                                   bool stays);
 /* Returns a malloc'ed copy of the piece, or a null slice if it is corrupt. */
 struct slice jetstream_shadow_file_read(const struct jetstream_shadow_file *shadow,
                                         const struct jetstream_extent *extent);

@@ -35,7 +35,7 @@ struct jetstream_ttl {
 void jetstream_ttl_init(struct jetstream_ttl *ttl, struct budget *budget);
 /* Adds the timer of a stored message, even beyond the budget. If the message has one, the fields
  * that are set replace its own. Fails with ERR_NO_MEMORY only if the system has no memory. */
-NODISCARD enum err jetstream_ttl_add(struct jetstream_ttl *ttl, struct jetstream_ttl_entry entry);
+enum err jetstream_ttl_add(struct jetstream_ttl *ttl, struct jetstream_ttl_entry entry);
 /* Remove the timer of one message, if it has one, or all timers below seq. */
 void jetstream_ttl_remove(struct jetstream_ttl *ttl, uint64_t seq);
 void jetstream_ttl_trim(struct jetstream_ttl *ttl, uint64_t seq);

@@ -11,7 +11,7 @@ void jetstream_stored_ids_store(struct jetstream_stream *stream, uint64_t seq,
                                 jetstream_state_done_fn done, void *arg);
 /* Adds the stored ids to the ids that the stream has read from its checkpoint and its log. Can fail
  * with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_stored_ids_load(struct jetstream_stream *stream);
+enum err jetstream_stored_ids_load(struct jetstream_stream *stream);
 /* Passes the ids to the stream that replaces a closed one. Returns false if out of memory. */
 NODISCARD bool jetstream_stored_ids_inherit(struct jetstream_stream *stream,
                                             const struct jetstream_stream *closed);

@@ -46,7 +46,7 @@ bool jetstream_entry_nodes_has(const struct jetstream_entry_nodes *nodes, int32_
 /* Appends the registry key of a stream. */
 void jetstream_entry_key(struct slice account, struct slice name, struct text *out);
 /* Parses a value. Errors: ERR_CORRUPT, ERR_UNSUPPORTED (a newer format) and ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_entry_parse(struct slice value, const struct jetstream_entry **out);
+enum err jetstream_entry_parse(struct slice value, const struct jetstream_entry **out);
 /* Appends the value of an entry. It does not read config. */
 void jetstream_entry_write(const struct jetstream_entry *entry, struct text *out);
 /* Both accept NULL. */

@@ -20,7 +20,7 @@
  * info of each of those streams that the home serves, under its id. */
 #define JETSTREAM_HOME_LIST "meta.list"
 
-NODISCARD enum err jetstream_home_open(struct jetstream_meta *meta);
+enum err jetstream_home_open(struct jetstream_meta *meta);
 void jetstream_home_close(struct jetstream_meta *meta);
 
 /* These run on core 0. If memory runs out, the directory repeats them later. */

@@ -6,7 +6,7 @@
 
 /* Call it for the front, after its homes exist and before the reactor runs. After an error,
  * jetstream_meta_close() must still be called. */
-NODISCARD enum err jetstream_meta_open(struct jetstream *js);
+enum err jetstream_meta_open(struct jetstream *js);
 /* Starts nothing new and wakes all waits. Pending calls hold the drain of the front. */
 void jetstream_meta_stop(struct jetstream_meta *meta);
 /* Call after the reactor has stopped, and before the homes are closed. Accepts NULL. */
@@ -48,6 +48,5 @@ void jetstream_meta_hold(struct jetstream_hold *hold);
 void jetstream_meta_release(struct jetstream_hold *hold);
 
 /* Commits the entry or, with is_removal, deletes its key. After an error, done is not called. */
-NODISCARD enum err jetstream_meta_write(struct jetstream_meta *meta,
-                                        const struct jetstream_entry *entry, bool is_removal,
-                                        struct broker_registry_call *call);
+enum err jetstream_meta_write(struct jetstream_meta *meta, const struct jetstream_entry *entry,
+                              bool is_removal, struct broker_registry_call *call);

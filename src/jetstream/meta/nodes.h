@@ -56,9 +56,8 @@ struct jetstream_members {
 
 /* Reads partition 0 of the topic; the caller frees the result. Errors: ERR_NOT_FOUND and
  * ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_nodes_members(const struct cluster_image *image,
-                                           const struct uuid *topic_id,
-                                           struct jetstream_members **out);
+enum err jetstream_nodes_members(const struct cluster_image *image, const struct uuid *topic_id,
+                                 struct jetstream_members **out);
 /* Returns NULL if the node has no replica. members may be NULL. */
 const struct jetstream_member *jetstream_nodes_member(const struct jetstream_members *members,
                                                       int32_t id);

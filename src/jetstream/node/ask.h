@@ -65,7 +65,7 @@ struct jetstream_ask {
 
 /* Call it for the front. A question is delivered at most once. After ERR_NO_MEMORY, done is not
  * called. */
-NODISCARD enum err jetstream_ask_send(struct jetstream *js, struct jetstream_ask *ask);
+enum err jetstream_ask_send(struct jetstream *js, struct jetstream_ask *ask);
 
 /* The name of a responder of JETSTREAM_ASK_MAIN, which takes no body. It answers when its node has
  * all that the registry had committed before, and all its cores route the streams' subjects

@@ -19,7 +19,7 @@ struct jetstream_front {
 
 /* Gives js an empty table. The caller then adds one home for each core, in order. On a single
  * server, js itself is the home of core 0. */
-NODISCARD enum err jetstream_node_open(struct jetstream *js);
+enum err jetstream_node_open(struct jetstream *js);
 /* Makes js a front, which can ask questions. */
 void jetstream_node_open_front(struct jetstream *js);
 void jetstream_node_add_home(struct jetstream *js, struct jetstream *home);

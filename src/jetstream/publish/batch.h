@@ -89,8 +89,8 @@ void jetstream_batch_find_original(const struct jetstream_stream *stream,
 struct jetstream_batch *jetstream_batch_new(struct jetstream_stream *stream, size_t size_max,
                                             size_t count);
 /* Adds a message. Its id is recorded at once, so that a duplicate in the same batch is detected. */
-NODISCARD enum err jetstream_batch_add(struct jetstream_batch *batch,
-                                       const struct jetstream_batch_item *item);
+enum err jetstream_batch_add(struct jetstream_batch *batch,
+                             const struct jetstream_batch_item *item);
 /* Adds a message that was rejected because of the messages before it. The publisher gets api_error
  * once those are durable, or the error of the batch if they are not stored. */
 void jetstream_batch_add_refused(struct jetstream_batch *batch,

@@ -5,8 +5,8 @@
 #include "jetstream/publish/batch.h"
 
 /* Implements jetstream_event_ops.last_expired. */
-NODISCARD enum err jetstream_markers_store(struct jetstream_stream *stream, const uint64_t *seqs,
-                                           size_t count);
+enum err jetstream_markers_store(struct jetstream_stream *stream, const uint64_t *seqs,
+                                 size_t count);
 /* Removes the expired messages of a batch that the log has accepted, before it is indexed. */
 void jetstream_markers_accepted(const struct jetstream_batch *batch);
 /* Called when the append of a batch of markers has completed or failed. */

@@ -6,5 +6,4 @@
 
 /* Returns ERR_BUSY if the stream is not ready yet. Any other error rejects the whole batch, with a
  * message in append->call.diag. */
-NODISCARD enum err jetstream_produce_check(struct jetstream_stream *stream,
-                                           struct broker_append *append);
+enum err jetstream_produce_check(struct jetstream_stream *stream, struct broker_append *append);

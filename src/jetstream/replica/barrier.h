@@ -24,8 +24,8 @@ void jetstream_barrier_commit(struct jetstream_stream *stream, jetstream_state_d
 bool jetstream_barrier_may_deliver(const struct jetstream_stream *stream);
 /* Returns ERR_AGAIN and calls wait->ready later, or returns ERR_NO_MEMORY while the stream is
  * stalled, like a read that cannot be done now. */
-NODISCARD enum err jetstream_barrier_await_delivery(struct jetstream_stream *stream,
-                                                    struct jetstream_wait *wait);
+enum err jetstream_barrier_await_delivery(struct jetstream_stream *stream,
+                                          struct jetstream_wait *wait);
 /* Records that an append which was sent at this time is committed. */
 void jetstream_barrier_confirmed(struct jetstream_stream *stream, uint64_t sent_ns);
 

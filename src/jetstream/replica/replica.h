@@ -59,8 +59,8 @@ void jetstream_replica_listen(struct jetstream *js, struct jetstream_replica_lis
  * updates is_new. It may be called before the topic is in the metadata image, and on a node that
  * has no replica of the partition, where it costs only the definition's memory. Errors: ERR_INVALID
  * (the configuration cannot be parsed), ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_replica_define(struct jetstream *js,
-                                            const struct jetstream_definition *definition);
+enum err jetstream_replica_define(struct jetstream *js,
+                                  const struct jetstream_definition *definition);
 /* Forgets the definition. It deletes no log. With is_deleted, the stream is being deleted, and is
  * closed: waiting pull requests get "409 Consumer Deleted", and the checkpoint is removed.
  * An unknown id has no effect. */
@@ -91,7 +91,7 @@ void jetstream_replica_hand_over(struct jetstream *js, const struct uuid *topic_
 void jetstream_replica_confirm(struct jetstream_stream *stream);
 
 /* Starts to follow the replicas of a home's core. May fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_replica_open(struct jetstream *js);
+enum err jetstream_replica_open(struct jetstream *js);
 /* Closes all replicas, each leader after a last cut. The drain waits for that. */
 void jetstream_replica_drain(struct jetstream *js);
 /* Call after the reactor has stopped, and before the accounts are closed. */

@@ -25,9 +25,8 @@ static inline int64_t jetstream_expiry_ttl_end(int64_t time_ms, int64_t ttl_s)
 
 /* Gives a stored message the timer that its headers request, if any. The timer ends when the
  * message is removed. May fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_expiry_add(struct jetstream_stream *stream, uint64_t seq,
-                                        int64_t time_ms,
-                                        const struct jetstream_publish_headers *headers);
+enum err jetstream_expiry_add(struct jetstream_stream *stream, uint64_t seq, int64_t time_ms,
+                              const struct jetstream_publish_headers *headers);
 /* Discards all timers. */
 void jetstream_expiry_forget(struct jetstream_stream *stream);
 void jetstream_expiry_init(struct jetstream_stream *stream);

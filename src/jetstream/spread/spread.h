@@ -8,7 +8,7 @@
 #include "jetstream/stream/state.h"
 
 /* Call it when the node has the instances of all cores, and before their accounts are opened. */
-NODISCARD enum err jetstream_spread_open(struct jetstream *js);
+enum err jetstream_spread_open(struct jetstream *js);
 /* The reactor runs, so that the other cores are reached by messages from now on. */
 void jetstream_spread_start(struct jetstream *js);
 /* The stream's topic is deleted. Call it before the stream or its placeholder is closed. */

@@ -11,10 +11,9 @@ uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice
  * request is requeued once the read completes. The read uses the mask in request->origin. Other
  * errors: ERR_NOT_FOUND, ERR_NO_MEMORY (the message may exist), and ERR_RECORD_INVALID (the mask
  * stops at the message). */
-NODISCARD enum err jetstream_find_read(struct jetstream_request *request,
-                                       struct jetstream_stream *stream,
-                                       const struct jetstream_request_get *params,
-                                       uint64_t *out_seq, struct jetstream_read_result *out);
+enum err jetstream_find_read(struct jetstream_request *request, struct jetstream_stream *stream,
+                             const struct jetstream_request_get *params, uint64_t *out_seq,
+                             struct jetstream_read_result *out);
 
 /* Returns a wait that requeues the request, or NULL if out of memory. Free an unused wait with
  * jetstream_find_wait_free(). */

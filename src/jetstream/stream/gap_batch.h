@@ -12,8 +12,7 @@ struct jetstream_gap_batch {
 void jetstream_gap_batch_init(struct jetstream_gap_batch *builder, size_t size_max);
 void jetstream_gap_batch_deinit(struct jetstream_gap_batch *builder);
 /* Adds the record for the next sequence, or a gap if record is NULL. */
-NODISCARD enum err jetstream_gap_batch_add(struct jetstream_gap_batch *builder,
-                                           const struct build_record *record, int64_t time_ms);
+enum err jetstream_gap_batch_add(struct jetstream_gap_batch *builder,
+                                 const struct build_record *record, int64_t time_ms);
 /* Writes the batch to out and starts a new one. */
-NODISCARD enum err jetstream_gap_batch_finish(struct jetstream_gap_batch *builder,
-                                              struct codec_output *out);
+enum err jetstream_gap_batch_finish(struct jetstream_gap_batch *builder, struct codec_output *out);

@@ -8,7 +8,7 @@
 bool jetstream_loss_is_subject(struct slice subject);
 /* Gives the result of reading a damaged message. Returns ERR_NOT_FOUND if its loss is accepted, and
  * otherwise ERR_CORRUPT, which is also logged. */
-NODISCARD enum err jetstream_loss_judge(struct jetstream_stream *stream, uint64_t seq);
+enum err jetstream_loss_judge(struct jetstream_stream *stream, uint64_t seq);
 /* Whether a read of the message has just failed with ERR_CORRUPT, or would. */
 bool jetstream_loss_is_damaged(struct jetstream_stream *stream, uint64_t seq);
 /* Returns the last sequence that may be a later message of any subject, or 0. */

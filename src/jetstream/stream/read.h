@@ -16,9 +16,8 @@ struct jetstream_read_result {
  * - ERR_NOT_FOUND: the message is deleted, or its loss is accepted.
  * - ERR_CORRUPT: the message is damaged, and the reader must stop (loss.h).
  * - ERR_NO_MEMORY: it cannot be read now (no memory, no file descriptors, or a disk error). */
-NODISCARD enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool is_ahead,
-                                      struct jetstream_wait *wait,
-                                      struct jetstream_read_result *out);
+enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool is_ahead,
+                            struct jetstream_wait *wait, struct jetstream_read_result *out);
 /* Begins to read a message for a later jetstream_read_get(). Returns false if it is being read or
  * has been read, or if no further read may begin now. */
 bool jetstream_read_prepare(struct jetstream_stream *stream, uint64_t seq);
@@ -31,10 +30,9 @@ struct jetstream_read_options {
  * lost message from an omitted one, so it has these errors instead of ERR_NOT_FOUND:
  * - ERR_ACCESS: the reader skips the message.
  * - ERR_RECORD_INVALID: the message cannot be parsed, and the mask stops there. */
-NODISCARD enum err jetstream_read_masked(struct jetstream_stream *stream,
-                                         const struct jetstream_read_options *options,
-                                         struct jetstream_wait *wait,
-                                         struct jetstream_read_result *out);
+enum err jetstream_read_masked(struct jetstream_stream *stream,
+                               const struct jetstream_read_options *options,
+                               struct jetstream_wait *wait, struct jetstream_read_result *out);
 /* Reads the message with the next sequence, which must be durable. Call it only directly after a
  * successful jetstream_read_get() or jetstream_read_next(). If it returns false, use
  * jetstream_read_get(). */

@@ -24,8 +24,8 @@ struct slice jetstream_record_prefix(struct slice stream, uint8_t *memory);
 
 /* Converts a message to a record. *out points into parts and the arena. May fail with
  * ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_record_build(const struct jetstream_parts *parts, struct slice prefix,
-                                          struct arena *arena, struct build_record *out);
+enum err jetstream_record_build(const struct jetstream_parts *parts, struct slice prefix,
+                                struct arena *arena, struct build_record *out);
 
 /* The topic and prefixes that determine the subject of a record. */
 struct jetstream_record_context {
@@ -41,6 +41,6 @@ struct slice jetstream_record_subject(const struct jetstream_record_context *pla
 /* Converts a record to a message. is_ours means that the stream wrote the batch (BATCH_DELIVERED),
  * not a Kafka producer. *out points into the record and into scratch, which is cleared first. May
  * fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_record_read(const struct jetstream_record_context *place, bool is_ours,
-                                         const struct record *record, struct text *scratch,
-                                         struct jetstream_parts *out);
+enum err jetstream_record_read(const struct jetstream_record_context *place, bool is_ours,
+                               const struct record *record, struct text *scratch,
+                               struct jetstream_parts *out);

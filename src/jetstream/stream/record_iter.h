@@ -24,18 +24,17 @@ struct jetstream_record_iter {
 };
 
 /* read must outlive the iterator. May fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_record_iter_start(struct jetstream_record_iter *iter,
-                                               const struct broker_read *read);
+enum err jetstream_record_iter_start(struct jetstream_record_iter *iter,
+                                     const struct broker_read *read);
 /* Frees the iterator's memory and zeroes it. Accepts a zeroed iterator. */
 void jetstream_record_iter_end(struct jetstream_record_iter *iter);
 /* Returns the next record, skipping markers and aborted transactions, or ERR_NOT_FOUND at the end.
  * After ERR_CORRUPT, the next call continues with the batch after the unreadable one. */
-NODISCARD enum err jetstream_record_iter_next(struct jetstream_record_iter *iter,
-                                              struct record *out);
+enum err jetstream_record_iter_next(struct jetstream_record_iter *iter, struct record *out);
 /* Seeks to the batch that holds the offset, so that jetstream_record_iter_next() returns that
  * record or an earlier one. Returns ERR_NOT_FOUND if the read has no such batch. Other errors:
  * ERR_CORRUPT, ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_record_iter_seek(struct jetstream_record_iter *iter, int64_t offset);
+enum err jetstream_record_iter_seek(struct jetstream_record_iter *iter, int64_t offset);
 
 /* Prefetches records some way ahead, because each record's position depends on the previous
  * record's length. It must be inlined: gcc drops calls to a function that only prefetches. */

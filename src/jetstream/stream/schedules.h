@@ -39,8 +39,8 @@ struct jetstream_schedule_entry {
 /* Iterates over the schedules, starting with *position 0. Returns false at the end. */
 bool jetstream_schedules_next(const struct jetstream_stream *stream, size_t *position,
                               struct jetstream_schedule_entry *out);
-NODISCARD enum err jetstream_schedules_add(struct jetstream_stream *stream,
-                                           const struct jetstream_schedule_entry *entry);
+enum err jetstream_schedules_add(struct jetstream_stream *stream,
+                                 const struct jetstream_schedule_entry *entry);
 
 void jetstream_schedules_init(struct jetstream_stream *stream);
 void jetstream_schedules_deinit(struct jetstream_stream *stream);

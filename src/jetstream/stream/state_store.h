@@ -72,13 +72,12 @@ bool jetstream_state_store_has(const struct jetstream_stream *stream, struct sli
 struct slice jetstream_state_store_get(const struct jetstream_stream *stream, struct slice name);
 /* Keeps a record in memory, or drops it if value is null. written_ms is the time of its cut, or 0.
  * May fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_state_store_remember(const struct jetstream_stream *stream,
-                                                  struct slice name, struct slice value,
-                                                  int64_t written_ms);
+enum err jetstream_state_store_remember(const struct jetstream_stream *stream, struct slice name,
+                                        struct slice value, int64_t written_ms);
 /* The same for a stream that may not exist. topic is the id of its topic. */
-NODISCARD enum err jetstream_state_store_remember_for(struct jetstream *js, const uint8_t *topic,
-                                                      struct slice name, struct slice value,
-                                                      int64_t written_ms);
+enum err jetstream_state_store_remember_for(struct jetstream *js, const uint8_t *topic,
+                                            struct slice name, struct slice value,
+                                            int64_t written_ms);
 /* Iterates over the records in memory, starting with *position 0. Returns NULL at the end. */
 const struct jetstream_state_entry *
 jetstream_state_store_next(const struct jetstream_stream *stream, size_t *position);

@@ -23,7 +23,11 @@ _Noreturn void check_failed(const char *file, int line, const char *expression);
 #define CONTAINER_OF(pointer, type, member) ((type *)((char *)(pointer)-offsetof(type, member)))
 #define MIN(a, b)                           ((a) < (b) ? (a) : (b))
 #define MAX(a, b)                           ((a) > (b) ? (a) : (b))
-#define NODISCARD                           __attribute__((warn_unused_result))
+/* For a result that reports a failure and is not an enum err. */
+#define NODISCARD __attribute__((warn_unused_result))
+/* Bounds a flexible array by the member that holds the number of its allocated elements. That
+ * member must be set before the array is used. A copy beyond the bound aborts the process. */
+#define COUNTED_BY(member) __attribute__((counted_by(member)))
 /* For small code on a hot path that gcc would call. */
 #define INLINE inline __attribute__((always_inline))
 /* Keeps rarely needed code out of a hot caller. */

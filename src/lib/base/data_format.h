@@ -26,7 +26,7 @@ struct data_format {
 /* Parses the start of the format file in directory dir. Returns ERR_UNSUPPORTED if the version is
  * newer than this program's, and ERR_CORRUPT if the file has no version. In both cases diag
  * describes the remedy. */
-NODISCARD enum err data_format_check(struct slice file, const char *dir, struct data_format *out,
-                                     struct diag *diag);
+enum err data_format_check(struct slice file, const char *dir, struct data_format *out,
+                           struct diag *diag);
 /* Returns the contents of the format file, in buffer. key_id is NULL for a plain directory. */
 struct slice data_format_print(const char *key_id, char buffer[DATA_FORMAT_READ_MAX]);

@@ -6,7 +6,8 @@
 
 #include "lib/base/check.h"
 
-enum err {
+/* The compiler reports a call that ignores a result of this type, unless it is cast to void. */
+enum [[nodiscard]] err {
 #define ERR(name, text) ERR_##name,
 #include "lib/base/err.def"
 #undef ERR

@@ -35,14 +35,14 @@ struct regex_search {
 };
 
 /* ERR_INVALID with a message, ERR_NO_MEMORY. */
-NODISCARD enum err regex_new(struct slice text, struct regex **out, struct diag *diag);
+enum err regex_new(struct slice text, struct regex **out, struct diag *diag);
 /* The same for regex_groups(). ERR_INVALID also for more than nine groups or a very large
  * expression. */
-NODISCARD enum err regex_new_with_groups(struct slice text, struct regex **out, struct diag *diag);
+enum err regex_new_with_groups(struct slice text, struct regex **out, struct diag *diag);
 /* The same for regex_search(), with options of enum regex_option. The expression matches the
  * characters of UTF-8, but case and the named classes apply only to ASCII, and \p is refused. */
-NODISCARD enum err regex_new_for_search(struct slice text, unsigned options, struct regex **out,
-                                        struct diag *diag);
+enum err regex_new_for_search(struct slice text, unsigned options, struct regex **out,
+                              struct diag *diag);
 /* The memory of an expression, in bytes. */
 size_t regex_size(const struct regex *regex);
 /* Finds the leftmost match, choosing as Perl does, in time proportional to the size of the text

@@ -59,8 +59,8 @@ struct regex_tree {
 };
 
 /* ERR_INVALID with a message, ERR_NO_MEMORY. Free the tree in any case. */
-NODISCARD enum err regex_parse(struct slice text, unsigned options, struct regex_tree *out,
-                               struct diag *diag);
+enum err regex_parse(struct slice text, unsigned options, struct regex_tree *out,
+                     struct diag *diag);
 void regex_parse_free(struct regex_tree *tree);
 
 static inline bool regex_set_has(const struct regex_set *set, uint8_t byte)

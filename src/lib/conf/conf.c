@@ -258,8 +258,8 @@ static enum err parse_include(struct parser *parser)
     parser->include_depth--;
     if (err != ERR_INVALID && err != ERR_OK) {
         struct diag why = *parser->diag;
-        conf_complain(parser->diag, &place, "cannot include %s",
-                      parser->variable ? "the file" : why.text);
+        (void)conf_complain(parser->diag, &place, "cannot include %s",
+                            parser->variable ? "the file" : why.text);
     }
     return err;
 }

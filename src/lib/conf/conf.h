@@ -81,15 +81,15 @@ struct conf_source {
 /* Reads path and what it includes. The tree lives in arena as long as that does, *out is a map.
  * ERR_INVALID for what breaks the language, with "file:line:column: words" in diag; the source's
  * error for an unreadable file; ERR_NO_MEMORY. */
-NODISCARD enum err conf_parse_file(const char *path, const struct conf_source *source,
-                                   struct arena *arena, struct conf_value *out, struct diag *diag);
+enum err conf_parse_file(const char *path, const struct conf_source *source, struct arena *arena,
+                         struct conf_value *out, struct diag *diag);
 /* The same for bytes at hand. */
 struct conf_text {
     const char *name; /* stands for the file in messages; includes are relative to it */
     struct slice bytes;
 };
-NODISCARD enum err conf_parse(const struct conf_text *text, const struct conf_source *source,
-                              struct arena *arena, struct conf_value *out, struct diag *diag);
+enum err conf_parse(const struct conf_text *text, const struct conf_source *source,
+                    struct arena *arena, struct conf_value *out, struct diag *diag);
 
 /* The last value written under key, without regard to case; NULL when there is none. */
 const struct conf_value *conf_get(const struct conf_value *map, const char *key);

@@ -31,8 +31,8 @@ void conf_cursor_skip_blank(struct conf_cursor *cursor);
 
 /* The string here: quoted either way, or bare up to white space or one of ends. The result lies in
  * arena and ends with a NUL byte. ERR_INVALID with words in diag, or ERR_NO_MEMORY. */
-NODISCARD enum err conf_cursor_string(struct conf_cursor *cursor, const char *ends,
-                                      struct arena *arena, struct slice *out, struct diag *diag);
+enum err conf_cursor_string(struct conf_cursor *cursor, const char *ends, struct arena *arena,
+                            struct slice *out, struct diag *diag);
 /* The raw text between '(' here and the next line that is ')' alone. Errors as above. */
-NODISCARD enum err conf_cursor_block(struct conf_cursor *cursor, struct arena *arena,
-                                     struct slice *out, struct diag *diag);
+enum err conf_cursor_block(struct conf_cursor *cursor, struct arena *arena, struct slice *out,
+                           struct diag *diag);

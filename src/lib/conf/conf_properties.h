@@ -19,14 +19,14 @@ void conf_properties_init(struct conf_properties *properties, struct arena *aren
 void conf_properties_deinit(struct conf_properties *properties);
 /* Parses text and adds its pairs. Trailing blanks are trimmed from values, as in Kafka. Returns
  * ERR_INVALID (diag has file, line and message) for a malformed \uXXXX, or ERR_NO_MEMORY. */
-NODISCARD enum err conf_properties_parse(struct conf_properties *properties,
-                                         const struct conf_text *text, struct diag *diag);
+enum err conf_properties_parse(struct conf_properties *properties, const struct conf_text *text,
+                               struct diag *diag);
 /* Describes a probable typing mistake in a value, or returns NULL. */
 const char *conf_properties_check(struct slice value);
 /* Adds or replaces a pair. key and value must be in the arena and NUL-terminated. May return
  * ERR_NO_MEMORY. */
-NODISCARD enum err conf_properties_set(struct conf_properties *properties, struct slice key,
-                                       struct slice value, const struct conf_place *place);
+enum err conf_properties_set(struct conf_properties *properties, struct slice key,
+                             struct slice value, const struct conf_place *place);
 /* Returns the value of a key, or a null slice. */
 struct slice conf_properties_get(const struct conf_properties *properties, const char *key);
 /* Returns all pairs as a map value, for code that reads nats-server.conf trees. */

@@ -16,4 +16,4 @@ struct database_attempt {
 /* Sets the state of each stored entry to DATABASE_ENTRY_GONE, and gives each refused one its
  * refusal and its message. After many refusals it leaves the rest as it is. Errors: ERR_NO_MEMORY,
  * and those of the session that are not refusals. */
-NODISCARD enum err database_attempt_run(const struct database_attempt *attempt);
+enum err database_attempt_run(const struct database_attempt *attempt);

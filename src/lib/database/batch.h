@@ -39,6 +39,5 @@ struct database_outcome {
  *   ERR_RECORD_INVALID: a row was refused, and the batch has stops_at_refusal.
  *   ERR_UNSUPPORTED: a deletion needs another on_delete.
  *   Any other: the batch should be attempted again, and may have taken effect. */
-NODISCARD enum err database_batch_apply(struct database_session *session,
-                                        const struct database_batch *batch, struct arena *arena,
-                                        struct database_outcome *out, struct diag *diag);
+enum err database_batch_apply(struct database_session *session, const struct database_batch *batch,
+                              struct arena *arena, struct database_outcome *out, struct diag *diag);

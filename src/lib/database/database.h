@@ -100,6 +100,6 @@ struct os;
 
 /* Loads libpq, and removes the variables that it reads from the environment of the process. Call it
  * at the start. Returns ERR_UNSUPPORTED with a message if the library is not installed. */
-NODISCARD enum err database_load(struct os *os, struct database **out, struct diag *diag);
+enum err database_load(struct os *os, struct database **out, struct diag *diag);
 /* Call after all its sessions have closed. NULL is allowed. */
 void database_unload(struct database *database);

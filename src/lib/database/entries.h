@@ -39,6 +39,6 @@ struct database_entries {
 
 /* Leaves room for spare_count further entries. An entry that has an index gets no row. Errors:
  * ERR_CORRUPT, ERR_NO_MEMORY. */
-NODISCARD enum err database_entries_decode(struct slice json, size_t spare_count,
-                                           struct arena *arena, struct database_entries *out);
+enum err database_entries_decode(struct slice json, size_t spare_count, struct arena *arena,
+                                 struct database_entries *out);
 void database_entries_encode(const struct database_entries *entries, struct text *out);

@@ -56,7 +56,7 @@ struct database_link_request {
 };
 
 /* Fills in the functions. Errors: ERR_UNSUPPORTED, ERR_NO_MEMORY. */
-NODISCARD enum err database_link_load(struct database_link_library *lib, struct diag *diag);
+enum err database_link_load(struct database_link_library *lib, struct diag *diag);
 
 /* Returns false if descriptors are short. The link must be deinitialized in either case. */
 NODISCARD bool database_link_init(struct database_link *link,
@@ -64,19 +64,17 @@ NODISCARD bool database_link_init(struct database_link *link,
 void database_link_deinit(struct database_link *link);
 void database_link_cancel(struct database_link *link); /* on any thread */
 
-NODISCARD enum err database_link_connect(struct database_link *link,
-                                         const struct endpoint *endpoint, struct diag *diag);
+enum err database_link_connect(struct database_link *link, const struct endpoint *endpoint,
+                               struct diag *diag);
 /* The server then rolls back. The link need not be connected. */
 void database_link_disconnect(struct database_link *link);
 /* Errors: those of database_is_refusal(), ERR_INVALID for a name or a right, and others that may
  * pass. */
-NODISCARD enum err database_link_run(struct database_link *link,
-                                     const struct database_link_request *request,
-                                     struct diag *diag);
+enum err database_link_run(struct database_link *link, const struct database_link_request *request,
+                           struct diag *diag);
 /* The same for a statement that only has parameters. */
-NODISCARD enum err database_link_query(struct database_link *link, const char *sql,
-                                       const char *const *parameters, size_t count,
-                                       struct diag *diag);
+enum err database_link_query(struct database_link *link, const char *sql,
+                             const char *const *parameters, size_t count, struct diag *diag);
 size_t database_link_row_count(const struct database_link *link);
 const char *database_link_value(const struct database_link *link, size_t row, int column);
 bool database_link_is_true(const struct database_link *link, size_t row, int column);

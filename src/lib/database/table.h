@@ -61,18 +61,17 @@ struct database_table_statement {
 };
 
 /* These read the catalog. Errors: ERR_INVALID if the table does not fit; any error of the link. */
-NODISCARD enum err database_table_find(struct database_table *table, struct database_link *link,
-                                       const struct database_target *target, struct diag *diag);
-NODISCARD enum err database_table_describe(struct database_table *table, struct database_link *link,
-                                           const struct database_target *target, struct diag *diag);
+enum err database_table_find(struct database_table *table, struct database_link *link,
+                             const struct database_target *target, struct diag *diag);
+enum err database_table_describe(struct database_table *table, struct database_link *link,
+                                 const struct database_target *target, struct diag *diag);
 /* Sets out to whether the constraint of this name depends on a further column. */
-NODISCARD enum err database_table_checks_further(const struct database_table *table,
-                                                 struct database_link *link, const char *constraint,
-                                                 bool *out, struct diag *diag);
+enum err database_table_checks_further(const struct database_table *table,
+                                       struct database_link *link, const char *constraint,
+                                       bool *out, struct diag *diag);
 /* Sets out to whether DATABASE_TABLE_RELEASE changes something that nothing else acts on. */
-NODISCARD enum err database_table_may_release(const struct database_table *table,
-                                              struct database_link *link, bool *out,
-                                              struct diag *diag);
+enum err database_table_may_release(const struct database_table *table, struct database_link *link,
+                                    bool *out, struct diag *diag);
 void database_table_deinit(struct database_table *table);
 
 /* A table without keys takes only the first. */
@@ -91,8 +90,8 @@ struct database_table_rows {
 };
 /* Sets out to a request that points into the statement. Errors: ERR_NO_MEMORY, ERR_CORRUPT for a
  * row with other columns, and ERR_RECORD_INVALID for a value with a NUL character. */
-NODISCARD enum err database_table_build(const struct database_table *table,
-                                        const struct database_table_rows *rows,
-                                        struct database_table_statement *statement,
-                                        struct database_link_request *out);
+enum err database_table_build(const struct database_table *table,
+                              const struct database_table_rows *rows,
+                              struct database_table_statement *statement,
+                              struct database_link_request *out);
 void database_table_statement_deinit(struct database_table_statement *statement);

@@ -30,7 +30,7 @@ struct http_head_framing {
 
 /* Splits the head at the start of input. Errors: ERR_AGAIN (it is incomplete), ERR_TOO_LARGE (it
  * does not end within size_max bytes). */
-NODISCARD enum err http_head_parse(struct slice input, size_t size_max, struct http_head *out);
+enum err http_head_parse(struct slice input, size_t size_max, struct http_head *out);
 /* Splits one line into name and value. */
 struct http_head_field http_head_field(struct slice line);
 /* Consumes the first line of *fields. Returns false if no complete line is left. */
@@ -38,8 +38,8 @@ bool http_head_next_field(struct slice *fields, struct http_head_field *out);
 /* Records Content-Length and Transfer-Encoding, and ignores other fields. Errors: ERR_INVALID (a
  * malformed or conflicting length), ERR_UNSUPPORTED (a coding other than chunked), ERR_EXISTS
  * (chunked twice). The caller must reject a head that has both a length and chunks. */
-NODISCARD enum err http_head_add_framing(struct http_head_framing *framing,
-                                         const struct http_head_field *field);
+enum err http_head_add_framing(struct http_head_framing *framing,
+                               const struct http_head_field *field);
 
 /* Consumes the bytes before the separator, and the separator. Returns false, and changes nothing,
  * if the separator is absent. */

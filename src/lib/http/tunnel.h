@@ -10,4 +10,4 @@
 NODISCARD bool http_tunnel_ask(const char *host, uint16_t port, struct slice credentials,
                                struct text *out);
 /* Implements dial_proxy.read. */
-NODISCARD enum err http_tunnel_read(struct slice input, size_t *out_size, struct diag *why);
+enum err http_tunnel_read(struct slice input, size_t *out_size, struct diag *why);

@@ -93,14 +93,13 @@ void iceberg_deinit(struct iceberg_table *table);
  *   ERR_UNSUPPORTED: a column has another type in the table, or its partitioning is impossible. */
 
 /* Reads the highest version. If the table has no objects, it succeeds with version 0. */
-NODISCARD enum err iceberg_load(struct iceberg_table *table);
+enum err iceberg_load(struct iceberg_table *table);
 /* Appends the URL of the loaded version. */
 void iceberg_add_location(const struct iceberg_table *table, struct text *out);
 /* Appends the JSON of the loaded version without its earlier snapshots. */
 void iceberg_add_current(const struct iceberg_table *table, struct text *out);
 /* Gives the columns the ids that they have in the loaded version, or new ones. */
-NODISCARD enum err iceberg_assign(struct iceberg_table *table, struct parquet_column *columns,
-                                  size_t count);
+enum err iceberg_assign(struct iceberg_table *table, struct parquet_column *columns, size_t count);
 
 /* A data file in the bucket. The files of one commit differ only from the index on. */
 struct iceberg_file {
@@ -118,8 +117,8 @@ struct iceberg_file {
 int64_t iceberg_new_id(const struct iceberg_table *table);
 /* Uploads the file, which only iceberg_settle() makes part of the table, and sets its members from
  * row_count on. The table need not be loaded. */
-NODISCARD enum err iceberg_upload(struct iceberg_table *table, const struct parquet_file *content,
-                                  struct iceberg_file *file);
+enum err iceberg_upload(struct iceberg_table *table, const struct parquet_file *content,
+                        struct iceberg_file *file);
 
 struct iceberg_writer {
     struct uuid id;
@@ -144,16 +143,16 @@ bool iceberg_is_foreign(const struct iceberg_table *table, const struct iceberg_
 int64_t iceberg_partition(const struct iceberg_writer *writer, const struct parquet_value *value);
 /* Returns the id of the writer's partition specification in the loaded version, or the next one.
  * The writer's columns have their ids. */
-NODISCARD enum err iceberg_assign_spec(struct iceberg_table *table,
-                                       const struct iceberg_writer *writer, int64_t *out_id);
+enum err iceberg_assign_spec(struct iceberg_table *table, const struct iceberg_writer *writer,
+                             int64_t *out_id);
 /* Sets whether the loaded version has rows that the writer's retention would never remove. */
-NODISCARD enum err iceberg_partition_find_permanent(struct iceberg_table *table,
-                                                    const struct iceberg_writer *writer, bool *out);
+enum err iceberg_partition_find_permanent(struct iceberg_table *table,
+                                          const struct iceberg_writer *writer, bool *out);
 /* Creates the table if necessary, appends the last files if the table lacks them, applies the
  * writer's columns and partitioning, sets the columns' ids, and deletes expired metadata. It is
  * idempotent. */
-NODISCARD enum err iceberg_settle(struct iceberg_table *table, const struct iceberg_writer *writer);
+enum err iceberg_settle(struct iceberg_table *table, const struct iceberg_writer *writer);
 /* Does a bounded part of the work that is due in a table that the writer has settled: it merges
  * files, expires partitions and snapshots, and empties the trash. No row depends on it, so any
  * error may be ignored. */
-NODISCARD enum err iceberg_tidy(struct iceberg_table *table, const struct iceberg_writer *writer);
+enum err iceberg_tidy(struct iceberg_table *table, const struct iceberg_writer *writer);

@@ -33,11 +33,11 @@ void iceberg_manifest_add_metrics(const struct parquet_file *content, struct tex
 
 /* The results of these point into the bytes and into the arena. Errors: ERR_CORRUPT, ERR_NO_MEMORY.
  * The first omits the manifests that have only removed files. */
-NODISCARD enum err iceberg_manifest_parse_list(struct slice bytes, struct arena *arena,
-                                               struct iceberg_manifest **out, size_t *out_count);
+enum err iceberg_manifest_parse_list(struct slice bytes, struct arena *arena,
+                                     struct iceberg_manifest **out, size_t *out_count);
 /* Sets manifest->entries. */
-NODISCARD enum err iceberg_manifest_parse(struct slice bytes, struct iceberg_spec spec,
-                                          struct arena *arena, struct iceberg_manifest *manifest);
+enum err iceberg_manifest_parse(struct slice bytes, struct iceberg_spec spec, struct arena *arena,
+                                struct iceberg_manifest *manifest);
 /* Returns the note that iceberg_manifest_add() was given, or null. */
 struct slice iceberg_manifest_note(struct slice bytes);
 

@@ -11,5 +11,4 @@
 bool iceberg_merge_is_due(struct iceberg_change *change, const struct iceberg_writer *writer);
 /* Uploads some merged files, and makes the change replace their inputs. If there is nothing to
  * merge, it may only advance merged_count. */
-NODISCARD enum err iceberg_merge(struct iceberg_change *change,
-                                 const struct iceberg_writer *writer);
+enum err iceberg_merge(struct iceberg_change *change, const struct iceberg_writer *writer);

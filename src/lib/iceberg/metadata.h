@@ -38,8 +38,8 @@ struct iceberg_summary {
 
 /* Errors: ERR_NO_MEMORY, and ERR_CORRUPT for anything that iceberg_metadata_add() cannot have
  * written. */
-NODISCARD enum err iceberg_metadata_parse(struct slice json, struct arena *arena,
-                                          struct iceberg_metadata *out);
+enum err iceberg_metadata_parse(struct slice json, struct arena *arena,
+                                struct iceberg_metadata *out);
 void iceberg_metadata_add(const struct iceberg_metadata *metadata, struct text *out);
 /* Appends a schema with the columns. */
 void iceberg_metadata_add_schema(const struct iceberg_writer *writer, int64_t id, struct text *out);

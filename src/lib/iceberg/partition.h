@@ -9,5 +9,5 @@ int64_t iceberg_partition_expiry_ms(const struct iceberg_change *change,
                                     const struct iceberg_writer *writer);
 /* Makes the change remove some files of the partitions that have expired, unless the bucket is
  * held. Sets *out_is_due if it has removed any. */
-NODISCARD enum err iceberg_partition_expire(struct iceberg_change *change,
-                                            const struct iceberg_writer *writer, bool *out_is_due);
+enum err iceberg_partition_expire(struct iceberg_change *change,
+                                  const struct iceberg_writer *writer, bool *out_is_due);

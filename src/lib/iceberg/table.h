@@ -31,19 +31,16 @@ void iceberg_table_add_location(const struct iceberg_table *table, struct text *
 /* All of these describe their errors in table->diag. */
 enum err iceberg_table_no_memory(struct iceberg_table *table);
 /* ERR_CORRUPT: the URL is not that of a data file or a manifest of the loaded table. */
-NODISCARD enum err iceberg_table_key_of(struct iceberg_table *table, struct slice url,
-                                        struct iceberg_table_key *out);
+enum err iceberg_table_key_of(struct iceberg_table *table, struct slice url,
+                              struct iceberg_table_key *out);
 /* Describes the result of a request. */
-NODISCARD enum err iceberg_table_result(struct iceberg_table *table, enum err err);
+enum err iceberg_table_result(struct iceberg_table *table, enum err err);
 /* The object stays charged to the budget until the table is deinitialized. */
-NODISCARD enum err iceberg_table_get(struct iceberg_table *table, const char *key,
-                                     struct text *out);
-NODISCARD enum err iceberg_table_put(struct iceberg_table *table, const char *key,
-                                     struct slice bytes);
+enum err iceberg_table_get(struct iceberg_table *table, const char *key, struct text *out);
+enum err iceberg_table_put(struct iceberg_table *table, const char *key, struct slice bytes);
 /* Writes the next version and makes it the loaded one. ERR_EXISTS: that version exists. After
  * any error the table must be loaded again. */
-NODISCARD enum err iceberg_table_commit(struct iceberg_table *table,
-                                        const struct iceberg_metadata *next);
+enum err iceberg_table_commit(struct iceberg_table *table, const struct iceberg_metadata *next);
 /* Writes the hint and deletes the metadata that the loaded version does not need, unless there is a
  * higher version. So it does with the data files of failed attempts that have this number. */
-NODISCARD enum err iceberg_table_sweep(struct iceberg_table *table, int64_t number);
+enum err iceberg_table_sweep(struct iceberg_table *table, int64_t number);

@@ -7,10 +7,10 @@
 #define ICEBERG_TRASH_HELD_MS 60000 /* between two checks of a hold */
 
 /* Commits the version without its expired snapshots, as iceberg_table_commit() does. */
-NODISCARD enum err iceberg_trash_commit(struct iceberg_table *table, struct iceberg_metadata *next,
-                                        const struct iceberg_writer *writer);
+enum err iceberg_trash_commit(struct iceberg_table *table, struct iceberg_metadata *next,
+                              const struct iceberg_writer *writer);
 /* Returns when a commit would next move files to the trash because of their age, or
  * ICEBERG_NEVER. */
 int64_t iceberg_trash_expiry_ms(const struct iceberg_metadata *metadata);
 /* Deletes some of the files whose time in the trash has ended, and sets table->trash_ms. */
-NODISCARD enum err iceberg_trash_empty(struct iceberg_table *table);
+enum err iceberg_trash_empty(struct iceberg_table *table);

@@ -160,10 +160,10 @@ struct interest *interest_new(const struct interest_options *options);
 void interest_free(struct interest *interest);
 
 /* Returns ERR_INVALID if subject_is_filter() is false, or ERR_NO_MEMORY with nothing changed. */
-NODISCARD enum err interest_add(struct interest *interest, struct interest_sub *sub);
+enum err interest_add(struct interest *interest, struct interest_sub *sub);
 /* The same, even beyond the budget. The server's own subscriptions use it: without the subscription
  * of a stream, a message would count as unwanted, and be acknowledged. */
-NODISCARD enum err interest_add_always(struct interest *interest, struct interest_sub *sub);
+enum err interest_add_always(struct interest *interest, struct interest_sub *sub);
 /* Never fails; no effect on a subscription that is not added. */
 void interest_remove(struct interest *interest, struct interest_sub *sub);
 
@@ -174,12 +174,12 @@ void interest_replace(struct interest *interest, struct interest_sub *old,
 
 /* Finds the receivers of a message on this subject. *out is never NULL; it is empty if the subject
  * has an empty token or the result is ERR_NO_MEMORY. */
-NODISCARD enum err interest_match(struct interest *interest, struct slice subject,
-                                  const struct interest_match **out);
+enum err interest_match(struct interest *interest, struct slice subject,
+                        const struct interest_match **out);
 /* Like interest_match(), but shares one match among subjects that differ only in tokens that no
  * filter examines, such as the replies to one client. The match has no tap. */
-NODISCARD enum err interest_match_series(struct interest *interest, struct slice subject,
-                                         const struct interest_match **out);
+enum err interest_match_series(struct interest *interest, struct slice subject,
+                               const struct interest_match **out);
 /* Call directly after interest_match_series(). Returns a prefix length: any subject made of that
  * prefix and one more token has the same match. Returns 0 if unknown. */
 size_t interest_series_start_size(const struct interest *interest,
@@ -219,12 +219,11 @@ const struct interest_group *interest_group(const struct interest_match *match, 
  * plain subscriptions). The count replaces the previous one, so repeated announcements are
  * harmless; 0 removes the entry. Returns ERR_INVALID for an invalid filter or an empty queue name.
  * Lowering a count needs no memory. */
-NODISCARD enum err interest_remote_set(struct interest *interest, uint32_t core,
-                                       struct slice subject, struct slice queue, uint32_t count);
+enum err interest_remote_set(struct interest *interest, uint32_t core, struct slice subject,
+                             struct slice queue, uint32_t count);
 /* The same, even beyond the budget, for a subscription that another core has already accepted. */
-NODISCARD enum err interest_remote_set_always(struct interest *interest, uint32_t core,
-                                              struct slice subject, struct slice queue,
-                                              uint32_t count);
+enum err interest_remote_set_always(struct interest *interest, uint32_t core, struct slice subject,
+                                    struct slice queue, uint32_t count);
 /* Returns the count that the core announced, or 0. */
 uint32_t interest_remote_get(const struct interest *interest, uint32_t core, struct slice subject,
                              struct slice queue);

@@ -235,7 +235,7 @@ struct interest_spot {
 void *interest_trie_alloc(struct interest *interest, size_t size);
 void interest_trie_release(struct interest *interest, void *memory, size_t size);
 uint64_t interest_trie_hash(const struct interest *interest, struct slice token);
-NODISCARD enum err interest_trie_init(struct interest *interest);
+enum err interest_trie_init(struct interest *interest);
 /* Frees every node and announcement. */
 void interest_trie_deinit(struct interest *interest);
 /* The kind of a filter's token. */
@@ -278,8 +278,8 @@ struct interest_node *interest_trie_find_queue(const struct interest *interest,
 void interest_trie_prune(struct interest *interest, struct interest_node *node);
 /* Adds the subscription to the node's list. */
 void interest_trie_list(struct interest_node *node, struct interest_sub *sub);
-NODISCARD enum err interest_trie_add_other(struct interest *interest, struct interest_node *node,
-                                           uint32_t core, uint32_t count);
+enum err interest_trie_add_other(struct interest *interest, struct interest_node *node,
+                                 uint32_t core, uint32_t count);
 void interest_trie_remove_other(struct interest *interest, struct interest_other *other);
 
 /* leaf.c */
@@ -290,8 +290,8 @@ void interest_leaf_put(struct interest *interest, struct interest_sub *sub,
                        struct interest_node *parent, uint32_t size, uint32_t hash);
 /* Like interest_leaf_put(), but creates a far leaf at the spot for an announcement of another
  * core. */
-NODISCARD enum err interest_leaf_put_far(struct interest *interest,
-                                         const struct interest_spot *spot, uint32_t core);
+enum err interest_leaf_put_far(struct interest *interest, const struct interest_spot *spot,
+                               uint32_t core);
 /* The leaf must be unlinked. */
 void interest_leaf_free_far(struct interest *interest, struct interest_link *leaf);
 /* Replaces the leaf by a node for its first token, with the leaf on or below that node. Returns
@@ -311,7 +311,7 @@ struct interest_box *interest_series_put(struct interest *interest, struct slice
 void interest_series_deinit(struct interest *interest);
 
 /* cache.c */
-NODISCARD enum err interest_cache_init(struct interest *interest);
+enum err interest_cache_init(struct interest *interest);
 void interest_cache_deinit(struct interest *interest);
 uint64_t interest_cache_hash(const struct interest *interest, struct slice subject);
 /* Returns the subject's valid entry, or NULL. */

@@ -50,12 +50,12 @@ struct json_reader {
 
 void json_reader_init(struct json_reader *reader, struct slice input);
 /* Reads the next token. After a syntax error, this call and all later ones return ERR_INVALID. */
-NODISCARD enum err json_read(struct json_reader *reader, struct json_token *out);
+enum err json_read(struct json_reader *reader, struct json_token *out);
 /* Like json_read(), for loops: returns false at the end of the input and after an error. */
 NODISCARD bool json_next(struct json_reader *reader, struct json_token *out);
 /* Reads the rest of the object or array that the token opens, and extends token->source to the
  * closing bracket. Does nothing for other tokens. Returns ERR_INVALID after a syntax error. */
-NODISCARD enum err json_skip(struct json_reader *reader, struct json_token *token);
+enum err json_skip(struct json_reader *reader, struct json_token *token);
 /* Reads the next member of the open object and skips its value with json_skip(). Returns false
  * after the closing brace and after an error; reader->error distinguishes the two. */
 NODISCARD bool json_next_member(struct json_reader *reader, struct json_token *out_key,
@@ -70,8 +70,7 @@ bool json_is_object(struct slice input);
 
 /* Decodes a string token into the arena, or returns token->raw if it needs no decoding. Invalid
  * UTF-8 and unpaired surrogates become U+FFFD. Returns ERR_NO_MEMORY or ERR_TOO_LARGE. */
-NODISCARD enum err json_unescape(const struct json_token *token, struct arena *arena,
-                                 struct slice *out);
+enum err json_unescape(const struct json_token *token, struct arena *arena, struct slice *out);
 /* Appends the decoded content of a string that no reader has validated. Unpaired surrogates become
  * U+FFFD; unescaped bytes are copied unchanged. Returns false for an invalid escape. */
 NODISCARD bool json_unescape_add(struct text *out, struct slice raw);
@@ -98,8 +97,8 @@ enum json_tree_mode {
 
 /* Builds a tree in the arena; its slices may point into the input. Returns ERR_INVALID or
  * ERR_NO_MEMORY. */
-NODISCARD enum err json_parse(struct slice input, enum json_tree_mode mode, struct arena *arena,
-                              struct json_node **out);
+enum err json_parse(struct slice input, enum json_tree_mode mode, struct arena *arena,
+                    struct json_node **out);
 /* Sorts the members of all objects in the tree by key. Returns false if the arena is full. */
 NODISCARD bool json_sort(struct json_node *node, struct arena *arena);
 

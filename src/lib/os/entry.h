@@ -4,10 +4,6 @@
 
 #include "lib/os/os.h"
 
-/* A further flag for open(): only the owner has access to a new file, whatever the umask is. */
-#define OS_OPEN_PRIVATE 128u
-_Static_assert(OS_OPEN_PRIVATE > OS_OPEN_UNCACHED, "the flag must differ from those of os.h");
-
 /* All of these return false on an error, and unless os is the real kernel. */
 
 /* Returns true for a symbolic link, a pipe, a socket or a device. */

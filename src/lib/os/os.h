@@ -21,6 +21,7 @@ enum os_open_flags {
     OS_OPEN_UNCACHED =
         64, /* bypasses the page cache: offsets, sizes and memory must be multiples of
                OS_UNCACHED_BLOCK_SIZE; -EINVAL if the file system does not support it */
+    OS_OPEN_PRIVATE = 128, /* only the owner has access to a new file, whatever the umask is */
 };
 
 #define OS_UNCACHED_BLOCK_SIZE 4096u

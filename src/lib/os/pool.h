@@ -21,7 +21,7 @@ struct os_pool {
 /* Starts one more thread, whose name has at most 15 characters. After an error the pool is as it
  * was. Only one thread at a time may start or stop a pool.
  * Errors: ERR_NO_MEMORY, or the kernel's error, such as ERR_AGAIN. */
-NODISCARD enum err os_pool_start_thread(struct os_pool *pool, const char *name, void *context);
+enum err os_pool_start_thread(struct os_pool *pool, const char *name, void *context);
 /* Queues the work, which must stay valid until it has run. Works begin in the order of submission.
  * Any thread may call this, once the pool has a thread and until os_pool_stop() is called. */
 void os_pool_submit(struct os_pool *pool, struct os_work *work);

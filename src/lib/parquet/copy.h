@@ -16,4 +16,4 @@ struct parquet_copy {
 
 /* Errors: ERR_CORRUPT, also for the files of other programs, and ERR_NO_MEMORY. The writer may then
  * have some of the rows. */
-NODISCARD enum err parquet_copy(const struct parquet_copy *copy, struct parquet_writer *writer);
+enum err parquet_copy(const struct parquet_copy *copy, struct parquet_writer *writer);

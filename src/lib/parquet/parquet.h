@@ -66,4 +66,4 @@ size_t parquet_size(const struct parquet_writer *writer);
 /* Returns the memory that the writer uses besides. */
 size_t parquet_overhead_size(const struct parquet_writer *writer);
 /* The result is valid until the writer is freed. No row may follow. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err parquet_finish(struct parquet_writer *writer, struct parquet_file *out);
+enum err parquet_finish(struct parquet_writer *writer, struct parquet_file *out);

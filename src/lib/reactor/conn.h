@@ -90,13 +90,13 @@ struct listener_options {
 
 /* On core 0, before or while the reactor runs. Port 0: the kernel chooses a port, see
  * listener_address(). */
-NODISCARD enum err listener_open(struct core *core, const struct listener_options *options,
-                                 struct listener **out, struct diag *diag);
+enum err listener_open(struct core *core, const struct listener_options *options,
+                       struct listener **out, struct diag *diag);
 void listener_address(const struct listener *listener, struct sockaddr_storage *out);
 /* Holds new clients in the backlog until listener_release(). On core 0, before the first connection
  * is accepted; errors of the kernel. */
-NODISCARD enum err listener_hold(struct listener *listener);
-NODISCARD enum err listener_release(struct listener *listener);
+enum err listener_hold(struct listener *listener);
+enum err listener_release(struct listener *listener);
 /* Stops accepting; existing connections stay open. On core 0. reactor_close closes remaining
  * listeners. */
 void listener_close(struct listener *listener);

@@ -180,7 +180,7 @@ struct reactor {
 };
 
 /* core.c */
-NODISCARD enum err core_init(struct core *core, struct reactor *reactor, unsigned id);
+enum err core_init(struct core *core, struct reactor *reactor, unsigned id);
 void core_deinit(struct core *core);
 void core_loop(struct core *core);
 /* After the loops have ended: runs this core's queued work; false: none left. */

@@ -14,5 +14,4 @@ struct pair_options {
 /* Opens two connections that are joined to each other, and returns the client end. Both stay on
  * this core and have no timeouts. Errors: ERR_NO_MEMORY, ERR_CLOSED (the server is stopping), and
  * those of the kernel. */
-NODISCARD enum err pair_open(struct core *core, const struct pair_options *options,
-                             struct conn **out_client);
+enum err pair_open(struct core *core, const struct pair_options *options, struct conn **out_client);

@@ -23,7 +23,7 @@ struct reactor_options {
     unsigned connections_max;  /* over all listeners; leaves descriptors for files; 0: no limit */
 };
 
-NODISCARD enum err reactor_open(const struct reactor_options *options, struct reactor **out);
+enum err reactor_open(const struct reactor_options *options, struct reactor **out);
 /* After reactor_run has returned. Finishes submitted work, calls its done, and closes connections.
  * NULL is allowed. */
 void reactor_close(struct reactor *reactor);
@@ -129,8 +129,8 @@ struct core_watch {
 };
 /* The caller keeps the node until core_watch_remove, and owns fd. ERR_NO_MEMORY, or an error of the
  * kernel. */
-NODISCARD enum err core_watch_add(struct core *core, struct core_watch *watch, uint32_t events);
-NODISCARD enum err core_watch_set(struct core *core, struct core_watch *watch, uint32_t events);
+enum err core_watch_add(struct core *core, struct core_watch *watch, uint32_t events);
+enum err core_watch_set(struct core *core, struct core_watch *watch, uint32_t events);
 /* Call before closing fd. Drops events already fetched. */
 void core_watch_remove(struct core *core, struct core_watch *watch);
 

@@ -72,14 +72,14 @@ static inline enum batch_codec batch_codec(const struct batch_header *header)
 /* Reads the header at the start of bytes. ERR_TRUNCATED: fewer than BATCH_HEADER_SIZE bytes;
  * ERR_CORRUPT: magic is not 2, length too small, negative counts, last offset beyond 64 bits. The
  * batch may be longer than bytes: compare size. */
-NODISCARD enum err batch_header_read(struct slice bytes, struct batch_header *out);
+enum err batch_header_read(struct slice bytes, struct batch_header *out);
 /* Checks that the batch is complete and its CRC correct; ERR_TRUNCATED or ERR_CORRUPT. */
-NODISCARD enum err batch_check(struct slice bytes, struct batch_header *out);
+enum err batch_check(struct slice bytes, struct batch_header *out);
 /* Checks a producer's batch (after batch_check): last_offset_delta == record_count - 1, count >= 1,
  * a known codec, none of the server's attributes (control, append time, delete horizon, delivered),
  * epoch and sequence if there is a producer id, a producer id if transactional. ERR_INVALID with a
  * message in diag (may be NULL). Does not decompress. */
-NODISCARD enum err batch_check_produced(const struct batch_header *header, struct diag *diag);
+enum err batch_check_produced(const struct batch_header *header, struct diag *diag);
 /* The CRC stored in the batch; covers the bytes from BATCH_CRC_BEGIN to the end. */
 uint32_t batch_crc_get(const uint8_t *batch);
 /* Sets base offset and leader epoch in place; the CRC does not cover them. batch has a whole
@@ -118,9 +118,9 @@ struct record {
 
 /* Reads the next uncompressed record and advances cursor. ERR_NOT_FOUND: end. ERR_CORRUPT: fields
  * and headers do not fill the record's length exactly; cursor is unchanged. */
-NODISCARD enum err record_next(struct slice *cursor, struct record *out);
+enum err record_next(struct slice *cursor, struct record *out);
 /* The same for record.headers; keys are never null. */
-NODISCARD enum err record_headers_next(struct slice *cursor, struct record_header *out);
+enum err record_headers_next(struct slice *cursor, struct record_header *out);
 /* The smallest and greatest difference of a record's timestamp from the batch's base timestamp. */
 struct batch_deltas {
     int64_t min_ms;
@@ -129,8 +129,8 @@ struct batch_deltas {
 
 /* A cheap check of a batch's uncompressed records: their lengths add up to the batch, and their
  * number is the header's, at least one. ERR_CORRUPT. */
-NODISCARD enum err batch_check_count(const struct batch_header *header, struct slice records,
-                                     struct batch_deltas *out);
+enum err batch_check_count(const struct batch_header *header, struct slice records,
+                           struct batch_deltas *out);
 /* Checks a batch's uncompressed records against its header: their number, no bytes after the last,
  * ascending offsets within the batch. ERR_CORRUPT. */
-NODISCARD enum err batch_check_records(const struct batch_header *header, struct slice records);
+enum err batch_check_records(const struct batch_header *header, struct slice records);

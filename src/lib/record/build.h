@@ -32,11 +32,11 @@ void build_restart(struct build *build, size_t size_max);
 /* ERR_TOO_LARGE: the batch would exceed size_max or the format's limit; ERR_INVALID: a header
  * without key, or timestamps further apart than 64 bits; ERR_NO_MEMORY. After an error the record
  * is not added. */
-NODISCARD enum err build_add(struct build *build, const struct build_record *record);
+enum err build_add(struct build *build, const struct build_record *record);
 /* Appends the batch (base offset 0) to out. ERR_INVALID: no records, or a level that the codec
  * lacks; ERR_UNSUPPORTED: unknown codec; ERR_TOO_LARGE, ERR_NO_MEMORY. After an error out->size is
  * unchanged. The records stay until build_reset. */
-NODISCARD enum err build_finish(struct build *build, struct codec_output *out);
+enum err build_finish(struct build *build, struct codec_output *out);
 
 /* The size of the batch if it is not compressed. */
 static inline size_t build_size(const struct build *build)
@@ -56,8 +56,8 @@ typedef bool (*build_deleted_fn)(void *arg, int64_t offset);
  * both the decompressed records and the result. ERR_TRUNCATED, ERR_CORRUPT (checks the CRC first,
  * so that damage is never given a valid CRC), ERR_UNSUPPORTED, ERR_TOO_LARGE, ERR_NO_MEMORY;
  * out->size is then unchanged. */
-NODISCARD enum err build_without(struct slice batch, build_deleted_fn deleted, void *arg,
-                                 struct codec_output *out);
+enum err build_without(struct slice batch, build_deleted_fn deleted, void *arg,
+                       struct codec_output *out);
 /* The records of a batch kept by compaction: at least one. */
 struct build_kept {
     const uint8_t *bits;       /* bit i % 8 of byte i / 8: keep record i */
@@ -68,12 +68,12 @@ struct build_kept {
  * records (uncompressed, all of them) belong to a checked batch. A delete horizon replaces the base
  * timestamp, and the deltas are adapted. Errors as build_without; ERR_INVALID: no record kept, or
  * timestamps too far apart. */
-NODISCARD enum err build_compacted(const struct batch_header *header, struct slice records,
-                                   const struct build_kept *kept, struct codec_output *out);
+enum err build_compacted(const struct batch_header *header, struct slice records,
+                         const struct build_kept *kept, struct codec_output *out);
 /* Appends a batch without records, producer and timestamps for the offsets from header->base_offset
  * to the last; epoch and offsets are the header's. */
-NODISCARD enum err build_empty(const struct batch_header *header, struct codec_output *out);
+enum err build_empty(const struct batch_header *header, struct codec_output *out);
 /* Appends the batch recompressed with another codec (the topic's compression.type). header and
  * records as for build_compacted; out->size_max limits only the result. Errors as build_finish. */
-NODISCARD enum err build_recompressed(const struct batch_header *header, struct slice records,
-                                      enum batch_codec codec, int level, struct codec_output *out);
+enum err build_recompressed(const struct batch_header *header, struct slice records,
+                            enum batch_codec codec, int level, struct codec_output *out);

@@ -11,10 +11,10 @@
 #define S2_FRAME_SIZE_MAX (S2_BLOCK_SIZE_MAX + (S2_BLOCK_SIZE_MAX >> 3))
 
 /* Appends the bytes as frames, after the stream header if is_first. Can fail with ERR_NO_MEMORY. */
-NODISCARD enum err s2_write(struct slice in, bool is_first, struct codec_output *out);
+enum err s2_write(struct slice in, bool is_first, struct codec_output *out);
 /* Appends one frame for at most S2_PIECE bytes. It is compressed if packs is set and that makes it
  * smaller. Can fail with ERR_NO_MEMORY. */
-NODISCARD enum err s2_write_frame(struct slice piece, bool packs, struct codec_output *out);
+enum err s2_write_frame(struct slice piece, bool packs, struct codec_output *out);
 
 struct s2_frame {
     size_t size;       /* in the stream */
@@ -27,7 +27,7 @@ struct s2_frame {
 /* Describes the frame at the start of the input. *has_begun is false at the start of a stream, and
  * is set by its header. Returns ERR_CORRUPT, or ERR_AGAIN if the input is shorter than frame->size.
  */
-NODISCARD enum err s2_frame_parse(struct slice in, bool *has_begun, struct s2_frame *frame);
+enum err s2_frame_parse(struct slice in, bool *has_begun, struct s2_frame *frame);
 /* Writes the plain_size bytes of a frame with data. Returns false if it is corrupt. */
 bool s2_frame_unpack(const struct s2_frame *frame, uint8_t *out);
 
@@ -39,7 +39,7 @@ struct s2_decoder {
 };
 void s2_init(struct s2_decoder *stream);
 void s2_deinit(struct s2_decoder *stream);
-NODISCARD enum err s2_add(struct s2_decoder *stream, struct slice in);
+enum err s2_add(struct s2_decoder *stream, struct slice in);
 /* Appends the contents of the next frame, up to 4 MiB. Returns ERR_AGAIN if more input is needed.
  * After ERR_CORRUPT or ERR_NO_MEMORY the stream is unusable. */
-NODISCARD enum err s2_next(struct s2_decoder *stream, struct codec_output *out);
+enum err s2_next(struct s2_decoder *stream, struct codec_output *out);

@@ -5,4 +5,4 @@
 #include "lib/s3/state.h"
 
 /* Makes client->secret usable. Errors are described in client->diag. */
-NODISCARD enum err s3_credentials_renew(struct s3_client *client);
+enum err s3_credentials_renew(struct s3_client *client);

@@ -10,4 +10,4 @@ struct s3_probe {
 
 /* Writes, reads, lists and deletes one object with a random name below "leat/probes/". Errors are
  * described by s3_client_error(). */
-NODISCARD enum err s3_probe(struct s3_client *client, struct s3_probe *out);
+enum err s3_probe(struct s3_client *client, struct s3_probe *out);

@@ -14,4 +14,4 @@ struct s3_request {
 };
 
 /* Returns ERR_OK for a status of 2xx. Errors are described in client->diag. */
-NODISCARD enum err s3_request_send(struct s3_client *client, struct s3_request *request);
+enum err s3_request_send(struct s3_client *client, struct s3_request *request);

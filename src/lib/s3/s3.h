@@ -39,7 +39,7 @@ struct s3_options {
 };
 
 /* Returns ERR_INVALID with a message if the options cannot work. It makes no request. */
-NODISCARD enum err s3_options_check(const struct s3_options *options, struct diag *diag);
+enum err s3_options_check(const struct s3_options *options, struct diag *diag);
 
 /* The options must have passed the check, and are copied. One thread at a time may use a client.
  * Returns NULL if there is no memory. */
@@ -71,16 +71,15 @@ struct s3_body {
      * was lost, may have created it; read the object to find out. */
     bool only_if_absent;
 };
-NODISCARD enum err s3_put(struct s3_client *client, const char *key, const struct s3_body *body);
+enum err s3_put(struct s3_client *client, const char *key, const struct s3_body *body);
 /* Replaces the contents of out with the object. ERR_NOT_FOUND, ERR_TOO_LARGE. */
-NODISCARD enum err s3_get(struct s3_client *client, const char *key, size_t size_max,
-                          struct text *out);
+enum err s3_get(struct s3_client *client, const char *key, size_t size_max, struct text *out);
 /* Replaces the contents of out with size > 0 bytes from the offset. ERR_NOT_FOUND; ERR_TRUNCATED if
  * the object ends before the range does. */
-NODISCARD enum err s3_get_range(struct s3_client *client, const char *key, uint64_t offset,
-                                size_t size, struct text *out);
+enum err s3_get_range(struct s3_client *client, const char *key, uint64_t offset, size_t size,
+                      struct text *out);
 /* Also succeeds if the object does not exist. For records, use s3_trash_delete(). */
-NODISCARD enum err s3_delete(struct s3_client *client, const char *key);
+enum err s3_delete(struct s3_client *client, const char *key);
 
 struct s3_entry {
     struct slice key; /* valid during the call; a directory's ends with a slash */
@@ -98,4 +97,4 @@ struct s3_listing {
     void *arg;
 };
 /* After an error, the entries that were passed to the callback may be incomplete. */
-NODISCARD enum err s3_list(struct s3_client *client, const struct s3_listing *listing);
+enum err s3_list(struct s3_client *client, const struct s3_listing *listing);

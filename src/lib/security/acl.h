@@ -61,11 +61,11 @@ struct security_acl {
 };
 
 /* Validates that an ACL can be enforced. Returns ERR_INVALID with a message in diag. */
-NODISCARD enum err security_acl_check(const struct security_acl *acl, struct diag *diag);
+enum err security_acl_check(const struct security_acl *acl, struct diag *diag);
 /* Validates only the enum fields. Use it for ACLs that a controller has already accepted; a host
  * may then be of any kind in acl_host.h. security_acl_set_new() also requires names of at
  * most UINT16_MAX bytes and prefixes of at least one byte. */
-NODISCARD enum err security_acl_check_kinds(const struct security_acl *acl, struct diag *diag);
+enum err security_acl_check_kinds(const struct security_acl *acl, struct diag *diag);
 
 /* Returns the operations that Kafka checks on this resource type: bit n is operation n, and ALL is
  * excluded. */

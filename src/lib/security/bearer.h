@@ -27,8 +27,8 @@ struct security_bearer {
 
 /* Loads a key set, skipping encryption keys and unknown key types. Returns ERR_INVALID with a
  * message in diag if the set is malformed or has no usable key. */
-NODISCARD enum err security_bearer_load(struct security_bearer *bearer, struct slice set,
-                                        struct arena *arena, struct diag *diag);
+enum err security_bearer_load(struct security_bearer *bearer, struct slice set, struct arena *arena,
+                              struct diag *diag);
 void security_bearer_deinit(struct security_bearer *bearer);
 
 /* The reason that security_bearer_check() returns if a newer key set might have the token's key.

@@ -17,8 +17,8 @@ struct security_gssapi_options {
 
 /* Returns ERR_INVALID with a message in diag if the library or the key is missing. Reads files, so
  * do not call it while serving clients. */
-NODISCARD enum err security_gssapi_open(const struct security_gssapi_options *options,
-                                        struct security_gssapi **out, struct diag *diag);
+enum err security_gssapi_open(const struct security_gssapi_options *options,
+                              struct security_gssapi **out, struct diag *diag);
 void security_gssapi_close(struct security_gssapi *gssapi); /* NULL is allowed */
 
 enum security_gssapi_stage {
@@ -41,6 +41,6 @@ struct security_gssapi_login {
 /* Processes the client's next message and produces the response; name and response are allocated in
  * arena. The library may read files, so call this on a worker thread. Returns ERR_ACCESS if
  * authentication fails, or ERR_NO_MEMORY. */
-NODISCARD enum err security_gssapi_step(struct security_gssapi_login *login, struct slice message,
-                                        struct arena *arena, struct slice *out_reply);
+enum err security_gssapi_step(struct security_gssapi_login *login, struct slice message,
+                              struct arena *arena, struct slice *out_reply);
 void security_gssapi_end(struct security_gssapi_login *login);

@@ -23,8 +23,8 @@ struct security_jaas {
 /* Parses one entry, `Class required key="value" ... ;`, as Java's StreamTokenizer does. Strings are
  * allocated in the arena. Returns ERR_NO_MEMORY, or ERR_INVALID with a message that never includes
  * an option's value. */
-NODISCARD enum err security_jaas_parse(struct slice text, struct arena *arena,
-                                       struct security_jaas *out, struct diag *diag);
+enum err security_jaas_parse(struct slice text, struct arena *arena, struct security_jaas *out,
+                             struct diag *diag);
 
 struct security_jaas_file {
     const struct security_jaas *modules; /* in source order */
@@ -34,5 +34,5 @@ struct security_jaas_file {
 /* Parses a file of sections, `Name { entry; ... };`, with at most SECURITY_JAAS_OPTIONS_MAX options
  * and as many entries. Returns ERR_NO_MEMORY, or ERR_INVALID with a message that begins with the
  * line number and includes no option's value. */
-NODISCARD enum err security_jaas_parse_file(struct slice text, struct arena *arena,
-                                            struct security_jaas_file *out, struct diag *diag);
+enum err security_jaas_parse_file(struct slice text, struct arena *arena,
+                                  struct security_jaas_file *out, struct diag *diag);

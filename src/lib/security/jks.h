@@ -10,5 +10,5 @@ bool security_jks_is(struct slice bytes);
  * certificate entry, and the first certificate of each key entry. As in Java, the checksum is
  * verified only if there is a password. out->certificates must exist. Returns ERR_INVALID with a
  * message in diag, or ERR_NO_MEMORY. Free *out even on failure. */
-NODISCARD enum err security_jks_read(const struct security_tls_key *from, bool wants_key,
-                                     struct tls_keys *out, struct diag *diag);
+enum err security_jks_read(const struct security_tls_key *from, bool wants_key,
+                           struct tls_keys *out, struct diag *diag);

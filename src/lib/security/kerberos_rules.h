@@ -9,9 +9,8 @@
  * of principals in the default realm. */
 
 /* Returns ERR_INVALID with a message in diag, or ERR_NO_MEMORY. */
-NODISCARD enum err security_kerberos_rules_check(struct slice rules, struct diag *diag);
+enum err security_kerberos_rules_check(struct slice rules, struct diag *diag);
 /* Maps principal ("alice@REALM", "svc/host@REALM") with the first matching rule and appends the
  * result to out. Returns ERR_NOT_FOUND with a message if it maps to no user. Thread-safe. */
-NODISCARD enum err security_kerberos_rules_apply(struct slice rules, struct slice realm,
-                                                 struct slice principal, struct text *out,
-                                                 struct diag *diag);
+enum err security_kerberos_rules_apply(struct slice rules, struct slice realm,
+                                       struct slice principal, struct text *out, struct diag *diag);

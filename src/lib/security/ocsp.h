@@ -19,8 +19,8 @@ struct security_ocsp {
 /* Appends the URL of an OCSP request (RFC 6960, appendix A), which is a POST of out_content or, if
  * that is NULL, a GET. responder is the base URL; a null slice selects the first one in the
  * certificate. Returns ERR_INVALID with a message in diag, or ERR_NO_MEMORY. */
-NODISCARD enum err security_ocsp_url(const struct security_ocsp *of, struct slice responder,
-                                     struct text *out, struct text *out_content, struct diag *diag);
+enum err security_ocsp_url(const struct security_ocsp *of, struct slice responder, struct text *out,
+                           struct text *out_content, struct diag *diag);
 
 /* The cached statuses of client certificates, as monitoring shows them. */
 struct security_ocsp_cache {
@@ -40,8 +40,7 @@ struct security_ocsp_status {
 };
 /* Validates the signer, certificate and times of a response. Returns ERR_INVALID, or ERR_AGAIN if
  * the responder reports a failure of its own, with a message. */
-NODISCARD enum err security_ocsp_read(const struct security_ocsp *of, struct slice der,
-                                      unsigned skew_s, struct security_ocsp_status *out,
-                                      struct diag *diag);
+enum err security_ocsp_read(const struct security_ocsp *of, struct slice der, unsigned skew_s,
+                            struct security_ocsp_status *out, struct diag *diag);
 /* Returns whether the response is for this certificate, regardless of its status. */
 bool security_ocsp_matches(const struct security_ocsp *of, struct slice der);

@@ -11,11 +11,10 @@ struct ssl_ctx_st;
 bool security_staple_is_required(struct security_tls *tls);
 bool security_staple_is_required_of_peer(const struct ssl_st *ssl);
 /* security_ocsp_url() and security_ocsp_read() for the server's own certificate. */
-NODISCARD enum err security_staple_url(struct security_tls *tls, struct slice responder,
-                                       struct text *out, struct text *out_content,
-                                       struct diag *diag);
-NODISCARD enum err security_staple_read(struct security_tls *tls, struct slice der,
-                                        struct security_ocsp_status *out, struct diag *diag);
+enum err security_staple_url(struct security_tls *tls, struct slice responder, struct text *out,
+                             struct text *out_content, struct diag *diag);
+enum err security_staple_read(struct security_tls *tls, struct slice der,
+                              struct security_ocsp_status *out, struct diag *diag);
 
 /* Used by tls.c. Staples the response `der` for clients that request it; *der must live as long as
  * the context. Returns false if the response is not for the context's certificate. */

@@ -68,8 +68,8 @@ struct security_tls_options {
 struct security_tls;
 
 /* Takes a few milliseconds. Returns ERR_INVALID with a message in diag, or ERR_NO_MEMORY. */
-NODISCARD enum err security_tls_new(const struct security_tls_options *options,
-                                    struct security_tls **out, struct diag *diag);
+enum err security_tls_new(const struct security_tls_options *options, struct security_tls **out,
+                          struct diag *diag);
 struct security_tls *security_tls_ref(struct security_tls *tls);
 void security_tls_unref(struct security_tls *tls); /* NULL is allowed */
 /* Returns a new reference for conn_secure. tls must live until the handshake is complete. */
@@ -77,8 +77,7 @@ struct ssl_ctx_st *security_tls_context(struct security_tls *tls);
 /* Maps the client's certificate to a user name and appends it to out; appends nothing without a
  * certificate. Returns ERR_NOT_FOUND if no rule matches. Call it on core 0, where the handshakes of
  * Kafka clients run. */
-NODISCARD enum err security_tls_user(struct security_tls *tls, const struct ssl_st *ssl,
-                                     struct text *out);
+enum err security_tls_user(struct security_tls *tls, const struct ssl_st *ssl, struct text *out);
 
 bool security_tls_has_pins(const struct security_tls *tls);
 /* Returns true if the connection's peer has a certificate whose key is among the pins of tls. The
@@ -103,10 +102,10 @@ void security_tls_describe(const struct ssl_st *ssl, struct security_tls_info *o
 /* Validates that the new server certificate keeps the names of the old one, except for the changes
  * in `allowed`, so that clients can still verify the server. Returns ERR_INVALID with a message in
  * diag. */
-NODISCARD enum err security_tls_check_replacement(const struct security_tls *before,
-                                                  const struct security_tls *after,
-                                                  const struct security_tls_changes *allowed,
-                                                  struct diag *diag);
+enum err security_tls_check_replacement(const struct security_tls *before,
+                                        const struct security_tls *after,
+                                        const struct security_tls_changes *allowed,
+                                        struct diag *diag);
 /* Returns whether an OCSP response is stapled. */
 bool security_tls_has_staple(const struct security_tls *tls);
 /* Returns the earliest expiry of its certificates, in milliseconds since 1970. */

@@ -13,10 +13,10 @@ struct tls_keys {
 
 /* With wants_key, also loads the private key, which must match the first certificate. Returns
  * ERR_INVALID with a message in diag, or ERR_NO_MEMORY. Free *out even on failure. */
-NODISCARD enum err security_tls_keys_read(const struct security_tls_key *from, bool wants_key,
-                                          struct tls_keys *out, struct diag *diag);
+enum err security_tls_keys_read(const struct security_tls_key *from, bool wants_key,
+                                struct tls_keys *out, struct diag *diag);
 void security_tls_keys_free(struct tls_keys *keys);
 /* Reads likewise, and appends the key in unencrypted PKCS#8 and the certificates as PEM. Returns
  * ERR_UNSUPPORTED with a message for a type of key that Kafka cannot read from PEM. */
-NODISCARD enum err security_tls_keys_export(const struct security_tls_key *from, bool wants_key,
-                                            struct text *out, struct diag *diag);
+enum err security_tls_keys_export(const struct security_tls_key *from, bool wants_key,
+                                  struct text *out, struct diag *diag);

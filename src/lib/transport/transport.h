@@ -56,7 +56,6 @@ struct os;
 
 /* Loads libcurl. user is such as "a bucket". Returns ERR_UNSUPPORTED with a message if it is not
  * installed. */
-NODISCARD enum err transport_load(struct os *os, const char *user, struct transport **out,
-                                  struct diag *diag);
+enum err transport_load(struct os *os, const char *user, struct transport **out, struct diag *diag);
 /* Call after all its sessions have closed. NULL is allowed. */
 void transport_unload(struct transport *transport);

@@ -36,13 +36,13 @@ struct websocket_client_info {
 };
 
 /* Call before the reactor runs. */
-NODISCARD enum err websocket_open(const struct websocket_options *options, struct websocket **out);
+enum err websocket_open(const struct websocket_options *options, struct websocket **out);
 /* Call after the reactor has stopped. NULL is allowed. */
 void websocket_close(struct websocket *websocket);
 /* Opens a listener; call it on core 0. Overwrites options->ops and options->arg; the caller sets
  * the limits. */
-NODISCARD enum err websocket_listen(struct websocket *websocket, struct listener_options *options,
-                                    struct listener **out, struct diag *diag);
+enum err websocket_listen(struct websocket *websocket, struct listener_options *options,
+                          struct listener **out, struct diag *diag);
 /* Core 0. Gives the connections of a path to another room. Until then, that path has status 404. */
 void websocket_serve(struct websocket *websocket, enum websocket_path path,
                      const struct conn_ops *ops, void *arg);

@@ -27,8 +27,8 @@ struct kafka_codec {
 
 /* Decodes a message. Slices in out point into body, and arrays are allocated in the arena. Errors:
  * ERR_UNSUPPORTED (the version), ERR_TRUNCATED, ERR_INVALID, ERR_NO_MEMORY. */
-NODISCARD enum err wire_kafka_codec_decode(const struct kafka_codec *codec, struct slice body,
-                                           int16_t version, struct arena *arena, void *out);
+enum err wire_kafka_codec_decode(const struct kafka_codec *codec, struct slice body,
+                                 int16_t version, struct arena *arena, void *out);
 /* Returns the size of the message on the wire, including the records that the writer leaves out for
  * the sender to insert (struct wire_gap). */
 size_t wire_kafka_codec_size(const struct kafka_codec *codec, const void *in, int16_t version);

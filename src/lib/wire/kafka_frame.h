@@ -14,7 +14,7 @@ struct wire_kafka_frame {
 /* Reads the header of a request without its 4-byte length. Does not check the version: header and
  * body are also found for versions above the supported ones. For a key without an API the header
  * ends with the correlation id and the body is null. ERR_TRUNCATED, ERR_INVALID. */
-NODISCARD enum err wire_kafka_frame_parse(struct slice frame, struct wire_kafka_frame *out);
+enum err wire_kafka_frame_parse(struct slice frame, struct wire_kafka_frame *out);
 /* Whether requests of this version are decoded and answered. */
 bool wire_kafka_frame_is_supported(const struct wire_kafka_frame *frame);
 

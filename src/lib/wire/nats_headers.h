@@ -26,12 +26,12 @@ struct wire_nats_header {
 
 /* Checks the first line and prepares *out for _next. ERR_INVALID: not a header block. Only _next
  * checks the fields. */
-NODISCARD enum err wire_nats_headers_start(struct slice block, struct wire_nats_headers *out);
+enum err wire_nats_headers_start(struct slice block, struct wire_nats_headers *out);
 /* The next field in order; false: end, or an invalid line. */
 bool wire_nats_headers_next(struct wire_nats_headers *headers, struct wire_nats_header *out);
 /* ERR_INVALID unless every line is a field with an RFC 7230 name and a value without control bytes
  * (tab is allowed), and an empty line ends the block exactly. Stricter than nats-server. */
-NODISCARD enum err wire_nats_headers_check(struct slice block);
+enum err wire_nats_headers_check(struct slice block);
 /* The value of the first field with this name, compared bytewise as in nats-server; false: none. */
 bool wire_nats_headers_find(struct slice block, const char *name, struct slice *out_value);
 /* Copies the block without fields named name (is_prefix: whose name begins with it) to out, which

@@ -35,8 +35,8 @@ void wire_nats_json_connect_init(struct wire_nats_connect *connect);
  * first. Names in any case; unknown names and null values are ignored; the last duplicate wins.
  * ERR_INVALID: a wrong type (nats-server then closes without -ERR). Strings point into json or the
  * arena. After an error *connect may be partly changed. */
-NODISCARD enum err wire_nats_json_connect_decode(struct slice json, struct arena *arena,
-                                                 struct wire_nats_connect *connect);
+enum err wire_nats_json_connect_decode(struct slice json, struct arena *arena,
+                                       struct wire_nats_connect *connect);
 
 /* Fields of INFO; those after `proto` are omitted if zero, false or null, except the ones that
  * nats-server always sends. */

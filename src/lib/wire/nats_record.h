@@ -56,6 +56,5 @@ struct wire_nats_published {
  * is given. Returns ERR_NO_MEMORY, or ERR_INVALID with a message for malformed headers, an unknown
  * Leat- header, or a header of a feature that topics lack (Nats-Msg-Id, Nats-Expected-...,
  * Nats-Rollup, Nats-TTL ...). */
-NODISCARD enum err wire_nats_record_read(const struct wire_nats_published *published,
-                                         struct arena *arena, struct build_record *out,
-                                         struct diag *diag);
+enum err wire_nats_record_read(const struct wire_nats_published *published, struct arena *arena,
+                               struct build_record *out, struct diag *diag);

@@ -36,4 +36,4 @@ typedef void (*wire_otlp_fn)(void *arg, const struct wire_otlp_point *point);
 /* Calls fn for each point of a MetricsData message; skips other kinds of metrics. ERR_CORRUPT:
  * invalid message (fn may have been called before). ERR_TOO_LARGE: a point has more than
  * WIRE_OTLP_ATTRIBUTES_MAX attributes. */
-NODISCARD enum err wire_otlp_read(struct slice data, wire_otlp_fn fn, void *arg);
+enum err wire_otlp_read(struct slice data, wire_otlp_fn fn, void *arg);

@@ -20,9 +20,8 @@ struct wire_postgres_frame {
 
 /* Find the first message or startup packet of the input. ERR_AGAIN: out->size bytes are needed.
  * Other errors: ERR_INVALID for an impossible length, and ERR_TOO_LARGE. */
-NODISCARD enum err wire_postgres_frame(struct slice input, size_t size_max,
-                                       struct wire_postgres_frame *out);
-NODISCARD enum err wire_postgres_frame_startup(struct slice input, struct wire_postgres_frame *out);
+enum err wire_postgres_frame(struct slice input, size_t size_max, struct wire_postgres_frame *out);
+enum err wire_postgres_frame_startup(struct slice input, struct wire_postgres_frame *out);
 
 /* --- From the client --- */
 
@@ -40,7 +39,7 @@ struct wire_postgres_startup {
     uint32_t id, secret;     /* of the connection whose query is to be cancelled */
 };
 /* Errors: ERR_INVALID, and ERR_UNSUPPORTED for a major version other than 3. */
-NODISCARD enum err wire_postgres_read_startup(struct slice body, struct wire_postgres_startup *out);
+enum err wire_postgres_read_startup(struct slice body, struct wire_postgres_startup *out);
 /* Takes a name and its value. Returns false after the last. */
 bool wire_postgres_next_parameter(struct slice *rest, struct slice *out_name,
                                   struct slice *out_value);
@@ -63,8 +62,8 @@ struct wire_postgres_message {
     uint32_t row_limit;          /* Execute; 0 means all rows */
 };
 /* Errors: ERR_INVALID for a malformed body, and ERR_UNSUPPORTED for an unknown type. */
-NODISCARD enum err wire_postgres_read(const struct wire_postgres_frame *frame,
-                                      struct wire_postgres_message *out);
+enum err wire_postgres_read(const struct wire_postgres_frame *frame,
+                            struct wire_postgres_message *out);
 /* Takes a value of a Bind that was read, or of a DataRow that was written. NULL is a null slice. */
 struct slice wire_postgres_next_value(struct slice *rest);
 /* A list of formats is empty, has one format for all values, or one for each. */

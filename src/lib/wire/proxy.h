@@ -15,4 +15,4 @@ struct wire_proxy_header {
 
 /* Reads the header at the start of the input. Errors: ERR_NOT_FOUND (the input begins otherwise),
  * ERR_AGAIN (it is incomplete; a header has at most 16 bytes more than 64 KiB), and ERR_INVALID. */
-NODISCARD enum err wire_proxy_parse(struct slice input, struct wire_proxy_header *out);
+enum err wire_proxy_parse(struct slice input, struct wire_proxy_header *out);

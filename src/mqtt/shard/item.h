@@ -76,7 +76,7 @@ struct mqtt_item {
 void mqtt_item_write(struct text *out, const struct mqtt_item *item);
 /* Takes the next item, whose strings point into the input. Errors leave the input unchanged:
  * ERR_NOT_FOUND at its end, ERR_UNSUPPORTED for an unknown kind, and ERR_CORRUPT. */
-NODISCARD enum err mqtt_item_read(struct slice *rest, struct mqtt_item *out);
+enum err mqtt_item_read(struct slice *rest, struct mqtt_item *out);
 
 /* Convert between a message and the fields flags, expiry_s, topic, properties and payload. */
 void mqtt_item_set_message(struct mqtt_item *item, const struct wire_mqtt_message *message);

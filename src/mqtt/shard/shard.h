@@ -84,7 +84,7 @@ const struct mqtt_shard_stats *mqtt_shard_stats(const struct mqtt_shard *shard);
 
 /* Applies the next record of the log. ERR_UNSUPPORTED: a later release has written it.
  * ERR_CORRUPT, ERR_NO_MEMORY. After an error the shard can only be freed. */
-NODISCARD enum err mqtt_shard_load(struct mqtt_shard *shard, int64_t offset, struct slice chunk);
+enum err mqtt_shard_load(struct mqtt_shard *shard, int64_t offset, struct slice chunk);
 /* Ends the loading. The functions below may be called only after this one. */
 void mqtt_shard_start(struct mqtt_shard *shard, int64_t now_ms);
 
@@ -104,4 +104,4 @@ void mqtt_shard_hurry(struct mqtt_shard *shard);
 /* Does a bounded amount of work; call it after any of the functions above. Sets the time for the
  * next call, which is INT64_MAX if there is none. After ERR_NO_MEMORY the shard can only be
  * freed. */
-NODISCARD enum err mqtt_shard_run(struct mqtt_shard *shard, int64_t now_ms, int64_t *out_next_ms);
+enum err mqtt_shard_run(struct mqtt_shard *shard, int64_t now_ms, int64_t *out_next_ms);

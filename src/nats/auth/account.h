@@ -54,6 +54,5 @@ void nats_account_add_export(struct nats_config *config, struct nats_export *exp
 /* Connects an import to its export. All accounts and exports must already be added. Returns
  * ERR_INVALID with a message in diag if no export allows the import. The import's strings must live
  * as long as the configuration. */
-NODISCARD enum err nats_account_add_import(struct nats_config *config,
-                                           struct nats_account *importer,
-                                           struct nats_import *import, struct diag *diag);
+enum err nats_account_add_import(struct nats_config *config, struct nats_account *importer,
+                                 struct nats_import *import, struct diag *diag);

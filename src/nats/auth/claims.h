@@ -39,8 +39,8 @@ struct nats_claims_user {
 /* Parses an account JWT and verifies its signature, in about 0.2 ms. operator.h decides whether the
  * issuer is trusted. budget may be NULL. Returns ERR_INVALID with a message in diag, or
  * ERR_NO_MEMORY. */
-NODISCARD enum err nats_claims_new(struct slice token, struct budget *budget,
-                                   struct nats_claims **out, struct diag *diag);
+enum err nats_claims_new(struct slice token, struct budget *budget, struct nats_claims **out,
+                         struct diag *diag);
 /* Returns claims without a token and without limits, for a system account whose JWT is not known
  * yet, or NULL if out of memory. */
 struct nats_claims *nats_claims_new_stand_in(struct slice key, struct slice issuer,

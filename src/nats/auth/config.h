@@ -372,10 +372,9 @@ void nats_config_unref(struct nats_config *config);
 bool nats_config_needs_login(const struct nats_config *config);
 /* Adds a user that lives as long as the configuration. ERR_EXISTS: duplicate name;
  * ERR_NO_MEMORY. Call before other cores see the configuration. */
-NODISCARD enum err nats_config_add_user(struct nats_config *config, struct nats_user *user);
+enum err nats_config_add_user(struct nats_config *config, struct nats_user *user);
 /* The same for an account. */
-NODISCARD enum err nats_config_add_account(struct nats_config *config,
-                                           struct nats_account *account);
+enum err nats_config_add_account(struct nats_config *config, struct nats_account *account);
 void nats_config_drop_users(struct nats_config *config);
 /* NULL: $G, or none of that name. */
 struct nats_account *nats_config_account(const struct nats_config *config, struct slice name);

@@ -110,8 +110,8 @@ bool nats_config_leaf_has_jetstream(const struct nats_config *config,
                                     const struct nats_account *account);
 /* Maps the JetStream API of an account, or of $G, to its default domain, if it has one and lacks
  * JetStream on this server. Call it once for each account. */
-NODISCARD enum err nats_config_leaf_map_domain(struct nats_config *config,
-                                               struct nats_account *account, struct diag *diag);
+enum err nats_config_leaf_map_domain(struct nats_config *config, struct nats_account *account,
+                                     struct diag *diag);
 /* Returns whether the account's default domain is empty. */
 bool nats_config_leaf_passes_api(const struct nats_config *config, struct slice account);
 /* Returns whether that is so for the account with this number, and only another server can

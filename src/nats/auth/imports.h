@@ -11,9 +11,8 @@ NODISCARD bool nats_imports_read(struct nats_claims *claims);
 /* Applies the claim `trace`. */
 void nats_imports_set_trace(struct nats_account *account);
 /* Adds the valid exports of the account. */
-NODISCARD enum err nats_imports_add_exports(struct nats_config *config,
-                                            const struct nats_account *account);
+enum err nats_imports_add_exports(struct nats_config *config, const struct nats_account *account);
 /* Call after all exports are added. An import that no export allows adds a line to skipped, or is
  * an error if skipped is NULL. */
-NODISCARD enum err nats_imports_add(struct nats_config *config, struct nats_account *account,
-                                    struct text *skipped, struct diag *diag);
+enum err nats_imports_add(struct nats_config *config, struct nats_account *account,
+                          struct text *skipped, struct diag *diag);

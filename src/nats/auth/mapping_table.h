@@ -19,10 +19,9 @@ NODISCARD bool nats_mapping_table_expand(struct nats_config *config, struct slic
 /* Appends a mapping that sends each message to one of the targets. If the weights add up to less
  * than 100, the remainder keeps its subject, or is dropped if the source itself is a target.
  * Strings must live as long as the configuration. Returns ERR_INVALID with a message in diag. */
-NODISCARD enum err nats_mapping_table_add(struct nats_config *config, struct nats_mapping **list,
-                                          struct slice source,
-                                          const struct nats_mapping_target *targets,
-                                          struct diag *diag);
+enum err nats_mapping_table_add(struct nats_config *config, struct nats_mapping **list,
+                                struct slice source, const struct nats_mapping_target *targets,
+                                struct diag *diag);
 /* Appends the mapped subject, or nothing if the message is to be dropped. Returns false if no
  * mapping matches. */
 bool nats_mapping_table_apply(const struct nats_mapping *list, struct slice cluster,

@@ -13,7 +13,7 @@ void nats_callout_request(struct nats_conn *conn, const struct nats_callout *cal
                           struct slice name, bool is_silent);
 
 /* Called on core 0, before its first turn and after its last. */
-NODISCARD enum err nats_callout_open(struct nats *nats);
+enum err nats_callout_open(struct nats *nats);
 void nats_callout_close(struct nats *nats);
 
 /* callout_claims.c */

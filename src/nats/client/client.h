@@ -94,7 +94,7 @@ void nats_conn_pong(struct nats_conn *conn);
 
 /* info.c */
 /* The server's keys; the public one of the first is its id. */
-NODISCARD enum err nats_info_make_keys(struct nats *nats, struct os *os);
+enum err nats_info_make_keys(struct nats *nats, struct os *os);
 /* What a client signs to log in by a key, if the configuration has keys. */
 void nats_info_make_nonce(struct nats_conn *conn);
 void nats_info_send(struct nats_conn *conn, bool is_connect_info);
@@ -170,8 +170,7 @@ void nats_connect_trim(struct nats_core *home);
 /* subscribe.c */
 /* Checks and adds a subscription, whose sid may be any bytes. Returns ERR_ACCESS after reporting
  * the denial, ERR_LIMIT, ERR_EXISTS if the sid is taken, ERR_INVALID or ERR_NO_MEMORY. */
-NODISCARD enum err nats_subscribe_try(struct nats_conn *conn,
-                                      const struct wire_nats_request *request);
+enum err nats_subscribe_try(struct nats_conn *conn, const struct wire_nats_request *request);
 void nats_subscribe_add(struct nats_conn *conn, const struct wire_nats_request *request);
 void nats_subscribe_remove(struct nats_conn *conn, const struct wire_nats_request *request);
 /* Those that the user may no longer have. */
@@ -212,7 +211,7 @@ void nats_fence_forget(struct nats_conn *conn);
 
 /* views.c */
 /* Call before other cores see the configuration. */
-NODISCARD enum err nats_views_add(const struct nats *nats, struct nats_config *config);
+enum err nats_views_add(const struct nats *nats, struct nats_config *config);
 
 /* reload_catch_up.c */
 /* It has come from a core that had not heard of the newest configuration. */

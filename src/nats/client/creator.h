@@ -33,8 +33,7 @@ struct slice nats_creator_check_portable(struct nats_core *home, struct slice ac
 bool nats_creator_may_adopt(struct nats_core *home, struct slice account, struct slice run_as,
                             struct slice topic);
 /* A broker_authorizer_binding_fn. The user may have logged in on another port. */
-NODISCARD enum err nats_creator_check_binding(struct core *core,
-                                              struct broker_authorizer_binding *binding);
+enum err nats_creator_check_binding(struct core *core, struct broker_authorizer_binding *binding);
 /* Call after the reactor has stopped. */
 void nats_creator_close(struct nats *nats);
 

@@ -20,7 +20,7 @@ struct nats_account_shared {
 };
 
 /* Attaches the shared state to each account. Core 0, before other cores see the configuration. */
-NODISCARD enum err nats_account_state_attach(struct nats *nats, struct nats_config *config);
+enum err nats_account_state_attach(struct nats *nats, struct nats_config *config);
 /* Returns the account's state on this core, or NULL if the core knows no subscription in it. */
 static inline struct nats_account_state *nats_account_state_get(struct nats_core *home,
                                                                 uint32_t account)

@@ -19,7 +19,7 @@ struct nats_bound {
 };
 
 /* Reads the existing topics and listens for changes; call before the reactor runs. */
-NODISCARD enum err nats_bound_open(struct nats_core *home);
+enum err nats_bound_open(struct nats_core *home);
 void nats_bound_close(struct nats_core *home);
 /* The struct nats_bound that takes messages on the subject, or NULL: the tap of the interest of $G.
  */

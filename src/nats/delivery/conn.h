@@ -283,8 +283,7 @@ void nats_conn_send(struct nats_conn *conn, const char *text);
 
 /* subs.c */
 /* ERR_EXISTS: the sid is taken, and the first one stays. */
-NODISCARD enum err nats_subs_insert(struct nats_conn *conn,
-                                    const struct wire_nats_request *request);
+enum err nats_subs_insert(struct nats_conn *conn, const struct wire_nats_request *request);
 void nats_subs_remove(struct nats_sub *sub);
 /* Returns whether readers of partitions serve a subscription to the filter. */
 bool nats_subs_is_fed(const struct nats_conn *conn, struct slice filter);

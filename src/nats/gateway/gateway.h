@@ -44,13 +44,12 @@ static inline struct slice nats_gateway_name(const struct nats_region *region)
 
 /* gateway.c; all on core 0 */
 /* Call after nats_route_open(). Does nothing without a `gateway` block. */
-NODISCARD enum err nats_gateway_open(struct nats *nats);
+enum err nats_gateway_open(struct nats *nats);
 /* Call before nats_route_close(). */
 void nats_gateway_close(struct nats *nats);
 /* Opens the listener, and begins to dial the configured clusters. */
-NODISCARD enum err nats_gateway_listen(struct nats *nats, const struct sockaddr_storage *address,
-                                       socklen_t address_size, struct listener **out,
-                                       struct diag *diag);
+enum err nats_gateway_listen(struct nats *nats, const struct sockaddr_storage *address,
+                             socklen_t address_size, struct listener **out, struct diag *diag);
 /* Applies the interest in the accounts that core 0's new configuration has added. */
 void nats_gateway_reload(struct nats *nats);
 /* Returns the next open gateway in the given direction. Start with NULL. */

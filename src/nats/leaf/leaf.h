@@ -6,13 +6,12 @@
 #include "nats/delivery/leaves.h"
 
 /* Call before any subscription exists. Does nothing without a `leafnodes` block. */
-NODISCARD enum err nats_leaf_open(struct nats *nats);
+enum err nats_leaf_open(struct nats *nats);
 /* Call after the reactor has stopped. */
 void nats_leaf_close(struct nats *nats);
 /* Core 0. Opens the listener, and serves /leafnode on the WebSocket listener if there is one. */
-NODISCARD enum err nats_leaf_listen(struct nats *nats, const struct sockaddr_storage *address,
-                                    socklen_t address_size, struct listener **out,
-                                    struct diag *diag);
+enum err nats_leaf_listen(struct nats *nats, const struct sockaddr_storage *address,
+                          socklen_t address_size, struct listener **out, struct diag *diag);
 /* Core 0. Sets the certificates of the listener, and adds a reference. */
 void nats_leaf_set_tls(struct nats *nats, struct security_tls *tls);
 /* Core 0. Begins to connect to the remotes. */

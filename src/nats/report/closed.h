@@ -25,5 +25,5 @@ struct nats_sub_facts nats_closed_sub_facts(const struct nats_sub *sub);
 /* Call while closing the connection, before its subscriptions are removed. Core 0 keeps the data
  * within max_closed_clients and the memory budget. */
 void nats_closed_add(const struct nats_conn *conn, enum nats_reason reason);
-NODISCARD enum err nats_closed_init(struct nats *nats);
+enum err nats_closed_init(struct nats *nats);
 void nats_closed_deinit(struct nats *nats);

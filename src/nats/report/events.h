@@ -26,6 +26,6 @@ void nats_events_count(struct nats_core *home, struct nats_account_shared *share
 void nats_events_write_count(struct nats_core *home, const struct nats_account_shared *shared,
                              const struct nats_account_stat *account, struct text *out);
 
-NODISCARD enum err nats_events_open(struct nats *nats);
+enum err nats_events_open(struct nats *nats);
 /* Safe to call if nats->events is NULL. */
 void nats_events_close(struct nats *nats);

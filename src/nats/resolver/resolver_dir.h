@@ -20,16 +20,15 @@ struct nats_resolver_dir {
 };
 
 /* Creates the directory and its parents, unless they exist. */
-NODISCARD enum err nats_resolver_dir_create(const struct nats_resolver_dir *dir);
+enum err nats_resolver_dir_create(const struct nats_resolver_dir *dir);
 /* Replaces a file atomically and durably. */
-NODISCARD enum err nats_resolver_dir_write(const struct nats_resolver_dir *dir, struct slice name,
-                                           const char *suffix, struct slice token);
+enum err nats_resolver_dir_write(const struct nats_resolver_dir *dir, struct slice name,
+                                 const char *suffix, struct slice token);
 /* Appends the content of a file. Returns ERR_NOT_FOUND if there is none. */
-NODISCARD enum err nats_resolver_dir_read(const struct nats_resolver_dir *dir, struct slice name,
-                                          const char *suffix, struct text *out);
+enum err nats_resolver_dir_read(const struct nats_resolver_dir *dir, struct slice name,
+                                const char *suffix, struct text *out);
 /* Removes or renames an account's file, if there is one. The next write makes that durable. */
-NODISCARD enum err nats_resolver_dir_remove(const struct nats_resolver_dir *dir, struct slice key,
-                                            bool keeps_copy);
+enum err nats_resolver_dir_remove(const struct nats_resolver_dir *dir, struct slice key,
+                                  bool keeps_copy);
 /* Appends the ids of the deletions, each with SECURITY_NKEY_TEXT_SIZE bytes. */
-NODISCARD enum err nats_resolver_dir_list_deletions(const struct nats_resolver_dir *dir,
-                                                    struct text *out);
+enum err nats_resolver_dir_list_deletions(const struct nats_resolver_dir *dir, struct text *out);

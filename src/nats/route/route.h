@@ -252,7 +252,7 @@ static inline bool nats_route_is_leat(const struct nats_route *route)
 
 /* route_open.c: all routes together */
 /* Does nothing without a `cluster` or a `gateway` block. */
-NODISCARD enum err nats_route_open(struct nats *nats);
+enum err nats_route_open(struct nats *nats);
 void nats_route_close(struct nats *nats);
 /* The parts of these two that gateways share. routes is zeroed; settings lie in the first config.
  */
@@ -260,9 +260,8 @@ void nats_route_init(struct nats_routes *routes, struct nats *nats,
                      const struct nats_config_cluster *settings);
 void nats_route_deinit(struct nats_routes *routes);
 /* These implement nats_listen_routes() and nats_routes_set_tls(). */
-NODISCARD enum err nats_route_listen(struct nats_routes *routes,
-                                     const struct sockaddr_storage *address, socklen_t address_size,
-                                     struct listener **out, struct diag *diag);
+enum err nats_route_listen(struct nats_routes *routes, const struct sockaddr_storage *address,
+                           socklen_t address_size, struct listener **out, struct diag *diag);
 void nats_route_set_tls(struct nats_routes *routes, bool is_outgoing, struct security_tls *tls);
 /* Applies core 0's new configuration. */
 void nats_route_reload(struct nats_routes *routes);
@@ -394,8 +393,8 @@ const struct nats_config_route *nats_route_seed_entry(const struct nats_seed *se
 /* Returns the host of the configured route that leads to the server, or a null slice. */
 struct slice nats_route_seed_host(const struct nats_routes *routes, struct slice id);
 size_t nats_route_seed_missing_count(const struct nats_routes *routes, struct text *addresses);
-NODISCARD enum err nats_route_seed_register(struct nats_routes *routes, int32_t node_id,
-                                            struct slice host, uint16_t port);
+enum err nats_route_seed_register(struct nats_routes *routes, int32_t node_id, struct slice host,
+                                  uint16_t port);
 
 /* route_name.c: configured names that have several addresses */
 void nats_route_name_init(struct nats_seed *seed);

@@ -24,7 +24,7 @@ void nats_view_live_core_free(struct nats_view_core *view);
 /* All readers; core 0. */
 struct nats_live;
 
-NODISCARD enum err nats_view_live_open(struct nats *nats);
+enum err nats_view_live_open(struct nats *nats);
 void nats_view_live_close(struct nats *nats);
 
 /* Limit on topics, partitions or readers visited in one turn. */

@@ -27,8 +27,7 @@ struct bucket_options {
 };
 
 /* Starts the threads. It makes no request. Call before the store has a log. */
-NODISCARD enum err bucket_open(const struct bucket_options *options, struct bucket **out,
-                               struct diag *diag);
+enum err bucket_open(const struct bucket_options *options, struct bucket **out, struct diag *diag);
 /* Call after broker_open(), before the reactor runs. */
 void bucket_start(struct bucket *bucket);
 /* Returns the broker feature that identifies the bucket and its key. */

@@ -158,7 +158,7 @@ struct bucket {
 };
 
 /* --- topics.c --- */
-NODISCARD enum err bucket_topics_open(struct bucket *bucket);
+enum err bucket_topics_open(struct bucket *bucket);
 void bucket_topics_start(struct bucket *bucket);
 void bucket_topics_stop(struct bucket *bucket);
 void bucket_topics_close(struct bucket *bucket);
@@ -177,23 +177,21 @@ NODISCARD bool bucket_description_parse(struct slice key, struct bucket_descript
 void bucket_description_stamp_add(struct text *description, struct tier_stamp stamp);
 struct tier_stamp bucket_description_stamp(struct slice description);
 /* The others are for jobs. Replaces out with the stored bytes. */
-NODISCARD enum err bucket_description_get(struct s3_client *client,
-                                          struct bucket_description description, struct text *out);
+enum err bucket_description_get(struct s3_client *client, struct bucket_description description,
+                                struct text *out);
 /* The same, but decrypted. Returns ERR_CORRUPT, described in diag, if no key fits. */
-NODISCARD enum err bucket_description_read(struct bucket *bucket, struct s3_client *client,
-                                           struct bucket_description description, struct text *out,
-                                           struct diag *diag);
+enum err bucket_description_read(struct bucket *bucket, struct s3_client *client,
+                                 struct bucket_description description, struct text *out,
+                                 struct diag *diag);
 /* Sets is_sealed. Returns ERR_NOT_FOUND if the directory has no description of the id. */
-NODISCARD enum err bucket_description_find(struct s3_client *client,
-                                           struct bucket_description *description);
+enum err bucket_description_find(struct s3_client *client, struct bucket_description *description);
 /* Moves the description into the trash or out of it. */
-NODISCARD enum err bucket_description_move(struct s3_client *client,
-                                           struct bucket_description from);
+enum err bucket_description_move(struct s3_client *client, struct bucket_description from);
 /* Records the deletion of the objects with this id. It can be repeated. */
-NODISCARD enum err bucket_description_discard(struct s3_client *client, const struct uuid *stored);
+enum err bucket_description_discard(struct s3_client *client, const struct uuid *stored);
 
 /* --- ledger.c --- */
-NODISCARD enum err bucket_ledger_open(struct bucket *bucket);
+enum err bucket_ledger_open(struct bucket *bucket);
 void bucket_ledger_start(struct bucket *bucket);
 /* The waiting jobs end inside the call. */
 void bucket_ledger_stop(struct bucket *bucket);
@@ -221,7 +219,7 @@ const char *bucket_gate_warning(const struct bucket *bucket);
 /* Both change the ledger according to the branches that the current round has found. The second
  * disregards the branches that continue a disregarded one, and on a release all that are related.
  */
-NODISCARD enum err bucket_branch_adopt(struct bucket *bucket, struct diag *diag);
+enum err bucket_branch_adopt(struct bucket *bucket, struct diag *diag);
 void bucket_branch_disregard(struct bucket_ledger *ledger, bool is_released);
 
 /* --- trash.c --- */
@@ -234,15 +232,15 @@ bool bucket_trash_is_held(const struct bucket *bucket);
 
 /* --- deleted.c --- */
 /* For a job: advances to the next topic in the trash. */
-NODISCARD enum err bucket_deleted_find(struct bucket *bucket, struct s3_client *client,
-                                       struct bucket_deleted *deleted);
+enum err bucket_deleted_find(struct bucket *bucket, struct s3_client *client,
+                             struct bucket_deleted *deleted);
 /* Adds the members of its JSON object, or none after the last topic. */
 void bucket_deleted_write(const struct bucket *bucket, const struct bucket_deleted *deleted,
                           struct json_writer *w);
 
 /* --- key.c --- */
 void bucket_key_load(struct bucket *bucket);
-NODISCARD enum err bucket_key_check(const struct bucket *bucket, struct diag *diag);
+enum err bucket_key_check(const struct bucket *bucket, struct diag *diag);
 /* Completes a rotation, once the earlier key is in the bucket. Returns false if it must wait. */
 bool bucket_key_settle(struct bucket *bucket);
 /* The argument is the bucket. */
@@ -265,8 +263,8 @@ struct bucket_choice {
  * nothing to restore or the operator must choose. Afterwards, an earlier topic has priority for its
  * name. */
 void bucket_choice_init(const struct bucket *bucket, struct bucket_choice *out);
-NODISCARD enum err bucket_choice_make(struct bucket *bucket, struct s3_client *client,
-                                      struct bucket_choice *result, struct diag *diag);
+enum err bucket_choice_make(struct bucket *bucket, struct s3_client *client,
+                            struct bucket_choice *result, struct diag *diag);
 void bucket_choice_order(const struct bucket *bucket, struct bucket_choice *result);
 void bucket_choice_deinit(struct bucket_choice *result);
 
@@ -278,7 +276,7 @@ struct diag bucket_advice_stays_deleted(const struct bucket_chosen *topic, struc
 struct diag bucket_advice_diverged(const struct bucket_chosen *topic);
 
 /* --- restore.c --- */
-NODISCARD enum err bucket_restore_open(struct bucket *bucket);
+enum err bucket_restore_open(struct bucket *bucket);
 void bucket_restore_stop(struct bucket *bucket);
 void bucket_restore_close(struct bucket *bucket);
 

@@ -15,9 +15,9 @@ struct migrate_ids {
 
 void migrate_ids_init(struct migrate_ids *ids, uint64_t seed);
 void migrate_ids_deinit(struct migrate_ids *ids);
-NODISCARD enum err migrate_ids_add(struct migrate_ids *ids, int64_t old_id, int64_t new_id);
+enum err migrate_ids_add(struct migrate_ids *ids, int64_t old_id, int64_t new_id);
 /* Rewrites a batch for the cluster: its producer id, and leader epoch 0 as in a new partition.
  * bytes is the whole batch and header its parsed header. Returns ERR_NOT_FOUND, without changing
  * anything, if the producer id has no replacement yet. */
-NODISCARD enum err migrate_ids_replace(const struct migrate_ids *ids, uint8_t *bytes,
-                                       struct batch_header *header);
+enum err migrate_ids_replace(const struct migrate_ids *ids, uint8_t *bytes,
+                             struct batch_header *header);

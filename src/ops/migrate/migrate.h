@@ -19,7 +19,7 @@ struct migrate_options {
 };
 
 /* Call before the reactor runs and clients connect. */
-NODISCARD enum err migrate_open(const struct migrate_options *options, struct migrate **out);
+enum err migrate_open(const struct migrate_options *options, struct migrate **out);
 /* Returns the HTTP endpoints with which an administrator moves topics into the cluster. */
 struct admin_pages *migrate_pages(struct migrate *migrate);
 /* Call at shutdown. Work in progress is aborted soon and can be repeated. Accepts NULL. */

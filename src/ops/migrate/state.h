@@ -96,8 +96,8 @@ void migrate_report_close(struct migrate *migrate);
 /* --- commit.c --- */
 
 /* A jetstream_join_prepare_fn whose arg is the struct migrate. */
-NODISCARD enum err migrate_commit_poll(void *arg, const struct broker_topic *from,
-                                       const struct uuid *target, struct diag *failure);
+enum err migrate_commit_poll(void *arg, const struct broker_topic *from, const struct uuid *target,
+                             struct diag *failure);
 void migrate_commit_close(struct migrate *migrate);
 
 /* --- mqtt.c --- */

@@ -22,8 +22,8 @@ struct monitor_history_options {
 };
 
 /* Takes a sample every MONITOR_SERIES_SECONDS, on core 0. An idle server's tables are not read. */
-NODISCARD enum err monitor_history_open(const struct monitor_history_options *options,
-                                        struct monitor_history **out);
+enum err monitor_history_open(const struct monitor_history_options *options,
+                              struct monitor_history **out);
 /* Stops sampling. Core 0 only. NULL is allowed. */
 void monitor_history_stop(struct monitor_history *history);
 /* Call after the reactor has stopped. NULL is allowed. */

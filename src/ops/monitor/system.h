@@ -8,8 +8,8 @@
 struct monitor_system;
 
 /* account is the name of the system account; it is copied. */
-NODISCARD enum err monitor_system_open(const struct monitor_pages *pages, struct slice account,
-                                       struct monitor_system **out, struct diag *diag);
+enum err monitor_system_open(const struct monitor_pages *pages, struct slice account,
+                             struct monitor_system **out, struct diag *diag);
 /* Resubscribes, since the accounts may have changed. NULL is allowed, here and below. */
 void monitor_system_reload(struct monitor_system *system);
 /* Call after the reactor has stopped and before NATS is closed. */

@@ -22,7 +22,7 @@ struct repair_options {
 };
 
 /* Call after broker_cluster_join(), before the reactor runs. */
-NODISCARD enum err repair_open(const struct repair_options *options, struct repair **out);
+enum err repair_open(const struct repair_options *options, struct repair **out);
 struct admin_pages *repair_pages(struct repair *repair);
 /* Returns leat.repair.dead.ms, or 0 if the mode replaces nothing or repair is NULL. */
 uint64_t repair_dead_ms(const struct repair *repair);

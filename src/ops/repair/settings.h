@@ -28,8 +28,8 @@ struct repair_settings {
 
 const char *repair_settings_mode_name(enum repair_mode mode);
 /* Applies one setting. Errors: ERR_NOT_FOUND for another name, and ERR_INVALID with a message. */
-NODISCARD enum err repair_settings_apply(struct repair_settings *settings, struct slice name,
-                                         struct slice value, struct diag *diag);
+enum err repair_settings_apply(struct repair_settings *settings, struct slice name,
+                               struct slice value, struct diag *diag);
 /* Returns the name of the number at index and sets *out_value, or returns NULL after the last. */
 const char *repair_settings_number(struct repair_settings *settings, size_t index,
                                    int64_t *out_value);

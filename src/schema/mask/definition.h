@@ -34,14 +34,14 @@ struct mask_definition {
  * ERR_INVALID with a message in diag, also for an unknown member; ERR_NO_MEMORY.
  * Every release has stored the member "others". A definition without it was written as a Kafka
  * setting, and hides all that it does not name, including the key. */
-NODISCARD enum err mask_definition_parse(struct slice json, struct arena *arena,
-                                         struct mask_definition *out, struct diag *diag);
+enum err mask_definition_parse(struct slice json, struct arena *arena, struct mask_definition *out,
+                               struct diag *diag);
 /* The same for a mask that is being created. The caller chooses the rule for its key. */
-NODISCARD enum err mask_definition_parse_new(struct slice json, struct arena *arena,
-                                             struct mask_definition *out, struct diag *diag);
+enum err mask_definition_parse_new(struct slice json, struct arena *arena,
+                                   struct mask_definition *out, struct diag *diag);
 /* Adds the constant to rule_texts, and does not compile it. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err mask_definition_add_rule(struct mask_definition *definition, const char *rule,
-                                            struct arena *arena);
+enum err mask_definition_add_rule(struct mask_definition *definition, const char *rule,
+                                  struct arena *arena);
 /* Appends the definition as a JSON object, which mask_definition_parse() accepts. The caller may
  * pass a copy of a parsed definition with other users. */
 void mask_definition_write(const struct mask_definition *definition, struct text *out);

@@ -32,7 +32,7 @@ struct mask_options {
 };
 
 /* Call before the reactor runs. */
-NODISCARD enum err mask_open(const struct mask_options *options, struct masks **out);
+enum err mask_open(const struct mask_options *options, struct masks **out);
 struct admin_pages *mask_pages(struct masks *masks);
 /* Call at shutdown, before the broker drains. Later masked reads fail. Accepts NULL. */
 void mask_stop(struct masks *masks);

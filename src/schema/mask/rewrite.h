@@ -28,9 +28,8 @@ struct mask_schema {
 /* Provides the schema that mask_rewrite() asked for last. A NULL reader means that the registry has
  * no such schema: its records are then unparsable for as long as the rewriter lives. So are the
  * records of a schema that is not a version of the topic's subject. Returns ERR_NO_MEMORY. */
-NODISCARD enum err mask_rewrite_add_schema(struct mask_rewriter *rewriter,
-                                           const struct mask_schema *schema,
-                                           struct schemas_reader *take_reader);
+enum err mask_rewrite_add_schema(struct mask_rewriter *rewriter, const struct mask_schema *schema,
+                                 struct schemas_reader *take_reader);
 
 /* One run of the rewriter. mask_rewrite() only adds to the counts, so that a run can continue after
  * ERR_AGAIN and with further input. */
@@ -71,4 +70,4 @@ struct mask_rewrite {
  * The records before it are in out, in a batch that ends before that offset.
  * ERR_CORRUPT, ERR_TOO_LARGE: the first of batches is damaged, or exceeds one of the limits.
  * ERR_NO_MEMORY: a temporary failure, which never causes an omission. */
-NODISCARD enum err mask_rewrite(struct mask_rewriter *rewriter, struct mask_rewrite *rewrite);
+enum err mask_rewrite(struct mask_rewriter *rewriter, struct mask_rewrite *rewrite);

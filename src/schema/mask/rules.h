@@ -57,9 +57,8 @@ static inline bool mask_rules_keeps_other_shapes(const struct mask_node *node)
 
 /* Compiles rules into the arena; the result may point into the rules. Returns ERR_INVALID with a
  * message in diag, or ERR_NO_MEMORY. */
-NODISCARD enum err mask_rules_compile(const struct mask_definition *definition, bool hides_others,
-                                      struct arena *arena, struct mask_rules *out,
-                                      struct diag *diag);
+enum err mask_rules_compile(const struct mask_definition *definition, bool hides_others,
+                            struct arena *arena, struct mask_rules *out, struct diag *diag);
 /* Returns the node of a member. If the object is not entered, that is the object's own node. */
 const struct mask_node *mask_rules_member(const struct mask_node *node, struct slice name);
 /* Returns the node for a member that no rule names, but that readers may take for the member with

@@ -162,7 +162,7 @@ bool mask_check_matches(struct mask_request *request, const struct mask_entry *e
 bool mask_check_keys(struct mask_request *request, const struct broker_mask *mask);
 /* Checks that no user gains access if the entry replaces the mask of the request. The entry is NULL
  * for a deletion. Fails as broker_derived_removal_check() does. */
-NODISCARD enum err mask_check_removal(struct mask_request *request, const struct mask_entry *entry);
+enum err mask_check_removal(struct mask_request *request, const struct mask_entry *entry);
 /* Whether the user has neither READ nor a second mask on the topics that the mask covers. */
 bool mask_check_user(struct mask_request *request, const struct broker_mask *mask,
                      struct slice user);
@@ -194,8 +194,8 @@ struct mask_trial {
 /* Reads the topic. If that is NULL, reads the mask's topics until every rule has matched. The
  * request's member "records" sets the number for each partition. After an error, done is not
  * called. */
-NODISCARD enum err mask_trial_run(struct mask_trial *trial, const struct mask_entry *entry,
-                                  const struct broker_topic *topic);
+enum err mask_trial_run(struct mask_trial *trial, const struct mask_entry *entry,
+                        const struct broker_topic *topic);
 
 /* --- the endpoints; arg is the struct masks --- */
 

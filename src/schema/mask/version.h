@@ -16,9 +16,9 @@ struct mask_version {
 
 /* Lists the masks, and each deleted mask that has a copy. The result is valid until the image
  * changes. Can fail with ERR_NO_MEMORY. */
-NODISCARD enum err mask_version_list(const struct cluster_image *image, struct arena *arena,
-                                     struct mask_version **out, size_t *out_count);
+enum err mask_version_list(const struct cluster_image *image, struct arena *arena,
+                           struct mask_version **out, size_t *out_count);
 /* Sets the settings of alter, so that it stores the version and deletes its other copies. They are
  * copied to the arena. Can fail with ERR_NO_MEMORY. */
-NODISCARD enum err mask_version_write(const struct mask_version *version, struct arena *arena,
-                                      struct cluster_alter *alter);
+enum err mask_version_write(const struct mask_version *version, struct arena *arena,
+                            struct cluster_alter *alter);

@@ -76,9 +76,8 @@ struct schemas_avro {
 
 /* Parses a schema. On ERR_INVALID, `diag` has the reason. is_lenient, meant for schemas stored long
  * ago, rejects only schemas that cannot be interpreted. */
-NODISCARD enum err schemas_avro_parse(const struct schemas_source *source, bool is_lenient,
-                                      struct arena *arena, struct schemas_avro *out,
-                                      struct diag *diag);
+enum err schemas_avro_parse(const struct schemas_source *source, bool is_lenient,
+                            struct arena *arena, struct schemas_avro *out, struct diag *diag);
 /* Returns the name of a primitive type, or NULL for other kinds. */
 const char *schemas_avro_primitive(enum schemas_avro_kind kind);
 /* Returns true if Avro defines the attribute. Other attributes are preserved unchanged. */

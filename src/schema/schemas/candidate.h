@@ -36,6 +36,6 @@ NODISCARD bool schemas_candidate_fold(struct schemas_call *call,
 /* Collects the schemas that a stored schema or a request refers to. `references` is a JSON array or
  * null. If a reference does not resolve, sets *missing to its name and returns ERR_NOT_FOUND; if
  * `missing` is NULL, skips the reference instead. */
-NODISCARD enum err schemas_candidate_imports(const struct schemas_state *state,
-                                             struct slice references, struct arena *arena,
-                                             struct schemas_source *out, struct slice *missing);
+enum err schemas_candidate_imports(const struct schemas_state *state, struct slice references,
+                                   struct arena *arena, struct schemas_source *out,
+                                   struct slice *missing);

@@ -49,6 +49,5 @@ struct schemas_protobuf_block;
 /* Consumes the message indexes and finds their message. Returns ERR_INVALID if there is none, or if
  * serializers number the messages differently and the payload does not tell which is meant. Also
  * returns ERR_NO_MEMORY. */
-NODISCARD enum err schemas_protobuf_message_take(const struct schemas_protobuf *file,
-                                                 struct slice *payload,
-                                                 const struct schemas_protobuf_block **out);
+enum err schemas_protobuf_message_take(const struct schemas_protobuf *file, struct slice *payload,
+                                       const struct schemas_protobuf_block **out);

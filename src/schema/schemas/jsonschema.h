@@ -52,9 +52,9 @@ struct schemas_jsonschema {
 
 /* Parses a schema. On ERR_INVALID, `diag` has the reason. References resolve only within the schema
  * and its imports; nothing is ever fetched. */
-NODISCARD enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_lenient,
-                                            struct arena *arena, struct schemas_jsonschema *out,
-                                            struct diag *diag);
+enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_lenient,
+                                  struct arena *arena, struct schemas_jsonschema *out,
+                                  struct diag *diag);
 void schemas_jsonschema_write(const struct schemas_jsonschema *schema, enum schemas_form form,
                               struct arena *arena, struct text *out);
 

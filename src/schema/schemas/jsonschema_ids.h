@@ -30,8 +30,8 @@ void schemas_jsonschema_ids_init(struct schemas_jsonschema_ids *ids, struct aren
 void schemas_jsonschema_ids_deinit(struct schemas_jsonschema_ids *ids);
 /* Adds a document: first the schema itself with an empty name, then each import with the name of
  * its reference. After ERR_TOO_LARGE or ERR_NO_MEMORY, the ids added so far remain usable. */
-NODISCARD enum err schemas_jsonschema_ids_add(struct schemas_jsonschema_ids *ids,
-                                              struct json_node *document, struct slice name);
+enum err schemas_jsonschema_ids_add(struct schemas_jsonschema_ids *ids, struct json_node *document,
+                                    struct slice name);
 /* Returns the resource named by the object's $ref and the JSON pointer into it, or NULL. */
 const struct schemas_jsonschema_resource *
 schemas_jsonschema_ids_find(struct schemas_jsonschema_ids *ids, const struct json_node *object,

@@ -41,9 +41,8 @@ NODISCARD bool schemas_parsed_type_read(struct slice name, enum schemas_type *ou
 
 /* Parses a schema into the arena. On ERR_INVALID, `diag` has the reason. is_lenient, meant for
  * schemas stored long ago, rejects only schemas that cannot be interpreted. */
-NODISCARD enum err schemas_parsed_create(const struct schemas_source *source, bool is_lenient,
-                                         struct arena *arena, struct schemas_parsed **out,
-                                         struct diag *diag);
+enum err schemas_parsed_create(const struct schemas_source *source, bool is_lenient,
+                               struct arena *arena, struct schemas_parsed **out, struct diag *diag);
 void schemas_parsed_write(const struct schemas_parsed *parsed, enum schemas_form form,
                           struct arena *arena, struct text *out);
 

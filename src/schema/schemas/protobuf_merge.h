@@ -14,9 +14,8 @@ struct schemas_protobuf_entries {
 
 /* Reads the entries of all parts of a message, stably sorted by field number. The parts are in one
  * buffer, in their order. Returns ERR_INVALID for malformed input, or ERR_NO_MEMORY. */
-NODISCARD enum err schemas_protobuf_merge(struct schemas_protobuf_entries parts, int32_t number_max,
-                                          struct arena *arena,
-                                          struct schemas_protobuf_entries *out);
+enum err schemas_protobuf_merge(struct schemas_protobuf_entries parts, int32_t number_max,
+                                struct arena *arena, struct schemas_protobuf_entries *out);
 /* Returns the entries with this field number. */
 struct schemas_protobuf_entries
 schemas_protobuf_entries_of(const struct schemas_protobuf_entries *entries, int64_t number);

@@ -42,6 +42,6 @@ size_t schemas_reader_size(const struct schemas_reader *reader);
 const struct schemas_parsed *schemas_reader_parsed(const struct schemas_reader *reader);
 const struct schemas_source *schemas_reader_source(const struct schemas_reader *reader);
 /* Makes the source refer to copies of its text and its imports. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err schemas_reader_copy_source(struct schemas_source *source, struct arena *arena);
+enum err schemas_reader_copy_source(struct schemas_source *source, struct arena *arena);
 /* Accepts NULL. */
 void schemas_reader_free(struct schemas_reader *reader);

@@ -12,7 +12,7 @@
 /* There is one registry per account, on core 0. */
 struct schemas;
 
-NODISCARD enum err schemas_open(struct core *core, struct slice account, struct schemas **out);
+enum err schemas_open(struct core *core, struct slice account, struct schemas **out);
 /* Call after the reactor has stopped. Waiting requests are dropped. */
 void schemas_close(struct schemas *schemas);
 

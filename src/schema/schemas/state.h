@@ -89,8 +89,8 @@ void schemas_state_deinit(struct schemas_state *state);
 
 /* Applies one record; a null value is a tombstone. Returns ERR_INVALID, without changing anything,
  * if it is not a registry record or contradicts the state. Can fail with ERR_NO_MEMORY. */
-NODISCARD enum err schemas_state_apply(struct schemas_state *state, struct slice key,
-                                       struct slice value, int64_t timestamp_ms);
+enum err schemas_state_apply(struct schemas_state *state, struct slice key, struct slice value,
+                             int64_t timestamp_ms);
 
 /* Notes that the next `count` records are unreadable. Each of them may have registered a schema in
  * any subject, so `count` ids and version numbers are skipped everywhere. */

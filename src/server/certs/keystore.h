@@ -16,5 +16,5 @@ struct server_keystores {
 /* Returns the callbacks for struct kafka_options. keystores must outlive the Kafka front end. */
 struct kafka_listener_settings server_keystore_settings(struct server_keystores *keystores);
 /* Copies a listener's TLS configuration to *out and applies the dynamic overrides. */
-NODISCARD enum err server_keystore_apply(const struct core *core, const struct server_tls *from,
-                                         struct arena *arena, struct server_tls *out);
+enum err server_keystore_apply(const struct core *core, const struct server_tls *from,
+                               struct arena *arena, struct server_tls *out);

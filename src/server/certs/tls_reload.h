@@ -57,17 +57,15 @@ struct server_tls_reload {
 void server_tls_reload_check(const struct server_settings *settings, struct os *os,
                              struct text *out);
 
-NODISCARD enum err server_tls_reload_init(struct server_tls_reload *secure,
-                                          const struct server_tls_reload_options *options);
+enum err server_tls_reload_init(struct server_tls_reload *secure,
+                                const struct server_tls_reload_options *options);
 /* Adds a listener; they are numbered from 0. *out is borrowed. Call before the reactor runs. */
-NODISCARD enum err server_tls_reload_add(struct server_tls_reload *secure,
-                                         const struct server_tls *tls, struct security_tls **out,
-                                         struct diag *diag);
+enum err server_tls_reload_add(struct server_tls_reload *secure, const struct server_tls *tls,
+                               struct security_tls **out, struct diag *diag);
 /* The same while the reactor runs, with a context that is already loaded. If there is a listener of
  * that name, it gets the context. Adds a reference. Call server_tls_reload_change() afterwards. */
-NODISCARD enum err server_tls_reload_adopt(struct server_tls_reload *secure,
-                                           const struct server_tls *tls,
-                                           struct security_tls *context, size_t *out_listener);
+enum err server_tls_reload_adopt(struct server_tls_reload *secure, const struct server_tls *tls,
+                                 struct security_tls *context, size_t *out_listener);
 /* Starts polling the files for changes. */
 void server_tls_reload_watch(struct server_tls_reload *secure);
 /* Applies new settings and reloads all files. A listener missing from them keeps its old
@@ -80,8 +78,8 @@ void server_tls_reload_force(struct server_tls_reload *secure);
 void server_tls_reload_staple(struct server_tls_reload *secure, size_t listener,
                               struct slice staple);
 /* Copies a listener's configured TLS settings. Returns ERR_NOT_FOUND for an unknown name. */
-NODISCARD enum err server_tls_reload_copy(const struct server_tls_reload *secure, const char *name,
-                                          struct arena *arena, struct server_tls *out);
+enum err server_tls_reload_copy(const struct server_tls_reload *secure, const char *name,
+                                struct arena *arena, struct server_tls *out);
 /* Returns a new reference to a listener's current context, or NULL for an unknown name. */
 struct security_tls *server_tls_reload_current(const struct server_tls_reload *secure,
                                                const char *name);

@@ -33,7 +33,7 @@ static enum err skip_protocol(struct slice *text, struct diag *diag)
     struct slice protocol = server_address_take_name(text);
     if (!protocol.data || conf_key_equal(protocol, "PLAINTEXT"))
         return ERR_OK;
-    complain(diag, whole, "only PLAINTEXT listeners are implemented");
+    (void)complain(diag, whole, "only PLAINTEXT listeners are implemented");
     return ERR_UNSUPPORTED;
 }
 

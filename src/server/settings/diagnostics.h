@@ -36,8 +36,8 @@ struct server_diagnostics {
 /* Records an error. Loading continues, so that all errors are reported together. */
 void server_diagnostics_error(struct server_diagnostics *report, const struct diag *diag);
 /* Records ERR_INVALID or ERR_UNSUPPORTED and returns ERR_OK. Returns any other err unchanged. */
-NODISCARD enum err server_diagnostics_absorb(struct server_diagnostics *report, enum err err,
-                                             const struct diag *diag);
+enum err server_diagnostics_absorb(struct server_diagnostics *report, enum err err,
+                                   const struct diag *diag);
 /* Returns true if no more errors can be recorded; callers then stop reading long lists. */
 bool server_diagnostics_is_full(const struct server_diagnostics *report);
 /* The note's strings must live as long as the settings. */

@@ -104,32 +104,29 @@ struct server_field_list {
 };
 
 /* Reads the pairs of a map in their order, up to the first error. */
-NODISCARD enum err server_field_read_block(const struct server_field_walk *walk,
-                                           const struct server_field_block *block,
-                                           const struct conf_value *value);
+enum err server_field_read_block(const struct server_field_walk *walk,
+                                 const struct server_field_block *block,
+                                 const struct conf_value *value);
 /* Reads one pair. Returns ERR_NOT_FOUND if the table lacks its key. */
-NODISCARD enum err server_field_read_pair(const struct server_field_walk *walk,
-                                          const struct server_field *fields,
-                                          const struct conf_pair *pair);
+enum err server_field_read_pair(const struct server_field_walk *walk,
+                                const struct server_field *fields, const struct conf_pair *pair);
 /* These take a value that is not a list for a list of one item. */
-NODISCARD enum err server_field_read_list(const struct server_field_walk *walk,
-                                          const struct conf_value *value,
-                                          struct server_field_list *list);
-NODISCARD enum err server_field_read_each(const struct server_field_walk *walk,
-                                          const struct conf_value *value, server_field_fn read_item,
-                                          void *target);
+enum err server_field_read_list(const struct server_field_walk *walk,
+                                const struct conf_value *value, struct server_field_list *list);
+enum err server_field_read_each(const struct server_field_walk *walk,
+                                const struct conf_value *value, server_field_fn read_item,
+                                void *target);
 
 /* The readers of the table's types, for a reader that does more with the value. */
-NODISCARD enum err server_field_read_flag(const struct server_field_walk *walk,
-                                          const struct conf_value *value, bool *out);
-NODISCARD enum err server_field_read_text(const struct server_field_walk *walk,
-                                          const struct conf_value *value, struct slice *out);
-NODISCARD enum err server_field_read_optional_text(const struct server_field_walk *walk,
-                                                   const struct conf_value *value,
-                                                   struct slice *out);
-NODISCARD enum err server_field_read_number(const struct server_field_walk *walk,
-                                            const struct conf_value *value,
-                                            const struct server_field_range *range, int64_t *out);
+enum err server_field_read_flag(const struct server_field_walk *walk,
+                                const struct conf_value *value, bool *out);
+enum err server_field_read_text(const struct server_field_walk *walk,
+                                const struct conf_value *value, struct slice *out);
+enum err server_field_read_optional_text(const struct server_field_walk *walk,
+                                         const struct conf_value *value, struct slice *out);
+enum err server_field_read_number(const struct server_field_walk *walk,
+                                  const struct conf_value *value,
+                                  const struct server_field_range *range, int64_t *out);
 /* Accepts any value, and does nothing. */
 enum err server_field_skip(const struct server_field_walk *walk, const struct conf_value *value);
 /* Rejects a value. words continue "must be". */

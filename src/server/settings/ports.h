@@ -12,11 +12,11 @@ enum server_port {
 
 /* Adds a refusal to the settings' report for each port that would serve a party without a login,
  * although another requires one. Beside Kafka's logins, the default NATS port is closed instead. */
-NODISCARD enum err server_ports_check(struct server_settings *settings, struct diag *diag);
+enum err server_ports_check(struct server_settings *settings, struct diag *diag);
 /* Returns ERR_INVALID, with the reason in diag, if the settings that a reload has read would leave
  * such a port of the running server without a login. */
-NODISCARD enum err server_ports_check_reload(const struct server_settings *started,
-                                             const struct server_settings *read, struct diag *diag);
+enum err server_ports_check_reload(const struct server_settings *started,
+                                   const struct server_settings *read, struct diag *diag);
 /* Returns whether the server runs as nats-server, and no Kafka client must log in. The ports that
  * nats-server has then keep the rules that they have there. */
 bool server_ports_is_nats_server(const struct server_settings *settings);

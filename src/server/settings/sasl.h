@@ -38,16 +38,16 @@ struct server_sasl_all {
 
 /* Builds a listener's rules. sasl must outlive them; *out_rules is valid until server_sasl_close().
  * Returns ERR_INVALID or an error from reading the key file, with a message in diag. */
-NODISCARD enum err server_sasl_open(struct server_sasl_all *all, const struct server_sasl *sasl,
-                                    struct os *os, const struct kafka_sasl_rules **out_rules,
-                                    struct diag *diag);
+enum err server_sasl_open(struct server_sasl_all *all, const struct server_sasl *sasl,
+                          struct os *os, const struct kafka_sasl_rules **out_rules,
+                          struct diag *diag);
 struct kafka;
 struct listener;
 struct server_settings;
 /* Applies the users in settings to the listeners that still exist there. listeners is in the order
  * of before. On ERR_NO_MEMORY some listeners keep their old users. */
-NODISCARD enum err server_sasl_reload(struct kafka *kafka, struct listener *const *listeners,
-                                      const struct server_settings *before,
-                                      const struct server_settings *settings);
+enum err server_sasl_reload(struct kafka *kafka, struct listener *const *listeners,
+                            const struct server_settings *before,
+                            const struct server_settings *settings);
 /* Call when no connection uses the rules any more. */
 void server_sasl_close(struct server_sasl_all *all);

@@ -338,9 +338,8 @@ struct server_settings_input {
 
 /* ERR_INVALID and the source's errors come with words in diag that name the file and line or the
  * option. Call server_settings_deinit in every case. */
-NODISCARD enum err server_settings_load(struct server_settings *settings,
-                                        const struct server_settings_input *input,
-                                        struct diag *diag);
+enum err server_settings_load(struct server_settings *settings,
+                              const struct server_settings_input *input, struct diag *diag);
 /* Returns the number of Kafka listeners that are meant for clients. They come first. */
 size_t server_settings_kafka_client_count(const struct server_settings *settings);
 /* Returns whether the users of NATS alone decide if a client needs a login. Without a NATS port,

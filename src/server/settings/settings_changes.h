@@ -16,9 +16,9 @@ struct server_settings_changes {
 
 /* Compares the reloaded settings with those of the start, and replaces both lists. May return
  * ERR_NO_MEMORY. */
-NODISCARD enum err server_settings_changes_find(struct server_settings_changes *changes,
-                                                const struct server_settings *started,
-                                                const struct server_settings *read);
+enum err server_settings_changes_find(struct server_settings_changes *changes,
+                                      const struct server_settings *started,
+                                      const struct server_settings *read);
 void server_settings_changes_deinit(struct server_settings_changes *changes);
 /* Returns the name of a tls block that was added for a running listener, or NULL. Such a file must
  * not be applied at all: it may have dropped the passwords in favour of certificates. */

@@ -7,7 +7,7 @@
 
 /* Call after all settings are read. Gives a member its defaults, and fills settings->effective.
  * May return ERR_NO_MEMORY. */
-NODISCARD enum err server_settings_effective_finish(struct server_settings *settings);
+enum err server_settings_effective_finish(struct server_settings *settings);
 /* Calls fn for each setting of broker/settings.def and of settings->effective, but not for a second
  * name of a setting. The source is CONFIG_SOURCE_DEFAULT only if the setting is not written, and
  * Kafka has the same value by default. The value of a secret is NULL. */

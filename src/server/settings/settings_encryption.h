@@ -7,8 +7,7 @@
 /* Each returns ERR_NOT_FOUND for a key that it does not know. The first takes the top-level block
  * 'encryption' and Kafka's properties leat.encryption.*; the second takes a pair of the block
  * 'jetstream'. */
-NODISCARD enum err server_settings_encryption(struct server_settings *settings,
+enum err server_settings_encryption(struct server_settings *settings, const struct conf_pair *pair,
+                                    struct diag *diag);
+enum err server_settings_encryption_jetstream(struct server_settings *settings,
                                               const struct conf_pair *pair, struct diag *diag);
-NODISCARD enum err server_settings_encryption_jetstream(struct server_settings *settings,
-                                                        const struct conf_pair *pair,
-                                                        struct diag *diag);

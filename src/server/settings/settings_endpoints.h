@@ -5,9 +5,8 @@
 #include "server/settings/settings.h"
 
 /* Reads the block and its files of secrets, after the rest of the configuration. */
-NODISCARD enum err server_settings_endpoints_finish(struct server_settings *settings,
-                                                    const struct conf_source *source,
-                                                    struct diag *diag);
+enum err server_settings_endpoints_finish(struct server_settings *settings,
+                                          const struct conf_source *source, struct diag *diag);
 /* Notes the block. Returns ERR_NOT_FOUND for any other pair. */
-NODISCARD enum err server_settings_endpoints(struct server_settings *settings,
-                                             const struct conf_pair *pair, struct diag *diag);
+enum err server_settings_endpoints(struct server_settings *settings, const struct conf_pair *pair,
+                                   struct diag *diag);

@@ -13,11 +13,11 @@ struct server_jaas_entry {
 /* Finds the entry of a login module, such as ".PlainLoginModule", in the section
  * <listener>.KafkaServer or else KafkaServer. The file is read at the first call; a file that does
  * not exist is reported as ignored. On ERR_INVALID, diag has file, line and message. */
-NODISCARD enum err server_settings_jaas_find(struct server_settings *settings, const char *listener,
-                                             const char *class_end, struct server_jaas_entry *out,
-                                             struct diag *diag);
+enum err server_settings_jaas_find(struct server_settings *settings, const char *listener,
+                                   const char *class_end, struct server_jaas_entry *out,
+                                   struct diag *diag);
 /* Returns why the JAAS file gave a listener nothing, as a clause for the end of a message. It is
  * empty if no file is named. */
 const char *server_settings_jaas_why(const struct server_settings *settings);
 /* Reports a JAAS file that is named but was never needed as ignored. May return ERR_NO_MEMORY. */
-NODISCARD enum err server_settings_jaas_finish(struct server_settings *settings);
+enum err server_settings_jaas_finish(struct server_settings *settings);

@@ -7,6 +7,6 @@
 
 /* mechanism is the name of a sasl.mechanism.* setting; the user name and password come from
  * sasl.jaas.config. On ERR_INVALID, diag has file, line and a message without the password. */
-NODISCARD enum err server_settings_login(struct server_settings *settings, const char *listener,
-                                         const char *mechanism, const struct cluster_login **out,
-                                         struct diag *diag);
+enum err server_settings_login(struct server_settings *settings, const char *listener,
+                               const char *mechanism, const struct cluster_login **out,
+                               struct diag *diag);

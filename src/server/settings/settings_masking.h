@@ -6,9 +6,8 @@
 
 /* Applies the block 'masking' or the property leat.masking.hash.key.file. Returns ERR_NOT_FOUND
  * for any other pair. */
-NODISCARD enum err server_settings_masking(struct server_settings *settings,
-                                           const struct conf_pair *pair, struct diag *diag);
+enum err server_settings_masking(struct server_settings *settings, const struct conf_pair *pair,
+                                 struct diag *diag);
 /* Reads the key, if a file is set. */
-NODISCARD enum err server_settings_masking_finish(struct server_settings *settings,
-                                                  const struct conf_source *source,
-                                                  struct diag *diag);
+enum err server_settings_masking_finish(struct server_settings *settings,
+                                        const struct conf_source *source, struct diag *diag);

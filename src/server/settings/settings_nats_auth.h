@@ -5,12 +5,12 @@
 #include "server/settings/field.h"
 
 /* Everything is copied into config's arena. ERR_INVALID with file, line and words in diag. */
-NODISCARD enum err server_settings_nats_auth(const struct server_field_walk *walk,
-                                             const struct conf_value *value);
+enum err server_settings_nats_auth(const struct server_field_walk *walk,
+                                   const struct conf_value *value);
 /* The users of an account. */
-NODISCARD enum err server_settings_nats_auth_users(const struct server_field_walk *walk,
-                                                   const struct conf_value *value,
-                                                   const struct nats_account *account);
+enum err server_settings_nats_auth_users(const struct server_field_walk *walk,
+                                         const struct conf_value *value,
+                                         const struct nats_account *account);
 /* The target is a pointer to a struct security_permissions. */
-NODISCARD enum err server_settings_nats_auth_permissions(const struct server_field_walk *walk,
-                                                         const struct conf_value *value);
+enum err server_settings_nats_auth_permissions(const struct server_field_walk *walk,
+                                               const struct conf_value *value);

@@ -5,5 +5,4 @@
 #include "server/settings/settings.h"
 
 /* Call once all users and accounts are known. On ERR_INVALID, diag has file, line and message. */
-NODISCARD enum err server_settings_nats_callout_finish(struct server_settings *settings,
-                                                       struct diag *diag);
+enum err server_settings_nats_callout_finish(struct server_settings *settings, struct diag *diag);

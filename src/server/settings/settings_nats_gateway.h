@@ -4,9 +4,8 @@
 
 #include "server/settings/field.h"
 
-NODISCARD enum err server_settings_nats_gateway(const struct server_field_walk *walk,
-                                                const struct conf_value *value);
+enum err server_settings_nats_gateway(const struct server_field_walk *walk,
+                                      const struct conf_value *value);
 /* Call after all settings are read, and before the block 'cluster' is finished, which gets its
  * name here if it has none. */
-NODISCARD enum err server_settings_nats_gateway_finish(struct server_settings *settings,
-                                                       struct diag *diag);
+enum err server_settings_nats_gateway_finish(struct server_settings *settings, struct diag *diag);

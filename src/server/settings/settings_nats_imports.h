@@ -6,8 +6,8 @@
 
 /* accounts is the accounts map; its accounts must already be in config. On ERR_INVALID, diag has
  * file, line and message. */
-NODISCARD enum err server_settings_nats_imports(const struct server_field_walk *walk,
-                                                const struct conf_value *accounts);
+enum err server_settings_nats_imports(const struct server_field_walk *walk,
+                                      const struct conf_value *accounts);
 /* Reads the msg_trace of the account that is the target. */
-NODISCARD enum err server_settings_nats_imports_trace(const struct server_field_walk *walk,
-                                                      const struct conf_value *value);
+enum err server_settings_nats_imports_trace(const struct server_field_walk *walk,
+                                            const struct conf_value *value);

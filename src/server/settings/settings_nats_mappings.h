@@ -5,5 +5,5 @@
 #include "server/settings/field.h"
 
 /* Reads the mappings of the target, which is a struct nats_account, or NULL for $G. */
-NODISCARD enum err server_settings_nats_mappings(const struct server_field_walk *walk,
-                                                 const struct conf_value *value);
+enum err server_settings_nats_mappings(const struct server_field_walk *walk,
+                                       const struct conf_value *value);

@@ -4,8 +4,7 @@
 
 #include "server/settings/field.h"
 
-NODISCARD enum err server_settings_nats_mqtt(const struct server_field_walk *walk,
-                                             const struct conf_value *value);
+enum err server_settings_nats_mqtt(const struct server_field_walk *walk,
+                                   const struct conf_value *value);
 /* Call after all settings are read. */
-NODISCARD enum err server_settings_nats_mqtt_finish(struct server_settings *settings,
-                                                    struct diag *diag);
+enum err server_settings_nats_mqtt_finish(struct server_settings *settings, struct diag *diag);

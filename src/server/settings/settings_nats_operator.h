@@ -6,8 +6,7 @@
 
 /* Saves the value of one of these keys for server_settings_nats_operator_finish(). Returns
  * ERR_NOT_FOUND for any other key. */
-NODISCARD enum err server_settings_nats_operator(const struct server_field_walk *walk,
-                                                 const struct conf_pair *pair);
+enum err server_settings_nats_operator(const struct server_field_walk *walk,
+                                       const struct conf_pair *pair);
 /* Reads the JWTs once all keys are known. On ERR_INVALID, diag has the message. */
-NODISCARD enum err server_settings_nats_operator_finish(struct server_settings *settings,
-                                                        struct diag *diag);
+enum err server_settings_nats_operator_finish(struct server_settings *settings, struct diag *diag);

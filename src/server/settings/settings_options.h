@@ -22,8 +22,8 @@ struct server_settings_load {
 bool server_settings_options_is_nats(const struct server_settings_input *input);
 /* Applies either the early options, which select the action and the files, or all others. Invalid
  * options go to the report; may return ERR_NO_MEMORY. */
-NODISCARD enum err server_settings_options_apply(struct server_settings_load *load, bool early);
+enum err server_settings_options_apply(struct server_settings_load *load, bool early);
 /* Applies a top-level key that is also a command-line option. Returns ERR_NOT_FOUND for any other
  * key. On ERR_INVALID, diag has file, line and message. */
-NODISCARD enum err server_settings_options_pair(struct server_settings_load *load,
-                                                const struct conf_pair *pair);
+enum err server_settings_options_pair(struct server_settings_load *load,
+                                      const struct conf_pair *pair);

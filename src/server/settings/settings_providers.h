@@ -9,6 +9,5 @@
 bool server_settings_providers_owns(struct slice key);
 /* Replaces each ${provider:[path:]key} whose provider is listed in config.providers. A reference
  * that cannot be resolved returns ERR_INVALID; diag has file, line and message, but no value. */
-NODISCARD enum err server_settings_providers_apply(struct conf_properties *properties,
-                                                   const struct conf_source *source,
-                                                   struct diag *diag);
+enum err server_settings_providers_apply(struct conf_properties *properties,
+                                         const struct conf_source *source, struct diag *diag);

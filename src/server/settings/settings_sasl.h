@@ -6,5 +6,5 @@
 
 /* Configures SASL for a SASL_PLAINTEXT or SASL_SSL listener. On ERR_INVALID, diag has file, line
  * and a message without passwords. */
-NODISCARD enum err server_settings_sasl(struct server_settings *settings,
-                                        struct server_kafka_listener *listener, struct diag *diag);
+enum err server_settings_sasl(struct server_settings *settings,
+                              struct server_kafka_listener *listener, struct diag *diag);

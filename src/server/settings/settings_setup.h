@@ -18,9 +18,8 @@ bool server_settings_setup_is_wanted(const struct server_settings *settings);
 void server_settings_setup_begin(struct server_settings *settings);
 /* Call last. Derives the node id, the listeners and their security. On ERR_INVALID, diag has file,
  * line and message. */
-NODISCARD enum err server_settings_setup_finish(struct server_settings *settings,
-                                                const struct conf_source *source,
-                                                struct diag *diag);
+enum err server_settings_setup_finish(struct server_settings *settings,
+                                      const struct conf_source *source, struct diag *diag);
 /* Whether the nodes log in to each other with a secret that they generate. They do if clients must
  * log in, and the routes have neither a password nor TLS. */
 bool server_settings_setup_needs_secret(const struct server_settings *settings);

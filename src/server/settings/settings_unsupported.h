@@ -18,8 +18,6 @@ server_settings_unsupported_member(struct slice name); /* cluster member */
 const struct server_unsupported *server_settings_unsupported_nats(struct slice name);
 /* Records an ignored setting, or returns ERR_INVALID with a message in diag for a rejected setting.
  * owner is "Kafka" or "nats-server". */
-NODISCARD enum err server_settings_unsupported_apply(const struct server_unsupported *entry,
-                                                     const struct conf_pair *pair,
-                                                     const char *owner,
-                                                     struct server_diagnostics *report,
-                                                     struct diag *diag);
+enum err server_settings_unsupported_apply(const struct server_unsupported *entry,
+                                           const struct conf_pair *pair, const char *owner,
+                                           struct server_diagnostics *report, struct diag *diag);

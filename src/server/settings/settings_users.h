@@ -19,13 +19,12 @@ struct server_users_input {
 };
 
 /* Sets the users of sasl from all sources. On ERR_INVALID, diag has file, line and message. */
-NODISCARD enum err server_settings_users(struct server_settings *settings,
-                                         const struct server_users_input *input,
-                                         struct server_sasl *sasl, struct diag *diag);
+enum err server_settings_users(struct server_settings *settings,
+                               const struct server_users_input *input, struct server_sasl *sasl,
+                               struct diag *diag);
 /* Checks nats_users against the other settings, and reports the users that it leaves out. On
  * ERR_INVALID, diag has file, line and message. */
-NODISCARD enum err server_settings_users_finish(struct server_settings *settings,
-                                                struct diag *diag);
+enum err server_settings_users_finish(struct server_settings *settings, struct diag *diag);
 /* Copies the names of the Kafka users, which hide stored users, to the NATS configuration. Call it
  * after all listeners have their users. May return ERR_NO_MEMORY. */
-NODISCARD enum err server_settings_users_reserve(struct server_settings *settings);
+enum err server_settings_users_reserve(struct server_settings *settings);

@@ -10,8 +10,8 @@
  * is "_" and "___" is "-". Variables not meant for the broker are skipped. Without KAFKA_LISTENERS
  * the server listens on every interface, at the ports of KAFKA_ADVERTISED_LISTENERS. May return
  * ERR_NO_MEMORY. */
-NODISCARD enum err server_settings_variables(struct conf_properties *properties,
-                                             const char *const *variables);
+enum err server_settings_variables(struct conf_properties *properties,
+                                   const char *const *variables);
 /* Reads the cluster id from CLUSTER_ID or Bitnami's variables. Returns false if it is unset or not
  * in Kafka's format; the latter is reported as ignored. */
 bool server_settings_variables_cluster(const struct conf_source *source,

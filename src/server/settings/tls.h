@@ -57,21 +57,19 @@ struct server_tls {
 /* Sets the defaults for everything except keys. */
 void server_tls_init(struct server_tls *tls, const char *name);
 /* Makes a deep copy in arena. May return ERR_NO_MEMORY. */
-NODISCARD enum err server_tls_copy(const struct server_tls *from, struct arena *arena,
-                                   struct server_tls *out);
+enum err server_tls_copy(const struct server_tls *from, struct arena *arena,
+                         struct server_tls *out);
 /* Reads the files and creates a context, on any thread. Returns ERR_INVALID or a file system error,
  * with a message in diag. */
-NODISCARD enum err server_tls_open(const struct server_tls *tls, struct os *os,
-                                   struct security_tls **out, struct diag *diag);
+enum err server_tls_open(const struct server_tls *tls, struct os *os, struct security_tls **out,
+                         struct diag *diag);
 /* The same, but reads through source; used while the settings are loaded. */
-NODISCARD enum err server_tls_open_from(const struct server_tls *tls,
-                                        const struct conf_source *source, struct security_tls **out,
-                                        struct diag *diag);
+enum err server_tls_open_from(const struct server_tls *tls, const struct conf_source *source,
+                              struct security_tls **out, struct diag *diag);
 /* Appends the first key with its certificates, and the trusted certificates, as PEM that Java
  * reads. Errors as in server_tls_open(). */
-NODISCARD enum err server_tls_export(const struct server_tls *tls, struct os *os,
-                                     struct text *out_keys, struct text *out_trusted,
-                                     struct diag *diag);
+enum err server_tls_export(const struct server_tls *tls, struct os *os, struct text *out_keys,
+                           struct text *out_trusted, struct diag *diag);
 /* Returns whether a certificate is trusted by both. Unreadable files count as empty. */
 bool server_tls_share_authority(const struct server_tls *one, const struct server_tls *other,
                                 struct os *os);

@@ -18,9 +18,8 @@ struct server_controller_programs {
 bool server_controller_is_external(const struct conf_source *source);
 /* Searches JAVA_HOME or PATH, and LEAT_KAFKA_JARS or the package's directory. Returns
  * ERR_NOT_FOUND with a message that names the package to install, also if Java is too old. */
-NODISCARD enum err server_controller_find(const struct conf_source *source,
-                                          struct server_controller_programs *out,
-                                          struct diag *diag);
+enum err server_controller_find(const struct conf_source *source,
+                                struct server_controller_programs *out, struct diag *diag);
 /* Waits until the server has configured a controller in data_dir, which must be absolute. Formats
  * its metadata directory if necessary, and executes Java. Returns only after a failure, with a
  * message in diag. The process must have one thread. Java is stopped when the server removes the

@@ -38,29 +38,27 @@ struct server_files {
 /* Reads the subjects, the secret, the flags and the node, or creates it. `required` is the cluster
  * id that the data directory or the settings demand, or NULL. With --recover controller, it takes
  * over the files of another node. */
-NODISCARD enum err server_files_open(struct server_files *files, const char *required,
-                                     struct server_node *out, struct diag *diag);
-NODISCARD enum err server_files_store(const struct server_files *files,
-                                      const struct server_node *node, struct diag *diag);
+enum err server_files_open(struct server_files *files, const char *required,
+                           struct server_node *out, struct diag *diag);
+enum err server_files_store(const struct server_files *files, const struct server_node *node,
+                            struct diag *diag);
 /* Returns true if the node's controller has been formatted. */
 bool server_files_has_controller(const struct server_files *files);
 /* Call before a confirmation is stored, with the node as it was before. Allows the controller to be
  * formatted as one of the first voters, if it is one. */
-NODISCARD enum err server_files_confirm(const struct server_files *files,
-                                        const struct server_node *node, struct diag *diag);
+enum err server_files_confirm(const struct server_files *files, const struct server_node *node,
+                              struct diag *diag);
 /* Writes the configuration of the node's controller, or removes it if !is_voter or the node lacks
  * its secret. */
-NODISCARD enum err server_files_configure(const struct server_files *files,
-                                          const struct server_node *node, bool is_voter,
-                                          struct diag *diag);
+enum err server_files_configure(const struct server_files *files, const struct server_node *node,
+                                bool is_voter, struct diag *diag);
 /* Stores those flags of `files` that have the value. Store the true ones before the files that
  * depend on them, and the false ones afterwards. */
-NODISCARD enum err server_files_store_flags(const struct server_files *files, bool value,
-                                            struct diag *diag);
+enum err server_files_store_flags(const struct server_files *files, bool value, struct diag *diag);
 /* Returns the end offset of the controller's newest snapshot, or 0 if none is found. */
 int64_t server_files_snapshot_offset(const struct server_files *files);
 /* Writes the stored addresses of the voters to the stopped controller's log, if they have moved.
  * It needs only `os` and `data_dir`. */
-NODISCARD enum err server_files_relocate(const struct server_files *files, struct diag *diag);
+enum err server_files_relocate(const struct server_files *files, struct diag *diag);
 /* Makes a running controller stop, so that it is started again with the current configuration. */
-NODISCARD enum err server_files_restart(const struct server_files *files, struct diag *diag);
+enum err server_files_restart(const struct server_files *files, struct diag *diag);

@@ -6,5 +6,5 @@
 
 /* Writes Java's class path for the directory. Returns ERR_NOT_FOUND with the remedy if a jar is
  * missing, or if Kafka's own jars are too old or of different versions. */
-NODISCARD enum err server_jars_find(const struct conf_source *source, const char *dir,
-                                    char out_class_path[PATH_MAX], struct diag *diag);
+enum err server_jars_find(const struct conf_source *source, const char *dir,
+                          char out_class_path[PATH_MAX], struct diag *diag);

@@ -60,4 +60,4 @@ bool server_node_host_set(char out[SERVER_NODE_HOST_SIZE], struct slice host);
 void server_node_print(const struct server_node *node, const struct server_node *peers,
                        size_t peer_count, struct text *out);
 /* Parses the object for the node reader_id. Returns ERR_INVALID or ERR_NO_MEMORY. */
-NODISCARD enum err server_node_parse(struct slice json, int32_t reader_id, struct server_node *out);
+enum err server_node_parse(struct slice json, int32_t reader_id, struct server_node *out);

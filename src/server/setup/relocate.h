@@ -7,9 +7,9 @@
 
 /* Gives the voters other than the node's own the addresses that `node` has for them, in all files
  * of the log's directory. It blocks, replaces each file atomically, and can be repeated. */
-NODISCARD enum err server_relocate_log(struct os *os, const char *dir,
-                                       const struct server_node *node, struct diag *diag);
+enum err server_relocate_log(struct os *os, const char *dir, const struct server_node *node,
+                             struct diag *diag);
 /* Appends a control batch with those addresses. Returns ERR_CORRUPT or ERR_TRUNCATED if it is
  * damaged, and ERR_UNSUPPORTED if it has a form that Kafka 4.4 does not write. */
-NODISCARD enum err server_relocate_batch(struct slice batch, const struct server_node *node,
-                                         struct codec_output *out);
+enum err server_relocate_batch(struct slice batch, const struct server_node *node,
+                               struct codec_output *out);

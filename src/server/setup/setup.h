@@ -23,15 +23,15 @@ struct server_setup_options {
 };
 
 /* Call when the data directory is locked. Blocks, and describes a failure in diag. */
-NODISCARD enum err server_setup_open(const struct server_setup_options *options,
-                                     struct server_setup **out, struct diag *diag);
+enum err server_setup_open(const struct server_setup_options *options, struct server_setup **out,
+                           struct diag *diag);
 /* Returns the endpoints of the settings. Their hosts are complete when the cluster is started. */
 const struct cluster_endpoint *server_setup_endpoints(const struct server_setup *setup);
 /* Call with each TLS context of the replication listener, before it is used. */
 void server_setup_restrict(struct server_setup *setup, struct security_tls *tls);
 /* Call before the reactor runs, with a cluster that was opened without controllers. */
-NODISCARD enum err server_setup_start(struct server_setup *setup, struct cluster *cluster,
-                                      struct bus_peers *peers, struct diag *diag);
+enum err server_setup_start(struct server_setup *setup, struct cluster *cluster,
+                            struct bus_peers *peers, struct diag *diag);
 /* Call after the reactor has stopped, and before the cluster and the peers are closed. Blocks until
  * a child controller has exited. Accepts NULL. */
 void server_setup_stop(struct server_setup *setup);

@@ -78,57 +78,56 @@ void continuous_change_end_when_applied(struct continuous_change *change);
 /* Sends those answers that need not wait any longer. */
 void continuous_change_answer(struct continuous *continuous);
 /* Returns the stored form of a name in the caller's account. Errors: ERR_INVALID, ERR_NO_MEMORY. */
-NODISCARD enum err continuous_change_name(struct continuous_change *change, struct slice name,
-                                          struct continuous_topic *out);
+enum err continuous_change_name(struct continuous_change *change, struct slice name,
+                                struct continuous_topic *out);
 /* Makes the definition of this kind and stored name the one that the change stores. Errors:
  * ERR_NO_MEMORY. */
-NODISCARD enum err continuous_change_select(struct continuous_change *change, uint8_t kind,
-                                            struct slice stored);
+enum err continuous_change_select(struct continuous_change *change, uint8_t kind,
+                                  struct slice stored);
 /* Fails the change with ERR_ACCESS unless the caller may perform the operation on the topic. */
-NODISCARD enum err continuous_change_authorize(struct continuous_change *change,
-                                               enum security_acl_operation operation,
-                                               const struct continuous_topic *topic);
+enum err continuous_change_authorize(struct continuous_change *change,
+                                     enum security_acl_operation operation,
+                                     const struct continuous_topic *topic);
 /* Fails the change with ERR_INVALID if this node is a cluster member and the topic is local. */
-NODISCARD enum err continuous_change_check_shared(struct continuous_change *change,
-                                                  const struct continuous_topic *topic);
+enum err continuous_change_check_shared(struct continuous_change *change,
+                                        const struct continuous_topic *topic);
 
 /* --- create.c --- */
 /* Plans and checks CREATE MATERIALIZED VIEW or CREATE SINK, then stores or explains it. */
 void continuous_create_begin(struct continuous_change *change);
 /* If the draft needs a dead-letter topic and has none, has it created. */
-NODISCARD enum err continuous_create_dead_topic(struct continuous_change *change);
+enum err continuous_create_dead_topic(struct continuous_change *change);
 
 /* --- plain.c --- */
 /* Fails the change unless the caller may create a plain view of that name, and it is free. */
-NODISCARD enum err continuous_plain_check_name(struct continuous_change *change,
-                                               const struct continuous_topic *name);
+enum err continuous_plain_check_name(struct continuous_change *change,
+                                     const struct continuous_topic *name);
 /* Checks the query of CREATE VIEW on a thread, then stores it. */
 void continuous_plain_create(struct continuous_change *change);
 /* Ends such a check: it stores the draft, or fails the change with change->diag. */
 void continuous_plain_checked(struct continuous_job *job, enum err err);
 /* Prepares a part of RENAME. */
-NODISCARD enum err continuous_plain_rename(struct continuous_change *change);
+enum err continuous_plain_rename(struct continuous_change *change);
 /* Sets out to the statement with the queries of its plain views in place of their names, and with
  * copies of its functions. It runs in the job of the change, and describes an error in the change.
  */
-NODISCARD enum err continuous_plain_expand(struct continuous_change *change,
-                                           struct query_engine *engine,
-                                           const struct syntax_statement *statement,
-                                           struct syntax_statement *out);
+enum err continuous_plain_expand(struct continuous_change *change, struct query_engine *engine,
+                                 const struct syntax_statement *statement,
+                                 struct syntax_statement *out);
 
 /* --- function.c --- */
 /* Clears change->query if DROP names other parameters than the function has. */
 void continuous_function_match(struct continuous_change *change);
 /* Fails the change if the name is reserved, if the caller may not create the function, or if its
  * parameters differ from those of the function that it replaces. */
-NODISCARD enum err continuous_function_check_name(struct continuous_change *change,
-                                                  const struct continuous_topic *name);
+enum err continuous_function_check_name(struct continuous_change *change,
+                                        const struct continuous_topic *name);
 /* Checks the body of CREATE FUNCTION on a thread, then stores it. */
 void continuous_function_create(struct continuous_change *change);
 
 /* --- drop.c --- */
 /* Fills in the draft for DROP of a materialized view or a sink, or for a part of its CASCADE. */
-NODISCARD enum err continuous_drop_prepare(struct continuous_change *change);
+enum err continuous_drop_prepare(struct continuous_change *change);
 
 /* --- refresh.c --- */
 /* Checks REFRESH, and stores the view with a new serial number. */

@@ -64,8 +64,7 @@ struct continuous_options {
 
 /* Starts the stored queries once the reactor runs. Without any, it creates no topic, thread or
  * file. */
-NODISCARD enum err continuous_open(const struct continuous_options *options,
-                                   struct continuous **out);
+enum err continuous_open(const struct continuous_options *options, struct continuous **out);
 /* Stops all queries and refuses statements; broker_drain() waits for that. Accepts NULL. */
 void continuous_stop(struct continuous *continuous);
 /* Returns true if a query has not stopped. After the reactor has stopped, the process must then

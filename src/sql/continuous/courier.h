@@ -36,7 +36,7 @@ void continuous_courier_init(struct continuous_courier *courier, struct core *co
 /* Ends the threads. No call may be pending. */
 void continuous_courier_deinit(struct continuous_courier *courier);
 /* Errors, after which done is not called: ERR_NO_MEMORY, or that of os_pool_start_thread(). */
-NODISCARD enum err continuous_courier_send(struct continuous_courier *courier,
-                                           struct continuous_courier_call *call);
+enum err continuous_courier_send(struct continuous_courier *courier,
+                                 struct continuous_courier_call *call);
 /* Returns true, and never calls run or done, if the call is still waiting in its lane. */
 bool continuous_courier_withdraw(struct continuous_courier_call *call);

@@ -24,6 +24,6 @@ NODISCARD bool continuous_database_target(const struct continuous *continuous,
                                           struct database_target *out);
 
 /* --- database_deliver.c --- */
-NODISCARD enum err continuous_database_open(struct continuous_task *task);
+enum err continuous_database_open(struct continuous_task *task);
 /* Returns true if the step must add a batch to the outbox even if it has no rows. */
 bool continuous_database_needs_batch(const struct continuous_task *task);

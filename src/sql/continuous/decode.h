@@ -14,7 +14,6 @@ struct continuous_decode_origin {
 /* Sets all members of out but the offset and the timestamp. They point into the record or into the
  * arena of the reads. On a thread. Errors: ERR_NO_MEMORY, and ERR_AGAIN if the schema registry is
  * not available. */
-NODISCARD enum err continuous_decode_record(const struct continuous_decode_origin *origin,
-                                            struct continuous_reads *reads,
-                                            const struct record *record,
-                                            struct operator_record *out);
+enum err continuous_decode_record(const struct continuous_decode_origin *origin,
+                                  struct continuous_reads *reads, const struct record *record,
+                                  struct operator_record *out);

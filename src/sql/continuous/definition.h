@@ -79,19 +79,17 @@ struct continuous_definition {
 
 void continuous_definition_encode(const struct continuous_definition *definition, struct text *out);
 /* The result has copies of all its data. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
-NODISCARD enum err continuous_definition_decode(struct slice value,
-                                                struct continuous_definition **out);
+enum err continuous_definition_decode(struct slice value, struct continuous_definition **out);
 /* Makes a substitute for a record that cannot be decoded, probably because a later release wrote
  * it. It has the name, and the creator and the topics if they are readable. It must neither
  * run nor be stored. Errors: ERR_CORRUPT if the key names no definition, ERR_NO_MEMORY. */
-NODISCARD enum err continuous_definition_salvage(struct slice key, struct slice value,
-                                                 struct continuous_definition **out);
+enum err continuous_definition_salvage(struct slice key, struct slice value,
+                                       struct continuous_definition **out);
 /* Checks the state of a query with operator_library_check(). Errors: ERR_NO_MEMORY. */
-NODISCARD enum err
-continuous_definition_check_library(const struct continuous_definition *definition,
-                                    const struct operator_plan *plan,
-                                    const struct continuous_options *options,
-                                    enum operator_library_verdict *out, struct diag *diag);
+enum err continuous_definition_check_library(const struct continuous_definition *definition,
+                                             const struct operator_plan *plan,
+                                             const struct continuous_options *options,
+                                             enum operator_library_verdict *out, struct diag *diag);
 /* Returns true if an input has is_followed. */
 bool continuous_definition_follows(const struct continuous_definition *definition);
 void continuous_definition_free(struct continuous_definition *definition); /* accepts NULL */
@@ -123,5 +121,5 @@ struct continuous_progress {
 void continuous_definition_encode_progress(const struct continuous_progress *progress,
                                            size_t input_count, struct text *out);
 /* Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
-NODISCARD enum err continuous_definition_decode_progress(struct slice value, size_t input_count,
-                                                         struct continuous_progress *out);
+enum err continuous_definition_decode_progress(struct slice value, size_t input_count,
+                                               struct continuous_progress *out);

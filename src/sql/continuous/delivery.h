@@ -8,17 +8,15 @@
 /* Returns the endpoint of the sink, or NULL if it is missing or not for the sink's creator. */
 const struct endpoint *continuous_external_endpoint(const struct continuous *continuous,
                                                     const struct continuous_definition *definition);
-NODISCARD enum err continuous_external_resolve(struct continuous_change *change);
+enum err continuous_external_resolve(struct continuous_change *change);
 /* Requires that the caller may use the endpoint. */
-NODISCARD enum err continuous_external_authorize(const struct continuous *continuous,
-                                                 const struct continuous_definition *definition,
-                                                 const struct broker_caller *caller,
-                                                 struct diag *diag);
+enum err continuous_external_authorize(const struct continuous *continuous,
+                                       const struct continuous_definition *definition,
+                                       const struct broker_caller *caller, struct diag *diag);
 /* Refuses a query whose rows change, unless it writes change events. */
-NODISCARD enum err continuous_external_check_messages(struct continuous_change *change);
+enum err continuous_external_check_messages(struct continuous_change *change);
 /* Applies on_error to a row that has no value, and so makes no message. */
-NODISCARD enum err continuous_external_skip(struct continuous_task *task,
-                                            const struct build_record *record);
+enum err continuous_external_skip(struct continuous_task *task, const struct build_record *record);
 
 /* --- delivery.c: on core 0 --- */
 struct continuous_delivery;
@@ -56,13 +54,13 @@ struct slice continuous_delivery_rest(const struct continuous_delivery *delivery
 /* Begins an attempt on a thread of the sink's endpoint. The call must last as long as the delivery.
  * If the task stops while the call waits for a thread, its done is not called. Errors: those of
  * continuous_courier_send(). */
-NODISCARD enum err continuous_delivery_send(struct continuous_delivery *delivery,
-                                            struct continuous_courier_call *call);
+enum err continuous_delivery_send(struct continuous_delivery *delivery,
+                                  struct continuous_courier_call *call);
 /* Returns the call of the task's last attempt, or NULL. */
 const struct continuous_courier_call *continuous_delivery_call(const struct continuous_task *task);
 /* Applies on_error to a row that the receiver has refused. */
-NODISCARD enum err continuous_delivery_reject(struct continuous_delivery *delivery,
-                                              struct record row, const char *reason);
+enum err continuous_delivery_reject(struct continuous_delivery *delivery, struct record row,
+                                    const char *reason);
 /* Ends an attempt after which this many further bytes of the records have their answer. */
 void continuous_delivery_answered(struct continuous_delivery *delivery, size_t size, enum err err);
 /* Ends an attempt that has changed the records without an answer. It commits them in place of their
@@ -72,7 +70,7 @@ void continuous_delivery_save(struct continuous_delivery *delivery);
 void continuous_delivery_failed(struct continuous_delivery *delivery, const struct diag *reason,
                                 uint64_t pause_ns);
 
-NODISCARD enum err continuous_delivery_admit(struct continuous_task *task);
+enum err continuous_delivery_admit(struct continuous_task *task);
 bool continuous_delivery_is_due(const struct continuous_task *task);
 void continuous_delivery_run(struct continuous_task *task);
 void continuous_delivery_cancel(struct continuous_task *task);

@@ -38,12 +38,10 @@ struct continuous_follow_checked {
 /* --- follow_types.c --- */
 /* Appends a typed field for each field of the schema; a name may repeat. Errors: ERR_NO_MEMORY, and
  * ERR_UNSUPPORTED unless the values are Avro records or Protobuf messages. */
-NODISCARD enum err continuous_follow_types_list(struct query_decode_schema schema,
-                                                struct query_fields *out);
+enum err continuous_follow_types_list(struct query_decode_schema schema, struct query_fields *out);
 /* Adds the field with its type, unless the list has its name or a built-in column does. Errors:
  * ERR_NO_MEMORY. */
-NODISCARD enum err continuous_follow_types_add(struct query_fields *fields,
-                                               const struct query_field *field);
+enum err continuous_follow_types_add(struct query_fields *fields, const struct query_field *field);
 /* Returns true if a column of the first field's type keeps the values of the second. */
 bool continuous_follow_types_fit(const struct query_field *column, const struct query_field *field);
 void continuous_follow_types_name(const struct query_field *field, struct text *out);
@@ -59,23 +57,23 @@ struct continuous_follow_topic {
 bool continuous_follow_plan_is_kept(const struct continuous_change *change);
 /* Completes the description of a topic with the fields of its schemas, if it has any, and adds it
  * to the list. Errors, described in diag: ERR_AGAIN, ERR_NO_MEMORY. */
-NODISCARD enum err continuous_follow_plan_describe(struct continuous_change *change,
-                                                   const struct query_topic *opened,
-                                                   struct continuous_follow_topic **list,
-                                                   struct operator_topic *topic, struct diag *diag);
+enum err continuous_follow_plan_describe(struct continuous_change *change,
+                                         const struct query_topic *opened,
+                                         struct continuous_follow_topic **list,
+                                         struct operator_topic *topic, struct diag *diag);
 /* Marks the followed inputs in the draft, and checks the columns after an addition. Errors:
  * ERR_NO_MEMORY, and ERR_INVALID with the reason in change->diag. */
-NODISCARD enum err continuous_follow_plan_end(struct continuous_change *change,
-                                              const struct continuous_follow_topic *list);
+enum err continuous_follow_plan_end(struct continuous_change *change,
+                                    const struct continuous_follow_topic *list);
 void continuous_follow_plan_release(struct continuous_follow_topic *list);
 
 /* --- follow.c --- */
 /* Fails the task unless its plan has the fields of the value that was decoded last. On a thread. */
-NODISCARD enum err continuous_follow_check(const struct continuous_partition *partition,
-                                           struct operator_record *record);
+enum err continuous_follow_check(const struct continuous_partition *partition,
+                                 struct operator_record *record);
 /* Call on core 0 when a task has failed. If it lacks columns, this has them added, or makes the
  * failure a pause if that was refused. */
 void continuous_follow_request(struct continuous_task *task);
 /* Turns the change of such a request into a replacement, or fails it if it is outdated. */
-NODISCARD enum err continuous_follow_admit(struct continuous_change *change);
+enum err continuous_follow_admit(struct continuous_change *change);
 void continuous_follow_clear(struct continuous_task *task);

@@ -21,8 +21,8 @@ struct continuous_history_search {
 
 /* Both run on the task's thread. */
 /* Adds the batches of the outbox to the step's transaction. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err continuous_history_save(struct continuous_task *task, int64_t wall_ms);
+enum err continuous_history_save(struct continuous_task *task, int64_t wall_ms);
 /* Reads a part of the history. After a batch was found, the search for its successor continues
  * there. Errors: those of continuous_port_fetch(). */
-NODISCARD enum err continuous_history_search(struct continuous_task *task,
-                                             struct continuous_history_search *search);
+enum err continuous_history_search(struct continuous_task *task,
+                                   struct continuous_history_search *search);

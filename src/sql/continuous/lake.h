@@ -25,11 +25,11 @@ const char *continuous_lake_partition(const struct syntax_options *options,
 
 /* --- lake_create.c: the operations of CREATE --- */
 bool continuous_lake_needs_schemas(const struct continuous_change *change, enum err err);
-NODISCARD enum err continuous_lake_resolve(struct continuous_change *change);
-NODISCARD enum err continuous_lake_authorize(const struct continuous *continuous,
-                                             const struct continuous_definition *definition,
-                                             const struct broker_caller *caller, struct diag *diag);
+enum err continuous_lake_resolve(struct continuous_change *change);
+enum err continuous_lake_authorize(const struct continuous *continuous,
+                                   const struct continuous_definition *definition,
+                                   const struct broker_caller *caller, struct diag *diag);
 /* Checks the plan and the name of the table. Fails the change otherwise. */
-NODISCARD enum err continuous_lake_check(struct continuous_change *change);
+enum err continuous_lake_check(struct continuous_change *change);
 /* Tests the bucket and the table on a thread, and then stores the draft or ends the change. */
 void continuous_lake_create(struct continuous_change *change);

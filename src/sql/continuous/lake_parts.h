@@ -21,9 +21,8 @@ void continuous_lake_parts_clear(struct continuous_lake_parts *parts);
 bool continuous_lake_parts_fit(const struct iceberg_writer *writer,
                                const struct operator_result *result);
 /* Adds the rows of a result. row has room for one. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err continuous_lake_parts_add(struct continuous_lake_parts *parts,
-                                             const struct iceberg_writer *writer,
-                                             const struct operator_result *result,
-                                             struct parquet_value *row);
+enum err continuous_lake_parts_add(struct continuous_lake_parts *parts,
+                                   const struct iceberg_writer *writer,
+                                   const struct operator_result *result, struct parquet_value *row);
 /* Returns the size of the files so far, with the memory of all writers but one. */
 size_t continuous_lake_parts_size(const struct continuous_lake_parts *parts);

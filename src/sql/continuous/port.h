@@ -90,6 +90,6 @@ struct continuous_port_fetch {
 };
 /* Reads committed batches. They and port.fetch.read are valid until the next fetch or the end of
  * the job. Errors: those of broker_routed_read() and query_batches_fill(). */
-NODISCARD enum err continuous_port_fetch(struct continuous_task *task,
-                                         const struct continuous_port_fetch *fetch,
-                                         struct query_batches *out);
+enum err continuous_port_fetch(struct continuous_task *task,
+                               const struct continuous_port_fetch *fetch,
+                               struct query_batches *out);

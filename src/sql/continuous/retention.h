@@ -10,9 +10,8 @@
 bool continuous_retention_expires(const struct broker_topic *topic, const char *name,
                                   int64_t age_ms, struct diag *diag);
 /* Fails CREATE SOURCE if it declares a table whose unchanged rows the topic would delete. */
-NODISCARD enum err continuous_retention_check_source(struct continuous_change *change,
-                                                     const struct broker_topic *topic,
-                                                     const char *name);
+enum err continuous_retention_check_source(struct continuous_change *change,
+                                           const struct broker_topic *topic, const char *name);
 /* On core 0: returns true if the statement creates a sink into a topic whose records expire. */
 bool continuous_retention_needs_trial(struct continuous_change *change);
 /* Returns retention.ms for the history of the change's sink: the server's default, or the longest

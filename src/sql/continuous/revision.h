@@ -39,28 +39,26 @@ struct continuous_revision {
 /* --- revision.c: on a thread --- */
 void continuous_revision_clear(struct continuous_revision *revision); /* frees its memory */
 /* Restores the task's progress. Errors: ERR_CORRUPT, ERR_NO_MEMORY, or a failure of the task. */
-NODISCARD enum err continuous_revision_restore(struct continuous_task *task, struct slice value,
-                                               int64_t offset);
+enum err continuous_revision_restore(struct continuous_task *task, struct slice value,
+                                     int64_t offset);
 /* Returns the operator's key for a record of the state topic, or null if the record belongs to
  * another generation. */
 struct slice continuous_revision_own_key(struct continuous_task *task, const struct record *record);
 /* Begins the work for a new definition. Returns the phase of the next step. */
 enum continuous_revision_phase continuous_revision_begin(struct continuous_task *task);
 /* Runs a step of a phase other than LIVE, and sets task->result and task->has_moved. */
-NODISCARD enum err continuous_revision_step(struct continuous_task *task,
-                                            struct continuous_reads *reads);
+enum err continuous_revision_step(struct continuous_task *task, struct continuous_reads *reads);
 /* Completes the result and the progress of a step of any phase. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err continuous_revision_end(struct continuous_task *task,
-                                           struct continuous_reads *reads,
-                                           enum continuous_revision_phase phase);
+enum err continuous_revision_end(struct continuous_task *task, struct continuous_reads *reads,
+                                 enum continuous_revision_phase phase);
 
 /* --- replace.c --- */
 bool continuous_replace_rebuilds(const struct continuous_change *change);
 /* Completes an input of a query that is rebuilt, on a thread. Errors: ERR_INVALID, in diag. */
-NODISCARD enum err continuous_replace_input(struct continuous_change *change,
-                                            const struct query_source *source, size_t index);
+enum err continuous_replace_input(struct continuous_change *change,
+                                  const struct query_source *source, size_t index);
 /* Checks that the draft may replace the query, and notes in it what the tasks must do. */
-NODISCARD enum err continuous_replace_check(struct continuous_change *change);
+enum err continuous_replace_check(struct continuous_change *change);
 /* Fails the change if rows or state of the previous statement would remain without the option
  * keep_old_rows. */
-NODISCARD enum err continuous_replace_check_rows(struct continuous_change *change);
+enum err continuous_replace_check_rows(struct continuous_change *change);

@@ -19,21 +19,19 @@ bool continuous_rights_allows(const struct continuous *continuous,
 /* Checks that the caller may read the inputs, in clear or through a mask, and write the target and
  * the dead letters. If a topic has several subjects, the subject of each record must be checked in
  * addition. Errors: ERR_ACCESS, with the reason in diag. */
-NODISCARD enum err continuous_rights_check(const struct continuous *continuous,
-                                           const struct continuous_definition *definition,
-                                           const struct broker_caller *caller, struct diag *diag);
+enum err continuous_rights_check(const struct continuous *continuous,
+                                 const struct continuous_definition *definition,
+                                 const struct broker_caller *caller, struct diag *diag);
 /* Checks that the caller reads each input in the form in which the query's state holds it.
  * Otherwise the output could show values that a mask now hides. Errors: ERR_ACCESS, with the
  * reason. */
-NODISCARD enum err continuous_rights_check_masks(const struct continuous *continuous,
-                                                 const struct continuous_definition *definition,
-                                                 const struct operator_plan *plan,
-                                                 const struct broker_caller *caller,
-                                                 struct diag *diag);
+enum err continuous_rights_check_masks(const struct continuous *continuous,
+                                       const struct continuous_definition *definition,
+                                       const struct operator_plan *plan,
+                                       const struct broker_caller *caller, struct diag *diag);
 /* Both checks for the query's creator, whose current principal replaces that in caller. */
-NODISCARD enum err continuous_rights_renew(const struct continuous_query *query,
-                                           struct broker_caller *caller, struct diag *diag);
+enum err continuous_rights_renew(const struct continuous_query *query, struct broker_caller *caller,
+                                 struct diag *diag);
 /* Checks the state of all queries of the creator's account against the account's limit on storage.
  * Errors: ERR_LIMIT, with the reason in diag. */
-NODISCARD enum err continuous_rights_check_state(const struct continuous_query *query,
-                                                 struct diag *diag);
+enum err continuous_rights_check_state(const struct continuous_query *query, struct diag *diag);

@@ -14,5 +14,4 @@ struct continuous_rows_rules {
 
 /* Adds the rows of task.result to the batches for task.target, or for the by-key topic in the first
  * stage of a parallel query. On a thread. */
-NODISCARD enum err continuous_rows_write(struct continuous_task *task,
-                                         struct continuous_rows_rules rules);
+enum err continuous_rows_write(struct continuous_task *task, struct continuous_rows_rules rules);

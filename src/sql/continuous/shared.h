@@ -52,7 +52,7 @@ struct continuous_shared {
 
 /* --- shared.c --- */
 /* Sets continuous.shared and begins to follow the topic. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err continuous_shared_open(struct continuous *continuous);
+enum err continuous_shared_open(struct continuous *continuous);
 void continuous_shared_stop(struct continuous_shared *shared);
 /* These two accept NULL. */
 bool continuous_shared_is_active(const struct continuous_shared *shared);
@@ -88,8 +88,8 @@ void continuous_status_publish(struct continuous_shared *shared);
  * is behind. continuous_task_wake() is then called when they can. Accepts NULL. */
 bool continuous_status_announce(struct continuous_shared *shared, struct continuous_task *task);
 /* Notes the status of a task that a node has published. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err continuous_status_apply(struct continuous_shared *shared, struct slice key,
-                                           struct slice value);
+enum err continuous_status_apply(struct continuous_shared *shared, struct slice key,
+                                 struct slice value);
 /* Updates the status of those tasks of the query that do not run on this node. Returns a time; the
  * statuses are at least as new as all output that was committed before it. */
 uint64_t continuous_status_refresh(struct continuous_query *query);

@@ -95,8 +95,7 @@ void continuous_define(struct continuous_query *query,
 /* Returns a number that changes with each damaged record that is passed in __queries. */
 uint64_t continuous_damage(const struct continuous *continuous);
 /* Applies a record of __queries. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
-NODISCARD enum err continuous_load(struct continuous *continuous, struct slice key,
-                                   struct slice value);
+enum err continuous_load(struct continuous *continuous, struct slice key, struct slice value);
 /* Has the query settled before the next statement. */
 void continuous_unsettle(struct continuous_query *query);
 /* Has the query settled again after a delay. */

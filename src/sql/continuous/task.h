@@ -80,7 +80,7 @@ struct continuous_published {
     bool has_loss;             /* the task is halted with CONTINUOUS_HALT_LOSS */
 };
 /* In status.c. Leaves status.seconds as it is. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
-NODISCARD enum err continuous_status_decode(struct slice value, struct continuous_published *out);
+enum err continuous_status_decode(struct slice value, struct continuous_published *out);
 
 struct continuous_input {
     struct continuous_task *task;
@@ -249,10 +249,10 @@ struct continuous_task {
 /* --- task.c: on core 0 --- */
 uint32_t continuous_task_count(const struct continuous_definition *definition);
 /* Gives a query stopped tasks, unless it has tasks. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err continuous_task_new_all(struct continuous_query *query);
+enum err continuous_task_new_all(struct continuous_query *query);
 /* Starts the tasks of a query that is ready and has a plan; in a cluster only those whose partition
  * of the state topic this node leads. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err continuous_task_start_all(struct continuous_query *query);
+enum err continuous_task_start_all(struct continuous_query *query);
 /* continuous_proceed() is called whenever one of them has stopped. */
 void continuous_task_stop_all(struct continuous_query *query);
 bool continuous_task_are_stopped(const struct continuous_query *query);
@@ -280,12 +280,12 @@ enum err continuous_task_fail(struct continuous_task *task, enum continuous_halt
 /* --- topics.c: on core 0 --- */
 /* Finds the task's topics, of which missing ones are left out, and opens its sink. Errors:
  * ERR_NO_MEMORY, or the sink's error. */
-NODISCARD enum err continuous_topics_open(struct continuous_task *task);
+enum err continuous_topics_open(struct continuous_task *task);
 /* Sets task.target, for a sink that writes a topic. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err continuous_topics_open_target(struct continuous_task *task);
+enum err continuous_topics_open_target(struct continuous_task *task);
 void continuous_topics_close(struct continuous_task *task);
 /* Fails the task if a topic is missing. */
-NODISCARD enum err continuous_topics_check(struct continuous_task *task);
+enum err continuous_topics_check(struct continuous_task *task);
 /* Returns a phrase such as "is sealed" if the topic is a stream that takes no rows, or else NULL.
  */
 const char *continuous_topics_refusal(const struct broker_topic *topic);
@@ -329,26 +329,25 @@ void continuous_parallel_wake(const struct continuous_task *task);
 
 /* --- restore.c and step.c: jobs --- */
 /* Opens the state file if necessary, and applies some of what it lacks. */
-NODISCARD enum err continuous_restore_run(struct continuous_task *task);
+enum err continuous_restore_run(struct continuous_task *task);
 /* Returns the default of on_idle, for a task that has restored its progress. */
 enum operator_on_idle continuous_step_on_idle(const struct continuous_task *task);
-NODISCARD enum err continuous_restore_remove_files(const struct continuous_query *query);
+enum err continuous_restore_remove_files(const struct continuous_query *query);
 /* Deletes the files of those queries of the cluster that are not in the catalogue. */
-NODISCARD enum err continuous_restore_sweep(const struct continuous *continuous);
+enum err continuous_restore_sweep(const struct continuous *continuous);
 /* Reads and evaluates. If that leaves batches, they must be committed before the step is finished;
  * otherwise it is finished already. */
-NODISCARD enum err continuous_step_run(struct continuous_task *task);
+enum err continuous_step_run(struct continuous_task *task);
 /* Gives the reads to the operator, and sets task.result. revision is NULL in an ordinary step. */
-NODISCARD enum err continuous_step_evaluate(struct continuous_task *task,
-                                            struct continuous_reads *reads,
-                                            const struct operator_revision *revision);
+enum err continuous_step_evaluate(struct continuous_task *task, struct continuous_reads *reads,
+                                  const struct operator_revision *revision);
 /* Returns true if the operator has taken all records that the last look found. */
 bool continuous_step_is_whole(const struct continuous_task *task,
                               const struct continuous_reads *reads);
 /* Ends a step whose rows the sink has taken: builds its transaction, or finishes it if it needs
  * none. */
-NODISCARD enum err continuous_step_end(struct continuous_task *task);
-NODISCARD enum err continuous_step_finish(struct continuous_task *task);
+enum err continuous_step_end(struct continuous_task *task);
+enum err continuous_step_finish(struct continuous_task *task);
 /* Reports an error of the operator as the task's failure. */
 enum err continuous_step_fail(struct continuous_task *task, enum err err);
 /* Copies the positions and the size of the state from the operator, after its commit. */
@@ -370,7 +369,7 @@ struct continuous_reads {
     struct text marks;
 };
 /* Moves the operator to the positions at which the step begins. */
-NODISCARD enum err continuous_input_seek(struct continuous_task *task);
+enum err continuous_input_seek(struct continuous_task *task);
 /* Makes the reads empty. The caller releases them. */
 void continuous_input_begin(struct continuous_task *task, struct continuous_reads *reads);
 /* Returns memory that is charged to the budget until the reads are released, or NULL. */
@@ -380,59 +379,57 @@ void *continuous_input_reserve(struct continuous_task *task, struct continuous_r
 bool continuous_input_may_skip(const struct continuous_task *task);
 /* Returns true if the topic loses old records only because newer ones replace them. */
 bool continuous_input_keeps_latest(const struct broker_topic *topic, const char *name);
-NODISCARD enum err continuous_input_read(struct continuous_task *task,
-                                         struct continuous_reads *reads);
+enum err continuous_input_read(struct continuous_task *task, struct continuous_reads *reads);
 void continuous_input_release(struct continuous_task *task, struct continuous_reads *reads);
 
 /* --- reread.c: on a thread --- */
 /* Moves the positions of a table with is_changing to its beginning, for continuous_input_seek(). */
 void continuous_reread_begin(struct continuous_input *input);
 /* Call it for a gap in the unread offsets of such a table. It may do the same, or fail the task. */
-NODISCARD enum err continuous_reread_check(struct continuous_input *input);
+enum err continuous_reread_check(struct continuous_input *input);
 /* Updates the progress after the evaluation of a step. */
 void continuous_reread_note(struct continuous_task *task);
 
 /* --- output.c --- */
 /* Adds a record to the step's batches. Only the thread that runs the task's stage calls these.
  * Errors: ERR_TOO_LARGE if the record alone exceeds max.message.bytes, ERR_NO_MEMORY. */
-NODISCARD enum err continuous_output_add(struct continuous_task *task,
-                                         const struct continuous_destination *destination,
-                                         uint32_t partition, const struct build_record *record);
+enum err continuous_output_add(struct continuous_task *task,
+                               const struct continuous_destination *destination, uint32_t partition,
+                               const struct build_record *record);
 /* Adds a dead letter, or counts it as skipped. */
-NODISCARD enum err continuous_output_dead_letter(struct continuous_task *task,
-                                                 const struct build_record *record);
+enum err continuous_output_dead_letter(struct continuous_task *task,
+                                       const struct build_record *record);
 /* Applies on_error to a row that the target does not take. reason is its Leat-Reason. */
-NODISCARD enum err continuous_output_reject(struct continuous_task *task,
-                                            struct build_record record, const char *reason,
-                                            const char *message);
+enum err continuous_output_reject(struct continuous_task *task, struct build_record record,
+                                  const char *reason, const char *message);
 /* Prepends headers to those of the record. Returns false if out of memory. */
 NODISCARD bool continuous_output_prepend(struct build_record *record,
                                          const struct record_header *first, size_t count,
                                          struct arena *arena);
 /* Adds a record to the outbox of a sink that has no target topic. */
-NODISCARD enum err continuous_output_enqueue(struct continuous_task *task,
-                                             const struct build_record *record, bool begins_batch);
+enum err continuous_output_enqueue(struct continuous_task *task, const struct build_record *record,
+                                   bool begins_batch);
 /* On core 0: frees the first batch of the outbox, and completes task.batches with its deletion. */
-NODISCARD enum err continuous_output_dequeue(struct continuous_task *task);
+enum err continuous_output_dequeue(struct continuous_task *task);
 /* On core 0: removes the records in the first size bytes of that batch, which must leave some, and
  * completes task.batches with the rest. */
-NODISCARD enum err continuous_output_requeue(struct continuous_task *task, size_t size);
+enum err continuous_output_requeue(struct continuous_task *task, size_t size);
 /* On core 0: completes task.batches with a record that changes nothing, for a commit that only
  * proves that the task has no successor. */
-NODISCARD enum err continuous_output_touch(struct continuous_task *task);
+enum err continuous_output_touch(struct continuous_task *task);
 /* Adds a record for the task's partition of the state topic. */
-NODISCARD enum err continuous_output_state(struct continuous_task *task, int64_t wall_ms,
-                                           struct slice key, struct slice value);
+enum err continuous_output_state(struct continuous_task *task, int64_t wall_ms, struct slice key,
+                                 struct slice value);
 /* Adds such a record for each batch of the outbox. */
-NODISCARD enum err continuous_output_save(struct continuous_task *task, int64_t wall_ms);
+enum err continuous_output_save(struct continuous_task *task, int64_t wall_ms);
 /* Completes the batches with all of task.result but its rows, and adds it to the progress. For a
  * step that is held, it only adds to the batches of dead letters. */
-NODISCARD enum err continuous_output_build(struct continuous_task *task);
+enum err continuous_output_build(struct continuous_task *task);
 /* Returns the memory of the task's batches. */
 size_t continuous_output_size(struct continuous_task *task);
 /* Applies a record of the outbox that was found in the state topic. On a thread. */
-NODISCARD enum err continuous_output_restore(struct continuous_task *task, struct slice key,
-                                             struct slice value);
+enum err continuous_output_restore(struct continuous_task *task, struct slice key,
+                                   struct slice value);
 /* Returns a batch that deletes a record of the outbox, or NULL if out of memory. */
 struct continuous_batch *continuous_output_tombstone(struct continuous_task *task, uint32_t number);
 void continuous_output_free(struct continuous_batch *take_batch);

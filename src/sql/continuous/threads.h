@@ -50,8 +50,7 @@ struct continuous_threads {
 
 void continuous_threads_init(struct continuous_threads *threads, struct core *core);
 /* Starts SQLite and the first thread, unless that has been done. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err continuous_threads_start(struct continuous_threads *threads,
-                                            struct query *query);
+enum err continuous_threads_start(struct continuous_threads *threads, struct query *query);
 /* Ends the threads. No job may be pending. */
 void continuous_threads_deinit(struct continuous_threads *threads);
 

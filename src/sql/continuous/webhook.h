@@ -18,4 +18,4 @@ extern const struct continuous_sink_ops continuous_webhook_ops;
 void continuous_webhook_id(struct os *os, bool is_array, char out[CONTINUOUS_WEBHOOK_ID_SIZE]);
 
 /* --- webhook_deliver.c --- */
-NODISCARD enum err continuous_webhook_open(struct continuous_task *task);
+enum err continuous_webhook_open(struct continuous_task *task);

@@ -45,12 +45,11 @@ struct match_row {
 };
 
 /* Errors of both: ERR_LIMIT if there are too many alternatives, and ERR_NO_MEMORY. */
-NODISCARD enum err match_automaton_start(struct match_automaton *automaton, bool is_first_row);
-NODISCARD enum err match_automaton_step(struct match_automaton *automaton,
-                                        const struct match_row *row);
+enum err match_automaton_start(struct match_automaton *automaton, bool is_first_row);
+enum err match_automaton_step(struct match_automaton *automaton, const struct match_row *row);
 /* Restores the state between two rows. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
-NODISCARD enum err match_automaton_load(struct match_automaton *automaton, struct slice threads,
-                                        struct slice registers);
+enum err match_automaton_load(struct match_automaton *automaton, struct slice threads,
+                              struct slice registers);
 void match_automaton_deinit(struct match_automaton *automaton);
 
 static inline const struct match_thread *match_automaton_threads(const struct match_automaton *self)

@@ -45,8 +45,7 @@ struct match_pattern_error {
 };
 
 /* text is the part between the parentheses of PATTERN. Errors: ERR_INVALID, ERR_NO_MEMORY. */
-NODISCARD enum err match_pattern_compile(struct slice text, struct arena *arena,
-                                         struct match_pattern *out,
-                                         struct match_pattern_error *error);
+enum err match_pattern_compile(struct slice text, struct arena *arena, struct match_pattern *out,
+                               struct match_pattern_error *error);
 /* Returns the index of a variable, or -1. Names are compared without their case. */
 int match_pattern_find(const struct match_pattern *pattern, struct slice name);

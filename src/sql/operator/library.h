@@ -24,6 +24,6 @@ enum operator_library_verdict {
     OPERATOR_LIBRARY_INVALID, /* the diag has the reason and the remedy */
 };
 /* Errors: ERR_NO_MEMORY. */
-NODISCARD enum err operator_library_check(const struct operator_plan *plan,
-                                          const struct operator_library *earlier,
-                                          enum operator_library_verdict *out, struct diag *diag);
+enum err operator_library_check(const struct operator_plan *plan,
+                                const struct operator_library *earlier,
+                                enum operator_library_verdict *out, struct diag *diag);

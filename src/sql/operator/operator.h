@@ -52,15 +52,15 @@ struct operator_plan_request {
 };
 /* Chooses the operator. SQLite must be initialized. Errors, all described in error: ERR_INVALID for
  * a query that is wrong or refused, ERR_NO_MEMORY, and those of describe and of the meter. */
-NODISCARD enum err operator_plan_new(const struct operator_plan_request *request,
-                                     struct operator_plan **out, struct syntax_error *error);
+enum err operator_plan_new(const struct operator_plan_request *request, struct operator_plan **out,
+                           struct syntax_error *error);
 /* Returns bytes from which operator_plan_load() makes the same plan on any node: the statement, and
  * the columns and times of its topics as they were at CREATE. */
 struct slice operator_plan_saved(const struct operator_plan *plan);
 /* Errors: those of operator_plan_new(), and ERR_CORRUPT. */
-NODISCARD enum err operator_plan_load(struct slice saved, operator_frozen_fn frozen,
-                                      struct query_meter *meter, struct operator_plan **out,
-                                      struct syntax_error *error);
+enum err operator_plan_load(struct slice saved, operator_frozen_fn frozen,
+                            struct query_meter *meter, struct operator_plan **out,
+                            struct syntax_error *error);
 /* Returns the delay of a stream's watermark, unless its view gives that watermark. */
 int64_t operator_plan_delay(const struct operator_plan *plan, size_t input);
 /* Returns the members of the JSON values that the query writes, for struct query_declaration. */
@@ -93,9 +93,8 @@ const char *operator_plan_lost_column(const struct operator_plan *reader, size_t
                                       const struct operator_plan *earlier);
 /* Replaces a new plan with an equivalent one that continues the earlier one, if there is such a
  * plan. Errors: ERR_NO_MEMORY and those of the meter. */
-NODISCARD enum err operator_plan_inherit(struct operator_plan **plan,
-                                         const struct operator_plan *earlier,
-                                         struct query_meter *meter);
+enum err operator_plan_inherit(struct operator_plan **plan, const struct operator_plan *earlier,
+                               struct query_meter *meter);
 void operator_plan_free(struct operator_plan *plan); /* NULL is allowed */
 
 /* A topic that the query reads. A topic that is used both as a stream and through LATEST is two
@@ -179,12 +178,12 @@ struct operator_options {
 
 /* Opens the file. One that is missing, damaged or made for another plan is replaced by an empty
  * one. Time before this call does not count as idle time, so close the task of a paused query. */
-NODISCARD enum err operator_open(const struct operator_options *options, struct operator_task **out,
-                                 struct diag *diag);
+enum err operator_open(const struct operator_options *options, struct operator_task **out,
+                       struct diag *diag);
 void operator_close(struct operator_task *task); /* rolls back; NULL is allowed */
 const char *operator_message(const struct operator_task *task);
 /* Replaces the file with an empty one. After an error the task can only be closed. */
-NODISCARD enum err operator_reset(struct operator_task *task);
+enum err operator_reset(struct operator_task *task);
 
 /* Returns the values of the last operator_commit(), or 0 for an empty file. A chain writes its file
  * only at some commits, so after a crash it has the state and the mark of an earlier one. */
@@ -195,18 +194,16 @@ struct operator_mark {
 struct operator_mark operator_mark(const struct operator_task *task);
 /* Applies a committed changelog record; a null value is a tombstone. Keys that do not begin with
  * 'p', 'g', 'h' or 'n' are ignored. Call operator_commit() at the end, and at will in between. */
-NODISCARD enum err operator_restore(struct operator_task *task, struct slice key,
-                                    struct slice value);
+enum err operator_restore(struct operator_task *task, struct slice key, struct slice value);
 /* Makes the step or the restored records permanent. A step without changelog records needs no Kafka
  * transaction, but it must be committed here too. */
-NODISCARD enum err operator_commit(struct operator_task *task, struct operator_mark mark);
+enum err operator_commit(struct operator_task *task, struct operator_mark mark);
 /* Undoes everything since the last commit. After an error the task can only be closed. */
-NODISCARD enum err operator_rollback(struct operator_task *task);
+enum err operator_rollback(struct operator_task *task);
 
 /* Sets the number of an input's partitions. Call it for each input before the first step, and
  * between steps when it changes. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err operator_set_partitions(struct operator_task *task, size_t input,
-                                           uint32_t count);
+enum err operator_set_partitions(struct operator_task *task, size_t input, uint32_t count);
 struct operator_position {
     bool is_read;         /* this task reads the partition */
     bool is_idle;         /* as of the last step */
@@ -370,5 +367,5 @@ struct operator_result {
 
 void operator_set_step_size(struct operator_task *task, size_t size); /* between steps */
 /* Evaluates one step, which the caller then commits or rolls back. */
-NODISCARD enum err operator_step(struct operator_task *task, const struct operator_step *step,
-                                 struct operator_result *out);
+enum err operator_step(struct operator_task *task, const struct operator_step *step,
+                       struct operator_result *out);

@@ -64,8 +64,8 @@ struct operator_planner {
 
 /* plan.c */
 /* Makes or loads a plan. The caller sets the first members of the planner, and its version. */
-NODISCARD enum err operator_plan_make(struct operator_planner *planner, struct slice text,
-                                      struct operator_plan **out, struct syntax_error *error);
+enum err operator_plan_make(struct operator_planner *planner, struct slice text,
+                            struct operator_plan **out, struct syntax_error *error);
 /* Appends an input, and gives it no fields yet. */
 void operator_plan_input_add(struct operator_planner *planner, struct slice name);
 void operator_plan_source_describe(struct operator_planner *planner, struct operator_source *source,
@@ -90,8 +90,8 @@ void operator_plan_sign(struct operator_planner *planner);
 
 /* plan_table.c */
 /* Makes the fields that identify the rows of a view the key of its topic, if there are such. */
-NODISCARD enum err operator_plan_adopt_key(const struct operator_plan *view, struct arena *arena,
-                                           struct plan_topic *topic);
+enum err operator_plan_adopt_key(const struct operator_plan *view, struct arena *arena,
+                                 struct plan_topic *topic);
 
 /* plan_explain.c */
 /* Writes the first rows, and reserves one for each stage. */
@@ -153,15 +153,13 @@ void operator_plan_keep_put(struct slice layout, struct text *out);
 
 /* plan_bind.c */
 /* Fills empty fields with those of a topic. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err operator_plan_describe(struct operator_binding *binding,
-                                          const struct operator_topic *topic, struct slice name,
-                                          struct query_fields *fields);
-NODISCARD enum err operator_plan_bind(struct operator_binding *binding,
-                                      const struct syntax_statement *statement,
-                                      struct syntax_error *error);
+enum err operator_plan_describe(struct operator_binding *binding,
+                                const struct operator_topic *topic, struct slice name,
+                                struct query_fields *fields);
+enum err operator_plan_bind(struct operator_binding *binding,
+                            const struct syntax_statement *statement, struct syntax_error *error);
 /* Binds the request's statement again, with the noted times, and builds its stages. */
-NODISCARD enum err operator_plan_bind_chain(struct operator_binding *binding,
-                                            struct syntax_error *error);
+enum err operator_plan_bind_chain(struct operator_binding *binding, struct syntax_error *error);
 /* The first column that is noted for a topic counts. A null column is ignored. */
 void operator_plan_note_time(struct operator_binding *binding, struct slice topic,
                              struct slice column);

@@ -182,7 +182,7 @@ struct plan_chain {
 
 /* The chain is in the arena of the plan's tokens. Errors, described in the error of those tokens:
  * ERR_INVALID for a query that cannot run continuously, and ERR_NO_MEMORY. */
-NODISCARD enum err plan_chain_build(const struct plan *plan, struct plan_chain *out);
+enum err plan_chain_build(const struct plan *plan, struct plan_chain *out);
 /* Returns true if the stage is a join that never forgets the records of a stream. */
 bool plan_chain_keeps_streams(const struct plan_chain *chain, size_t stage);
 /* Appends a line that describes a stage and the bound of its state, for EXPLAIN. */

@@ -118,9 +118,8 @@ bool plan_document_returns_field(struct syntax_query *query, size_t column);
 bool plan_function_is_builtin(struct slice name);
 
 /* Errors, all described in request->error: ERR_INVALID, ERR_NO_MEMORY, and those of describe. */
-NODISCARD enum err plan_bind(const struct plan_request *request, struct plan *out);
+enum err plan_bind(const struct plan_request *request, struct plan *out);
 /* The same for request->text as one expression over the given columns, such as a computed column.
  * describe is not called. The names in the expression have from and column set. */
-NODISCARD enum err plan_bind_expr(const struct plan_request *request,
-                                  const struct syntax_results *columns, struct plan *out,
-                                  struct syntax_expr **out_expr);
+enum err plan_bind_expr(const struct plan_request *request, const struct syntax_results *columns,
+                        struct plan *out, struct syntax_expr **out_expr);

@@ -51,14 +51,13 @@ struct postgres_options {
     bool is_read_only;             /* statements that change something are refused */
 };
 
-NODISCARD enum err postgres_open(const struct postgres_options *options, struct postgres **out);
+enum err postgres_open(const struct postgres_options *options, struct postgres **out);
 /* Call after query_close(). Accepts NULL. */
 void postgres_close(struct postgres *postgres);
 /* Sets the services that execute statements; call it before clients are accepted. */
 void postgres_attach(struct postgres *postgres, struct query *query, struct continuous *continuous);
-NODISCARD enum err postgres_listen(struct postgres *postgres,
-                                   const struct sockaddr_storage *address, socklen_t address_size,
-                                   struct listener **out, struct diag *diag);
+enum err postgres_listen(struct postgres *postgres, const struct sockaddr_storage *address,
+                         socklen_t address_size, struct listener **out, struct diag *diag);
 /* New connections must use TLS. A reference is added. */
 void postgres_secure(struct postgres *postgres, struct security_tls *tls);
 /* Call after a reload. Closes the connections of users who were removed or changed. */

@@ -15,4 +15,4 @@ struct query_ahead *query_ahead_new(struct query_cursor *cursor, query_ahead_rea
 /* Waits for the work that has begun. NULL is allowed. */
 void query_ahead_free(struct query_ahead *ahead);
 /* Has the effect of the function read, and also sets cursor->located. */
-NODISCARD enum err query_ahead_next(struct query_ahead *ahead);
+enum err query_ahead_next(struct query_ahead *ahead);

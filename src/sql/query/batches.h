@@ -38,6 +38,6 @@ struct query_batches_source {
 /* Replaces the list, whose entries point into the read or into its copy. Control batches, aborted
  * transactions and batches outside the range are omitted. Errors: ERR_CORRUPT, ERR_IO,
  * ERR_NO_MEMORY. */
-NODISCARD enum err query_batches_fill(struct query_batches *batches,
-                                      const struct query_batches_source *source);
+enum err query_batches_fill(struct query_batches *batches,
+                            const struct query_batches_source *source);
 void query_batches_deinit(struct query_batches *batches);

@@ -24,7 +24,7 @@ struct query_core_call {
     bool is_in_flight; /* query thread: the call is in flight */
 };
 
-NODISCARD enum err query_core_call_queue_open(struct query_reply_queue *replies, struct core *core);
+enum err query_core_call_queue_open(struct query_reply_queue *replies, struct core *core);
 /* Ends all waits. Call it from any thread, after the reactor has stopped. */
 void query_core_call_queue_stop(struct query_reply_queue *replies);
 /* Call this after the query thread has exited. Returns false if calls are still in flight; the

@@ -56,14 +56,13 @@ struct query_cursor {
 void query_cursor_init(struct query_cursor *cursor, struct query_topic *topic);
 void query_cursor_deinit(struct query_cursor *cursor);
 /* Moves to the first record. Returns ERR_NOT_FOUND and sets is_end if there are no records. */
-NODISCARD enum err query_cursor_start(struct query_cursor *cursor,
-                                      const struct query_pushdown *plan);
+enum err query_cursor_start(struct query_cursor *cursor, const struct query_pushdown *plan);
 /* Whether LATEST needs no further test of the rows. */
 bool query_cursor_has_only_newest(const struct query_cursor *cursor);
 /* Like query_cursor_start(), for a plan from query_recent_choose(). */
-NODISCARD enum err query_cursor_start_recent(struct query_cursor *cursor, const char *text,
-                                             int count, sqlite3_value **values);
-NODISCARD enum err query_cursor_next(struct query_cursor *cursor);
+enum err query_cursor_start_recent(struct query_cursor *cursor, const char *text, int count,
+                                   sqlite3_value **values);
+enum err query_cursor_next(struct query_cursor *cursor);
 void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, int column);
 /* Returns a column of the current record. Its bytes are valid until the next call. */
 struct query_value query_cursor_value(struct query_cursor *cursor, int column);

@@ -12,5 +12,5 @@
  * The event time is time_column if it is not null, else that of the source, else _timestamp.
  * is_changing is true for a source with an envelope; the caller sets it for a changing view. The
  * result is wholly in the arena. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err query_describe(struct query_fields *fields, struct slice time_column,
-                                  struct arena *arena, struct plan_topic *out);
+enum err query_describe(struct query_fields *fields, struct slice time_column, struct arena *arena,
+                        struct plan_topic *out);

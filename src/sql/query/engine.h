@@ -78,11 +78,10 @@ struct query_engine {
 };
 
 /* On an error, all these functions set the meter's err and diag. */
-NODISCARD enum err query_engine_open(struct query_engine *engine);
+enum err query_engine_open(struct query_engine *engine);
 void query_engine_close(struct query_engine *engine);
 /* Prepares the query, creating a table for each topic that it uses. Call it once per engine. */
-NODISCARD enum err query_engine_prepare(struct query_engine *engine, struct slice sql,
-                                        sqlite3_stmt **out);
+enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out);
 /* Returns the note with the number of records that do not match their source, and clears both. */
 struct diag query_engine_take_note(struct query_engine *engine);
 /* Returns the system table of that name, or NULL. */

@@ -6,4 +6,4 @@
 
 /* Prepares a statement whose rows describe the query that the engine has just prepared. On an
  * error, it sets the meter's err and diag. */
-NODISCARD enum err query_explain_prepare(struct query_engine *engine, sqlite3_stmt **out);
+enum err query_explain_prepare(struct query_engine *engine, sqlite3_stmt **out);

@@ -71,8 +71,7 @@ void query_fields_deinit(struct query_fields *fields);
 void query_fields_remove(struct query_fields *fields, size_t index);
 /* Records the names and types of the value's members; a value that is not an object is ignored.
  * marks are those of query_decode_marked(), or null. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err query_fields_discover(struct query_fields *fields, struct slice value,
-                                         struct slice marks);
+enum err query_fields_discover(struct query_fields *fields, struct slice value, struct slice marks);
 /* Gives the sampled fields the types of their schemas. Without typed_output that applies only to
  * timestamps in milliseconds, whose values stay as they are. */
 void query_fields_infer(struct query_fields *fields, bool typed_output);
@@ -83,32 +82,30 @@ struct query_field *query_fields_add(struct query_fields *fields, struct slice n
 /* Applies a source. If it has columns, they replace the fields. Errors: ERR_NO_MEMORY, and
  * ERR_INVALID for a wrong computed column. The second function is for a new source: it describes
  * them in error, and refuses the expressions that only earlier versions accepted. */
-NODISCARD enum err query_fields_declare(struct query_fields *fields,
-                                        const struct syntax_statement *source,
-                                        enum plan_meaning meaning);
-NODISCARD enum err query_fields_declare_checked(struct query_fields *fields,
-                                                const struct syntax_statement *source,
-                                                struct syntax_error *error);
+enum err query_fields_declare(struct query_fields *fields, const struct syntax_statement *source,
+                              enum plan_meaning meaning);
+enum err query_fields_declare_checked(struct query_fields *fields,
+                                      const struct syntax_statement *source,
+                                      struct syntax_error *error);
 /* Returns true if the field has no type, but may be a time in ISO 8601. field may be NULL. */
 bool query_fields_may_be_iso(const struct query_field *field);
 /* Makes such a field milliseconds, for a query that needs it as its event time. Errors:
  * ERR_NO_MEMORY. */
-NODISCARD enum err query_fields_make_time(const struct query_fields *fields,
-                                          struct query_field *field);
+enum err query_fields_make_time(const struct query_fields *fields, struct query_field *field);
 /* Returns true for a field of the type JSON, and for a computed column that returns one. As a plain
  * SQL value, its scalar is ambiguous: true is 1, and a string may spell an object. The dialect
  * postgres therefore sets is_encoded. */
 bool query_fields_may_encode(const struct query_field *field);
 /* Adds the fields of another list that the first one lacks, and takes over the inferred types of
  * all. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more);
+enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more);
 /* Appends everything that a query needs to know about the fields. */
 void query_fields_save(const struct query_fields *fields, struct text *out);
 /* Fills empty fields from the whole output of query_fields_save(). The caller deinitializes them
  * also after an error. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
-NODISCARD enum err query_fields_load(struct query_fields *fields, struct slice bytes);
+enum err query_fields_load(struct query_fields *fields, struct slice bytes);
 /* Fills empty fields as by saving and loading the others, and has the errors of loading. */
-NODISCARD enum err query_fields_copy(struct query_fields *fields, const struct query_fields *from);
+enum err query_fields_copy(struct query_fields *fields, const struct query_fields *from);
 /* Returns the type to which the field's values are converted. An inferred type converts only values
  * that have another form in SQL than in JSON. */
 static inline enum syntax_type query_fields_conversion(const struct query_field *field)

@@ -8,5 +8,5 @@
  * is at least time_ms; with BROKER_ROUTED_NEWEST, of a record with the greatest timestamp. Sets
  * *out_offset to -1 if no record qualifies. Runs on the query thread. Errors: ERR_CLOSED,
  * ERR_NO_MEMORY; any other error means that the offset is unknown. */
-NODISCARD enum err query_find_time(const struct query_source *source, int32_t partition,
-                                   int64_t time_ms, int64_t from, int64_t *out_offset);
+enum err query_find_time(const struct query_source *source, int32_t partition, int64_t time_ms,
+                         int64_t from, int64_t *out_offset);

@@ -16,12 +16,10 @@ struct query_lookup *query_lookup_get(struct query_topic *topic, const struct qu
 void query_lookup_drop(struct query_topic *topic);
 /* Begins a search, and builds the table once that is cheaper than further scans. Returns
  * ERR_NOT_FOUND if the caller must scan the topic. Other errors are also set in the meter. */
-NODISCARD enum err query_lookup_find(struct query_lookup *lookup,
-                                     const struct query_pushdown *plan);
+enum err query_lookup_find(struct query_lookup *lookup, const struct query_pushdown *plan);
 /* Counts a record that such a scan has read. */
 void query_lookup_count(struct query_lookup *lookup);
 /* Moves to the next row of the search. Returns ERR_NOT_FOUND after the last. */
-NODISCARD enum err query_lookup_next(struct query_lookup *lookup,
-                                     const struct query_pushdown *plan);
+enum err query_lookup_next(struct query_lookup *lookup, const struct query_pushdown *plan);
 /* The row has the plan's columns, and always its partition and its offset. */
 const struct query_value *query_lookup_value(const struct query_lookup *lookup, int column);

@@ -94,8 +94,8 @@ struct query_match {
 };
 
 /* Errors: ERR_NO_MEMORY. The caller deinitializes the search also then. */
-NODISCARD enum err query_match_init(struct query_match *search, const struct match *match,
-                                    const struct query_match_ops *ops);
+enum err query_match_init(struct query_match *search, const struct match *match,
+                          const struct query_match_ops *ops);
 void query_match_deinit(struct query_match *search);
 /* Begins with a new partition if the bytes are null, and otherwise continues a saved one. */
 void query_match_load(struct query_match *search, struct slice saved);

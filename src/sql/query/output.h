@@ -18,8 +18,8 @@ struct query_output {
 };
 
 /* Errors: ERR_NO_MEMORY. */
-NODISCARD enum err query_output_init(struct query_output *output, enum query_format format,
-                                     const struct query_engine *engine, sqlite3_stmt *statement);
+enum err query_output_init(struct query_output *output, enum query_format format,
+                           const struct query_engine *engine, sqlite3_stmt *statement);
 void query_output_deinit(struct query_output *output);
 /* Appends the column list, such as {"@columns":[{"name":"total","type":"REAL"}]}. */
 void query_output_add_columns(struct query_output *output, sqlite3_stmt *statement);

@@ -41,12 +41,12 @@ struct query_postgres {
 struct query_call;
 
 /* Passes the types of the parameters to the engine, before it prepares. */
-NODISCARD enum err query_postgres_configure(struct query_call *call);
+enum err query_postgres_configure(struct query_call *call);
 /* Describes the prepared statement, and binds its parameters. */
-NODISCARD enum err query_postgres_begin(struct query_call *call);
-NODISCARD enum err query_postgres_add_row(struct query_call *call);
+enum err query_postgres_begin(struct query_call *call);
+enum err query_postgres_add_row(struct query_call *call);
 /* Appends the engine's note as a notice, and clears it. */
 void query_postgres_add_note(struct query_call *call);
 
 /* For the files of this format. */
-NODISCARD enum err query_postgres_parameters(struct query_call *call);
+enum err query_postgres_parameters(struct query_call *call);

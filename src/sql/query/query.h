@@ -123,7 +123,7 @@ struct query_options {
     size_t table_count;
     unsigned open_files_max; /* of the process */
 };
-NODISCARD enum err query_open(const struct query_options *options, struct query **out);
+enum err query_open(const struct query_options *options, struct query **out);
 enum syntax_dialect query_dialect(const struct query *query);
 /* Cancels the running queries and rejects new ones. broker_drain() waits for them to end, but a
  * query that does not end within two seconds is abandoned: done is called, and it reads no more

@@ -76,19 +76,18 @@ struct query_reader {
     int64_t timestamp_ms;
 };
 
-NODISCARD enum err query_reader_open(struct query_reader *reader,
-                                     const struct query_reader_options *options);
+enum err query_reader_open(struct query_reader *reader, const struct query_reader_options *options);
 /* Optionally starts the first fetch after query_reader_open(), so that it overlaps with opening
  * other readers. Call it at most once. */
 void query_reader_prefetch(struct query_reader *reader);
 void query_reader_close(struct query_reader *reader);
 /* Advances to the next record. Returns ERR_NOT_FOUND at the end of the range; the meter's diag
  * describes any other error. */
-NODISCARD enum err query_reader_next(struct query_reader *reader);
+enum err query_reader_next(struct query_reader *reader);
 struct query_reader_totals {
     int64_t count;
     int64_t oldest_ms; /* both timestamps are valid only with counts_times */
     int64_t newest_ms;
 };
 /* Reads to the range's end and counts the records. */
-NODISCARD enum err query_reader_count(struct query_reader *reader, struct query_reader_totals *out);
+enum err query_reader_count(struct query_reader *reader, struct query_reader_totals *out);

@@ -30,5 +30,5 @@ struct query_recent *query_recent_open(struct query_topic *topic, const char *te
                                        sqlite3_value **values, enum err *out_err);
 /* Advances to the next row. Returns ERR_NOT_FOUND at the end; the meter describes any other
  * error. */
-NODISCARD enum err query_recent_next(struct query_recent *recent);
+enum err query_recent_next(struct query_recent *recent);
 void query_recent_close(struct query_recent *recent); /* NULL is allowed */

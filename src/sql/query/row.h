@@ -56,8 +56,8 @@ struct query_row {
 
 /* Call query_row_deinit() also after an error. Errors: ERR_NO_MEMORY, and ERR_INVALID if the time
  * zone of the fields is unknown. */
-NODISCARD enum err query_row_init(struct query_row *row, struct query_row_context *context,
-                                  query_row_column_fn column, void *arg);
+enum err query_row_init(struct query_row *row, struct query_row_context *context,
+                        query_row_column_fn column, void *arg);
 void query_row_deinit(struct query_row *row); /* a zeroed row is allowed */
 /* Announces a field that will be read. Call it before the first record. */
 void query_row_want(struct query_row *row, size_t field);

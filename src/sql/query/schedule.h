@@ -70,9 +70,9 @@ enum query_turn_end {
 };
 
 /* run gets the work of a turn on a thread. Errors: ERR_NO_MEMORY. */
-NODISCARD enum err query_schedule_open(struct query_schedule *schedule, struct reactor *reactor,
-                                       struct query_memory *memory,
-                                       void (*run)(void *context, struct os_work *work));
+enum err query_schedule_open(struct query_schedule *schedule, struct reactor *reactor,
+                             struct query_memory *memory,
+                             void (*run)(void *context, struct os_work *work));
 /* Waits for the threads. Their reply queues must have been stopped. */
 void query_schedule_close(struct query_schedule *schedule);
 

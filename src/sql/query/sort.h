@@ -23,7 +23,7 @@ struct query_sort {
 
 /* Creates and empties the directory, and registers the VFS with SQLite. data_dir may be NULL.
  * Errors: ERR_NO_MEMORY. */
-NODISCARD enum err query_sort_open(struct query_sort *sort, struct os *os, const char *data_dir);
+enum err query_sort_open(struct query_sort *sort, struct os *os, const char *data_dir);
 void query_sort_close(struct query_sort *sort);
 
 /* For the files of caches, which outlive a query. They leave half of the limit to the sorts. */

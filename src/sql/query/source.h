@@ -42,7 +42,7 @@ enum query_source_status query_source_open(struct query_source *source, struct s
 /* Advances each span to start at its previous end and to end at the newest stable record, and
  * adds the spans of new partitions. No reader may be open. Errors: ERR_ACCESS, ERR_NOT_FOUND (the
  * topic was deleted), ERR_OUT_OF_RANGE, ERR_IO. */
-NODISCARD enum err query_source_advance(struct query_source *source, struct diag *diag);
+enum err query_source_advance(struct query_source *source, struct diag *diag);
 /* Returns true if no partition has a committed record after its span, not even in a transaction
  * that is still open. */
 bool query_source_is_at_end(struct query_source *source);

@@ -12,10 +12,9 @@ struct query_stream_rows;
 
 /* Sets the cursor's stream_rows, known_end and catches_up, and adds the columns of a key to its
  * plan. The first scan of a query reads the keys of the stream into topic->stream_newest. */
-NODISCARD enum err query_stream_rows_start(struct query_cursor *cursor);
+enum err query_stream_rows_start(struct query_cursor *cursor);
 void query_stream_rows_free(struct query_stream_rows *rows); /* NULL is allowed */
 /* Call it for each record, in the order of offsets. Returns ERR_AGAIN for a record to skip. */
-NODISCARD enum err query_stream_rows_take(struct query_stream_rows *rows,
-                                          struct query_cursor *cursor);
+enum err query_stream_rows_take(struct query_stream_rows *rows, struct query_cursor *cursor);
 /* Frees topic->stream_newest, after all scans have ended. */
 void query_stream_rows_drop(struct query_topic *topic);

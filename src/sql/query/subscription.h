@@ -8,9 +8,9 @@
 
 /* Sets call->subscription, and returns the SELECT that gives the rows of a round. Call it after
  * query_engine_open(). */
-NODISCARD enum err query_subscription_open(struct query_call *call, struct slice *out_sql);
+enum err query_subscription_open(struct query_call *call, struct slice *out_sql);
 /* Positions the first round, after that SELECT has been prepared. */
-NODISCARD enum err query_subscription_begin(struct query_call *call);
+enum err query_subscription_begin(struct query_call *call);
 /* Starts a later round, after query_tail_resume(). */
 void query_subscription_resume(struct query_call *call);
 /* Returns true if the current row of the SELECT is not sent. */

@@ -6,4 +6,4 @@
 
 /* Sets engine->views to the expansion of a SELECT, in engine->arena. On an error, it sets the
  * meter's err and diag, and engine->error_at. */
-NODISCARD enum err query_views_expand(struct query_engine *engine, struct slice select);
+enum err query_views_expand(struct query_engine *engine, struct slice select);

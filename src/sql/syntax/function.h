@@ -43,8 +43,8 @@ struct syntax_function {
 bool syntax_function_is(struct slice text);
 /* Parses the function statement in statement->text for syntax_parse(). The name is folded to lower
  * case, as in a call. Errors: ERR_INVALID, ERR_NO_MEMORY. */
-NODISCARD enum err syntax_function_parse(struct arena *arena, struct syntax_statement *statement,
-                                         struct syntax_error *error);
+enum err syntax_function_parse(struct arena *arena, struct syntax_statement *statement,
+                               struct syntax_error *error);
 /* If the next token begins a text in dollar quotes, such as $$...$$ or $body$...$body$, takes and
  * returns that text with its quotes. Otherwise it returns null. Call it only after the word AS,
  * because elsewhere $$ is a parameter of SQLite. */

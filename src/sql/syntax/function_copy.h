@@ -12,7 +12,6 @@ struct syntax_function_body {
 
 /* Checks the body, and gives statement->function its body and the other parts of its copy. Errors:
  * ERR_INVALID, ERR_NO_MEMORY. */
-NODISCARD enum err syntax_function_copy_make(struct arena *arena,
-                                             const struct syntax_statement *statement,
-                                             const struct syntax_function_body *body,
-                                             struct syntax_error *error);
+enum err syntax_function_copy_make(struct arena *arena, const struct syntax_statement *statement,
+                                   const struct syntax_function_body *body,
+                                   struct syntax_error *error);

@@ -82,7 +82,7 @@ struct syntax_select {
 
 /* The caller sets text, arena and error of select->tokens, and zeroes the rest. Text that is not
  * valid SQL gives some outline. Errors: ERR_INVALID, ERR_NO_MEMORY. */
-NODISCARD enum err syntax_select_parse(struct syntax_select *select);
+enum err syntax_select_parse(struct syntax_select *select);
 /* Returns the first token outside parentheses that is one of the words, or range.end. */
 uint32_t syntax_select_find(const struct syntax_select *select, struct syntax_range range,
                             const char *words);

@@ -17,5 +17,5 @@ struct syntax_subscribe {
 bool syntax_subscribe_is(struct slice text);
 /* Parses a SUBSCRIBE statement, which may end with a semicolon. The binder checks the condition.
  * Errors: ERR_INVALID, described in error. */
-NODISCARD enum err syntax_subscribe_parse(struct slice text, struct syntax_subscribe *out,
-                                          struct syntax_error *error);
+enum err syntax_subscribe_parse(struct slice text, struct syntax_subscribe *out,
+                                struct syntax_error *error);

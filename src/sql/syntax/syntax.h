@@ -203,20 +203,18 @@ bool syntax_is_extended(const struct syntax_statement *statement);
 /* Parses one statement, which may end with a semicolon. Any text that is not a definition gets the
  * verb SYNTAX_QUERY and is not checked. The SELECT of a definition is checked by the planner.
  * Errors: ERR_INVALID and ERR_NO_MEMORY, both described in error. */
-NODISCARD enum err syntax_parse(struct arena *arena, struct slice text,
-                                struct syntax_statement *out, struct syntax_error *error);
+enum err syntax_parse(struct arena *arena, struct slice text, struct syntax_statement *out,
+                      struct syntax_error *error);
 
 /* Reads the name of a dialect in any case. */
 NODISCARD bool syntax_dialect_parse(struct slice name, enum syntax_dialect *out);
 const char *syntax_dialect_name(enum syntax_dialect dialect);
 /* Gives a parsed CREATE the option dialect, in its text too, unless it names one or would mean the
  * same without. The text grows at the former options_offset. Errors: as in syntax_parse(). */
-NODISCARD enum err syntax_dialect_apply(struct arena *arena, enum syntax_dialect dialect,
-                                        struct syntax_statement *statement,
-                                        struct syntax_error *error);
+enum err syntax_dialect_apply(struct arena *arena, enum syntax_dialect dialect,
+                              struct syntax_statement *statement, struct syntax_error *error);
 /* Gives the columns of a source that are declared as timestamptz the microseconds of PostgreSQL,
  * unless they have milliseconds in the source that it replaces, which may be NULL. The errors are
  * those of syntax_parse(). */
-NODISCARD enum err syntax_dialect_widen(struct arena *arena, struct syntax_statement *source,
-                                        const struct syntax_statement *earlier,
-                                        struct syntax_error *error);
+enum err syntax_dialect_widen(struct arena *arena, struct syntax_statement *source,
+                              const struct syntax_statement *earlier, struct syntax_error *error);

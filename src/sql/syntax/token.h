@@ -63,7 +63,7 @@ struct syntax_tokens {
     bool has_subscripts;
 };
 /* Fills list and count from the other members. Errors: ERR_INVALID, ERR_NO_MEMORY. */
-NODISCARD enum err syntax_token_list(struct syntax_tokens *tokens);
+enum err syntax_token_list(struct syntax_tokens *tokens);
 /* Returns a sentence about the first invisible character outside quotes and comments, which SQLite
  * takes for a letter, or NULL if there is none. It explains an error. */
 const char *syntax_token_invisible(struct slice text);

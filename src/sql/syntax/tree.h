@@ -327,9 +327,9 @@ struct syntax_tree {
 
 /* The caller sets text, arena and error of tree->tokens, and zeroes the rest. A second call with
  * the same tree reuses its tokens. Errors: ERR_INVALID, ERR_NO_MEMORY. */
-NODISCARD enum err syntax_tree_parse(struct syntax_tree *tree);
+enum err syntax_tree_parse(struct syntax_tree *tree);
 /* The same for a single expression. */
-NODISCARD enum err syntax_tree_parse_expr(struct syntax_tree *tree, struct syntax_expr **out);
+enum err syntax_tree_parse_expr(struct syntax_tree *tree, struct syntax_expr **out);
 /* Returns true if expr is a binary operator from the given list, whose entries are separated by
  * spaces. */
 bool syntax_tree_is_operator(const struct syntax_expr *expr, const char *words);

@@ -38,8 +38,8 @@ struct syntax_views {
 
 /* A text that cannot be parsed stays as it is. Errors, all described in error: ERR_INVALID,
  * ERR_NO_MEMORY, and those of find. */
-NODISCARD enum err syntax_views_expand(struct syntax_views *views, struct slice select,
-                                       enum syntax_dialect dialect, struct syntax_error *error);
+enum err syntax_views_expand(struct syntax_views *views, struct slice select,
+                             enum syntax_dialect dialect, struct syntax_error *error);
 /* Moves the offset of an error from views->text to the SELECT. If the error is inside a view or a
  * function, its message then names that. */
 void syntax_views_locate(const struct syntax_views *views, size_t *offset, struct diag *diag);

@@ -180,17 +180,17 @@ void group_write_stop(struct groups *groups);
 void group_write_transactional(struct group_append *write,
                                const struct group_offset_commit *commit);
 /* Adds an offset, or its tombstone if value is NULL. */
-NODISCARD enum err group_write_offset(struct group_append *write, struct slice topic,
-                                      int32_t partition, const struct offsets_value *value);
-NODISCARD enum err group_write_group(struct group_append *write, bool proposed);
-NODISCARD enum err group_write_tombstone(struct group_append *write);
+enum err group_write_offset(struct group_append *write, struct slice topic, int32_t partition,
+                            const struct offsets_value *value);
+enum err group_write_group(struct group_append *write, bool proposed);
+enum err group_write_tombstone(struct group_append *write);
 /* Whether the write already has a record of the classic group. A write can hold only one. */
 bool group_write_has_group(const struct group_append *write);
 /* Adds a consumer group record; value null: a tombstone. */
-NODISCARD enum err group_write_fact(struct group_append *write, enum consumer_fact kind,
-                                    struct slice name, struct slice value);
+enum err group_write_fact(struct group_append *write, enum consumer_fact kind, struct slice name,
+                          struct slice value);
 /* Adds the group's durable metadata again, for a rewrite. */
-NODISCARD enum err group_write_kept(struct group_append *write);
+enum err group_write_kept(struct group_append *write);
 size_t group_write_size(const struct group_append *write);
 /* Sends the write and frees it. done, which may be NULL, is called once after the offsets are in
  * effect, and never synchronously. */
@@ -201,8 +201,8 @@ bool group_write_is_empty(const struct group_append *write);
 /* Frees the free list. */
 void group_write_deinit(struct groups *groups);
 /* Implements group_env.write. */
-NODISCARD enum err group_write_machine(struct group_env *env, struct group *group,
-                                       const struct group_write *write);
+enum err group_write_machine(struct group_env *env, struct group *group,
+                             const struct group_write *write);
 
 /* --- promise.c --- */
 /* Takes ownership of the value. Returns NULL if out of memory or budget; the value is then freed
@@ -230,7 +230,7 @@ void group_load_lost(struct statelog_partition *log);
 /* Frees the state of a partition that another node now leads, once no write is in flight. */
 void group_load_leave(struct group_partition *partition);
 /* Rebuilds the group, which is not in memory, from its durable records. */
-NODISCARD enum err group_load_entry(struct group_entry *entry);
+enum err group_load_entry(struct group_entry *entry);
 
 /* --- fact.c --- */
 /* Finds or creates the entry for a state record. Returns NULL if out of memory. */
@@ -255,8 +255,8 @@ bool group_turn_is_idle(const struct group_entry *entry);
 /* Stops all further writes and fails the waiting calls with err. */
 void group_turn_stop(struct group_entry *entry, enum err err);
 /* Implements consumer_env.record. */
-NODISCARD enum err group_turn_record(struct consumer_env *env, void *owner, enum consumer_fact fact,
-                                     struct slice name, struct slice value);
+enum err group_turn_record(struct consumer_env *env, void *owner, enum consumer_fact fact,
+                           struct slice name, struct slice value);
 
 /* --- beat.c --- */
 /* A heartbeat for a consumer, share or streams group. */
@@ -287,7 +287,7 @@ void group_beat_downgrade(struct group_entry *entry);
 /* Handles a JoinGroup for a consumer group. Returns true if the call was served here. */
 bool group_beat_join(struct group_entry *entry, struct group_join *join);
 /* Deletes a consumer or streams group, which has no members, and its records. */
-NODISCARD enum err group_beat_delete(struct group_entry *entry);
+enum err group_beat_delete(struct group_entry *entry);
 
 /* --- share.c --- */
 /* Implements consumer_env.share_begin. */

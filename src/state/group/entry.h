@@ -113,5 +113,4 @@ bool group_turn_is_ready(struct group_entry *entry);
 /* --- promise.c --- */
 /* Applies the end of the producer's transaction in this partition of GROUP_TOPIC; its marker is
  * durable. ERR_AGAIN: the partition is loading. Core 0. */
-NODISCARD enum err group_promise_end(struct core *core, int32_t partition, int64_t producer_id,
-                                     bool commit);
+enum err group_promise_end(struct core *core, int32_t partition, int64_t producer_id, bool commit);

@@ -52,20 +52,18 @@ struct offsets_group {
 };
 
 /* Append to out; ERR_TOO_LARGE: a string is too long. ERR_NO_MEMORY. */
-NODISCARD enum err group_offsets_key_write(struct codec_output *out, const struct offsets_key *key);
-NODISCARD enum err group_offsets_value_write(struct codec_output *out,
-                                             const struct offsets_value *value);
+enum err group_offsets_key_write(struct codec_output *out, const struct offsets_key *key);
+enum err group_offsets_value_write(struct codec_output *out, const struct offsets_value *value);
 /* proposed: includes the assignments just made by the leader. */
-NODISCARD enum err group_offsets_group_write(struct codec_output *out, const struct group *group,
-                                             bool proposed);
+enum err group_offsets_group_write(struct codec_output *out, const struct group *group,
+                                   bool proposed);
 
 /* ERR_UNSUPPORTED: an unknown version, to be skipped; ERR_TRUNCATED, ERR_CORRUPT. */
-NODISCARD enum err group_offsets_key_read(struct slice bytes, struct offsets_key *out);
-NODISCARD enum err group_offsets_value_read(struct slice bytes, struct offsets_value *out);
-NODISCARD enum err group_offsets_group_read(struct slice bytes, struct offsets_group *out);
+enum err group_offsets_key_read(struct slice bytes, struct offsets_key *out);
+enum err group_offsets_value_read(struct slice bytes, struct offsets_value *out);
+enum err group_offsets_group_read(struct slice bytes, struct offsets_group *out);
 /* Reads the next of member_count members; advances group->members. Sets leader for the leader. */
-NODISCARD enum err group_offsets_member_read(struct offsets_group *group,
-                                             struct group_restored *out);
+enum err group_offsets_member_read(struct offsets_group *group, struct group_restored *out);
 /* Whether a consumer's subscription (i16 version, i32 count, topic names as strings, more) contains
  * topic. *out_known is false if it is unreadable. */
 bool group_offsets_subscription_has(struct slice subscription, struct slice topic, bool *out_known);

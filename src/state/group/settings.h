@@ -39,4 +39,4 @@ size_t group_settings_count(struct core *core);
 void group_settings_alter(struct core *core, struct broker_settings_alter *alter);
 /* Checks the lists among the changes, whose length a controller does not limit. ERR_INVALID sets
  * the message in alter->call.diag. */
-NODISCARD enum err group_settings_check_lists(struct broker_settings_alter *alter);
+enum err group_settings_check_lists(struct broker_settings_alter *alter);

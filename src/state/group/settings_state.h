@@ -21,6 +21,6 @@ const struct group_rule *group_settings_find(struct core *core, struct slice nam
 void group_settings_base(const struct broker_settings *settings, struct group_settings *out);
 /* Validates the rule. Returns ERR_INVALID with a message if a value is outside the broker's limits,
  * or if values conflict. */
-NODISCARD enum err group_settings_judge(const struct broker_settings *settings,
-                                        const struct group_rule *rule, struct diag *diag);
+enum err group_settings_judge(const struct broker_settings *settings, const struct group_rule *rule,
+                              struct diag *diag);
 extern const struct broker_table_kind group_settings_table;

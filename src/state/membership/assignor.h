@@ -44,9 +44,9 @@ struct assignor {
 
 /* Computes the assignment; may return ERR_NO_MEMORY. Call membership_assignor_free() afterwards,
  * also after an error. */
-NODISCARD enum err membership_assignor_run(struct assignor *assignor);
+enum err membership_assignor_run(struct assignor *assignor);
 /* Each member's assignment: fills parts[member_count], charged to budget. */
-NODISCARD enum err membership_assignor_parts(const struct assignor *assignor, struct budget *budget,
-                                             struct group_parts *parts);
+enum err membership_assignor_parts(const struct assignor *assignor, struct budget *budget,
+                                   struct group_parts *parts);
 /* Frees the run's results, but not parts. */
 void membership_assignor_free(struct assignor *assignor);

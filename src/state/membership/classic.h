@@ -124,19 +124,17 @@ struct group {
 
 /* --- classic.c --- */
 /* Initializes an empty group and copies id. May return ERR_NO_MEMORY. */
-NODISCARD enum err membership_classic_init(struct group *group, struct group_env *env,
-                                           struct slice id);
+enum err membership_classic_init(struct group *group, struct group_env *env, struct slice id);
 /* Kill the group first (membership_classic_kill): no call may be parked. */
 void membership_classic_deinit(struct group *group);
 /* These two calls are answered through env->answer, immediately or later. */
 void membership_classic_join(struct group *group, struct group_join *join);
 void membership_classic_sync(struct group *group, struct group_sync *sync);
-NODISCARD enum err membership_classic_heartbeat(struct group *group,
-                                                const struct group_heartbeat *heartbeat);
+enum err membership_classic_heartbeat(struct group *group, const struct group_heartbeat *heartbeat);
 void membership_classic_leave(struct group *group, struct group_leaver *leavers, size_t count);
 /* Whether the member may commit offsets. Extends the member's session. */
-NODISCARD enum err membership_classic_commit_check(struct group *group,
-                                                   const struct group_offset_commit *commit);
+enum err membership_classic_commit_check(struct group *group,
+                                         const struct group_offset_commit *commit);
 /* Delivers the result of env->write. */
 void membership_classic_written(struct group *group, const struct group_write *write, enum err err);
 /* Call at or after deadline_ms. */
@@ -162,8 +160,7 @@ struct group_restored {
     int32_t rebalance_timeout_ms;
     bool leader;
 };
-NODISCARD enum err membership_classic_restore(struct group *group,
-                                              const struct group_restored *restored);
+enum err membership_classic_restore(struct group *group, const struct group_restored *restored);
 
 const char *membership_classic_state_name(enum group_state state);
 
@@ -187,16 +184,16 @@ void membership_rebalance_due(struct group *group, int64_t deadline_ms);
 /* --- member.c --- */
 struct group_member *membership_member_find(const struct group *group, struct slice id);
 /* Adds a member with this id and the data of join to the group. ERR_NO_MEMORY. */
-NODISCARD enum err membership_member_add(struct group *group, struct slice id,
-                                         const struct group_join *join, struct group_member **out);
+enum err membership_member_add(struct group *group, struct slice id, const struct group_join *join,
+                               struct group_member **out);
 /* Removes and frees the member; its parked calls must have been answered. */
 void membership_member_remove(struct group *group, struct group_member *member);
 /* Replaces protocols and timeouts. */
-NODISCARD enum err membership_member_update(struct group *group, struct group_member *member,
-                                            const struct group_join *join);
+enum err membership_member_update(struct group *group, struct group_member *member,
+                                  const struct group_join *join);
 /* Gives a static member a new id. */
-NODISCARD enum err membership_member_rename(struct group *group, struct group_member **member,
-                                            struct slice id);
+enum err membership_member_rename(struct group *group, struct group_member **member,
+                                  struct slice id);
 bool membership_member_matches(const struct group_member *member, const struct group_join *join);
 struct slice membership_member_metadata(const struct group_member *member, struct slice protocol);
 /* Returns the vote counts of a protocol, or NULL if no member offers it. */
@@ -219,12 +216,11 @@ void membership_member_answer_join(struct group *group, const struct group_membe
                                    struct group_join *join, enum err err);
 void membership_member_answer_sync(struct group *group, const struct group_member *member,
                                    struct group_sync *sync, enum err err);
-NODISCARD enum err membership_member_pend(struct group *group, struct slice id, int32_t timeout_ms);
+enum err membership_member_pend(struct group *group, struct slice id, int32_t timeout_ms);
 void membership_member_unpend(struct group *group, struct slice id);
 /* Replaces a separately allocated slice by a copy of bytes; null stays null. After ERR_NO_MEMORY,
  * *owned is unchanged. */
-NODISCARD enum err membership_member_own(struct group *group, struct slice *owned,
-                                         struct slice bytes);
+enum err membership_member_own(struct group *group, struct slice *owned, struct slice bytes);
 void membership_member_disown(struct group *group, struct slice *owned);
 /* Allocates memory for an answer, which is freed after done has returned. Returns NULL if out of
  * memory. */

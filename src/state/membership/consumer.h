@@ -164,24 +164,21 @@ void membership_consumer_init(struct group_consumer *group, struct consumer_env 
                               struct slice id, void *owner);
 void membership_consumer_deinit(struct group_consumer *group);
 /* Checks the fields against each other; ERR_INVALID or ERR_ASSIGNOR with a message. */
-NODISCARD enum err membership_consumer_check(const struct consumer_env *env,
-                                             struct group_beat *beat);
+enum err membership_consumer_check(const struct consumer_env *env, struct group_beat *beat);
 /* Applies a heartbeat. Errors: MEMBER_UNKNOWN, EPOCH_FENCED, FENCED (the instance id),
  * INSTANCE_HELD, GROUP_FULL, REGEX, NO_MEMORY. */
-NODISCARD enum err membership_consumer_heartbeat(struct group_consumer *group,
-                                                 struct group_beat *beat);
+enum err membership_consumer_heartbeat(struct group_consumer *group, struct group_beat *beat);
 /* Call at or after deadline_ms. */
 void membership_consumer_expire(struct group_consumer *group);
 /* Checks whether the member may commit offsets. Errors: MEMBER_UNKNOWN, EPOCH_STALE, and GENERATION
  * for a classic member. Sets *out_each if the epoch is older than the member's; the caller must
  * then check each partition (KIP-1251). */
-NODISCARD enum err membership_consumer_commit_check(const struct group_consumer *group,
-                                                    struct slice member_id, int32_t epoch,
-                                                    bool *out_each);
+enum err membership_consumer_commit_check(const struct group_consumer *group,
+                                          struct slice member_id, int32_t epoch, bool *out_each);
 /* Whether the member owns the partition and already did in that epoch. */
-NODISCARD enum err membership_consumer_commit_check_part(const struct group_consumer *group,
-                                                         struct slice member_id, int32_t epoch,
-                                                         const struct group_part *part);
+enum err membership_consumer_commit_check_part(const struct group_consumer *group,
+                                               struct slice member_id, int32_t epoch,
+                                               const struct group_part *part);
 bool membership_consumer_is_subscribed(const struct group_consumer *group, struct slice topic);
 /* Kafka's name of the state. */
 const char *membership_consumer_state(const struct group_consumer *group);
@@ -195,16 +192,14 @@ void membership_consumer_bump(struct group_consumer *group);
 /* Updates the group epoch, the target and the member's assignment. Call after a change of the
  * member, of its subscription (is_bumped) or of the topics. owned is NULL if the member has not
  * reported its partitions. */
-NODISCARD enum err membership_consumer_advance(struct group_consumer *group,
-                                               struct consumer_member *member, bool is_bumped,
-                                               const struct group_parts *owned);
+enum err membership_consumer_advance(struct group_consumer *group, struct consumer_member *member,
+                                     bool is_bumped, const struct group_parts *owned);
 /* Extends the member's session from now. */
 void membership_consumer_touch(struct group_consumer *group, struct consumer_member *member);
 void membership_consumer_due(struct group_consumer *group, int64_t deadline_ms);
 /* Fills the answer; group_result_release() frees its parts. */
-NODISCARD enum err membership_consumer_answer(struct group_consumer *group,
-                                              const struct consumer_member *member,
-                                              struct group_beat *beat);
+enum err membership_consumer_answer(struct group_consumer *group,
+                                    const struct consumer_member *member, struct group_beat *beat);
 
 /* --- consumer_member.c: members and partition owners --- */
 struct consumer_member *membership_consumer_member_find(const struct group_consumer *group,
@@ -215,15 +210,14 @@ struct consumer_member *membership_consumer_member_new(struct group_consumer *gr
 /* Frees the member without writing records. */
 void membership_consumer_member_free(struct group_consumer *group, struct consumer_member *member);
 /* Gives the member a new id and epoch 0. */
-NODISCARD enum err membership_consumer_member_rename(struct group_consumer *group,
-                                                     struct consumer_member *member,
-                                                     struct slice id);
+enum err membership_consumer_member_rename(struct group_consumer *group,
+                                           struct consumer_member *member, struct slice id);
 /* Sets the member's assigned and revoking partitions; NULL leaves a set unchanged. Asserts that no
  * other member owns them. */
-NODISCARD enum err membership_consumer_member_hold(struct group_consumer *group,
-                                                   struct consumer_member *member,
-                                                   const struct group_parts *assigned,
-                                                   const struct group_parts *revoking);
+enum err membership_consumer_member_hold(struct group_consumer *group,
+                                         struct consumer_member *member,
+                                         const struct group_parts *assigned,
+                                         const struct group_parts *revoking);
 /* The partition's owner, or NULL. */
 struct consumer_member *membership_consumer_member_owner(const struct group_consumer *group,
                                                          const struct group_part *part);
@@ -237,8 +231,8 @@ void membership_consumer_member_since_set(struct group_consumer *group,
 /* Matches the expression of the member that sent beat, if it is new or if topics or ACLs have
  * changed, and writes a changed result. As in Kafka, all members with this expression get the
  * topics that this one may describe. ERR_REGEX with a message. */
-NODISCARD enum err membership_consumer_target_regex(struct group_consumer *group, struct slice text,
-                                                    struct group_beat *beat);
+enum err membership_consumer_target_regex(struct group_consumer *group, struct slice text,
+                                          struct group_beat *beat);
 /* Finds the expression or adds it without topics. NULL: out of memory. */
 struct consumer_regex *membership_consumer_target_regex_new(struct group_consumer *group,
                                                             struct slice text);
@@ -249,9 +243,9 @@ const char *membership_consumer_target_assignor(const struct group_consumer *gro
 /* Frees expressions used by no member. */
 void membership_consumer_target_tidy(struct group_consumer *group);
 /* Hashes the topics to which members subscribe. */
-NODISCARD enum err membership_consumer_target_hash(struct group_consumer *group, uint64_t *out);
+enum err membership_consumer_target_hash(struct group_consumer *group, uint64_t *out);
 /* Computes the target for the group's epoch. */
-NODISCARD enum err membership_consumer_target_make(struct group_consumer *group);
+enum err membership_consumer_target_make(struct group_consumer *group);
 /* Returns the milliseconds until the target for the group's epoch may be computed, or 0 if that
  * target exists or may be computed now. */
 int32_t membership_consumer_target_wait_ms(const struct group_consumer *group);
@@ -261,10 +255,8 @@ int32_t membership_consumer_target_epoch(const struct group_consumer *group);
 /* --- consumer_reconcile.c: moves one member towards its target --- */
 /* Moves the member one step towards its target. Sets *out_changed if its partitions, epoch or state
  * changed. */
-NODISCARD enum err membership_consumer_reconcile(struct group_consumer *group,
-                                                 struct consumer_member *member,
-                                                 const struct group_parts *owned,
-                                                 bool *out_changed);
+enum err membership_consumer_reconcile(struct group_consumer *group, struct consumer_member *member,
+                                       const struct group_parts *owned, bool *out_changed);
 /* Whether other members still own partitions of the member's target. */
 bool membership_consumer_reconcile_is_waiting(const struct group_consumer *group,
                                               const struct consumer_member *member);
@@ -282,29 +274,24 @@ void membership_consumer_record_regex(struct group_consumer *group,
 void membership_consumer_record_none(struct group_consumer *group);
 /* Applies one loaded record; the order does not matter. Call membership_consumer_record_restored()
  * after the last. Errors: ERR_CORRUPT, ERR_TRUNCATED, ERR_NO_MEMORY. */
-NODISCARD enum err membership_consumer_record_restore(struct group_consumer *group,
-                                                      enum consumer_fact fact, struct slice name,
-                                                      struct slice value);
+enum err membership_consumer_record_restore(struct group_consumer *group, enum consumer_fact fact,
+                                            struct slice name, struct slice value);
 /* Removes members without a member record; restarts sessions. */
 void membership_consumer_record_restored(struct group_consumer *group);
 /* These two functions write and read a record's key. name is the member id or the expression, and
  * is empty for other records. Reading returns ERR_UNSUPPORTED for other kinds of keys. */
-NODISCARD enum err membership_consumer_record_key(struct codec_output *out, enum consumer_fact fact,
-                                                  struct slice group_id, struct slice name);
-NODISCARD enum err membership_consumer_record_key_read(struct slice bytes,
-                                                       enum consumer_fact *out_fact,
-                                                       struct slice *out_group,
-                                                       struct slice *out_name);
+enum err membership_consumer_record_key(struct codec_output *out, enum consumer_fact fact,
+                                        struct slice group_id, struct slice name);
+enum err membership_consumer_record_key_read(struct slice bytes, enum consumer_fact *out_fact,
+                                             struct slice *out_group, struct slice *out_name);
 
 /* --- consumer_classic.c: members that use the classic protocol --- */
 /* These functions have the same results as their membership_classic_* counterparts, but do not set
  * call->err. */
-NODISCARD enum err membership_consumer_classic_join(struct group_consumer *group,
-                                                    struct group_join *join);
-NODISCARD enum err membership_consumer_classic_sync(struct group_consumer *group,
-                                                    struct group_sync *sync);
-NODISCARD enum err membership_consumer_classic_heartbeat(struct group_consumer *group,
-                                                         const struct group_heartbeat *heartbeat);
+enum err membership_consumer_classic_join(struct group_consumer *group, struct group_join *join);
+enum err membership_consumer_classic_sync(struct group_consumer *group, struct group_sync *sync);
+enum err membership_consumer_classic_heartbeat(struct group_consumer *group,
+                                               const struct group_heartbeat *heartbeat);
 void membership_consumer_classic_leave(struct group_consumer *group, struct group_leaver *leavers,
                                        size_t count);
 
@@ -315,12 +302,12 @@ struct group;
 const char *membership_consumer_convert_obstacle(struct consumer_env *env,
                                                  const struct group *classic);
 /* Copies the members of the classic group into this empty group and writes all records. */
-NODISCARD enum err membership_consumer_convert_take(struct group_consumer *group,
-                                                    const struct group *classic);
+enum err membership_consumer_convert_take(struct group_consumer *group,
+                                          const struct group *classic);
 /* Copies all members, which must use the classic protocol, into the empty classic group.
  * ERR_CORRUPT, ERR_NO_MEMORY. */
-NODISCARD enum err membership_consumer_convert_give(const struct group_consumer *group,
-                                                    struct group *classic);
+enum err membership_consumer_convert_give(const struct group_consumer *group,
+                                          struct group *classic);
 
 /* --- subscription.c: subscriptions and assignments of classic consumers --- */
 struct group_subscription {
@@ -335,24 +322,21 @@ struct group_subscription {
     struct slice rack; /* null: none */
 };
 /* Decodes a classic consumer's subscription. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
-NODISCARD enum err membership_subscription_read(struct consumer_env *env, struct slice bytes,
-                                                struct group_subscription *out);
+enum err membership_subscription_read(struct consumer_env *env, struct slice bytes,
+                                      struct group_subscription *out);
 void membership_subscription_free(struct consumer_env *env, struct group_subscription *words);
 /* Reads a leader's assignment: partitions of existing topics, charged to the budget. */
-NODISCARD enum err membership_subscription_assignment_read(struct consumer_env *env,
-                                                           struct slice bytes,
-                                                           struct group_parts *out,
-                                                           size_t *out_room);
+enum err membership_subscription_assignment_read(struct consumer_env *env, struct slice bytes,
+                                                 struct group_parts *out, size_t *out_room);
 /* Whether an assignment has user data, which the server's assignors would lose. */
 bool membership_subscription_assignment_has_data(struct slice bytes);
 /* Appends an assignment in the given version. */
-NODISCARD enum err membership_subscription_assignment_write(struct consumer_env *env,
-                                                            int16_t version,
-                                                            const struct group_parts *parts,
-                                                            struct codec_output *out);
+enum err membership_subscription_assignment_write(struct consumer_env *env, int16_t version,
+                                                  const struct group_parts *parts,
+                                                  struct codec_output *out);
 /* Encodes a list of protocols as in a record. */
-NODISCARD enum err membership_subscription_protocols_write(const struct group_protocol *protocols,
-                                                           size_t count, struct codec_output *out);
+enum err membership_subscription_protocols_write(const struct group_protocol *protocols,
+                                                 size_t count, struct codec_output *out);
 /* Reads the next protocol from *rest, which begins after the count. Returns false at the end. */
 bool membership_subscription_protocol_next(struct slice *rest, struct group_protocol *out);
 /* Reads the count and advances *rest. */

@@ -268,7 +268,7 @@ static void step(struct model *model)
     else if (client->epoch == 0)
         join(model, client);
     else
-        speak(model, client, client->epoch, world_pick(world, 10) == 0);
+        (void)speak(model, client, client->epoch, world_pick(world, 10) == 0);
 }
 
 /* Everybody who is there, and what each partition of a topic that somebody reads has: one. */
@@ -280,7 +280,7 @@ static void everything_is_read(struct model *model)
         for (size_t i = 0; i < CLIENTS; i++) {
             struct client *client = &model->clients[i];
             if (client->epoch > 0)
-                speak(model, client, client->epoch, false);
+                (void)speak(model, client, client->epoch, false);
             nobody_shares(model);
         }
     }

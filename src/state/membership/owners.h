@@ -23,8 +23,8 @@ void membership_owners_deinit(struct owners *owners);
 struct owner *membership_owners_get(const struct owners *owners, const struct group_part *part);
 /* Has no effect if holder already owns the partition; CHECKs that no other member owns it.
  * ERR_NO_MEMORY. */
-NODISCARD enum err membership_owners_put(struct owners *owners, const struct group_part *part,
-                                         void *holder, int32_t epoch);
+enum err membership_owners_put(struct owners *owners, const struct group_part *part, void *holder,
+                               int32_t epoch);
 /* Has no effect if holder does not own the partition. */
 void membership_owners_drop(struct owners *owners, const struct group_part *part,
                             const void *holder);

@@ -45,28 +45,26 @@ bool membership_parts_intersect(const struct group_parts *a, const struct group_
 bool membership_parts_within(const struct group_parts *a, const struct group_parts *b);
 /* Allocates an empty set with capacity for `room` parts; pass the same room to
  * membership_parts_free(). May return ERR_NO_MEMORY. */
-NODISCARD enum err membership_parts_room(struct budget *budget, size_t room,
-                                         struct group_parts *out);
+enum err membership_parts_room(struct budget *budget, size_t room, struct group_parts *out);
 /* Sorts the parts and removes duplicates. The amount charged to the budget does not change. */
 void membership_parts_sort(struct group_parts *parts);
 /* Replaces *own by a copy of from in an exact allocation. */
-NODISCARD enum err membership_parts_set(struct budget *budget, struct group_parts *own,
-                                        const struct group_parts *from);
+enum err membership_parts_set(struct budget *budget, struct group_parts *own,
+                              const struct group_parts *from);
 void membership_parts_free(struct budget *budget, struct group_parts *own, size_t room);
 
 /* Replaces *own by sorted copies of the given names. */
-NODISCARD enum err membership_parts_names(struct budget *budget, struct group_names *own,
-                                          const struct slice *names, size_t count);
+enum err membership_parts_names(struct budget *budget, struct group_names *own,
+                                const struct slice *names, size_t count);
 void membership_parts_names_free(struct budget *budget, struct group_names *own);
 bool membership_parts_names_equal(const struct group_names *a, const struct group_names *b);
 bool membership_parts_names_have(const struct group_names *names, struct slice name);
 
 /* Replaces *own by a separately allocated copy; null stays null. */
-NODISCARD enum err membership_parts_text(struct budget *budget, struct slice *own,
-                                         struct slice bytes);
+enum err membership_parts_text(struct budget *budget, struct slice *own, struct slice bytes);
 /* Like membership_parts_text(), but only if bytes are given and differ; then sets *changed. */
-NODISCARD enum err membership_parts_text_update(struct budget *budget, struct slice *own,
-                                                struct slice bytes, bool *changed);
+enum err membership_parts_text_update(struct budget *budget, struct slice *own, struct slice bytes,
+                                      bool *changed);
 void membership_parts_text_free(struct budget *budget, struct slice *own);
 /* Returns a copy in the arena; null stays null. Sets *err only if out of memory. */
 struct slice membership_parts_text_keep(struct arena *arena, struct slice bytes, enum err *err);

@@ -17,7 +17,7 @@ void membership_parts_codec_put_parts(struct form_out *w, const struct group_par
 size_t membership_parts_codec_topic_end(const struct group_parts *parts, size_t first);
 
 /* These two functions decode a set and replace *own with it. */
-NODISCARD enum err membership_parts_codec_take_names(struct form_in *r, struct budget *budget,
-                                                     struct group_names *own);
-NODISCARD enum err membership_parts_codec_take_parts(struct form_in *r, struct budget *budget,
-                                                     struct group_parts *own);
+enum err membership_parts_codec_take_names(struct form_in *r, struct budget *budget,
+                                           struct group_names *own);
+enum err membership_parts_codec_take_parts(struct form_in *r, struct budget *budget,
+                                           struct group_parts *own);

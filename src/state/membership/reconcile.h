@@ -32,5 +32,5 @@ struct reconcile {
 /* If *out_moves is set, the caller applies next_assigned, next_revoking, state and epoch to the
  * member; otherwise nothing changes. ERR_NO_MEMORY. Call membership_reconcile_end() afterwards,
  * also after an error. */
-NODISCARD enum err membership_reconcile_begin(struct reconcile *step, bool *out_moves);
+enum err membership_reconcile_begin(struct reconcile *step, bool *out_moves);
 void membership_reconcile_end(struct reconcile *step);

@@ -83,8 +83,8 @@ void membership_share_init(struct group_share *group, struct consumer_env *env, 
                            void *owner);
 void membership_share_deinit(struct group_share *group);
 /* Applies a heartbeat. Errors: MEMBER_UNKNOWN, EPOCH_FENCED, GROUP_FULL, LIMIT, NO_MEMORY. */
-NODISCARD enum err membership_share_beat(struct group_share *group, struct share_beat *beat,
-                                         const struct group_share_terms *terms);
+enum err membership_share_beat(struct group_share *group, struct share_beat *beat,
+                               const struct group_share_terms *terms);
 /* Call at or after deadline_ms. */
 void membership_share_expire(struct group_share *group);
 struct group_share_member *membership_share_member_find(const struct group_share *group,
@@ -98,29 +98,28 @@ void membership_share_touch(struct group_share *group, struct group_share_member
 bool membership_share_has(const struct group_share *group, const struct uuid *topic_id,
                           int32_t index);
 /* Adds initialised partitions. */
-NODISCARD enum err membership_share_begin(struct group_share *group, const struct group_part *parts,
-                                          size_t count);
+enum err membership_share_begin(struct group_share *group, const struct group_part *parts,
+                                size_t count);
 /* Completes consumer_env.share_begin. The given partitions were initialised; the others will be
  * retried. */
-NODISCARD enum err membership_share_begun(struct group_share *group, const struct group_part *parts,
-                                          size_t count);
+enum err membership_share_begun(struct group_share *group, const struct group_part *parts,
+                                size_t count);
 /* Whether any partition of the topic is initialised. */
 bool membership_share_has_topic(const struct group_share *group, const struct uuid *topic_id);
 /* Removes the partitions of these topics. */
-NODISCARD enum err membership_share_forget(struct group_share *group,
-                                           const struct share_topics *topics);
+enum err membership_share_forget(struct group_share *group, const struct share_topics *topics);
 /* Removes the partitions of deleted topics. */
-NODISCARD enum err membership_share_tidy(struct group_share *group);
+enum err membership_share_tidy(struct group_share *group);
 void membership_share_topics_sort(struct share_topics *topics);
 bool membership_share_topics_have(const struct share_topics *topics, const struct uuid *topic_id);
 
 /* --- share_target.c --- */
 /* Hashes the existing topics to which members subscribe. */
-NODISCARD enum err membership_share_target_hash(struct group_share *group, uint64_t *out);
+enum err membership_share_target_hash(struct group_share *group, uint64_t *out);
 /* Computes the target for the group's epoch from the initialised partitions. */
-NODISCARD enum err membership_share_target_make(struct group_share *group);
+enum err membership_share_target_make(struct group_share *group);
 /* Initialises all partitions to which members subscribe. */
-NODISCARD enum err membership_share_target_begin(struct group_share *group);
+enum err membership_share_target_begin(struct group_share *group);
 /* Recomputes is_pending. */
 void membership_share_target_check(struct group_share *group);
 /* Milliseconds until a target may be computed. */
@@ -138,8 +137,7 @@ void membership_share_record_parts(struct group_share *group);
 void membership_share_record_none(struct group_share *group);
 /* Applies one loaded record; the order does not matter. Call membership_share_record_restored()
  * after the last. Errors: ERR_CORRUPT, ERR_TRUNCATED, ERR_UNSUPPORTED, ERR_NO_MEMORY. */
-NODISCARD enum err membership_share_record_restore(struct group_share *group,
-                                                   enum consumer_fact fact, struct slice name,
-                                                   struct slice value);
+enum err membership_share_record_restore(struct group_share *group, enum consumer_fact fact,
+                                         struct slice name, struct slice value);
 /* Removes members without a member record; restarts sessions. */
 void membership_share_record_restored(struct group_share *group, int32_t session_ms);

@@ -102,7 +102,7 @@ struct group_streams {
 /* --- streams_check.c --- */
 /* Sorts the tags and the task offsets, and checks the fields against each other; ERR_INVALID or
  * ERR_TOPOLOGY with a message. */
-NODISCARD enum err membership_streams_check(struct streams_heartbeat *beat);
+enum err membership_streams_check(struct streams_heartbeat *beat);
 
 /* --- streams.c --- */
 void membership_streams_init(struct group_streams *group, struct consumer_env *env, struct slice id,
@@ -110,16 +110,15 @@ void membership_streams_init(struct group_streams *group, struct consumer_env *e
 void membership_streams_deinit(struct group_streams *group);
 /* Applies a heartbeat. Errors: INVALID, TOPOLOGY, MEMBER_UNKNOWN, EPOCH_FENCED, FENCED,
  * INSTANCE_HELD and GROUP_FULL, each with a message; NO_MEMORY. */
-NODISCARD enum err membership_streams_heartbeat(struct group_streams *group,
-                                                struct streams_heartbeat *beat,
-                                                const struct group_streams_config *config);
+enum err membership_streams_heartbeat(struct group_streams *group, struct streams_heartbeat *beat,
+                                      const struct group_streams_config *config);
 /* Call at or after deadline_ms. */
 void membership_streams_expire(struct group_streams *group);
 /* Kafka's name of the state. */
 const char *membership_streams_state(const struct group_streams *group);
 /* Recomputes the plan if topics have changed. On ERR_TOPOLOGY (diag) or ERR_NO_MEMORY the old plan
  * is kept. */
-NODISCARD enum err membership_streams_refresh(struct group_streams *group, struct diag *diag);
+enum err membership_streams_refresh(struct group_streams *group, struct diag *diag);
 
 /* --- streams_member.c: members and task ownership --- */
 struct group_part membership_streams_task(enum streams_role role, size_t subtopology,
@@ -133,28 +132,27 @@ struct group_streams_member *membership_streams_member_new(struct group_streams 
                                                            struct slice id,
                                                            struct slice instance_id);
 /* Gives a static member the id of its successor, and the epoch 0. Writes no records. */
-NODISCARD enum err membership_streams_member_rename(struct group_streams *group,
-                                                    struct group_streams_member *member,
-                                                    struct slice id);
+enum err membership_streams_member_rename(struct group_streams *group,
+                                          struct group_streams_member *member, struct slice id);
 void membership_streams_member_free(struct group_streams *group,
                                     struct group_streams_member *member);
 /* Sets the member's process. A member that moves to another process loses all its tasks. */
-NODISCARD enum err membership_streams_member_process(struct group_streams *group,
-                                                     struct group_streams_member *member,
-                                                     struct slice process_id);
+enum err membership_streams_member_process(struct group_streams *group,
+                                           struct group_streams_member *member,
+                                           struct slice process_id);
 /* Sets the member's tasks, which no other member may own. */
-NODISCARD enum err membership_streams_member_hold(struct group_streams *group,
-                                                  struct group_streams_member *member,
-                                                  const struct group_parts *assigned,
-                                                  const struct group_parts *revoking);
+enum err membership_streams_member_hold(struct group_streams *group,
+                                        struct group_streams_member *member,
+                                        const struct group_parts *assigned,
+                                        const struct group_parts *revoking);
 /* Whether the member could get the task now. */
 bool membership_streams_member_can_own(const struct group_streams *group,
                                        const struct group_streams_member *member,
                                        const struct group_part *task);
 /* Moves the member towards its target. owned is NULL if the member has not reported its tasks. */
-NODISCARD enum err membership_streams_member_reconcile(struct group_streams *group,
-                                                       struct group_streams_member *member,
-                                                       const struct group_parts *owned);
+enum err membership_streams_member_reconcile(struct group_streams *group,
+                                             struct group_streams_member *member,
+                                             const struct group_parts *owned);
 /* Extends the member's session from now. */
 void membership_streams_member_touch(struct group_streams *group,
                                      struct group_streams_member *member);
@@ -172,24 +170,22 @@ NODISCARD bool membership_streams_view_endpoints(const struct group_streams *gro
 bool membership_streams_view_missing_tags(const struct group_streams_member *member,
                                           struct slice required, struct diag *out);
 /* Describes the group, its members and its topology. May return ERR_NO_MEMORY. */
-NODISCARD enum err membership_streams_view_all(const struct group_streams *group,
-                                               struct group_describe *out);
+enum err membership_streams_view_all(const struct group_streams *group, struct group_describe *out);
 /* Checks whether the member may commit offsets. Errors: MEMBER_UNKNOWN, EPOCH_STALE. Sets *out_each
  * if the epoch is older than the member's; the caller must then check each partition. */
-NODISCARD enum err membership_streams_view_commit(const struct group_streams *group,
-                                                  struct slice member_id, int32_t epoch,
-                                                  bool *out_each);
+enum err membership_streams_view_commit(const struct group_streams *group, struct slice member_id,
+                                        int32_t epoch, bool *out_each);
 /* Whether the member has owned the partition's task since that epoch. */
-NODISCARD enum err membership_streams_view_commit_part(const struct group_streams *group,
-                                                       struct slice member_id, int32_t epoch,
-                                                       const struct streams_parts *part);
+enum err membership_streams_view_commit_part(const struct group_streams *group,
+                                             struct slice member_id, int32_t epoch,
+                                             const struct streams_parts *part);
 /* Whether the group has members and reads the topic. */
 bool membership_streams_view_reads(const struct group_streams *group, struct slice topic);
 
 /* --- streams_target.c --- */
 /* Computes the target for the group's epoch. It is empty while topics are missing or have wrong
  * partition counts. */
-NODISCARD enum err membership_streams_target_compute(struct group_streams *group);
+enum err membership_streams_target_compute(struct group_streams *group);
 
 /* --- streams_record.c: records in Kafka's format --- */
 /* Each writes through env->record; an error sets is_broken. */
@@ -206,15 +202,13 @@ void membership_streams_record_none(struct group_streams *group);
 /* Applies one loaded record. Pass the topology first, then the members, then the other records, and
  * call membership_streams_record_restored() after the last. Records of unknown members are ignored.
  * Errors: ERR_CORRUPT, ERR_TRUNCATED, ERR_UNSUPPORTED, ERR_NO_MEMORY. */
-NODISCARD enum err membership_streams_record_restore(struct group_streams *group,
-                                                     enum consumer_fact fact, struct slice name,
-                                                     struct slice value);
+enum err membership_streams_record_restore(struct group_streams *group, enum consumer_fact fact,
+                                           struct slice name, struct slice value);
 /* Restarts sessions. */
 void membership_streams_record_restored(struct group_streams *group,
                                         const struct group_streams_config *config);
 /* Decodes the record and installs it as the group's topology. */
-NODISCARD enum err membership_streams_record_take_topology(struct group_streams *group,
-                                                           struct slice record);
+enum err membership_streams_record_take_topology(struct group_streams *group, struct slice record);
 /* Reads the next key and value from an encoded list, such as a member's tags; *count is the number
  * of pairs left. Returns false at the end, or for corrupt data, which leaves *count above 0. */
 NODISCARD bool membership_streams_record_tag_next(struct slice *rest, size_t *count,

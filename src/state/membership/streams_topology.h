@@ -12,12 +12,12 @@
 #define STREAMS_TASKS_MAX         ((size_t)1 << 18)
 
 /* Appends the topology's record. ERR_TOPOLOGY (diag) if it exceeds a limit; ERR_NO_MEMORY. */
-NODISCARD enum err membership_streams_topology_write(const struct streams_topology *topology,
-                                                     struct codec_output *out, struct diag *diag);
+enum err membership_streams_topology_write(const struct streams_topology *topology,
+                                           struct codec_output *out, struct diag *diag);
 /* Reads a record; the result is in arena and refers to the bytes. ERR_CORRUPT, ERR_TRUNCATED,
  * ERR_UNSUPPORTED, ERR_NO_MEMORY. */
-NODISCARD enum err membership_streams_topology_read(struct slice bytes, struct arena *arena,
-                                                    struct streams_topology *out);
+enum err membership_streams_topology_read(struct slice bytes, struct arena *arena,
+                                          struct streams_topology *out);
 
 /* An internal topic and the partition count that it needs. */
 struct streams_internal {
@@ -39,9 +39,9 @@ struct streams_plan {
 
 /* Computes partition and task counts from the existing topics. ERR_TOPOLOGY (diag) if the topology
  * is invalid whatever topics exist; ERR_NO_MEMORY. */
-NODISCARD enum err membership_streams_topology_plan(struct consumer_env *env,
-                                                    const struct streams_topology *topology,
-                                                    struct streams_plan *out, struct diag *diag);
+enum err membership_streams_topology_plan(struct consumer_env *env,
+                                          const struct streams_topology *topology,
+                                          struct streams_plan *out, struct diag *diag);
 void membership_streams_topology_plan_free(struct budget *budget, struct streams_plan *plan);
 /* Returns the index of a subtopology, or the number of subtopologies if there is none. */
 size_t membership_streams_topology_find(const struct streams_topology *topology, struct slice id);

@@ -27,12 +27,11 @@ void membership_topics_init(struct topic_lists *lists, struct budget *budget, ui
 void membership_topics_deinit(struct topic_lists *lists);
 /* Replaces *own, which may be NULL, by the list with these names, and sets *out_changed if the
  * names differ. After ERR_NO_MEMORY, *own is unchanged. */
-NODISCARD enum err membership_topics_set(struct topic_lists *lists, struct topic_list **own,
-                                         struct group_names *take_names, bool *out_changed);
+enum err membership_topics_set(struct topic_lists *lists, struct topic_list **own,
+                               struct group_names *take_names, bool *out_changed);
 /* The same for unsorted names. */
-NODISCARD enum err membership_topics_put(struct topic_lists *lists, struct topic_list **own,
-                                         const struct slice *names, size_t count,
-                                         bool *out_changed);
+enum err membership_topics_put(struct topic_lists *lists, struct topic_list **own,
+                               const struct slice *names, size_t count, bool *out_changed);
 void membership_topics_drop(struct topic_lists *lists, struct topic_list **own);
 /* Starts a walk over the members that visits each list once: lists whose walk equals the returned
  * number have been visited. */

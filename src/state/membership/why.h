@@ -98,8 +98,8 @@ struct group_why_partition membership_why_partition(struct slice topic, int32_t 
 enum group_why_state membership_why_state(struct slice name);
 /* Decides. Of several reasons the one comes first without whose removal the others would not help.
  * ERR_NO_MEMORY. */
-NODISCARD enum err membership_why_decide(const struct group_why_facts *facts, struct arena *arena,
-                                         struct group_why_answer *out);
+enum err membership_why_decide(const struct group_why_facts *facts, struct arena *arena,
+                               struct group_why_answer *out);
 /* What a reader of committed records can still get of a partition, or what a share group has not
  * done with; 0 when it is not known. */
 int64_t membership_why_lag(const struct group_why_partition *partition);

@@ -52,7 +52,7 @@ struct quota_change {
 };
 /* Validates a change. Returns ERR_INVALID with a message if the entity or a limit is invalid, or if
  * a key does not apply to the entity. */
-NODISCARD enum err quota_check(const struct quota_change *change, struct diag *diag);
+enum err quota_check(const struct quota_change *change, struct diag *diag);
 
 /* Applies all changes or none; each must have passed quota_check(). Done when durable and in effect
  * on every core. ERR_LIMIT: too many rules. */
@@ -65,7 +65,7 @@ void quota_alter(struct core *core, struct quota_alter *alter);
 
 /* In a cluster, on core 0: replaces the rules in memory with the cluster's. Each change sets limits
  * and has passed quota_check(); the changes of one entity are adjacent. ERR_NO_MEMORY. */
-NODISCARD enum err quota_adopt(struct core *core, const struct quota_change *changes, size_t count);
+enum err quota_adopt(struct core *core, const struct quota_change *changes, size_t count);
 
 /* Iterates over the current rules, in no particular order; start with 0. Valid for this turn. */
 const struct quota_rule *quota_next(struct core *core, size_t *position);

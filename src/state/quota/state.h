@@ -36,9 +36,9 @@ const struct quota_entry *quota_table_entry_find(const struct core *core,
  * QUOTA_NAME_SIZE_MAX bytes. */
 size_t quota_facts_key(const struct quota_entity *entity, uint8_t out[QUOTA_KEY_SIZE_MAX]);
 /* Names point into key. */
-NODISCARD enum err quota_facts_key_decode(struct slice key, struct quota_entity *out);
+enum err quota_facts_key_decode(struct slice key, struct quota_entity *out);
 size_t quota_facts_value(const struct quota_rule *rule, uint8_t out[FACT_QUOTA_VALUE_SIZE_MAX]);
-NODISCARD enum err quota_facts_value_decode(struct slice value, struct quota_rule *out);
+enum err quota_facts_value_decode(struct slice value, struct quota_rule *out);
 
 /* --- local.c --- */
 /* One core's state of a shared limit. */

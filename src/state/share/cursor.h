@@ -95,16 +95,16 @@ struct cursor_lock {
 /* Locks the free offsets of the range, as far as window_max and the delivery allow. Any offsets
  * between the cursor's end and lock->first are added as free. After ERR_NO_MEMORY the cursor is
  * unchanged. */
-NODISCARD enum err share_cursor_lock(struct cursor *cursor, struct cursor_lock *lock);
+enum err share_cursor_lock(struct cursor *cursor, struct cursor_lock *lock);
 /* Marks free offsets of the range DEAD. ERR_NO_MEMORY: unchanged. */
-NODISCARD enum err share_cursor_kill(struct cursor *cursor, int64_t first, int64_t next);
+enum err share_cursor_kill(struct cursor *cursor, int64_t first, int64_t next);
 /* Marks the ARCHIVING offsets of the range DEAD. ERR_NO_MEMORY, with which the cursor is unchanged,
  * is possible only for a part of the cursor. */
-NODISCARD enum err share_cursor_archive(struct cursor *cursor, int64_t first, int64_t next);
+enum err share_cursor_archive(struct cursor *cursor, int64_t first, int64_t next);
 /* Returns the number of runs that are ARCHIVING. */
 size_t share_cursor_archiving_count(const struct cursor *cursor);
 /* Applies a new start of the log: earlier offsets are finished. ERR_NO_MEMORY: unchanged. */
-NODISCARD enum err share_cursor_trim(struct cursor *cursor, int64_t start);
+enum err share_cursor_trim(struct cursor *cursor, int64_t start);
 /* Whether owner has locked all offsets of the range, apart from those before the cursor's start. */
 bool share_cursor_holds(const struct cursor *cursor, uint64_t owner, int64_t first, int64_t next);
 /* An acknowledgement of offsets first to next - 1: one verb for all, or one for each. */
@@ -116,8 +116,8 @@ struct cursor_ack {
 };
 /* Applies all acknowledgements in order, or none; check each with share_cursor_holds() first.
  * deadline_ms is for RENEW. ERR_NO_MEMORY: unchanged. */
-NODISCARD enum err share_cursor_acknowledge(struct cursor *cursor, const struct cursor_ack *acks,
-                                            size_t count, int64_t deadline_ms);
+enum err share_cursor_acknowledge(struct cursor *cursor, const struct cursor_ack *acks,
+                                  size_t count, int64_t deadline_ms);
 /* Releases all locks of a disconnected client. This counts as a delivery, because a record may have
  * crashed the reader (KAFKA-19972). Returns true if there were locks. */
 bool share_cursor_release(struct cursor *cursor, uint64_t owner);
@@ -130,5 +130,5 @@ int64_t share_cursor_deadline_ms(const struct cursor *cursor);
 /* Adds a run that was loaded from the log; the order does not matter. Where runs overlap, the run
  * with more deliveries is kept. start moves only in share_cursor_restored(). Errors: ERR_CORRUPT
  * (an invalid run), ERR_NO_MEMORY. */
-NODISCARD enum err share_cursor_restore(struct cursor *cursor, const struct cursor_run *run);
+enum err share_cursor_restore(struct cursor *cursor, const struct cursor_run *run);
 void share_cursor_restored(struct cursor *cursor);

@@ -188,7 +188,7 @@ void share_cursor_reset(struct share_cursor *cursor, int64_t start);
  * busy. */
 bool share_cursor_is_idle(const struct share_cursor *cursor);
 /* Applies a durable record. */
-NODISCARD enum err share_cursor_load(struct share_cursor *cursor, struct slice value);
+enum err share_cursor_load(struct share_cursor *cursor, struct slice value);
 /* Looks up the start offset. */
 void share_cursor_start(struct share_cursor *cursor, const struct group_settings *settings);
 /* Writes the changed state; wait (may be NULL) ends when it is durable. */
@@ -327,7 +327,7 @@ struct share_letter_batch {
 };
 /* Builds a batch with the first dead letters. Any thread. Errors: ERR_NO_MEMORY, and ERR_TOO_LARGE
  * if not even the headers of one fit. */
-NODISCARD enum err share_dead_letter_batch_build(struct share_letter_batch *batch);
+enum err share_dead_letter_batch_build(struct share_letter_batch *batch);
 
 /* --- share_fetch.c --- */
 /* Call when all acknowledgements of the call are durable. Fetches records, or ends the call. */
@@ -336,8 +336,8 @@ void share_fetch_go(struct share_call *call);
 void share_fetch_retry(struct share_call *call);
 
 /* --- share_session.c --- */
-NODISCARD enum err share_session_enter(struct share_group *group, struct share_call *call,
-                                       struct share_session **out);
+enum err share_session_enter(struct share_group *group, struct share_call *call,
+                             struct share_session **out);
 /* Sets part->is_first, once for each partition of the session. */
 void share_session_list(struct share_session *session, struct share_call_part *part);
 /* Call at the end of a call: the partition rests if its cursor has nothing to deliver. */
@@ -354,26 +354,24 @@ void share_session_free(struct share_group *group, struct share_session *session
 void share_admin_delete(struct core *core, struct group_delete *call);
 
 /* --- share_record.c: Kafka's share state records --- */
-NODISCARD enum err share_record_write_key(struct codec_output *out,
-                                          const struct share_record_key *key);
-NODISCARD enum err share_record_write_value(struct codec_output *out,
-                                            const struct share_cursor *cursor, int64_t wall_ms);
-NODISCARD enum err share_record_write_state(struct codec_output *out,
-                                            const struct share_record_head *head,
-                                            const struct cursor *cursor, int64_t wall_ms);
+enum err share_record_write_key(struct codec_output *out, const struct share_record_key *key);
+enum err share_record_write_value(struct codec_output *out, const struct share_cursor *cursor,
+                                  int64_t wall_ms);
+enum err share_record_write_state(struct codec_output *out, const struct share_record_head *head,
+                                  const struct cursor *cursor, int64_t wall_ms);
 /* Exports the runs that have deliveries, and returns their number. out must have room for all runs
  * of the cursor. */
 size_t share_record_runs(const struct cursor *cursor, struct cluster_share_run *out);
 /* Imports runs; call share_cursor_restored() afterwards. Returns the errors of
  * share_cursor_restore(). */
-NODISCARD enum err share_record_take_runs(struct cursor *cursor,
-                                          const struct cluster_share_run *runs, size_t count);
+enum err share_record_take_runs(struct cursor *cursor, const struct cluster_share_run *runs,
+                                size_t count);
 /* Read a snapshot into an empty cursor, or an update into a cursor that has the preceding state. */
-NODISCARD enum err share_record_read_state(struct slice bytes, struct share_record_head *head,
-                                           struct cursor *out);
-NODISCARD enum err share_record_read_update(struct slice bytes, struct share_record_head *head,
-                                            struct cursor *out);
+enum err share_record_read_state(struct slice bytes, struct share_record_head *head,
+                                 struct cursor *out);
+enum err share_record_read_update(struct slice bytes, struct share_record_head *head,
+                                  struct cursor *out);
 /* ERR_UNSUPPORTED: another kind of key. */
-NODISCARD enum err share_record_read_key(struct slice bytes, struct share_record_key *out);
+enum err share_record_read_key(struct slice bytes, struct share_record_key *out);
 /* Reads into a cursor with empty state. */
-NODISCARD enum err share_record_read_value(struct slice bytes, struct share_cursor *out);
+enum err share_record_read_value(struct slice bytes, struct share_cursor *out);

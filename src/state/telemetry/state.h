@@ -22,15 +22,15 @@ struct table_entry *telemetry_entry_new(struct core *core, const struct telemetr
 /* --- alter.c --- */
 /* Creates the entry of a new subscription from the changes. ERR_INVALID with a message in the
  * call's diag, or ERR_NO_MEMORY. */
-NODISCARD enum err telemetry_alter_build(struct core *core, struct broker_settings_alter *alter,
-                                         struct table_entry **out);
+enum err telemetry_alter_build(struct core *core, struct broker_settings_alter *alter,
+                               struct table_entry **out);
 
 /* --- match.c --- */
 /* Checks a pattern: characters, '.', \x, [a-z], each optionally followed by '*', '+' or '?', and
  * '|' between whole patterns. ERR_INVALID with a message, also for other regex syntax. */
-NODISCARD enum err telemetry_match_check(struct slice match, struct diag *diag);
+enum err telemetry_match_check(struct slice match, struct diag *diag);
 
 /* --- facts.c --- */
 void telemetry_facts_encode(const struct telemetry_rule *rule, struct text *out);
 /* The strings point into value; name is not set. */
-NODISCARD enum err telemetry_facts_decode(struct slice value, struct telemetry_rule *out);
+enum err telemetry_facts_decode(struct slice value, struct telemetry_rule *out);

@@ -36,7 +36,7 @@ void telemetry_each(struct core *core, struct slice name, config_entry_fn fn, vo
 void telemetry_alter(struct core *core, struct broker_settings_alter *alter);
 /* Checks only the patterns that the changes set. ERR_INVALID with a message in the call's diag, or
  * ERR_NO_MEMORY. Any core. */
-NODISCARD enum err telemetry_alter_check_patterns(struct broker_settings_alter *alter);
+enum err telemetry_alter_check_patterns(struct broker_settings_alter *alter);
 
 struct cluster_image;
 /* Core 0. Replaces the subscriptions with those in a cluster's metadata. Returns false if out of

@@ -18,14 +18,14 @@
 #include "state/transaction/state.h"
 
 /* Append to out. ERR_TOO_LARGE, ERR_NO_MEMORY. */
-NODISCARD enum err transaction_record_key(struct codec_output *out, struct slice id);
+enum err transaction_record_key(struct codec_output *out, struct slice id);
 /* proposed: next with all partitions; else the state in force without new partitions. */
-NODISCARD enum err transaction_record_value(struct codec_output *out,
-                                            const struct transaction *transaction, bool proposed);
+enum err transaction_record_value(struct codec_output *out, const struct transaction *transaction,
+                                  bool proposed);
 
 /* ERR_UNSUPPORTED: an unknown version, to be skipped; ERR_TRUNCATED, ERR_CORRUPT. */
-NODISCARD enum err transaction_record_read_key(struct slice bytes, struct slice *out_id);
+enum err transaction_record_read_key(struct slice bytes, struct slice *out_id);
 typedef enum err (*transaction_record_part_fn)(void *arg, struct slice topic, int32_t partition);
 /* Calls fn for each partition, possibly before an error is found; returns the errors of fn. */
-NODISCARD enum err transaction_record_read_value(struct slice bytes, struct transaction_value *out,
-                                                 transaction_record_part_fn fn, void *arg);
+enum err transaction_record_read_value(struct slice bytes, struct transaction_value *out,
+                                       transaction_record_part_fn fn, void *arg);

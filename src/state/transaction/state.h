@@ -69,8 +69,8 @@ enum transaction_step {
 };
 
 /* Initializes the state, without an epoch yet, and copies id. May return ERR_NO_MEMORY. */
-NODISCARD enum err transaction_state_init(struct transaction *transaction, struct slice id,
-                                          struct budget *budget, uint64_t seed);
+enum err transaction_state_init(struct transaction *transaction, struct slice id,
+                                struct budget *budget, uint64_t seed);
 void transaction_state_deinit(struct transaction *transaction);
 /* Returns to the initial state. */
 void transaction_state_reset(struct transaction *transaction);
@@ -78,15 +78,13 @@ void transaction_state_reset(struct transaction *transaction);
 /* These functions decide the next step of InitProducerId, AddPartitionsToTxn and EndTxn. Do not
  * call them while the transaction is prepared but not complete, or during a transition, except that
  * an add may follow other adds. */
-NODISCARD enum err transaction_state_claim(struct transaction *transaction,
-                                           const struct transaction_init *init, int64_t now_ms,
-                                           enum transaction_step *out);
-NODISCARD enum err transaction_state_add(struct transaction *transaction,
-                                         const struct transaction_add *add, int64_t now_ms,
-                                         enum transaction_step *out);
-NODISCARD enum err transaction_state_end(struct transaction *transaction,
-                                         const struct transaction_end *end, int64_t now_ms,
-                                         enum transaction_step *out);
+enum err transaction_state_claim(struct transaction *transaction,
+                                 const struct transaction_init *init, int64_t now_ms,
+                                 enum transaction_step *out);
+enum err transaction_state_add(struct transaction *transaction, const struct transaction_add *add,
+                               int64_t now_ms, enum transaction_step *out);
+enum err transaction_state_end(struct transaction *transaction, const struct transaction_end *end,
+                               int64_t now_ms, enum transaction_step *out);
 /* The transaction's timeout has passed: starts PrepareAbort with a higher epoch. */
 void transaction_state_expire(struct transaction *transaction, int64_t now_ms);
 /* Call when all markers are written. The transition takes effect without waiting for a write,

@@ -15,8 +15,8 @@ struct table_entry *users_scram_entry_adopt(struct core *core, struct slice reco
 void users_scram_record_encode(struct slice name, const struct security_scram_keys *keys,
                                struct text *out);
 /* Decodes a user; *out_name points into value. May return ERR_CORRUPT. */
-NODISCARD enum err users_scram_record_decode(struct slice value, struct slice *out_name,
-                                             struct security_scram_keys *out);
+enum err users_scram_record_decode(struct slice value, struct slice *out_name,
+                                   struct security_scram_keys *out);
 /* Deletes the local credentials of the user of $G that a cluster's entry names. They would
  * otherwise be valid again when the cluster's user is deleted. Call it on core 0, before the
  * adoption. */

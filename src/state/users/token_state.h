@@ -17,10 +17,9 @@ NODISCARD bool users_token_sign(struct slice secret, struct slice id,
 
 /* Encodes a token as a DelegationTokenRecord of Kafka's metadata log. Fails only if appending to
  * out fails. */
-NODISCARD enum err users_token_record_encode(const struct users_token *token,
-                                             struct codec_output *out);
+enum err users_token_record_encode(const struct users_token *token, struct codec_output *out);
 /* Appends a name in the encoding of a token's owner, requester and renewers. */
 void users_token_record_put_user(struct form_out *w, struct slice name);
 /* Decodes a token. The strings point into value, and the HMAC is not set. May return
  * ERR_CORRUPT. */
-NODISCARD enum err users_token_record_decode(struct slice value, struct users_token *out);
+enum err users_token_record_decode(struct slice value, struct users_token *out);

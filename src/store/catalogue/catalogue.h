@@ -13,8 +13,8 @@ struct catalogue;
  * tore at the end is cut. Other damage and a lost tail are ERR_CORRUPT with words, unless the
  * file's copy, or the snapshot before with all changes since, has what is missing. Changes no file.
  * Lives on core 0. */
-NODISCARD enum err catalogue_open(struct core *core, const char *dir, struct catalogue **out,
-                                  struct diag *diag);
+enum err catalogue_open(struct core *core, const char *dir, struct catalogue **out,
+                        struct diag *diag);
 /* Repairs the files that catalogue_open() found damaged, and creates missing copies. Call before
  * the reactor runs. A failure is logged; the next snapshot replaces the files then. */
 void catalogue_repair(struct catalogue *catalogue);
@@ -40,7 +40,7 @@ struct catalogue_change {
 void catalogue_put(struct catalogue *catalogue, struct catalogue_change *change);
 /* All changes or none, durable when it returns; done has been called for each then. Before the
  * reactor runs, while no other change is queued. */
-NODISCARD enum err catalogue_put_all(struct catalogue *catalogue, struct list *changes);
+enum err catalogue_put_all(struct catalogue *catalogue, struct list *changes);
 /* The durable value (a change counts when its done is called), valid until the next change of that
  * key is done; SLICE_NULL when absent. On core 0. */
 struct slice catalogue_get(const struct catalogue *catalogue, struct slice key);

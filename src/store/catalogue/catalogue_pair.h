@@ -42,11 +42,10 @@ const char *catalogue_pair_kind(bool is_snapshot, enum catalogue_role role);
 uint64_t catalogue_pair_number(const char *name, bool is_snapshot);
 /* Opens and syncs the files that exist. The caller sets os, dir and name, and zeroes the rest. Call
  * catalogue_pair_close() even after an error. */
-NODISCARD enum err catalogue_pair_open(struct catalogue_pair *pair);
+enum err catalogue_pair_open(struct catalogue_pair *pair);
 /* Returns the next group that is intact in either file, valid until the next call, or ERR_NOT_FOUND
  * at the end. */
-NODISCARD enum err catalogue_pair_next(struct catalogue_pair *pair,
-                                       const struct journal_scan_step **out);
+enum err catalogue_pair_next(struct catalogue_pair *pair, const struct journal_scan_step **out);
 /* Whether the files show that the group with this sequence was written, and so has been lost. Call
  * it after reading the last group. */
 bool catalogue_pair_lacks(const struct catalogue_pair *pair, uint64_t sequence);
@@ -54,5 +53,5 @@ void catalogue_pair_close(struct catalogue_pair *pair);
 /* Writes to each file the groups that only the other one has, and syncs it. Creates a missing file;
  * the caller syncs the directory. Never overwrites an intact group, so a crash loses nothing. May
  * be called on any thread. */
-NODISCARD enum err catalogue_pair_repair(struct os *os, const char *dir,
-                                         const struct catalogue_pair_name *name);
+enum err catalogue_pair_repair(struct os *os, const char *dir,
+                               const struct catalogue_pair_name *name);

@@ -143,7 +143,7 @@ static inline size_t catalogue_item_size(const struct catalogue_item *item)
 /* NULL: out of memory. */
 struct catalogue_item *catalogue_item_new(struct slice key, struct slice value);
 /* Takes the item in, the one of the same key out. ERR_NO_MEMORY. */
-NODISCARD enum err catalogue_apply(struct catalogue *catalogue, struct catalogue_item *take_item);
+enum err catalogue_apply(struct catalogue *catalogue, struct catalogue_item *take_item);
 void catalogue_clear(struct catalogue *catalogue);
 void catalogue_fail(struct catalogue *catalogue);
 void catalogue_free(struct catalogue *catalogue);
@@ -155,12 +155,12 @@ uint64_t catalogue_number(const char *name, const char *kind);
 void catalogue_copy_failed(struct catalogue *catalogue, enum err err);
 
 /* catalogue_load.c */
-NODISCARD enum err catalogue_load(struct catalogue *catalogue, struct diag *diag);
+enum err catalogue_load(struct catalogue *catalogue, struct diag *diag);
 void catalogue_flaws_free(struct catalogue *catalogue);
 
 /* catalogue_end.c */
 /* After the load. ERR_CORRUPT: the catalogue once had later changes. */
-NODISCARD enum err catalogue_end_check(struct catalogue *catalogue, struct diag *diag);
+enum err catalogue_end_check(struct catalogue *catalogue, struct diag *diag);
 /* The group with this head is durable. Blocks. */
 void catalogue_end_put(struct catalogue *catalogue, const struct journal_head *last);
 

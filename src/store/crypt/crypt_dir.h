@@ -21,10 +21,10 @@ struct store_crypt_dir {
 /* Call this before the store opens. With a key, it encrypts a directory that is plain, resumes an
  * interrupted encryption, and replaces previous_key with key. *out is NULL for a plain directory
  * without a key. A wrong or missing key gives ERR_ACCESS and changes nothing. */
-NODISCARD enum err store_crypt_dir_open(const struct store_crypt_dir *dir, struct store_crypt **out,
-                                        struct diag *diag);
+enum err store_crypt_dir_open(const struct store_crypt_dir *dir, struct store_crypt **out,
+                              struct diag *diag);
 /* Converts an encrypted directory to a plain one, or resumes that. */
-NODISCARD enum err store_crypt_dir_decrypt(const struct store_crypt_dir *dir, struct diag *diag);
+enum err store_crypt_dir_decrypt(const struct store_crypt_dir *dir, struct diag *diag);
 /* Replaces previous_key with key while this process has the store open. Does nothing if key is
  * already in use. */
-NODISCARD enum err store_crypt_dir_rotate(const struct store_crypt_dir *dir, struct diag *diag);
+enum err store_crypt_dir_rotate(const struct store_crypt_dir *dir, struct diag *diag);

@@ -8,8 +8,7 @@
 
 /* Writes the bytes to `temporary`, which is in the directory of `path`, and renames it. The change
  * is durable on success. After an error, the file has the old or the new contents. It blocks. */
-NODISCARD enum err replace_file(struct os *os, const char *path, const char *temporary,
-                                struct slice bytes);
+enum err replace_file(struct os *os, const char *path, const char *temporary, struct slice bytes);
 /* The same, but the group has no access to the file at any time. */
-NODISCARD enum err replace_file_private(struct os *os, const char *path, const char *temporary,
-                                        struct slice bytes);
+enum err replace_file_private(struct os *os, const char *path, const char *temporary,
+                              struct slice bytes);

@@ -38,6 +38,6 @@ void uncached_begin(struct uncached *self, uint64_t offset);
  * the first block is written whole. */
 void uncached_front(struct uncached *self, struct slice bytes);
 /* An error ends the run; it may have been written in part. */
-NODISCARD enum err uncached_add(struct uncached *self, struct slice bytes);
+enum err uncached_add(struct uncached *self, struct slice bytes);
 /* What is still in the buffer. */
-NODISCARD enum err uncached_end(struct uncached *self);
+enum err uncached_end(struct uncached *self);

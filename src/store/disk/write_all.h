@@ -7,5 +7,4 @@
 #include "lib/os/os.h"
 
 /* Runs on a worker thread. Modifies parts. */
-NODISCARD enum err write_all(struct os *os, int fd, struct iovec *parts, int count,
-                             uint64_t offset);
+enum err write_all(struct os *os, int fd, struct iovec *parts, int count, uint64_t offset);

@@ -19,9 +19,8 @@ struct import_batches {
 };
 
 /* Returns ERR_NOT_FOUND or another file system error on failure. */
-NODISCARD enum err import_batches_open(struct import_batches *batches, struct os *os,
-                                       const char *path);
+enum err import_batches_open(struct import_batches *batches, struct os *os, const char *path);
 void import_batches_close(struct import_batches *batches);
 /* Returns ERR_NOT_FOUND at the end of the file. Returns ERR_CORRUPT if the next batch is
  * incomplete, has a bad checksum, or has a format older than magic 2 (which sets *is_old). */
-NODISCARD enum err import_batches_next(struct import_batches *batches, bool *is_old);
+enum err import_batches_next(struct import_batches *batches, bool *is_old);

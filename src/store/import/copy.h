@@ -22,4 +22,4 @@ struct import_copy {
 };
 
 /* The copy is durable on return. Errors: ERR_DISK_FULL and other file system errors. */
-NODISCARD enum err import_copy_run(struct import_copy *copy);
+enum err import_copy_run(struct import_copy *copy);

@@ -61,11 +61,11 @@ struct import_log_dirs {
 /* Reads all directories of one broker (log.dirs, metadata.log.dir) without modifying them. Returns
  * ERR_INVALID if one is not a Kafka log directory, or ERR_BUSY if the broker is running; diag has
  * the message. */
-NODISCARD enum err import_log_dirs_read(struct import_log_dirs *source, struct os *os,
-                                        const char *const *dirs, size_t count, struct diag *diag);
+enum err import_log_dirs_read(struct import_log_dirs *source, struct os *os,
+                              const char *const *dirs, size_t count, struct diag *diag);
 void import_log_dirs_deinit(struct import_log_dirs *source);
 const struct import_topic *import_log_dirs_find(const struct import_log_dirs *source,
                                                 const struct uuid *id);
 
 /* Reads the KRaft metadata log in dir (__cluster_metadata-0). Defined in metadata.c. */
-NODISCARD enum err import_metadata_read(struct import_log_dirs *source, const char *dir);
+enum err import_metadata_read(struct import_log_dirs *source, const char *dir);

@@ -23,7 +23,7 @@ struct aborted {
 void aborted_init(struct aborted *aborted);
 void aborted_deinit(struct aborted *aborted);
 /* Room for count more, so that as many aborted_add cannot fail. ERR_NO_MEMORY, ERR_LIMIT. */
-NODISCARD enum err aborted_reserve(struct aborted *aborted, uint32_t count);
+enum err aborted_reserve(struct aborted *aborted, uint32_t count);
 /* There is room; last_offset is beyond all others. */
 void aborted_add(struct aborted *aborted, const struct aborted_entry *entry);
 /* The same for a transaction without a marker, at its place in the list. last_offset: of its last
@@ -39,6 +39,6 @@ void aborted_drop(struct aborted *aborted, uint32_t count);
 /* Bytes of the entries [from, to), about ten each; and back, behind those that are there.
  * ERR_NO_MEMORY, ERR_CORRUPT. */
 struct text;
-NODISCARD enum err aborted_encode(const struct aborted *aborted, uint32_t from, uint32_t to,
-                                  struct text *out);
-NODISCARD enum err aborted_decode(struct aborted *aborted, struct slice bytes);
+enum err aborted_encode(const struct aborted *aborted, uint32_t from, uint32_t to,
+                        struct text *out);
+enum err aborted_decode(struct aborted *aborted, struct slice bytes);

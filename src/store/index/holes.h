@@ -14,7 +14,7 @@ struct holes {
 struct text;
 void holes_init(struct holes *holes);
 void holes_deinit(struct holes *holes);
-NODISCARD enum err holes_add(struct holes *holes, int64_t offset);
+enum err holes_add(struct holes *holes, int64_t offset);
 bool holes_has(const struct holes *holes, int64_t offset);
 /* Any hole in [first, next)? */
 bool holes_any(const struct holes *holes, int64_t first, int64_t next);
@@ -24,9 +24,8 @@ void holes_list(const struct holes *holes, int64_t first, int64_t *out, uint64_t
 void holes_truncate_start(struct holes *holes, int64_t offset);
 void holes_truncate_end(struct holes *holes, int64_t offset);
 /* Adds all of from. */
-NODISCARD enum err holes_copy(const struct holes *from, struct holes *to);
+enum err holes_copy(const struct holes *from, struct holes *to);
 /* Those of gone in [first, next) are no holes any more. ERR_NO_MEMORY: some stay. */
-NODISCARD enum err holes_remove(struct holes *holes, const struct holes *gone, int64_t first,
-                                int64_t next);
-NODISCARD enum err holes_encode(const struct holes *holes, struct text *out);
-NODISCARD enum err holes_decode(struct holes *holes, struct slice bytes);
+enum err holes_remove(struct holes *holes, const struct holes *gone, int64_t first, int64_t next);
+enum err holes_encode(const struct holes *holes, struct text *out);
+enum err holes_decode(struct holes *holes, struct slice bytes);

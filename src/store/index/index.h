@@ -26,8 +26,8 @@ struct index {
 void index_init(struct index *index);
 void index_deinit(struct index *index);
 /* A batch of size bytes was added at position. Adds an entry when interval_bytes have passed. */
-NODISCARD enum err index_add(struct index *index, int64_t segment_base, uint32_t position,
-                             const struct batch_header *header, uint32_t interval_bytes);
+enum err index_add(struct index *index, int64_t segment_base, uint32_t position,
+                   const struct batch_header *header, uint32_t interval_bytes);
 /* Of the first count entries, keeps one for each distance_bytes, and the last one. */
 void index_thin(struct index *index, uint32_t count, uint32_t distance_bytes);
 /* Position from which a walk over the batches meets the one that holds offset (0 when not known).
@@ -42,10 +42,10 @@ uint32_t index_time_position(const struct index *index, int64_t timestamp_ms);
 /* Both files as Kafka writes them: 8-byte (offset, position) and 12-byte (timestamp, offset)
  * entries, from the entry with that number on, appended to growing texts. */
 struct text;
-NODISCARD enum err index_encode(const struct index *index, uint32_t from, struct text *out_offsets,
-                                struct text *out_times);
+enum err index_encode(const struct index *index, uint32_t from, struct text *out_offsets,
+                      struct text *out_times);
 /* Checks order and leaves out what lies at segment_size or behind it; ERR_CORRUPT means: rebuild.
  * The index must be empty before; saved counts all entries; bytes_since and the greatest timestamp
  * are only known up to the last entry. */
-NODISCARD enum err index_decode(struct index *index, uint32_t segment_size, struct slice offsets,
-                                struct slice times);
+enum err index_decode(struct index *index, uint32_t segment_size, struct slice offsets,
+                      struct slice times);

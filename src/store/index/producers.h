@@ -51,25 +51,22 @@ void producers_deinit(struct producers *producers);
  * (47). Batches without a producer id are always OK. Sequences wrap from INT32_MAX to 0. A new
  * epoch must start at 0, also behind a marker that brought it; of an unknown producer any sequence
  * is accepted. */
-NODISCARD enum err producers_check(const struct producers *producers,
-                                   const struct batch_header *header,
-                                   struct producers_batch *out_batch);
+enum err producers_check(const struct producers *producers, const struct batch_header *header,
+                         struct producers_batch *out_batch);
 /* Batches without a producer id are known, too. */
 bool producers_is_known(const struct producers *producers, int64_t producer_id);
 /* May one more producer be known? ERR_BUSY: the budget is used up. */
-NODISCARD enum err producers_check_room(const struct producers *producers, int64_t producer_id);
+enum err producers_check_room(const struct producers *producers, int64_t producer_id);
 /* May a transaction marker be appended? Its producer's epoch may be the same or newer: ERR_FENCED;
  * so may the coordinator's: ERR_COORDINATOR_FENCED. */
-NODISCARD enum err producers_check_marker(const struct producers *producers,
-                                          const struct batch_header *header,
-                                          int32_t coordinator_epoch);
+enum err producers_check_marker(const struct producers *producers,
+                                const struct batch_header *header, int32_t coordinator_epoch);
 /* The batch was appended at header->base_offset. Also used in replay. */
-NODISCARD enum err producers_add(struct producers *producers, const struct batch_header *header,
-                                 int64_t now_ms);
+enum err producers_add(struct producers *producers, const struct batch_header *header,
+                       int64_t now_ms);
 /* The marker was. A newer epoch begins with sequence 0. */
-NODISCARD enum err producers_add_marker(struct producers *producers,
-                                        const struct batch_header *header,
-                                        int32_t coordinator_epoch, int64_t now_ms);
+enum err producers_add_marker(struct producers *producers, const struct batch_header *header,
+                              int32_t coordinator_epoch, int64_t now_ms);
 /* Offset of the producer's last marker, or -1. */
 int64_t producers_marker_offset(const struct producers *producers, int64_t producer_id);
 /* Last offset of the producer's last batch, or -1. */
@@ -85,11 +82,10 @@ void producers_expire(struct producers *producers, const struct transactions *tr
 void producers_truncate(struct producers *producers, int64_t offset);
 /* What is known of the producer is what from knows; NULL, or nothing: it is forgotten.
  * ERR_NO_MEMORY: it is forgotten, too. */
-NODISCARD enum err producers_replace(struct producers *producers, int64_t producer_id,
-                                     const struct producers *from, int64_t now_ms);
+enum err producers_replace(struct producers *producers, int64_t producer_id,
+                           const struct producers *from, int64_t now_ms);
 /* Snapshot of everything below offset_limit: bytes appended to a growing text; and back. */
 struct text;
-NODISCARD enum err producers_encode(const struct producers *producers, int64_t offset_limit,
-                                    struct text *out);
-NODISCARD enum err producers_decode(struct producers *producers, struct slice bytes,
-                                    int64_t now_ms);
+enum err producers_encode(const struct producers *producers, int64_t offset_limit,
+                          struct text *out);
+enum err producers_decode(struct producers *producers, struct slice bytes, int64_t now_ms);

@@ -49,21 +49,21 @@ void transactions_free(struct transactions *transactions);
 
 /* Reads the marker of a whole control batch. ERR_NOT_FOUND: control of another kind; ERR_CORRUPT.
  */
-NODISCARD enum err transactions_marker_read(struct slice batch, const struct batch_header *header,
-                                            struct transactions_marker *out);
+enum err transactions_marker_read(struct slice batch, const struct batch_header *header,
+                                  struct transactions_marker *out);
 /* May a batch with a producer id that is no marker be appended? ERR_UNVERIFIED: it would begin a
  * transaction; ERR_TXN_STATE: it is not transactional, and a transaction goes on. */
-NODISCARD enum err transactions_check(const struct transactions *transactions,
-                                      const struct batch_header *header);
+enum err transactions_check(const struct transactions *transactions,
+                            const struct batch_header *header);
 /* May a marker? strict: its epoch must be above that of the transaction it ends (KIP-890), so that
  * a late one does not end the next transaction: ERR_FENCED. */
-NODISCARD enum err transactions_check_marker(const struct transactions *transactions,
-                                             const struct batch_header *header, bool strict);
+enum err transactions_check_marker(const struct transactions *transactions,
+                                   const struct batch_header *header, bool strict);
 /* May one more begin? ERR_LIMIT; ERR_BUSY: the budget is used up. */
-NODISCARD enum err transactions_check_room(const struct transactions *transactions);
+enum err transactions_check_room(const struct transactions *transactions);
 /* The transactional batch was appended; also in replay. ERR_NO_MEMORY: nothing has changed. */
-NODISCARD enum err transactions_add(struct transactions *transactions,
-                                    const struct batch_header *header, int64_t now_ms);
+enum err transactions_add(struct transactions *transactions, const struct batch_header *header,
+                          int64_t now_ms);
 /* The marker was. */
 void transactions_end(struct transactions *transactions, const struct batch_header *header,
                       const struct transactions_marker *marker);
@@ -74,11 +74,11 @@ void transactions_commit(struct transactions *transactions, int64_t offset);
 struct producers;
 void transactions_abort_open(struct transactions *transactions, const struct producers *producers);
 /* What was appended at and after offset is not there; all below is committed. ERR_NO_MEMORY. */
-NODISCARD enum err transactions_rollback(struct transactions *transactions, int64_t offset);
+enum err transactions_rollback(struct transactions *transactions, int64_t offset);
 /* What is committed at and after offset is truncated. was: the open transactions, as of offset, of
  * the producers that wrote there; may be NULL. ERR_NO_MEMORY. */
-NODISCARD enum err transactions_truncate_end(struct transactions *transactions, int64_t offset,
-                                             const struct transactions *was);
+enum err transactions_truncate_end(struct transactions *transactions, int64_t offset,
+                                   const struct transactions *was);
 /* Aborted ones that end below offset are forgotten. */
 void transactions_truncate_start(struct transactions *transactions, int64_t offset);
 
@@ -101,13 +101,13 @@ struct transactions_span {
 /* Aborted transactions with records in the span, by first offset: an array of the caller (NULL when
  * none), whose bytes are charged to the budget and released by the caller. ERR_NO_MEMORY; ERR_BUSY:
  * the budget is used up. */
-NODISCARD enum err transactions_aborted(const struct transactions *transactions,
-                                        const struct transactions_span *span,
-                                        struct store_aborted **out, uint32_t *out_count);
+enum err transactions_aborted(const struct transactions *transactions,
+                              const struct transactions_span *span, struct store_aborted **out,
+                              uint32_t *out_count);
 
 /* Snapshot of what is below offset_limit, all of which is committed; nothing is written when there
  * is nothing to say. And back. */
 struct text;
-NODISCARD enum err transactions_encode(const struct transactions *transactions,
-                                       int64_t offset_limit, struct text *out);
-NODISCARD enum err transactions_decode(struct transactions *transactions, struct slice bytes);
+enum err transactions_encode(const struct transactions *transactions, int64_t offset_limit,
+                             struct text *out);
+enum err transactions_decode(struct transactions *transactions, struct slice bytes);

@@ -75,7 +75,7 @@ struct journal_options {
     const struct manifest *manifest; /* says there how far it came; NULL: nowhere */
 };
 
-NODISCARD enum err journal_open(const struct journal_options *options, struct journal **out);
+enum err journal_open(const struct journal_options *options, struct journal **out);
 /* No entry in flight. False: the next start needs some of it. */
 bool journal_close(struct journal *journal);
 /* Queues it for the next group, which is written at the end of the turn (or when the one in flight
@@ -83,7 +83,7 @@ bool journal_close(struct journal *journal);
  * ERR_DISK_FULL, ERR_BUSY (size_max reached: checkpoint is behind), ERR_OFFLINE (a sync failed).
  * When an entry fails in done (ERR_DISK_FULL and the like), all entries of the same log that were
  * added behind it fail too, control or not: what is on disk has no gap in the log's LSNs. */
-NODISCARD enum err journal_add(struct journal *journal, struct journal_entry *entry, bool control);
+enum err journal_add(struct journal *journal, struct journal_entry *entry, bool control);
 bool journal_is_offline(const struct journal *journal);
 /* It has no room on the disk. Any core. */
 bool journal_is_full(const struct journal *journal);
@@ -162,5 +162,5 @@ struct journal_replay_result {
  * of it is as expected. Old pieces are deleted when their last reference goes, in order of number
  * for each core's run. An error of fn ends the replay, is returned, and nothing is deleted.
  * ERR_TRUNCATED, with out set: pieces are missing whose records were acknowledged. */
-NODISCARD enum err journal_replay(const struct journal_folder *folder, journal_found_fn fn,
-                                  void *arg, struct journal_replay_result *out);
+enum err journal_replay(const struct journal_folder *folder, journal_found_fn fn, void *arg,
+                        struct journal_replay_result *out);

@@ -75,14 +75,14 @@ void journal_writer_uncached(struct journal_writer *writer, int fd_uncached, str
 void journal_writer_add(struct journal_writer *writer, struct slice bytes);
 /* Zeros up to the next block; size: bytes since the last one. */
 void journal_writer_pad(struct journal_writer *writer, uint64_t size);
-NODISCARD enum err journal_writer_flush(struct journal_writer *writer);
+enum err journal_writer_flush(struct journal_writer *writer);
 /* Call after the write of the group at start has failed. A write that fails only in the padding
  * leaves a valid group, which a scan would take in place of a later, acknowledged one. Returns
  * that failure if the group is now invalid, and ERR_OFFLINE if that is unknown. ERR_OK means that
  * it is whole and cannot be invalidated, so that it counts as written, and must be synced. fd must
  * be open for reading too. */
-NODISCARD enum err journal_group_settle(struct os *os, int fd, uint64_t start,
-                                        const struct journal_head *head, enum err failure);
+enum err journal_group_settle(struct os *os, int fd, uint64_t start,
+                              const struct journal_head *head, enum err failure);
 
 /* What a step of a scan found. */
 enum journal_scan_kind {
@@ -124,7 +124,7 @@ struct journal_scan {
 };
 
 /* Starts with the file's head, when it is good and names this number. Keeps the buffer. */
-NODISCARD enum err journal_scan_start(struct journal_scan *scan, int fd, uint64_t number,
-                                      const uint32_t magics[2]);
+enum err journal_scan_start(struct journal_scan *scan, int fd, uint64_t number,
+                            const uint32_t magics[2]);
 /* ERR_NO_MEMORY alone: damage is what a step reports. After END, END again. */
-NODISCARD enum err journal_scan_next(struct journal_scan *scan, struct journal_scan_step *out);
+enum err journal_scan_next(struct journal_scan *scan, struct journal_scan_step *out);

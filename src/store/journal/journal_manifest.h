@@ -32,7 +32,7 @@ struct manifest {
 
 /* Reads the previous run's manifest in dir, and starts a new one. It is durable once the directory
  * is synced, which must happen before anything is written or removed. */
-NODISCARD enum err journal_manifest_open(struct manifest *manifest, struct os *os, const char *dir);
+enum err journal_manifest_open(struct manifest *manifest, struct os *os, const char *dir);
 /* Drops the guarded entries from memory, because an earlier release has run since they were written
  * and may have deleted their journal files. Returns false if there were none. */
 bool journal_manifest_drop_guarded(struct manifest *manifest);
@@ -40,7 +40,7 @@ bool journal_manifest_drop_guarded(struct manifest *manifest);
 bool journal_manifest_has_unguarded(const struct manifest *manifest);
 /* Empties the manifest after a loss was accepted, so that the missing files are not required
  * again. */
-NODISCARD enum err journal_manifest_reset(struct manifest *manifest);
+enum err journal_manifest_reset(struct manifest *manifest);
 /* is_clean means that nothing in the journal is needed any more. */
 void journal_manifest_close(struct manifest *manifest, const char *dir, bool is_clean);
 /* Records a core's last durable group. Runs on a worker thread. The write is not synced: it

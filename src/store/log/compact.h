@@ -59,4 +59,4 @@ void compact_waste_sealed(struct store_log *log);
 bool compact_swap_is_remnant(const char *name);
 /* Ends a swap that was begun and removes what was not, before the folder is looked at. On a helper.
  */
-NODISCARD enum err compact_swap_recover(struct os *os, const char *dir);
+enum err compact_swap_recover(struct os *os, const char *dir);

@@ -35,17 +35,16 @@ struct compact_transactions {
 
 void compact_transactions_init(struct compact_transactions *self);
 void compact_transactions_deinit(struct compact_transactions *self);
-NODISCARD enum err compact_transactions_take(struct compact_transactions *self,
-                                             const struct transactions *transactions,
-                                             uint64_t seed);
+enum err compact_transactions_take(struct compact_transactions *self,
+                                   const struct transactions *transactions, uint64_t seed);
 bool compact_transactions_is_aborted(const struct compact_transactions *self,
                                      const struct batch_header *header);
 /* Record a data batch and a control batch. Call them in offset order. They may fail with
  * ERR_NO_MEMORY. */
-NODISCARD enum err compact_transactions_batch(struct compact_transactions *self,
-                                              const struct batch_header *header);
-NODISCARD enum err compact_transactions_marker(struct compact_transactions *self,
-                                               const struct batch_header *header, bool *out_in_use);
+enum err compact_transactions_batch(struct compact_transactions *self,
+                                    const struct batch_header *header);
+enum err compact_transactions_marker(struct compact_transactions *self,
+                                     const struct batch_header *header, bool *out_in_use);
 
 /* Decides which records to keep. Used by one thread at a time. */
 struct compact_judge {
@@ -78,13 +77,12 @@ void compact_judge_init(struct compact_judge *judge);
 void compact_judge_deinit(struct compact_judge *judge);
 /* Filters a whole batch with a valid CRC. A REBUILT batch is in judge->rebuilt until the next call.
  * Errors: ERR_NO_MEMORY, and ERR_TOO_LARGE if the remaining records do not fit in a batch. */
-NODISCARD enum err compact_judge_batch(struct compact_judge *judge,
-                                       const struct batch_header *header, struct slice batch,
-                                       enum compact_verdict *out);
+enum err compact_judge_batch(struct compact_judge *judge, const struct batch_header *header,
+                             struct slice batch, enum compact_verdict *out);
 /* Adds the keys of a batch to keys. If the table fills up, *out_end is set to the first offset that
  * did not fit. */
-NODISCARD enum err compact_judge_keys(struct compact_judge *judge, struct compact_keys *keys,
-                                      struct slice batch, int64_t *out_end);
+enum err compact_judge_keys(struct compact_judge *judge, struct compact_keys *keys,
+                            struct slice batch, int64_t *out_end);
 
 /* The output segment, which replaces one or more inputs. */
 struct compact_output {
@@ -110,23 +108,22 @@ void compact_output_init(struct compact_output *output, struct os *os, const cha
 void compact_output_deinit(struct compact_output *output);
 /* These functions run on a worker thread. _open creates "<base>.cleaned". Adding beyond size_max
  * returns ERR_TOO_LARGE. */
-NODISCARD enum err compact_output_open(struct compact_output *output, int64_t base);
-NODISCARD enum err compact_output_add(struct compact_output *output,
-                                      const struct batch_header *header, struct slice batch);
+enum err compact_output_open(struct compact_output *output, int64_t base);
+enum err compact_output_add(struct compact_output *output, const struct batch_header *header,
+                            struct slice batch);
 /* Drops a batch. One empty batch will cover its offsets and those of adjacent dropped batches. */
-NODISCARD enum err compact_output_drop(struct compact_output *output,
-                                       const struct batch_header *header);
+enum err compact_output_drop(struct compact_output *output, const struct batch_header *header);
 uint64_t compact_output_size(const struct compact_output *output);
 /* Writes the remaining data and syncs the file. */
-NODISCARD enum err compact_output_finish(struct compact_output *output);
+enum err compact_output_finish(struct compact_output *output);
 /* Closes the file and removes it. */
 void compact_output_discard(struct compact_output *output);
 
 /* Replaces the segments with these bases by the finished output; the first base is its own. If
  * *out_is_begun is set after a failure, the next opening of the log completes the swap. Runs on a
  * worker thread. */
-NODISCARD enum err compact_swap_run(struct compact_output *output, const int64_t *bases,
-                                    uint32_t count, bool *out_is_begun);
+enum err compact_swap_run(struct compact_output *output, const int64_t *bases, uint32_t count,
+                          bool *out_is_begun);
 
 enum compact_phase {
     COMPACT_OPEN,    /* the log is being opened */
@@ -186,7 +183,7 @@ void compact_slice_run(struct compact_run *run);
 
 /* compact_plan.c selects the log and the segments to compact. */
 /* Fills in the run's inputs from an open log. Returns ERR_NOT_FOUND if there is nothing to do. */
-NODISCARD enum err compact_plan_make(struct compact_run *run);
+enum err compact_plan_make(struct compact_run *run);
 /* Whether the segment with this index may be an input now. */
 bool compact_plan_may_rewrite(const struct store_log *log, uint32_t at);
 
@@ -194,8 +191,8 @@ bool compact_plan_may_rewrite(const struct store_log *log, uint32_t at);
 /* As compact_plan_urgency(). It starts the seal or checkpoint that a later run needs. */
 uint64_t compact_waste_urgency(struct store_log *log);
 /* Choose the inputs to sample, and then those to rewrite. They may fail with ERR_NO_MEMORY. */
-NODISCARD enum err compact_waste_plan(struct compact_run *run);
-NODISCARD enum err compact_waste_choose(struct compact_run *run);
+enum err compact_waste_plan(struct compact_run *run);
+enum err compact_waste_choose(struct compact_run *run);
 /* Keeps the run's samples, and notes the segments that it could not shrink. */
 void compact_waste_end(struct compact_run *run);
 /* Returns the greatest size of an output. On a full disk, all cores share half of the reserve. */

@@ -18,7 +18,7 @@ struct compact_sample {
 };
 
 /* Adds the next points to the sample of the run's input, on a worker thread. */
-NODISCARD enum err compact_sample_draw(struct compact_run *run, struct compact_sample *sample);
+enum err compact_sample_draw(struct compact_run *run, struct compact_sample *sample);
 /* Gives a complete sample to its segment, and marks the records that are deleted by now. */
 void compact_sample_install(struct store_log *log, struct segment *segment,
                             struct compact_sample *take_sample);

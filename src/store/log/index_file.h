@@ -29,5 +29,5 @@ void index_file_remove(struct os *os, const char *path);
 struct index_entry index_file_find(struct os *os, const char *path, int64_t delta);
 /* What is there of the segment's first size bytes; out is empty before. ERR_CORRUPT: nothing that
  * could be believed. Unless *out_is_verified, which may be NULL, its times may be too early. */
-NODISCARD enum err index_file_load(struct os *os, const char *path, uint32_t size,
-                                   struct index *out, bool *out_is_verified);
+enum err index_file_load(struct os *os, const char *path, uint32_t size, struct index *out,
+                         bool *out_is_verified);

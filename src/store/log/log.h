@@ -336,14 +336,14 @@ bool log_is_read_from_memory(const struct store_log *log);
 
 /* --- read.c --- */
 /* The log is open, or memory has it. As store_log_read. */
-NODISCARD enum err read_open(struct store_log *log, struct store_read *read);
+enum err read_open(struct store_log *log, struct store_read *read);
 void read_wake(struct store_log *log);
 void read_fail_all(struct store_log *log, enum err err);
 
 /* --- read_aborted.c --- */
 /* Adds the aborted transactions among what was read, if asked for. ERR_BUSY: no memory, nothing is
  * read. */
-NODISCARD enum err read_aborted_add(struct store_log *log, struct store_read *read);
+enum err read_aborted_add(struct store_log *log, struct store_read *read);
 
 /* --- log_find.c --- */
 void log_find_wake(struct store_log *log);

@@ -79,8 +79,8 @@ struct log_commit {
 bool log_append_is_control(const struct store_append *append);
 /* Updates the producer and transaction state for an appended or replayed batch. marker is NULL
  * unless the batch is a transaction marker. May fail with ERR_NO_MEMORY. */
-NODISCARD enum err log_batch_known(struct store_log *log, const struct batch_header *header,
-                                   const struct transactions_marker *marker, int64_t now_ms);
+enum err log_batch_known(struct store_log *log, const struct batch_header *header,
+                         const struct transactions_marker *marker, int64_t now_ms);
 /* Returns NULL if out of memory. */
 struct transactions *log_transactions_new(struct store_log *log);
 /* Returns NULL if out of memory. */

@@ -25,15 +25,14 @@ struct text;
 void log_head_put(uint8_t out[LOG_HEAD_SIZE], const struct log_head *head);
 /* Returns false if the body is damaged. */
 NODISCARD bool log_head_get(struct slice body, struct log_head *out);
-NODISCARD enum err log_checkpoint_encode(struct store_log *log, struct text *out);
+enum err log_checkpoint_encode(struct store_log *log, struct text *out);
 /* Reads the numeric fields; the rest of value stays encoded until log_decode(). May fail with
  * ERR_CORRUPT. */
-NODISCARD enum err log_checkpoint_read(struct store_log *log, struct slice value);
+enum err log_checkpoint_read(struct store_log *log, struct slice value);
 /* Returns the range of offsets stored in segments. Returns false if there are none, or if value is
  * not a checkpoint. */
 bool log_checkpoint_span(struct slice value, int64_t *out_start, int64_t *out_end);
 /* Returns the last leader epoch, or -1, without decoding the whole tail. */
 int32_t log_checkpoint_epoch_last(struct slice tail);
 bool log_checkpoint_has_holes(struct slice tail);
-NODISCARD enum err log_checkpoint_decode_tail(struct store_log *log, struct slice tail,
-                                              int64_t now_ms);
+enum err log_checkpoint_decode_tail(struct store_log *log, struct slice tail, int64_t now_ms);

@@ -22,10 +22,10 @@ struct log_pieces {
 };
 
 /* Records that an entry of the log is in this journal file. May fail with ERR_NO_MEMORY. */
-NODISCARD enum err log_pieces_add(struct store_log *log, struct journal_piece *piece, uint64_t lsn);
+enum err log_pieces_add(struct store_log *log, struct journal_piece *piece, uint64_t lsn);
 /* Reserves room for the journal files that the queued entries may use. May fail with
  * ERR_NO_MEMORY. */
-NODISCARD enum err log_pieces_reserve(struct store_log *log);
+enum err log_pieces_reserve(struct store_log *log);
 /* Releases the journal files that hold only entries up to lsn. */
 void log_pieces_release(struct store_log *log, uint64_t lsn);
 /* Drops all references, but keeps the files for the next start. */

@@ -10,7 +10,7 @@ uint32_t read_segment_limit(const struct store_log *log, const struct segment *s
 NODISCARD bool read_scope_fill(struct store_log *log, const struct segment *segment,
                                struct read_scope *out);
 /* On a helper: a file for the path, with one reference. */
-NODISCARD enum err read_segment_open(struct os *os, const char *path, struct segment_file **out);
+enum err read_segment_open(struct os *os, const char *path, struct segment_file **out);
 /* --- read_index.c --- */
 /* The older part of a segment's index, [0, to), goes in front of what was added since, or replaces
  * an unverified one. window is the one through which it was read. */
@@ -24,4 +24,4 @@ NODISCARD bool read_chunk_add(struct store_read *read, const struct store_chunk 
 bool read_gap_shorten(const struct store_log *log, const struct store_read *read,
                       struct slice bytes, uint8_t out[BATCH_HEADER_SIZE]);
 /* What of the read's offsets the tail holds. ERR_BUSY: no memory, nothing is read. */
-NODISCARD enum err read_from_tail(struct store_log *log, struct store_read *read);
+enum err read_from_tail(struct store_log *log, struct store_read *read);

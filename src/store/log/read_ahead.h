@@ -27,5 +27,4 @@ void read_ahead(struct store_log *log, const struct store_read *read, struct seg
                 struct read_place next, uint32_t size);
 /* Serves a read from the batches that were read ahead. ERR_NOT_FOUND: there are none for it.
  * ERR_AGAIN: the read waits for read_wake(). ERR_BUSY: out of memory. */
-NODISCARD enum err read_ahead_take(struct store_log *log, struct store_read *read,
-                                   struct segment *segment);
+enum err read_ahead_take(struct store_log *log, struct store_read *read, struct segment *segment);

@@ -41,8 +41,8 @@ ssize_t read_file_get(struct read_window *window, uint64_t position, uint32_t si
                       const uint8_t **out);
 /* The header at the step's position, plausible and at the offset that is expected: OK. CORRUPT.
  * NOT_FOUND: the limit is reached. Others: the file cannot be read. The batch is not looked at. */
-NODISCARD enum err read_file_header(struct read_window *window, const struct read_scope *scope,
-                                    const struct read_step *step, struct batch_header *out);
+enum err read_file_header(struct read_window *window, const struct read_scope *scope,
+                          const struct read_step *step, struct batch_header *out);
 /* Is the whole batch right: checksum, epoch? */
 bool read_file_check(const struct read_scope *scope, struct slice batch);
 /* Nothing fits at step: is the batch before it, whose length led there, the damaged one? Then step
@@ -51,18 +51,17 @@ void read_file_blame(struct read_window *window, const struct read_scope *scope,
                      const struct read_step *before, struct read_step *step);
 /* From a damaged place to the next batch that is certainly good; moves step there. NOT_FOUND: there
  * is none below the limit; step is at the limit then. Others: the file cannot be read. */
-NODISCARD enum err read_file_resync(struct read_window *window, const struct read_scope *scope,
-                                    struct read_step *step);
+enum err read_file_resync(struct read_window *window, const struct read_scope *scope,
+                          struct read_step *step);
 /* Moves step closer to the offset, if the index file has an entry that the segment confirms. */
 void read_file_approach(struct read_window *window, const struct read_scope *scope,
                         const char *path, int64_t offset, struct read_step *step);
 /* The index of [0, to): from its files when they fit, else by a walk. */
-NODISCARD enum err read_file_index(struct read_window *window, const struct read_scope *scope,
-                                   const char *path, uint32_t to, struct index *out);
+enum err read_file_index(struct read_window *window, const struct read_scope *scope,
+                         const char *path, uint32_t to, struct index *out);
 /* Replaces that index by a walk, if it is unverified and has no time after verify_ms_max. */
-NODISCARD enum err read_file_index_verify(struct read_window *window,
-                                          const struct read_scope *scope, int64_t verify_ms_max,
-                                          uint32_t to, struct index *index);
+enum err read_file_index_verify(struct read_window *window, const struct read_scope *scope,
+                                int64_t verify_ms_max, uint32_t to, struct index *index);
 /* Whether the batch can be read and is good. A failed read does not affect later ones. */
 bool read_file_is_intact(struct read_window *window, const struct read_scope *scope,
                          uint32_t position, uint32_t size);

@@ -46,6 +46,6 @@ struct rewind {
 void rewind_init(struct rewind *rewind);
 void rewind_deinit(struct rewind *rewind);
 /* Runs on a worker thread. Also removes the index files of the segment that is shortened. */
-NODISCARD enum err rewind_run(struct rewind *rewind);
+enum err rewind_run(struct rewind *rewind);
 /* Durably removes the segments after base. Runs on a worker thread. */
-NODISCARD enum err rewind_remove(const struct rewind *rewind, int64_t base);
+enum err rewind_remove(const struct rewind *rewind, int64_t base);

@@ -68,7 +68,7 @@ struct segment *segment_after(const struct store_log *log, int64_t base);
 struct segment *segment_add(struct store_log *log, int64_t base);
 /* Adds the segment of log->place if it is missing, as in a closed log. May fail with
  * ERR_NO_MEMORY. */
-NODISCARD enum err segment_place(struct store_log *log);
+enum err segment_place(struct store_log *log);
 void segment_remove(struct store_log *log, struct segment *segment);
 /* Counts the memory of an index that has grown or was replaced. If all indexes together exceed
  * their share of the memory, this one is thinned, and reads then consult its file. */

@@ -51,6 +51,6 @@ struct job_segment *segment_job_add(struct segment_job *job, struct segment *seg
 void segment_job_give(struct segment_job *job);
 
 /* Opens the segment's file. Runs on a worker thread. */
-NODISCARD enum err segment_job_open(struct segment_job *job, struct job_segment *segment);
+enum err segment_job_open(struct segment_job *job, struct job_segment *segment);
 /* Makes the entries of a directory durable. Runs on a worker thread. */
-NODISCARD enum err segment_job_sync_dir(struct segment_job *job, const char *path);
+enum err segment_job_sync_dir(struct segment_job *job, const char *path);

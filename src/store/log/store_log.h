@@ -49,8 +49,8 @@ struct store_log_events {
 
 /* The log that catalogue and journals have under this key, or an empty one. Touches no file. core:
  * the log's home. ERR_NO_MEMORY. */
-NODISCARD enum err store_log_new(struct store *store, struct core *core, struct store_log_key key,
-                                 const struct store_log_config *config, struct store_log **out);
+enum err store_log_new(struct store *store, struct core *core, struct store_log_key key,
+                       const struct store_log_config *config, struct store_log **out);
 /* For a new log whose key another one had before, on its core, before its first append: no start
  * takes what journals have of the earlier one for its records. nth: greater than that of the one
  * before, or 0 if that has written nothing since the start. ERR_BUSY: the earlier one is not gone
@@ -127,13 +127,13 @@ struct store_append {
  * transactional, but its producer's transaction is open), ERR_COORDINATOR_FENCED (marker). A
  * duplicate of one of the producer's last five batches returns OK, and its result is ERR_DUPLICATE
  * when the original is durable. */
-NODISCARD enum err store_log_append(struct store_log *log, struct store_append *append);
+enum err store_log_append(struct store_log *log, struct store_append *append);
 /* Appends a batch that another log accepted: for replicas, restores, imports. The batch keeps its
  * offsets, leader epoch and timestamps. Its sequence and transaction are not checked, but recorded.
  * Empty batches fill the offsets between the log's end and the batch, perhaps also when an error
  * follows. Errors of store_log_append(), and ERR_OUT_OF_RANGE: the batch begins below the log's
  * end; ERR_FENCED: the batch's epoch is below the log's. */
-NODISCARD enum err store_log_append_at(struct store_log *log, struct store_append *append);
+enum err store_log_append_at(struct store_log *log, struct store_append *append);
 
 /* For callers that gather many small changes into one append: run is called once, on core, just
  * before core's journal takes the next group. That is at the end of this turn, or when the next
@@ -174,7 +174,7 @@ struct store_read {
 /* OK: the answer is there, perhaps empty (size 0); done is not called. ERR_AGAIN: a helper reads or
  * checks files; done is called with the result. ERR_OUT_OF_RANGE. ERR_CORRUPT: offset_next is the
  * first good offset behind the damage. */
-NODISCARD enum err store_log_read(struct store_log *log, struct store_read *read);
+enum err store_log_read(struct store_log *log, struct store_read *read);
 void store_read_release(struct store_read *read);
 
 /* A search that may read files. done is called on the log's core, possibly synchronously. */

@@ -30,12 +30,11 @@ struct store_remote_range {
 /* For a follower that is behind its leader's local start: loads the epochs and producers at the
  * end of the range. Returns ERR_AGAIN until they, or those of an earlier call, have arrived. Any
  * other error means that the attempt has failed, and ERR_UNSUPPORTED that there is no bucket. */
-NODISCARD enum err store_remote_prepare(struct store_log *log,
-                                        const struct store_remote_range *range);
+enum err store_remote_prepare(struct store_log *log, const struct store_remote_range *range);
 /* The same for a replica that is about to lead in this epoch, and may lack records that the bucket
  * has. Returns ERR_NOT_FOUND if it lacks none. After ERR_AGAIN or ERR_UNSUPPORTED it must not lead
  * yet; failed attempts are reported and repeated. After ERR_EPOCH_STALE it needs a later epoch. */
-NODISCARD enum err store_remote_prepare_lead(struct store_log *log, int32_t leader_epoch);
+enum err store_remote_prepare_lead(struct store_log *log, int32_t leader_epoch);
 /* Call directly after either function has succeeded. As store_log_restart(), but the empty
  * log continues the range in the bucket. */
 void store_remote_resume(struct store_log *log, store_done_fn done, void *arg);

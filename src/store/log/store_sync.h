@@ -15,6 +15,6 @@ struct store_sync {
 /* Returns ERR_AGAIN if done will be called, ERR_OK if the records are on disk, or ERR_OFFLINE if
  * the log has lost some of them. The calls for one log complete in their order. Call it on the
  * log's core. */
-NODISCARD enum err store_log_sync(struct store_log *log, struct store_sync *sync);
+enum err store_log_sync(struct store_log *log, struct store_sync *sync);
 /* Whether a read from this offset needs no file. Call it on the log's core. */
 bool store_log_is_in_tail(const struct store_log *log, int64_t offset);

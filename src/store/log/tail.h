@@ -44,7 +44,7 @@ void tail_init(struct tail *tail);
 void tail_clear(struct store_log *log);
 /* Frees the block. */
 void tail_block_free(struct store_log *log);
-NODISCARD enum err tail_push(struct store_log *log, const struct tail_batch *batch);
+enum err tail_push(struct store_log *log, const struct tail_batch *batch);
 struct tail_batch *tail_at(const struct tail *tail, uint64_t number);
 /* Returns the number of the batch that holds offset, or of the first batch after it; tail->next if
  * there is none. */
@@ -63,7 +63,7 @@ bool tail_drop_front(struct store_log *log);
 /* Drops the written batches that begin below the offset, so that reads of them use the files. */
 void tail_forget(struct store_log *log, int64_t end);
 /* Updates the block to the committed state. May fail with ERR_NO_MEMORY. */
-NODISCARD enum err tail_block_sync(struct store_log *log);
+enum err tail_block_sync(struct store_log *log);
 /* Updates the block, and returns whether the segment's file has all of it. Returns false if out of
  * memory. */
 bool tail_block_is_written(struct store_log *log);

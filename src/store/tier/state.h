@@ -212,7 +212,7 @@ struct tier_outdated {
 /* Returns false if out of memory. */
 NODISCARD bool tier_outdated_prepare(const struct store_log *log, struct tier_outdated *out);
 /* On a thread of the pool. */
-NODISCARD enum err tier_outdated_find(const struct tier_work *work, struct tier_outdated *outdated);
+enum err tier_outdated_find(const struct tier_work *work, struct tier_outdated *outdated);
 /* Returns the offset up to which segments may leave the disk. */
 int64_t tier_outdated_limit(const struct tier_outdated *outdated, const struct store_log *log);
 /* Describes the object that was found, and the remedy. */
@@ -256,7 +256,7 @@ struct tier_find {
     int64_t seen_ms; /* the greatest timestamp of the objects that the search has passed */
 };
 /* Searches the records below the scope's local start, on a thread of the pool. */
-NODISCARD enum err tier_find(const struct tier_scope *scope, struct tier_find *find);
+enum err tier_find(const struct tier_scope *scope, struct tier_find *find);
 /* Completes the lookup with that result, after a search of the disk if it needs one. */
 void tier_find_finish(struct store_log *log, struct store_lookup *lookup,
                       const struct tier_find *find);

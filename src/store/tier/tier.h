@@ -33,7 +33,7 @@ struct tier_options {
 };
 
 /* Call before the store has its first log. It makes no request. */
-NODISCARD enum err tier_open(const struct tier_options *options, struct tier **out);
+enum err tier_open(const struct tier_options *options, struct tier **out);
 /* Sets the cluster id with which this server owns restored logs. Call before the reactor runs. */
 void tier_owner_set(struct tier *tier, const char *id);
 /* While paused, tiered logs refuse appends with ERR_BUSY, and neither copy nor delete anything. A
@@ -68,30 +68,29 @@ struct tier_topic {
 /* The functions below are for jobs of the pool. */
 
 /* Returns ERR_FENCED, described in diag, if another server has restored the topic. */
-NODISCARD enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
-                                    struct tier_topic *topic, struct diag *diag);
+enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
+                          struct tier_topic *topic, struct diag *diag);
 /* Adds the stamps of all the topic's objects to `seen`. */
-NODISCARD enum err tier_topic_stamps(struct s3_client *client, const struct uuid *stored,
-                                     struct tier_ledger *seen);
+enum err tier_topic_stamps(struct s3_client *client, const struct uuid *stored,
+                           struct tier_ledger *seen);
 /* Of all the topic's objects with records. */
 struct tier_extent {
     uint64_t size_bytes;
     int64_t oldest_ms; /* when the first was written; INT64_MAX if there is none */
 };
-NODISCARD enum err tier_topic_measure(struct s3_client *client, const struct uuid *stored,
-                                      struct tier_extent *out);
+enum err tier_topic_measure(struct s3_client *client, const struct uuid *stored,
+                            struct tier_extent *out);
 /* Returns ERR_NOT_FOUND if the ledger names no object of the topic. */
-NODISCARD enum err tier_topic_find_named(struct tier_ledger *ledger, struct s3_client *client,
-                                         const struct uuid *stored);
+enum err tier_topic_find_named(struct tier_ledger *ledger, struct s3_client *client,
+                               const struct uuid *stored);
 /* Deletes the objects of a topic whose marker has aged. Returns ERR_AGAIN after 1,000 objects. */
-NODISCARD enum err tier_topic_purge(struct s3_client *client, const struct uuid *stored,
-                                    int64_t marked_ms);
+enum err tier_topic_purge(struct s3_client *client, const struct uuid *stored, int64_t marked_ms);
 
 /* While a key has this prefix, a cluster may have topics whose mappings are not written yet. */
 #define TIER_RESTORES_DIR "restores/"
 /* Sets topic->stored. With is_patient, it returns ERR_BUSY if a restore may still change that. */
-NODISCARD enum err tier_topic_find(struct s3_client *client, struct tier_topic *topic,
-                                   bool is_patient, struct diag *diag);
+enum err tier_topic_find(struct s3_client *client, struct tier_topic *topic, bool is_patient,
+                         struct diag *diag);
 
 /* Lets a new partition of a cluster continue the objects of an earlier topic, and takes them over.
  * It can be repeated. Partition 0 must be the last. */
@@ -105,8 +104,8 @@ struct tier_map {
     uint64_t gap_count; /* as in struct store_remote_restore; only with is_new */
     struct diag gaps;
 };
-NODISCARD enum err tier_map(const struct tier *tier, struct s3_client *client, struct tier_map *map,
-                            struct diag *diag);
+enum err tier_map(const struct tier *tier, struct s3_client *client, struct tier_map *map,
+                  struct diag *diag);
 
 /* Examines the objects of one partition, whichever node leads it, and changes nothing. */
 struct tier_review {
@@ -125,5 +124,5 @@ struct tier_review {
     uint64_t problem_count;
     struct diag problem; /* the first one */
 };
-NODISCARD enum err tier_review(const struct tier *tier, struct s3_client *client,
-                               struct tier_review *review, struct diag *diag);
+enum err tier_review(const struct tier *tier, struct s3_client *client, struct tier_review *review,
+                     struct diag *diag);

@@ -13,15 +13,15 @@ struct tier_branch {
     struct tier_ledger ledger;
 };
 /* Returns the stored ledgers whose stamps are unknown. The caller frees them, also on an error. */
-NODISCARD enum err tier_branch_find(const struct tier_ledger *ledger, struct s3_client *client,
-                                    struct tier_branch **out);
+enum err tier_branch_find(const struct tier_ledger *ledger, struct s3_client *client,
+                          struct tier_branch **out);
 void tier_branch_free(struct tier_branch *list);
 /* Whether the branch has, or may have, a later or another history of the same server or cluster. */
 bool tier_branch_overtakes(const struct tier_branch *branch, const struct tier_ledger *ledger);
 /* The option `guard` of a client, whose argument is the ledger. */
-NODISCARD enum err tier_branch_guard(void *ledger, struct s3_client *client, struct diag *diag);
+enum err tier_branch_guard(void *ledger, struct s3_client *client, struct diag *diag);
 /* Stores an encoded ledger, and deletes the same writer's earlier one, if that number is not 0. */
-NODISCARD enum err tier_branch_put(struct s3_client *client, struct tier_stamp stamp,
-                                   struct slice bytes, uint64_t earlier);
+enum err tier_branch_put(struct s3_client *client, struct tier_stamp stamp, struct slice bytes,
+                         uint64_t earlier);
 /* Deletes the old ledgers that this stored one has replaced or disregards. */
-NODISCARD enum err tier_branch_sweep(struct s3_client *client, struct slice bytes);
+enum err tier_branch_sweep(struct s3_client *client, struct slice bytes);

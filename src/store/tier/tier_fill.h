@@ -8,5 +8,5 @@
 /* Writes objects without records for the gaps of the history below a start that a restore is about
  * to cancel, and logs them. The gap of a missing object stays, unless it ends at that start. It can
  * be repeated. */
-NODISCARD enum err tier_fill(const struct tier *tier, const struct tier_scope *scope,
-                             const struct tier_history *history, struct tier_start cancelled);
+enum err tier_fill(const struct tier *tier, const struct tier_scope *scope,
+                   const struct tier_history *history, struct tier_start cancelled);

@@ -13,13 +13,12 @@ struct tier_history {
     int32_t epoch;        /* that of the leader; -1 if the bucket has nothing */
     struct epochs epochs; /* the caller frees them, also after an error */
 };
-NODISCARD enum err tier_history_find(const struct tier_scope *scope, struct tier_history *out);
+enum err tier_history_find(const struct tier_scope *scope, struct tier_history *out);
 /* The same, after it has cancelled the starts that were recorded since the option before_ms, if
  * that is positive, and has filled the gaps below them. */
-NODISCARD enum err tier_history_restore(const struct tier *tier, const struct tier_scope *scope,
-                                        struct tier_history *out);
+enum err tier_history_restore(const struct tier *tier, const struct tier_scope *scope,
+                              struct tier_history *out);
 
 /* Counts the ranges of the history that no object has, and names the first of them. */
-NODISCARD enum err tier_history_gaps(const struct tier_scope *scope,
-                                     const struct tier_history *history, uint64_t *out_count,
-                                     struct diag *out_text);
+enum err tier_history_gaps(const struct tier_scope *scope, const struct tier_history *history,
+                           uint64_t *out_count, struct diag *out_text);

@@ -18,7 +18,7 @@ struct tier_keys {
 NODISCARD bool tier_keys_init(struct tier_keys *keys, struct slice secret, struct slice previous);
 void tier_keys_deinit(struct tier_keys *keys);
 /* A job calls it first. It makes requests only after the start, and after a key was missing. */
-NODISCARD enum err tier_keys_sync(struct tier_keys *keys, struct s3_client *client);
+enum err tier_keys_sync(struct tier_keys *keys, struct s3_client *client);
 /* Returns NULL if no key has this id. */
 const struct tier_key *tier_keys_find(struct tier_keys *keys, uint32_t id);
 /* Whether an object with this id can be read; 0 is that of an object in clear. */

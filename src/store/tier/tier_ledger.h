@@ -53,7 +53,7 @@ bool tier_ledger_has_cluster(const struct tier_ledger *ledger, const char *clust
 /* Replaces the contents of out. */
 void tier_ledger_encode(const struct tier_ledger *ledger, struct text *out);
 /* Adds all entries of an encoded ledger. Returns ERR_CORRUPT or ERR_NO_MEMORY. */
-NODISCARD enum err tier_ledger_merge(struct tier_ledger *ledger, struct slice bytes);
+enum err tier_ledger_merge(struct tier_ledger *ledger, struct slice bytes);
 
 /* The relation of another ledger to this one. */
 struct tier_relation {

@@ -21,15 +21,14 @@ struct tier_mapping {
 void tier_mapping_dir(struct tier_scope *scope, const struct uuid *topic, uint32_t partition);
 /* Uses the scope's client and diag. With is_patient, it returns ERR_BUSY if a restore may still
  * write the mapping. The caller frees out->epochs, also after an error. */
-NODISCARD enum err tier_mapping_load(const struct tier_scope *scope,
-                                     const struct store_log_key *key, bool is_patient,
-                                     struct tier_mapping *out);
+enum err tier_mapping_load(const struct tier_scope *scope, const struct store_log_key *key,
+                           bool is_patient, struct tier_mapping *out);
 
 /* Each fills the empty `out` with the epochs in the other numbering. */
-NODISCARD enum err tier_mapping_to_bucket(const struct tier_mapping *mapping,
-                                          const struct epochs *of_log, struct epochs *out);
-NODISCARD enum err tier_mapping_to_log(const struct tier_mapping *mapping,
-                                       const struct epochs *of_bucket, struct epochs *out);
+enum err tier_mapping_to_bucket(const struct tier_mapping *mapping, const struct epochs *of_log,
+                                struct epochs *out);
+enum err tier_mapping_to_log(const struct tier_mapping *mapping, const struct epochs *of_bucket,
+                             struct epochs *out);
 
 static inline int32_t tier_mapping_shift(const struct tier_scope *scope)
 {

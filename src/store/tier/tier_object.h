@@ -70,5 +70,5 @@ bool tier_object_block_check(const struct tier_block *block, struct slice bytes)
 /* producers is the output of producers_encode(). */
 void tier_object_state_write(struct text *out, const struct epochs *epochs, struct slice producers);
 /* Returns ERR_CORRUPT or ERR_NO_MEMORY. out_producers points into the bytes. */
-NODISCARD enum err tier_object_state_parse(struct slice bytes, struct epochs *out_epochs,
-                                           struct slice *out_producers);
+enum err tier_object_state_parse(struct slice bytes, struct epochs *out_epochs,
+                                 struct slice *out_producers);

@@ -10,8 +10,8 @@ struct tier_owner {
     uint64_t writer; /* of the restore; it is stored only with has_ledger */
     bool has_ledger; /* the log may have objects that release 0.4 does not see */
 };
-NODISCARD enum err tier_owner_get(const struct tier_scope *scope, struct tier_owner *out);
-NODISCARD enum err tier_owner_put(const struct tier_scope *scope, const struct tier_owner *owner);
+enum err tier_owner_get(const struct tier_scope *scope, struct tier_owner *out);
+enum err tier_owner_put(const struct tier_scope *scope, const struct tier_owner *owner);
 /* Returns ERR_FENCED if another server, or a later copy of this one, has restored the log, unless
  * the ledger has closed that writer. Otherwise it records self->has_ledger. */
-NODISCARD enum err tier_owner_check(const struct tier_scope *scope, const struct tier_owner *self);
+enum err tier_owner_check(const struct tier_scope *scope, const struct tier_owner *self);

@@ -35,7 +35,7 @@ struct tier_job {
 };
 
 /* The options must have passed s3_options_check(), and are copied. */
-NODISCARD enum err tier_pool_open(const struct s3_options *options, struct tier_pool **out);
+enum err tier_pool_open(const struct s3_options *options, struct tier_pool **out);
 /* Cancels all requests and joins the threads. Call after the reactor has stopped and before it is
  * closed. NULL is allowed. */
 void tier_pool_stop(struct tier_pool *pool);

@@ -41,9 +41,8 @@ struct tier_piece {
 };
 
 /* Calls each for the complete objects that end after the offset, in the order of their ends. */
-NODISCARD enum err tier_walk_objects(const struct tier_scope *scope, int64_t offset,
-                                     enum err (*each)(void *arg, const struct tier_piece *whole),
-                                     void *arg);
+enum err tier_walk_objects(const struct tier_scope *scope, int64_t offset,
+                           enum err (*each)(void *arg, const struct tier_piece *whole), void *arg);
 
 struct tier_walk {
     const struct tier_scope *scope;
@@ -60,9 +59,9 @@ struct tier_walk {
     bool is_stopped;
 };
 /* Calls each for adjacent pieces until `to` or a gap. It returns ERR_OK at a gap too. */
-NODISCARD enum err tier_walk(struct tier_walk *walk);
+enum err tier_walk(struct tier_walk *walk);
 /* Describes the gap at which the walk has ended, and returns ERR_NOT_FOUND. */
-NODISCARD enum err tier_walk_gap(const struct tier_walk *walk);
+enum err tier_walk_gap(const struct tier_walk *walk);
 /* Returns the end of the accepted loss that has the offset, or the offset if there is none. */
 int64_t tier_walk_loss_end(const struct tier_scope *scope, int64_t offset);
 /* Sets the offsets that the log has in the epoch; both are equal if there are none. */
@@ -70,19 +69,18 @@ void tier_walk_epoch(const struct epochs *epochs, int32_t epoch, int64_t *out_fi
                      int64_t *out_next);
 
 /* Each replaces the contents of out with the validated part. ERR_CORRUPT after two attempts. */
-NODISCARD enum err tier_walk_index(const struct tier_scope *scope, const struct tier_object *object,
-                                   struct text *out, struct tier_index *out_index);
-NODISCARD enum err tier_walk_block(const struct tier_scope *scope, const struct tier_object *object,
-                                   const struct tier_block *block, struct text *out);
+enum err tier_walk_index(const struct tier_scope *scope, const struct tier_object *object,
+                         struct text *out, struct tier_index *out_index);
+enum err tier_walk_block(const struct tier_scope *scope, const struct tier_object *object,
+                         const struct tier_block *block, struct text *out);
 /* Returns the header of the batch with the offset, which the object must have. */
-NODISCARD enum err tier_walk_batch(const struct tier_scope *scope, const struct tier_object *object,
-                                   int64_t offset, struct batch_header *out);
-NODISCARD enum err tier_walk_state(const struct tier_scope *scope, const struct tier_object *object,
-                                   struct epochs *out_epochs, struct text *out_producers);
+enum err tier_walk_batch(const struct tier_scope *scope, const struct tier_object *object,
+                         int64_t offset, struct batch_header *out);
+enum err tier_walk_state(const struct tier_scope *scope, const struct tier_object *object,
+                         struct epochs *out_epochs, struct text *out_producers);
 
 /* As s3_put(), but omits the body's condition if the store does not know conditions. */
-NODISCARD enum err tier_walk_put(const struct tier_scope *scope, const char *key,
-                                 struct s3_body body);
+enum err tier_walk_put(const struct tier_scope *scope, const char *key, struct s3_body body);
 
 /* A start of the log that a leader has recorded. */
 struct tier_start {
@@ -95,6 +93,5 @@ struct tier_name tier_walk_start_name(const char *dir, struct tier_start start);
 /* Parses a name without its directory. */
 NODISCARD bool tier_walk_start_parse(struct slice name, struct tier_start *out);
 /* Calls each for the recorded starts at or after the offset, the highest last. */
-NODISCARD enum err tier_walk_starts(const struct tier_scope *scope, int64_t offset,
-                                    enum err (*each)(void *arg, struct tier_start start),
-                                    void *arg);
+enum err tier_walk_starts(const struct tier_scope *scope, int64_t offset,
+                          enum err (*each)(void *arg, struct tier_start start), void *arg);
