@@ -4,7 +4,7 @@ from rig import Rig
 from rig import Row
 from rig import in_parts
 
-from mqtt import device
+from lib.mqtt import device
 
 
 def publish_all(rig: Rig, topics: list[str], size: int, retain: bool = False) -> None:

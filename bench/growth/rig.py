@@ -14,12 +14,12 @@ from collections.abc import Sequence
 from typing import Any
 from typing import TypeVar
 
-from cluster import trio
 from lib import api
 from lib import jetstream
 from lib import leatd
 from lib import nats
-from mqtt import device
+from lib.cluster import trio
+from lib.mqtt import device
 
 MEMORY = 64 << 20
 TIMEOUT_S = 300

@@ -5,11 +5,11 @@ import re
 import shutil
 import unittest
 
-from bucket import faults
 from lib import case
 from lib import command
 from lib import leatd
 from lib import tiered
+from lib.bucket_cases import faults
 
 OVERTAKEN = "a later history than this data"
 

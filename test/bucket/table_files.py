@@ -12,28 +12,28 @@ import unittest
 
 import confluent_kafka
 
-from bucket import tables
 from lib import case
 from lib import seed
+from lib.bucket_cases import sinks
 
-WAIT_S = tables.WAIT_S
+WAIT_S = sinks.WAIT_S
 COMMITS = int(os.environ.get("LEAT_TABLE_COMMITS", "40"))  # in LongTest
 
 
-class MergesTest(tables.TableCase):
+class MergesTest(sinks.TableCase):
     def fill(self, count):
         for _ in range(count):
             self.commit(1)
 
     def test_merged_files_have_the_values_of_all_types_and_the_current_columns(self):
         self.make_topic()
-        self.rows(f"CREATE SOURCE orders ({tables.TYPES})")
+        self.rows(f"CREATE SOURCE orders ({sinks.TYPES})")
         select = ("SELECT id, score, note, paid, at, day, small, middle, total, huge, raw "
                   "FROM orders")
         self.create(select.replace(" raw", " more"))
         for i in range(16):
             if i == 8:
-                self.create(select, tables.KEEP, "CREATE OR REPLACE")
+                self.create(select, sinks.KEEP, "CREATE OR REPLACE")
             sign = "-" * (i % 2)
             self.commit([{} if i == 3 else {
                 "id": i - 2**63, "score": i / 4, "note": "ü" * i, "paid": i % 3 == 0, "more": [i],
@@ -126,7 +126,7 @@ class MergesTest(tables.TableCase):
         self.assert_table()
 
 
-class PartitionsTest(tables.TableCase):
+class PartitionsTest(sinks.TableCase):
     select = 'SELECT n, at AS "the time", day FROM orders'
 
     def setUp(self):
@@ -161,7 +161,7 @@ class PartitionsTest(tables.TableCase):
         self.assertEqual(found, {"leat_hour_2": {None, -1, 0, 474790, 474791, 474792, 474816},
                                  "leat_day_2": days, "leat_month_2": months,
                                  "leat_day_3": days, "leat_month_3": months})
-        self.refused(self.statement("SELECT n, day FROM orders", tables.KEEP, "CREATE OR REPLACE"),
+        self.refused(self.statement("SELECT n, day FROM orders", sinks.KEEP, "CREATE OR REPLACE"),
                      400, "by which it has been partitioned cannot be dropped")
 
     def test_partitions_are_merged_and_expire(self):
@@ -173,7 +173,7 @@ class PartitionsTest(tables.TableCase):
         options = ", snapshots = 2, retention = '30d'"
         self.refused(self.statement(self.select, f", partition_by = 'day(day)'{options}",
                                     "CREATE OR REPLACE"), 400, "would never remove")
-        self.partition_by("day(day)", options + tables.KEEP)
+        self.partition_by("day(day)", options + sinks.KEEP)
         self.until_files(2)
         self.assertEqual(len(self.table().rows(self.table().snapshots[-2])), 48)
         for at in ("2002-01-01T00:00:00Z", "2202-01-01T00:00:00Z", "2203-01-01T00:00:00Z"):
@@ -182,7 +182,7 @@ class PartitionsTest(tables.TableCase):
         case.eventually(lambda: sum(key.endswith(".parquet") for key in self.table().objects) == 4,
                         WAIT_S, 0.02, lambda: self.table().objects.keys())
         kinds = [field["type"] for field in self.table().fields]
-        self.assert_rows(tuple(map(tables.typed, row.values(), kinds))
+        self.assert_rows(tuple(map(sinks.typed, row.values(), kinds))
                          for row in self.rows(self.select)
                          if not (row["day"] or "").startswith("200"))
 
@@ -224,7 +224,7 @@ class PartitionsTest(tables.TableCase):
                      "need connector")
 
 
-class OwnerTest(tables.TableCase):
+class OwnerTest(sinks.TableCase):
     """Two servers share a prefix. The second could also be the first after the loss of its disk."""
 
     def test_a_sink_of_another_cluster_must_adopt_the_table(self):
@@ -257,8 +257,8 @@ class OwnerTest(tables.TableCase):
         self.assertEqual(sorted(row[2] for row in self.table().rows()), [0, 1, 2, 100, 101])
 
 
-class RightsTest(tables.TableCase):
-    has_nats, user, config = True, "admin", tables.RightsTest.config
+class RightsTest(sinks.TableCase):
+    has_nats, user, config = True, "admin", sinks.WITH_ACLS
 
     def test_the_catalogue_needs_read_on_a_masked_source(self):
         tables_path = "namespaces/default/tables"
@@ -302,7 +302,7 @@ class RightsTest(tables.TableCase):
         self.assert_rows([(datetime.date(1970, 1, 2),)] * 16)
 
 
-class LongTest(tables.TableCase):
+class LongTest(sinks.TableCase):
     """Every other kill hits a merge, during which the table is also read."""
 
     def setUp(self):
@@ -322,7 +322,7 @@ class LongTest(tables.TableCase):
 
     def assert_prefix(self):
         """The table has the rows of the ad-hoc query, except perhaps the last one."""
-        wanted = [tuple(row.values()) for row in self.rows(f"{tables.SELECT} ORDER BY n")]
+        wanted = [tuple(row.values()) for row in self.rows(f"{sinks.SELECT} ORDER BY n")]
         count = int(self.table().snapshots[-1]["summary"]["total-records"])
         self.assertGreaterEqual(count, len(wanted) - 1)
         self.assert_rows(wanted[:count])
@@ -331,7 +331,7 @@ class LongTest(tables.TableCase):
         self.make_topic()
         self.create(options=", commit = '1ms'")
         chance, kill_count, merge_count = random.Random(seed.SEED), 0, 0
-        kills = max(min(tables.KILLS, COMMITS // 20), 2)
+        kills = max(min(sinks.KILLS, COMMITS // 20), 2)
         due = sorted(chance.sample(range(COMMITS - 20), kills), reverse=True)
         producer = None
         for i in itertools.count():

@@ -1,6 +1,5 @@
 """Iceberg tables whose columns follow the schemas of the registry, and tables of changing rows."""
 # SPDX-License-Identifier: Apache-2.0
-import base64
 import datetime
 import decimal
 import itertools
@@ -9,24 +8,21 @@ import math
 import re
 import struct
 import threading
-import time
 import unittest
 
 import confluent_kafka
 
-from bucket import tables
-from lib import batch
 from lib import case
-from lib import raw
+from lib.bucket_cases import sinks
+from lib.bucket_cases.schemas import ALL
+from lib.bucket_cases.schemas import DaysCase
+from lib.bucket_cases.schemas import MergedCase
+from lib.bucket_cases.schemas import SchemaCase
+from lib.bucket_cases.schemas import avro
+from lib.bucket_cases.schemas import logical
 
-ALL = "SELECT * FROM orders"
 MOMENT = datetime.datetime(2026, 1, 2, 3, 4, 5, 678901, datetime.UTC)
 HUGE = "1234567890" * 4 + ".25"
-
-
-def avro(**fields):
-    return {"schemaType": "AVRO", "schema": json.dumps({"type": "record", "name": "R", "fields": [
-        {"name": name, "type": kind} for name, kind in fields.items()]})}
 
 
 def protobuf(fields, before=""):
@@ -38,47 +34,8 @@ def protobuf(fields, before=""):
             "schema": f'syntax = "proto3"; {imports} {before} message R {{ {numbered} }}'}
 
 
-def logical(kind, name, **more):
-    return {"type": kind, "logicalType": name, **more}
-
-
 def money(precision, scale=2):
     return logical("bytes", "decimal", precision=precision, scale=scale)
-
-
-class SchemaCase(tables.TableCase):
-    def setUp(self):
-        super().setUp()
-        self.make_topic()
-        self.registry("/config", {"compatibility": "NONE"}, "PUT")
-
-    def registry(self, path, body, method="POST"):
-        response = self.request(method, path, json.dumps(body))
-        answer = json.load(response)
-        self.assertEqual((response.status, answer.get("error")), (200, None), answer)
-        return answer
-
-    def encode(self, schema, *values, subject="orders-value"):
-        self.registry(f"/subjects/{subject}/versions", schema)
-        version = self.registry(f"/subjects/{subject}", schema)["version"]
-        message = "?message=R" if schema["schemaType"] == "PROTOBUF" else ""
-        return [base64.b64decode(each) for each in self.registry(
-            f"/subjects/{subject}/versions/{version}/encode{message}",
-            {"records": [json.dumps(value) for value in values]})["records"]]
-
-    def write(self, schema, *values):
-        self.send(self.encode(schema, *values))
-
-    def columns(self):
-        return {field["name"]: field["type"] for field in self.table().fields}
-
-    def expect(self, *rows):
-        self.until(state="running", records_out=len(rows), dead_letters=0)
-        self.assert_rows(rows)
-
-    def assert_columns(self, *names):
-        self.assert_table(f"SELECT {', '.join(names)} FROM orders")
-        self.assertEqual(tuple(self.columns()), names)
 
 
 class TypesTest(SchemaCase):
@@ -197,7 +154,7 @@ class TypesTest(SchemaCase):
         rows = (MOMENT, 0), (MOMENT, 999), (MOMENT, 678), (MOMENT, 678)
         self.expect(*rows)
         case.eventually(lambda: "without their nanoseconds" in "".join(self.server.lines),
-                        tables.WAIT_S)
+                        sinks.WAIT_S)
         self.server.restart(kill=True)
         self.expect(*rows)
         self.assertEqual(metric(), 2)
@@ -265,7 +222,7 @@ class ChangesTest(SchemaCase):
                 return "stall"
             self.bucket.fault = fault
             self.send(records)
-            self.assertTrue(reached.wait(tables.WAIT_S))
+            self.assertTrue(reached.wait(sinks.WAIT_S))
             self.server.kill()
             self.bucket.fault = lambda *_: None
             self.server.start()
@@ -286,7 +243,7 @@ class ChangesTest(SchemaCase):
         self.assertIn(advice, self.status()["reason"])
         self.assert_rows([(1, 1)] * 2)
         self.rows("CREATE SOURCE orders (n INTEGER, x TEXT)")
-        self.create(f"SELECT n, {advice} FROM orders", tables.KEEP, "CREATE OR REPLACE")
+        self.create(f"SELECT n, {advice} FROM orders", sinks.KEEP, "CREATE OR REPLACE")
         self.expect((1, 1, None), (1, 1, None), (2, None, "two"))
 
     def test_changes_that_a_column_cannot_follow(self):
@@ -310,7 +267,7 @@ class ChangesTest(SchemaCase):
             self.rows(self.statement(
                 f"SELECT {kept[0] if kept else 'CAST(NULL AS INTEGER) AS x'}, "
                 f"CAST(_value ->> '{[*second][-1]}' AS TEXT) AS x_2 FROM in{i}",
-                tables.KEEP, "CREATE OR REPLACE").replace("INTO t", f"INTO t{i}"))
+                sinks.KEEP, "CREATE OR REPLACE").replace("INTO t", f"INTO t{i}"))
             self.until(state="running", records_out=1)
             self.rows("DROP SINK lake")
 
@@ -344,85 +301,28 @@ class ChangesTest(SchemaCase):
         self.expect((1, "one", None), (1, "one", None), (2, "two", 5))
 
 
-class DaysCase(SchemaCase):
-    """The sink follows the schemas, and its table is partitioned and merged."""
-
-    options = ", partition_by = 'day(day)', snapshots = 2"
-    fields = {"n": "int", "day": logical("int", "date")}
-
-    def records(self, *days, **more):
-        return self.encode(avro(**self.fields, **dict.fromkeys(more, "int")),
-                           *({"n": next(self.numbers), "day": day, **more} for day in days))
-
-    def fill(self, count, *days, **more):
-        for _ in range(count):
-            self.commit(self.records(*days, **more))
-
-    def send(self, records, topic="orders"):
-        """Sends one batch, so that the records are in one commit."""
-        data = batch.build([(None, value) for value in records], int(time.time() * 1000))
-        with raw.Client(self.server.port) as client:
-            self.assertEqual(client.produce(topic, 0, data)[0], 0)
-
-
 class TransactionsTest(DaysCase):
     def test_aborted_records_add_no_column_no_partition_and_no_row(self):
         self.records("2201-01-01")
         self.create(ALL, self.options)
         producer = confluent_kafka.Producer({**case.connect(self.server.address),
                                              "transactional.id": "t"})
-        producer.init_transactions(tables.WAIT_S)
+        producer.init_transactions(sinks.WAIT_S)
         for i in range(16):
             for end, record in (
                     (producer.abort_transaction, self.records("2202-01-01", aborted=1)[0]),
                     (producer.commit_transaction, self.records("2201-01-01")[0])):
                 producer.begin_transaction()
                 producer.produce("orders", record, partition=0)
-                self.assertEqual(producer.flush(tables.WAIT_S), 0)
-                end(tables.WAIT_S)
+                self.assertEqual(producer.flush(sinks.WAIT_S), 0)
+                end(sinks.WAIT_S)
             self.until(state="running", records_out=i + 1)
         self.until_files(1)
         self.assert_rows((n, datetime.date(2201, 1, 1)) for n in range(2, 33, 2))
 
 
-class MergedCase(DaysCase, tables.SampleCase):
-    """The table has a file without a partition, merged files whose inputs are in the trash, an
-    expired partition whose file is not yet there, an added column, and two files to be appended."""
-
-    days = "2201-01-01", "2201-01-02"
-
-    def populate(self):
-        self.configure(self.bucket.config(trash='"1h"', more=f'key_file: "{self.key_file()}"'))
-        self.server.restart()
-        self.encode(avro(**self.fields), {"n": 0, "day": 0})
-        self.create(ALL)
-        self.fill(1, "2001-01-01")
-        self.create(ALL, self.options + tables.KEEP + ", retention = '30d'", "CREATE OR REPLACE")
-        self.fill(16, *self.days)
-        self.until_files(1 + 2)
-        self.fill(2, *self.days, added=1)
-        self.fill(1, "2001-01-01", added=1)
-        self.until_files(1 + 2 + 4)
-        self.leave_pending(self.records(*self.days, added=1))
-
-    def resume(self):
-        self.assertEqual((len(self.table().rows()), len(self.table().trash())), (37, 32))
-        self.server.start()
-        self.until(state="running", records_out=40)
-        self.numbers = itertools.count(40)
-        self.fill(13, *self.days, added=1, later=2)
-        self.until_files(1 + 2 + 2)
-        self.fill(2, self.days[0])
-        self.assert_rows(
-            (row["n"], datetime.date(1970, 1, 1) + datetime.timedelta(row["day"]), row["added"],
-             row["later"])
-            for row in self.rows("SELECT n, day, added, later FROM orders WHERE n <> 37"))
-        case.eventually(lambda: sum(key.endswith(".parquet") for key in self.table().objects) == 7,
-                        tables.WAIT_S, 0.02, lambda: self.table().objects.keys())
-
-
 class SampleTest(MergedCase):
-    sample = tables.SAMPLE.with_name("iceberg-merged-killed.tar.xz")
+    sample = sinks.SAMPLE.with_name("iceberg-merged-killed.tar.xz")
 
     def write(self):
         """`table_schemas.py SampleTest.write` has written the sample."""
@@ -435,7 +335,7 @@ class SampleTest(MergedCase):
 
 
 class RightsTest(SchemaCase):
-    has_nats, user, config = True, "admin", tables.RightsTest.config
+    has_nats, user, config = True, "admin", sinks.WITH_ACLS
 
     def test_a_new_field_has_the_mask_and_the_rights_of_the_creator(self):
         http = ("--http", f"127.0.0.1:{self.http_port}")
@@ -458,7 +358,7 @@ class RightsTest(SchemaCase):
         self.expect((1, None, None), (2, "x", None), (3, None, 3))
 
 
-class ChangingRowsTest(tables.TableCase):
+class ChangingRowsTest(sinks.TableCase):
     def test_the_advice_of_the_refusal_works(self):
         counts = "SELECT n, count(*) AS c FROM orders GROUP BY n"
         self.make_topic()

@@ -9,13 +9,13 @@ import unittest
 import urllib.error
 import urllib.request
 
-from bucket import faults
-from bucket import trash
 from lib import batch
 from lib import case
 from lib import command
 from lib import leatd
 from lib import tiered
+from lib.bucket_cases import faults
+from lib.bucket_cases import trash
 
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 RECOVER = "--recover", "bucket"

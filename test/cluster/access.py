@@ -6,29 +6,29 @@ import json
 import types
 import unittest
 
-import tenants
-import trio
-
 from lib import jetstream
 from lib import leatd
 from lib import nkey
+from lib.cluster import tenants
+from lib.cluster import trio
+from lib.nats_cases import bindings
+from lib.upgrade import accounts
+from lib.upgrade import make
 from nats import access_reports
 from nats import binding_rights
 from nats import grants
-from upgrade import accounts
-from upgrade import make
 
 ISSUER = nkey.Key("A", 1)
 
 
-class OnCluster(binding_rights.Case):
-    users = binding_rights.USERS
+class OnCluster(bindings.Case):
+    users = bindings.USERS
 
     @classmethod
     def start(cls):
         cls.cluster = trio.Trio(
-            config=f"{cls.users}\nkafka {{ anonymous: true, {binding_rights.KAFKA_USERS} }}",
-            settings=f"authorizer.class.name={binding_rights.AUTHORIZER}\nleat.audit.log=true\n"
+            config=f"{cls.users}\nkafka {{ anonymous: true, {bindings.KAFKA_USERS} }}",
+            settings=f"authorizer.class.name={bindings.AUTHORIZER}\nleat.audit.log=true\n"
                      "super.users=User:ANONYMOUS;User:admin;User:boss\n"
                      + (f"leat.nats.bindings={cls.rule}" if cls.rule else ""))
         cls.addClassCleanup(cls.cluster.close)
@@ -37,7 +37,7 @@ class OnCluster(binding_rights.Case):
             node.client_port = leatd.free_port()
             cls.cluster.configure(node, settings=tenants.LISTENERS.format(node=node))
         cls.cluster.start()
-        return [binding_rights.Ports(node.client_port, node.nats_port, node.http_port)
+        return [bindings.Ports(node.client_port, node.nats_port, node.http_port)
                 for node in cls.cluster]
 
     @classmethod
@@ -61,7 +61,7 @@ class JoiningTest(unittest.TestCase):
     def test_a_directory_from_before_0_7_opens_no_account_of_the_cluster(self):
         cluster = trio.Trio(
             config=f"accounts {{ {accounts.SHOP} }}\nkafka {{ anonymous: true }}",
-            settings=f"authorizer.class.name={binding_rights.AUTHORIZER}\n"
+            settings=f"authorizer.class.name={bindings.AUTHORIZER}\n"
                      "super.users=User:ANONYMOUS;User:ann\nleat.cluster.member=broker")
         self.addCleanup(cluster.close)
         trio.show_on_failure(self, cluster)
@@ -83,7 +83,7 @@ class CalloutTest(OnCluster):
     """Only the client's node has the permissions of such a user when its first request arrives."""
 
     rule = "subscribable"
-    users = binding_rights.USERS.replace(
+    users = bindings.USERS.replace(
         "authorization {",
         f"authorization {{ timeout: {trio.WAIT_S}, "
         f"auth_callout {{ issuer: {ISSUER.public}, auth_users: [admin, mole, mole-OUTSIDE] }},")
@@ -113,7 +113,7 @@ class CalloutTest(OnCluster):
     def test_the_first_request_of_a_user(self):
         for stem, is_allowed in ("open", True), ("rpc", False):
             for _ in self.cluster:
-                name = binding_rights.new_name()
+                name = bindings.new_name()
                 self.assertEqual(self.may(name, "CREATE", name, f"{stem}.{name}"), is_allowed)
 
 

@@ -7,12 +7,11 @@ import types
 import unittest
 import urllib.request
 
-import trio
-
 from lib import api
 from lib import browser
 from lib import jetstream
 from lib import rights
+from lib.cluster import trio
 
 UNKNOWN_TOPIC, NO_LEADER, NO_COORDINATOR, TOPIC_DENIED, GROUP_DENIED = 3, 5, 15, 29, 30
 NON_EMPTY_GROUP, GROUP_NOT_FOUND = 68, 69

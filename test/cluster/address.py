@@ -8,14 +8,13 @@ import time
 import unittest
 from unittest import mock
 
-import placed
-import trio
-
 from lib import browser
 from lib import frozen_link
 from lib import jetstream
 from lib import leatd
 from lib import nats
+from lib.cluster import placed
+from lib.cluster import trio
 
 PULL = "$JS.API.CONSUMER.MSG.NEXT.S.C"
 ACCOUNTS = """

@@ -12,16 +12,16 @@ import sys
 import unittest
 import urllib.request
 
-import trio
-
 from lib import api
 from lib import browser
 from lib import case
 from lib import command
 from lib import exposition
+from lib.cluster import trio
+from lib.cluster.settled import SETTINGS
+from lib.cluster.settled import wait_settled
 
 RECORDS = 10  # in each partition
-SETTINGS = {"offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 1}
 # Each group has committed the start of its topic. A node takes one partition of `single` with it.
 GROUPS = {"billing": "triple", "audit": "single"}
 PAGES = ("/metrics", "/metrics/kafka", "/public_metrics")
@@ -88,19 +88,6 @@ def fill(node, ids):
     succeeds("sql", "--http", f"127.0.0.1:{node.http_port}",
              "CREATE MATERIALIZED VIEW IF NOT EXISTS counts AS SELECT n, count(*) AS c FROM triple "
              "GROUP BY n")
-
-
-def wait_settled(nodes, dead_id=None):
-    """Waits until each node knows that exactly the replicas and the voter of dead_id are gone."""
-    def is_settled(report):
-        return ({each["id"] for each in report["brokers"] if each["fenced"]} == {dead_id} - {None}
-                and all(set(each["isr"]) - {dead_id} == set(each["replicas"]) - {dead_id}
-                        and each["leader"] != dead_id for each in report["partitions"])
-                and [each["current"] for each in report.get("voters", ())].count(False)
-                == ("voters" in report and dead_id is not None))
-    for node in nodes:
-        case.eventually(lambda node=node: is_settled(node.report("?topics=1")), 4 * trio.WAIT_S,
-                        0.1, lambda node=node: node.report("?topics=1"))
 
 
 class Agreement:

@@ -9,8 +9,6 @@ import unittest
 import uuid
 
 import confluent_kafka
-import placed
-import trio
 
 from lib import batch
 from lib import command
@@ -18,7 +16,9 @@ from lib import disk
 from lib import leatd
 from lib import raw
 from lib import share
-from mqtt import client as mqtt
+from lib.cluster import placed
+from lib.cluster import trio
+from lib.mqtt import client as mqtt
 
 MIB = 1 << 20
 DISK_BYTES = 224 * MIB

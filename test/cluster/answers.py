@@ -7,8 +7,6 @@ import time
 import unittest
 from unittest import mock
 
-import trio
-
 from lib import api
 from lib import batch
 from lib import browser
@@ -18,6 +16,7 @@ from lib import kraft_state
 from lib import leatd
 from lib import raw
 from lib import reference
+from lib.cluster import trio
 
 UNKNOWN_TOPIC, NOT_LEADER, DENIED, UNSUPPORTED, NO_LOG_DIR, UNKNOWN_ID = 3, 6, 29, 35, 57, 100
 GROUP_DENIED, INVALID_CONFIG, INVALID_REQUEST, POLICY_VIOLATION = 30, 40, 42, 44

@@ -6,8 +6,8 @@ import os
 import pathlib
 import unittest
 
-import placed
-import trio
+from lib.cluster import placed
+from lib.cluster import trio
 
 BACKUPS = pathlib.Path(__file__).parent.parent / "nats" / "backups"
 PIECE = 1000

@@ -9,12 +9,11 @@ import time
 import unittest
 import urllib.request
 
-import placed
-import trio
-
 from lib import batch
 from lib import command
 from lib import jetstream
+from lib.cluster import placed
+from lib.cluster import trio
 
 SETTING = "nats.subjects"
 TOPIC, BROKER = 2, 4

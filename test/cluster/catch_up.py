@@ -4,11 +4,10 @@ import itertools
 import time
 import unittest
 
-import trio
-
 from lib import api
 from lib import batch
 from lib import nats
+from lib.cluster import trio
 
 BATCH_BYTES = 100_000
 BATCHES = 42  # more than a follower requests of one partition

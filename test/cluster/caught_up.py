@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 import unittest
 
-import founding
-import trio
+from lib.cluster import founding
+from lib.cluster import trio
 
 PROBE = "/healthz?js-server-only=true&caught-up=true"
 
@@ -25,7 +25,7 @@ class CaughtUpTest(unittest.TestCase):
 
 
 class VoterTest(founding.FakeJavaCase):
-    members = founding.VotersTest.members
+    members = founding.QuorumCase.members
 
     def test_a_controller_that_replaces_a_lost_one(self):
         def probe():

@@ -4,13 +4,12 @@ import pathlib
 import time
 import unittest
 
-from member import Member
-
 from lib import case
 from lib import controller
 from lib import leader
 from lib import leatd
 from lib import measure
+from lib.cluster.member import Member
 
 
 class CopiesTest(unittest.TestCase):

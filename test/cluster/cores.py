@@ -3,10 +3,9 @@
 import time
 import unittest
 
-import trio
-from elections import ask
-
 from lib import batch
+from lib.cluster import trio
+from lib.cluster.trio import ask
 
 PARTITIONS = 6
 

@@ -8,10 +8,9 @@ import struct
 import time
 import unittest
 
-import placed
-import trio
-
 from lib import batch
+from lib.cluster import placed
+from lib.cluster import trio
 
 OFFLINE = 10118
 WRONG_LAST_SEQUENCE = 10071

@@ -2,12 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 import unittest
 
-import trio
-
 from lib import api
 from lib import case
 from lib import controller
 from lib import dead_letters
+from lib.cluster import trio
 from lib.dead_letters import COPY
 from lib.dead_letters import ENABLED
 from lib.dead_letters import REJECT

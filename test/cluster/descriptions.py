@@ -5,9 +5,8 @@ import contextlib
 import unittest
 from unittest import mock
 
-import trio
-
 from lib import api
+from lib.cluster import trio
 
 TOPIC, GROUP, OWN, DEFAULT = 2, 32, 1, 5
 UNKNOWN_TOPIC = 3

@@ -1,25 +1,20 @@
-"""Three members under the controller of trio.py: elections, reassignments and lost records."""
+"""Three members of a Trio: elections, reassignments and lost records."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import shutil
 import time
 import unittest
 
-import trio
-
 from lib import api
 from lib import batch
 from lib import command
 from lib import raw
+from lib.cluster import trio
+from lib.cluster.trio import ask
 
 NOT_LEADER, NOT_CONTROLLER, STALE_BROKER_EPOCH, DUPLICATE = 6, 41, 77, 101
 POLICY_VIOLATION = 44
 LOST_DIRECTORY = bytes(15) + b"\x02"
-
-
-def ask(node, name, version=None, **fields):
-    with contextlib.closing(api.Client(node.port, timeout_s=trio.WAIT_S)) as client:
-        return client.ask(name, version, **fields)
 
 
 class ElectionsTest(unittest.TestCase):

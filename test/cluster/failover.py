@@ -1,7 +1,6 @@
 """Continuous queries on two members: statements at either node, and changes of leader."""
 # SPDX-License-Identifier: Apache-2.0
 import concurrent.futures
-import http.client
 import json
 import os
 import signal
@@ -9,78 +8,27 @@ import time
 import unittest
 
 import confluent_kafka
-from member import Member
 
-import queries
 from lib import api
 from lib import browser
 from lib import case
 from lib import controller
 from lib import jetstream
 from lib import leatd
-from lib import sql
+from lib.cluster import queries
+from lib.cluster.failover import COPY
+from lib.cluster.failover import START_MS
+from lib.cluster.failover import STATE
+from lib.cluster.failover import SUMS
+from lib.cluster.failover import TRANSACTIONS
+from lib.cluster.failover import WAIT_S
+from lib.cluster.failover import QueryCase
+from lib.cluster.failover import order
+from lib.cluster.member import Member
 
-WAIT_S = 60 * case.SLOWER
-START_MS = int(time.time()) // 3 * 3000 - 3_600_000
-TRANSACTIONS, STATE = "__transaction_state", "__queries.state."
 SETTINGS = ("transaction.state.log.num.partitions=1\ntransaction.state.log.min.isr=1\n"
             "offsets.topic.replication.factor=1\n")
-COPY = "SELECT id, shop FROM orders WHERE id % 3 > 0"
-SUMS = "SELECT shop, count(*) AS n, sum(id) AS total FROM orders GROUP BY shop"
 TOPIC_AUTHORIZATION_FAILED, EXISTS, INELIGIBLE_REPLICA = 29, 36, 107
-
-
-def order(number):
-    return json.dumps({"id": number, "shop": f"s{number % 7}", "ts": START_MS + number * 100})
-
-
-def in_order(rows):
-    return sorted(rows, key=lambda row: json.dumps(row, sort_keys=True))
-
-
-class QueryCase(unittest.TestCase):
-    """Sends statements to members, and waits for their results."""
-
-    def ask(self, member, statement):
-        client = http.client.HTTPConnection("127.0.0.1", member.http_port, timeout=WAIT_S)
-        try:
-            client.request("POST", "/api/v1/sql", json.dumps({"sql": statement}))
-            return sql.Answer(client.getresponse())
-        finally:
-            client.close()
-
-    def rows(self, member, statement):
-        answer = self.ask(member, statement)
-        self.assertEqual((answer.status, answer.error), (200, None), statement)
-        return answer.rows
-
-    def until(self, ask, wanted):
-        last = []
-
-        def is_so():
-            last[:] = [ask()]
-            return wanted(last[0])
-        case.eventually(is_so, WAIT_S, 0.1, what=last)
-        return last[0]
-
-    def status(self, member, name, **wanted):
-        """Waits until the query's row in sys.queries has these values, and returns the row."""
-        return self.until(
-            lambda: self.ask(member, f"SELECT * FROM sys.queries WHERE name = '{name}'").rows,
-            lambda rows: rows and wanted.items() <= rows[0].items())[0]
-
-    def assert_equal_to(self, member, view, select):
-        """Waits until the view has as many rows as the ad-hoc query, and the same ones."""
-        wanted = self.until(lambda: self.ask(member, select), lambda answer: not answer.error).rows
-        self.assertTrue(wanted)
-        found = []
-
-        def is_same():
-            found[:] = self.ask(member, f"SELECT {', '.join(wanted[0])} FROM {view}").rows
-            return in_order(found) == in_order(wanted)
-        if not case.within(is_same, WAIT_S, 0.1):
-            self.assertEqual(len(found), len(wanted))
-            self.assertEqual(in_order(found), in_order(wanted))
 
 
 class Elections(queries.Controllers):

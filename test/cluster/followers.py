@@ -4,14 +4,8 @@ import concurrent.futures
 import contextlib
 import json
 import re
-import time
 import unittest
 
-import placed
-import tenants
-import trio
-
-import tiering
 from lib import api
 from lib import batch
 from lib import case
@@ -20,14 +14,15 @@ from lib import leatd
 from lib import racks
 from lib import raw
 from lib import tiered
+from lib.cluster import placed
+from lib.cluster import tiering
+from lib.cluster import trio
+from lib.cluster.tenants import RacksCase
+from lib.cluster.tenants import records
 
 OUT_OF_RANGE, NOT_LEADER, DENIED, FENCED_EPOCH, UNKNOWN_EPOCH = 1, 6, 29, 74, 75
 READ, DESCRIBE = 3, 8
 FOREVER = {"min_bytes": 1, "max_wait_ms": 600_000}
-
-
-def records(value, **fields):
-    return batch.build([(None, value, ())], int(time.time() * 1000), **fields)
 
 
 def replica(cluster, node, topic):
@@ -327,11 +322,7 @@ class FaultsTest(Case):
         self.wait_read(2, [b"second", b"third"], 1)
 
 
-class GuardsTest(tenants.Case):
-    settings = ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
-                "super.users=User:ANONYMOUS;User:alice;User:bob\n")
-    options = tenants.Case.options | {"settings": racks.settings}
-
+class GuardsTest(RacksCase):
     def allow(self, operation):
         self.cluster.ask("CreateAcls", creations=[
             {"resource_type": 2, "resource_name": "pay", "resource_pattern_type": 3,

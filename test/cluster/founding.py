@@ -10,7 +10,6 @@ import re
 import shutil
 import signal
 import subprocess
-import tempfile
 import time
 import unittest
 import urllib.error
@@ -18,41 +17,21 @@ import urllib.request
 
 from lib import api
 from lib import command
-from lib import controller
 from lib import founders
 from lib import jetstream
 from lib import leatd
 from lib import measure
 from lib import pki
-from lib.voters import Quorum
+from lib.cluster.founding import ID_BASE
+from lib.cluster.founding import QUICK
+from lib.cluster.founding import FakeJavaCase
+from lib.cluster.founding import QuorumCase
+from lib.cluster.founding import admits
+from lib.cluster.founding import calls
+from lib.cluster.founding import properties
 
-# It runs in DATA/controller, and records its calls beside the data directory.
-JAVA = """#!/bin/sh
-echo "$LEAT_CONTROLLER_KEYS $LEAT_CONTROLLER_LOGIN" >../../java.secrets
-echo "$$ $*" >>../../java.log
-case "$*" in
-*StorageTool*)
-    [ ! -e ../../format-fails ] || exit 3
-    mkdir -p metadata/__cluster_metadata-0 && echo "$*" >metadata/meta.properties ;;
-*) exec sleep 1000 ;;
-esac
-"""
 AUTHORIZER = 'authorizer.class.name: "kafka.security.authorizer.AclAuthorizer"'
-QUICK = "broker.session.timeout.ms: 200\nbroker.heartbeat.interval.ms: 50\n"
-JARS = pathlib.Path(__file__).resolve().parents[2] / "etc/controller-jars.txt"
-ID_BASE = 1_000_000
 NOT_CONTROLLER = 41
-
-
-def calls(node, word):
-    """Returns the process ids and command lines of the node's Java programs that have the word."""
-    log = node.folder / "java.log"
-    return [line for line in (log.read_text() if log.exists() else "").splitlines() if word in line]
-
-
-def properties(node):
-    lines = (node.controller / "server.properties").read_text().splitlines()
-    return dict(line.split("=", 1) for line in lines if not line.startswith("#"))
 
 
 def is_running(pid):
@@ -60,37 +39,6 @@ def is_running(pid):
         return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
     except (FileNotFoundError, ProcessLookupError):
         return False
-
-
-class FakeJavaCase(founders.Case):
-
-    def setUp(self):
-        self.home = pathlib.Path(tempfile.mkdtemp(prefix="leat-java-"))
-        self.addCleanup(shutil.rmtree, self.home)
-        (self.home / "bin").mkdir()
-        (self.home / "bin/java").write_text(JAVA)
-        (self.home / "bin/java").chmod(0o755)
-        for artifact, version in re.findall(r"(?m)^[^#:]+:(\S+):(\S+) ", JARS.read_text()):
-            (self.home / f"{artifact}-{version}.jar").touch()
-
-    def nodes(self, count=3, kafka="", more="", **options):
-        """Returns nodes that list the first three. Repair is off unless `kafka` configures it."""
-        kafka += "" if "leat.repair" in kafka else '\nleat.repair: "off"'
-        nodes = [self.node(f"n{i + 1}") for i in range(count)]
-        for node in nodes:
-            node.variables = {"JAVA_HOME": self.home, "LEAT_KAFKA_JARS": self.home}
-            node.configure(nodes[:3], more=f"kafka {{\n{QUICK}{kafka}\n}}\n{more}", **options)
-        return nodes
-
-    def found(self, nodes):
-        """Starts the nodes, and returns the cluster's id when their controllers run."""
-        for node in nodes:
-            if not node.is_alive():
-                node.start()
-        for node in nodes:
-            self.until(lambda node=node: calls(node, "kafka.Kafka"), node.report)
-        (cluster,) = {node.confirmed() for node in nodes}
-        return cluster
 
 
 class FoundingTest(FakeJavaCase):
@@ -478,38 +426,7 @@ class SettingsTest(FakeJavaCase):
         self.assertNotIn("REPLICATION", leatd.run(["--check", str(path)])[1])
 
 
-class QuorumCase(FakeJavaCase):
-
-    def members(self, count, voter_count=3, **options):
-        """Returns a mock controller, and running nodes of which the first are its voters."""
-        quorum = Quorum()
-        self.addCleanup(quorum.close)
-        quorum.voters = [ID_BASE + 1 + i for i in range(voter_count)]
-        # Otherwise the first node would remove the voter of a node that is slow to start.
-        quorum.behind = quorum.voters[1:]
-        nodes = self.nodes(count, **options)
-        for number, node in enumerate(nodes, 1):
-            node.config = node.config.replace(QUICK, f"{QUICK}node.id: {number}\n")
-            node.data.mkdir()
-            (node.data / "cluster.setup").write_text(json.dumps({
-                "version": 1, "node": number, "port": 1, "cluster": controller.CLUSTER_ID,
-                "voters": [{"id": each, "host": "127.0.0.1", "port": quorum.port,
-                            "directory": base64.urlsafe_b64encode(each.to_bytes(16)).decode()[:22]}
-                           for each in quorum.voters]}))
-            node.start()
-        self.until(lambda: all(len(node.report().get("brokers", ())) == count for node in nodes))
-        quorum.behind = ()
-        self.until(lambda: nodes[0].report()["stop"]["safe"], nodes[0].report)
-        return quorum, nodes
-
-
 class VotersTest(QuorumCase):
-
-    @staticmethod
-    def admits(port, user, password):
-        with contextlib.closing(api.Client(port)) as client:
-            return client.login(user, password)["error_code"] == 0
-
     def test_a_node_knows_the_voters_when_it_begins_to_serve(self):
         quorum, (node, *_) = self.members(3)
         self.assertEqual(node.stop(), 0)
@@ -545,8 +462,8 @@ class VotersTest(QuorumCase):
                 "name": "eve", "mechanism": 1, "iterations": 4096, "salt": b"salt",
                 "salted_password": hashlib.pbkdf2_hmac("sha256", b"e", b"salt", 4096)}])
         for user, password in ("ann", "a"), ("eve", "e"):
-            self.until(lambda: self.admits(node.port, user, password))
-            self.assertFalse(self.admits(node.route_port + 2, user, password), user)
+            self.until(lambda: admits(node.port, user, password))
+            self.assertFalse(admits(node.route_port + 2, user, password), user)
 
     def test_a_reload_keeps_the_password_of_replication(self):
         (node,) = self.nodes(1, cluster="authorization { user: route, password: first }")
@@ -557,7 +474,7 @@ class VotersTest(QuorumCase):
         node.process.send_signal(signal.SIGHUP)
         self.until(lambda: "a restart to take effect: cluster.authorization" in node.tail())
         self.until(lambda: "Reloaded server configuration" in node.tail())
-        self.assertTrue(self.admits(node.route_port + 2, "__leat_node", secret))
+        self.assertTrue(admits(node.route_port + 2, "__leat_node", secret))
 
     def test_a_broker_replaces_the_voter_of_a_removed_server(self):
         quorum, nodes = self.members(4)

@@ -7,10 +7,6 @@ import tempfile
 import time
 import unittest
 
-import placed
-import trio
-from member import Member
-
 from lib import api
 from lib import case
 from lib import controller
@@ -18,6 +14,9 @@ from lib import disk
 from lib import jetstream
 from lib import leader
 from lib import leatd
+from lib.cluster import placed
+from lib.cluster import trio
+from lib.cluster.member import Member
 
 LOST = bytes(15) + b"\2"  # the id of a lost log directory (KIP-858)
 SIZE_BYTES = 256 << 20

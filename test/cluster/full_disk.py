@@ -10,10 +10,9 @@ import sys
 import tempfile
 import unittest
 
-import trio
-
 from lib import browser
 from lib import disk
+from lib.cluster import trio
 
 TEMPLATE = pathlib.Path(__file__).resolve().parents[2] / "etc/helm/leat/templates/statefulset.yaml"
 PROBES = dict(re.findall(r'(\w+)Probe:\s+httpGet: \{path: "?([^",]+)', TEMPLATE.read_text()))

@@ -7,15 +7,14 @@ import shutil
 import unittest
 from unittest import mock
 
-import trio
-
 from lib import api
 from lib import case
 from lib import command
 from lib import leatd
-from lib import transactional
+from lib.cluster import trio
+from lib.cluster.hanging import begin
+from lib.cluster.hanging import lose_coordinator
 
-TIMEOUT_MS = 900_000
 SECURED = """kafka {
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 allow.everyone.if.no.acl.found: true
@@ -26,32 +25,6 @@ kafka { listeners: "SASL_PLAINTEXT://%s", sasl.enabled.mechanisms: PLAIN, users 
 UNKNOWN_TOPIC = 3
 TOPIC, CLUSTER = 2, 4
 READ, DESCRIBE = 3, 8
-
-
-def begin(client, leader, name, version):
-    """Returns a producer with an open transaction in the topic of its own name."""
-    producer = trio.until(lambda: (
-        each := transactional.Producer(client, name, version, TIMEOUT_MS)).code == 0 and each)
-    assert producer.add({name: [0]}) == {(name, 0): 0}
-    producer.client = leader
-    assert producer.produce(name) == 0
-    producer.client = client
-    return producer
-
-
-def lose_coordinator(server, topic, user=None):
-    """Leaves a transaction open at offset 0 of a new topic, and removes the coordinator's log."""
-    with api.Client(server.port, timeout_s=trio.WAIT_S) as client:
-        if user:
-            client.login(user, user)
-        client.create_topic(topic)
-        begin(client, client, topic, 1)
-    server.stop()
-    for segment in list(server.data.glob("logs/*/*.log")):
-        if topic.encode() in segment.read_bytes():
-            shutil.rmtree(segment.parent)
-    server.args = ["--recover", "logs"]
-    server.start()
 
 
 class HangingTest(unittest.TestCase):

@@ -5,14 +5,13 @@ import json
 import time
 import unittest
 
-import loner
-
 from lib import api
 from lib import batch
 from lib import case
 from lib import command
 from lib import controller
 from lib import leatd
+from lib.cluster import loner
 
 PARTIAL = 8
 ORDERS = b"orders".ljust(16, b"\2")  # the id that the mock controller assigns

@@ -4,13 +4,12 @@ import threading
 import time
 import unittest
 
-from member import Member
-
 from lib import api
 from lib import batch
 from lib import case
 from lib import controller
 from lib import leatd
+from lib.cluster.member import Member
 
 BROKER_EPOCH = 900  # the follower's broker epoch
 

@@ -3,9 +3,9 @@
 import shutil
 import unittest
 
-import tiering
 from lib import command
 from lib import tiered
+from lib.cluster import tiering
 
 OVERTAKEN = "a later history than this data"
 

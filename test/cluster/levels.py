@@ -7,15 +7,14 @@ import socket
 import unittest
 import urllib.request
 
-import placed
-import trio
-
 from lib import api
 from lib import command
 from lib import controller
 from lib import leatd
 from lib import nats
 from lib import postgres
+from lib.cluster import placed
+from lib.cluster import trio
 
 UNSUPPORTED_VERSION, INVALID_REQUEST, INVALID_UPDATE, NOT_REGISTERED = 35, 42, 95, 136
 LEVEL_34 = "the cluster has metadata.version at level 34, but this node supports the levels 7 to 33"

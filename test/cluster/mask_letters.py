@@ -3,24 +3,19 @@
 import json
 import unittest
 
-import followers
-import tenants
-import trio
-
 from lib import api
 from lib import batch
 from lib import browser
 from lib import case
 from lib import racks
+from lib.cluster import tenants
+from lib.cluster import trio
 
 CARD, LETTERS = b'{"card":"4111111111111234"}', "report.dead"
 RETRY, DENIED, INVALID_CONFIG = 3, 29, 40
 
 
-class LettersTest(tenants.Case):
-    settings = followers.GuardsTest.settings
-    options = followers.GuardsTest.options
-
+class LettersTest(tenants.RacksCase):
     def wait_read(self, node, wanted, topic=LETTERS):
         case.eventually_equal(lambda: racks.values(self.ask(
             node, "gus", "Fetch", 12, session_epoch=-1, topics=racks.topics(topic)
@@ -29,7 +24,7 @@ class LettersTest(tenants.Case):
     def fill(self, topic, nodes):
         self.cluster.create_topic(topic, [nodes])
         with api.Client(self.cluster[1].port, trio.WAIT_S) as client:
-            trio.until(lambda: client.produce(topic, 0, followers.records(CARD))[0] == 0)
+            trio.until(lambda: client.produce(topic, 0, tenants.records(CARD))[0] == 0)
 
     def mask(self, topic, **definition):
         self.cluster.ask("IncrementalAlterConfigs", resources=[{"resource_type": 4, "configs": [

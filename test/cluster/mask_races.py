@@ -6,14 +6,13 @@ import json
 import re
 import unittest
 
-import trio
-
 from lib import api
 from lib import browser
 from lib import case
 from lib import leatd
 from lib import raw
 from lib import rights
+from lib.cluster import trio
 
 LITERAL, ALL, ALLOW = 3, 2, 3
 BROKER = 4

@@ -7,7 +7,6 @@ import time
 import unittest
 import uuid
 
-import queries
 from lib import api
 from lib import batch
 from lib import browser
@@ -16,6 +15,7 @@ from lib import controller
 from lib import jetstream
 from lib import leatd
 from lib import raw
+from lib.cluster import queries
 
 WAIT_S = 20 * leatd.SLOWER
 TOPIC_ID, REGISTRY_ID = b"\5" * 16, b"\6" * 16

@@ -1,7 +1,5 @@
 """leatd joins a Kafka cluster, simulated by a mock controller with a real controller's log."""
 # SPDX-License-Identifier: Apache-2.0
-import http.client
-import json
 import os
 import pathlib
 import ssl
@@ -15,45 +13,10 @@ from lib import controller
 from lib import leatd
 from lib import pki
 from lib import raw
+from lib.cluster.member import Member
 
 LEADER = {"metadata.version": 33, "kraft.version": 1, "streams.version": 1,
           "eligible.leader.replicas.version": 1}
-
-
-class Member(leatd.Server):
-    """A server started with a broker.properties file."""
-
-    def __init__(self, controllers, member="fenced", node=7, extra="", folder=None, nats_port=0):
-        super().__init__(folder=folder, listens=False)
-        self.http_port = leatd.free_port()
-        self.config = f"http: 127.0.0.1:{self.http_port}\nmonitoring {{ login: false }}\n"
-        self.properties = self.folder / "broker.properties"
-        self.write(controllers, member, node, extra)
-        self.nats_port = nats_port
-        self.args = ["--nats-listen", f"127.0.0.1:{nats_port}" if nats_port else "none",
-                     "--kafka-config", str(self.properties)]
-
-    def write(self, controllers, member="fenced", node=7, extra=""):
-        self.properties.write_text(
-            "process.roles=broker\n"
-            f"node.id={node}\n"
-            f"controller.quorum.bootstrap.servers={controllers}\n"
-            "controller.listener.names=CONTROLLER\n"
-            f"listeners=INTERNAL://{self.address}\n"
-            f"advertised.listeners=INTERNAL://127.0.0.1:{self.port}\n"
-            "inter.broker.listener.name=INTERNAL\n"
-            "listener.security.protocol.map=CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT\n"
-            "broker.rack=r7\n"
-            "offsets.topic.replication.factor=3\n"
-            + (f"leat.cluster.member={member}\n" if member else "") + extra + "\n",
-            encoding="utf-8")
-
-    def report(self, query=""):
-        connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=20)
-        connection.request("GET", "/clusterz" + query)
-        report = json.loads(connection.getresponse().read())
-        connection.close()
-        return report
 
 
 class MemberTest(unittest.TestCase):

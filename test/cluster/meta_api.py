@@ -3,10 +3,9 @@
 import json
 import unittest
 
-import placed
-import trio
-
 from lib import nkey
+from lib.cluster import placed
+from lib.cluster import trio
 
 ACCOUNTS = """
 accounts {

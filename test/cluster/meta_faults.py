@@ -3,22 +3,13 @@
 import json
 import signal
 import threading
-import time
 import unittest
 
-import placed
-import trio
-
-from lib import batch
+from lib.cluster import placed
+from lib.cluster import trio
+from lib.cluster.placed import produce
 
 POLICY_VIOLATION = 44
-
-
-def produce(node, topic, key, value):
-    records = batch.build([(key, value, ())], int(time.time() * 1000))
-    return placed.kafka(node, "Produce", 12, acks=-1, timeout_ms=trio.WAIT_S * 1000, topic_data=[
-        {"name": topic, "partition_data": [{"index": 0, "records": records}]}]
-    )["responses"][0]["partition_responses"][0]["error_code"]
 
 
 class FaultsTest(placed.Case):

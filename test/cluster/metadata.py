@@ -4,14 +4,13 @@ import pathlib
 import time
 import unittest
 
-from member import Member
-
 from lib import api
 from lib import batch
 from lib import case
 from lib import controller
 from lib import leatd
 from lib import raw
+from lib.cluster.member import Member
 
 DAY_MS = 86_400_000
 AUTHORIZER = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"

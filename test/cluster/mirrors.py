@@ -4,12 +4,10 @@ import contextlib
 import pathlib
 import unittest
 
-import meta_faults
-import placed
-import trio
-
 from lib import copies
 from lib import jetstream
+from lib.cluster import placed
+from lib.cluster import trio
 
 
 class Case(unittest.TestCase):
@@ -120,7 +118,7 @@ class FailoverTest(Case):
         self.cluster.stop(1)
         self.cluster.freeze(3, fence=False)
         node = self.cluster.start_node(1)
-        trio.until(lambda: meta_faults.produce(node, "PLAIN", b"k", b"v") == 0)
+        trio.until(lambda: placed.produce(node, "PLAIN", b"k", b"v") == 0)
         self.cluster.thaw(3)
         self.cluster.start()
         copies.wait_for(self.client(), "O", messages=0)

@@ -3,14 +3,13 @@
 import json
 import unittest
 
-import placed
-import trio
-from member import Member
-
 from lib import case
 from lib import command
 from lib import controller
 from lib import leatd
+from lib.cluster import placed
+from lib.cluster import trio
+from lib.cluster.member import Member
 
 PARTIAL = 8
 TOPIC = b"\6" * 16

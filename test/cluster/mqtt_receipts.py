@@ -3,14 +3,13 @@
 import contextlib
 import unittest
 
-import trio
-
 from lib import case
 from lib import command
 from lib import jetstream
 from lib import leatd
-from mqtt import client
-from mqtt import device
+from lib.cluster import trio
+from lib.mqtt import client
+from lib.mqtt import device
 
 
 class ClusterTest(unittest.TestCase):

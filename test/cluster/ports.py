@@ -7,13 +7,12 @@ import contextlib
 import http.client
 import unittest
 
-import founding
-
 from lib import api
 from lib import batch
 from lib import nkey
 from lib import pushes
 from lib import raw
+from lib.cluster import founding
 
 MARK = "classified"
 USERS = "authorization { users: [{ user: u, password: p }] }"

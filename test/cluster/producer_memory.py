@@ -4,11 +4,10 @@ import contextlib
 import time
 import unittest
 
-import trio
-
 from lib import api
 from lib import batch
 from lib import raw
+from lib.cluster import trio
 
 PARTITIONS = range(50)
 PRODUCERS = 2200  # each takes about 320 bytes for each partition

@@ -4,12 +4,11 @@ import contextlib
 import time
 import unittest
 
-import trio
-
 from lib import api
 from lib import batch
 from lib import case
 from lib import transactional
+from lib.cluster import trio
 
 TOPIC = "table"
 CONTROL = 0x20

@@ -8,11 +8,10 @@ import shutil
 import subprocess
 import unittest
 
-import placed
-import region
-import trio
-
 from lib import jetstream
+from lib.cluster import placed
+from lib.cluster import region
+from lib.cluster import trio
 
 NO_PEERS, UNAVAILABLE, NAME_EXISTS, NOT_FOUND, OVERLAP = 10005, 10008, 10058, 10059, 10065
 WEST = {"cluster": "west"}

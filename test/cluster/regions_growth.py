@@ -3,9 +3,8 @@
 import json
 import unittest
 
-import region
-import regions_rights as rights
-import trio
+from lib.cluster import region
+from lib.cluster import trio
 
 COUNT = 16000  # near the limit on the subjects of $G; one answer describes 4,096 streams
 BURST = 200
@@ -13,8 +12,8 @@ BURST = 200
 
 class GrowthTest(region.Case):
     def guarded(self, name, memory):
-        place = self.region(name, config=rights.USERS + rights.SINGLE_USERS, gateway=rights.SHARED,
-                            settings=rights.SINGLE_LOGINS + rights.AUTHORIZER)
+        place = self.region(name, config=region.USERS + region.SINGLE_USERS, gateway=region.SHARED,
+                            settings=region.SINGLE_LOGINS + region.AUTHORIZER)
         place.nodes[0].memory = memory
         return place
 

@@ -4,33 +4,24 @@ import contextlib
 import json
 import unittest
 
-import region
-import trio
-
 from lib import api
 from lib import browser
 from lib import jetstream
+from lib.cluster import region
+from lib.cluster import trio
+from lib.cluster.region import AUTHORIZER
+from lib.cluster.region import SHARED
+from lib.cluster.region import SINGLE_LOGINS
+from lib.cluster.region import SINGLE_USERS
+from lib.cluster.region import USERS
 
 SECRET = b'{"card":"4111111111111234"}'
-USERS = """authorization {
-  users: [{user: admin, password: admin}, {user: ana, password: ana}, {user: bob, password: bob}]
-}
-"""
-SINGLE_LOGINS = """listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT
-sasl.enabled.mechanisms=PLAIN
-"""
-SINGLE_USERS = "kafka { users { admin: admin } }"
 NODE_LOGINS = """listener.security.protocol.map=CONTROLLER:PLAINTEXT,INTERNAL:SASL_PLAINTEXT
 sasl.enabled.mechanisms=PLAIN
 sasl.mechanism.inter.broker.protocol=PLAIN
 sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \\
   username="node" password="n" user_node="n";
 """
-AUTHORIZER = """authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users=User:admin;User:node
-leat.audit.log=true
-"""
-SHARED = "leat_shared_users: true\nauthorization { user: gateway, password: secret }"
 ALL, READ, WRITE = 2, 3, 4
 DENY, ALLOW = 2, 3
 TOPIC, GROUP = 2, 3

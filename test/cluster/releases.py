@@ -6,10 +6,9 @@ import tempfile
 import unittest
 from unittest import mock
 
-import placed
-import trio
-
 from lib import leatd
+from lib.cluster import placed
+from lib.cluster import trio
 
 ADVICE = re.compile(r"node \d runs a release before 0\.6; stop all nodes .* release by release")
 HALT = "refuses all clients"

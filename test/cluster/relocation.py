@@ -6,16 +6,15 @@ import re
 import struct
 import unittest
 
-import founding
-from founding import calls
-from founding import properties
-
 from lib import api
 from lib import batch
 from lib import browser
 from lib import command
 from lib import founders
 from lib import raw
+from lib.cluster import founding
+from lib.cluster.founding import calls
+from lib.cluster.founding import properties
 
 LOG = "metadata/__cluster_metadata-0"
 SEGMENT, INDEX = f"{0:020}.log", f"{0:020}.index"
@@ -90,7 +89,7 @@ class AddressTest(founding.FakeJavaCase):
 
 
 class RefreshTest(founding.FakeJavaCase):
-    members = founding.VotersTest.members
+    members = founding.QuorumCase.members
 
     def check_refresh(self, quorum, node):
         """The controller restarts twice, the second time only when it has a new snapshot."""
@@ -153,7 +152,7 @@ class SecretTest(founding.QuorumCase):
             return re.search(r'password="(\S+)"', str(found))[1]
 
         def admits(node, password):
-            return founding.VotersTest.admits(node.route_port + 2, "__leat_node", password)
+            return founding.admits(node.route_port + 2, "__leat_node", password)
 
         first, stale, encrypted = nodes = self.nodes()
         self.found(nodes)

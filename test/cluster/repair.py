@@ -1,4 +1,4 @@
-"""Repair, balancing and replication throttles, on members under the controller of trio.py."""
+"""Repair, balancing and replication throttles, on the members of a Trio."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import collections
@@ -10,12 +10,11 @@ import subprocess
 import time
 import unittest
 
-import placed
-import trio
-
 from lib import api
 from lib import batch
 from lib import raw
+from lib.cluster import placed
+from lib.cluster import trio
 
 REGISTRY = "__leat_metadata"
 TOPIC, BROKER = 2, 4

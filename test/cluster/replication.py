@@ -8,8 +8,6 @@ import time
 import unittest
 import urllib.request
 
-from member import Member
-
 from lib import api
 from lib import batch
 from lib import case
@@ -17,6 +15,7 @@ from lib import command
 from lib import controller
 from lib import leader
 from lib import leatd
+from lib.cluster.member import Member
 
 ASSIGNED = controller.ASSIGNED
 LOST = bytes(15) + b"\2"  # the log directory id of a replica that must not be elected

@@ -6,14 +6,13 @@ import signal
 import tempfile
 import unittest
 
-import placed
-import trio
-
 from lib import case
 from lib import nkey
 from lib import pushes
 from lib import routes
 from lib import web
+from lib.cluster import placed
+from lib.cluster import trio
 
 PATH = "/accounts/"
 OPERATOR, ACCOUNT, USER = nkey.Key("O", 1), nkey.Key("A", 2), nkey.Key("U", 3)

@@ -3,9 +3,8 @@
 import os
 import unittest
 
-import founding
-
 from lib import founders
+from lib.cluster import founding
 
 
 class Node(founders.Node):

@@ -5,8 +5,6 @@ import time
 import unittest
 import uuid
 
-from coordinates import WithCoordinator
-
 from lib import api
 from lib import batch
 from lib import case
@@ -14,6 +12,7 @@ from lib import controller
 from lib import leader
 from lib import rights
 from lib import share
+from lib.cluster.coordinates import WithCoordinator
 
 ACCEPT, RELEASE = 1, 2
 GROUP = 32  # a config resource type

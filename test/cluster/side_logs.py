@@ -3,10 +3,9 @@
 import shutil
 import unittest
 
-import placed
-import trio
-
 from lib import batch
+from lib.cluster import placed
+from lib.cluster import trio
 
 SIDE = 1 << 30
 REFUSALS = (3, 6)  # UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER

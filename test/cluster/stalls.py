@@ -11,16 +11,15 @@ import urllib.error
 import urllib.request
 from unittest import mock
 
-import placed
-import trio
-
 from lib import api
 from lib import command
 from lib import dead_letters
 from lib import jetstream
 from lib import leatd
 from lib import raw
-from mqtt import device
+from lib.cluster import placed
+from lib.cluster import trio
+from lib.mqtt import device
 
 SETTINGS = "replica.lag.time.max.ms=600000"  # so that only the node itself can leave the ISR
 LOGIN = {"user": "hashed", "pass": "U*U"}  # a worker thread checks this password

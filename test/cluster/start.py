@@ -7,8 +7,6 @@ import tempfile
 import unittest
 import uuid
 
-from member import Member
-
 from lib import api
 from lib import case
 from lib import controller
@@ -17,6 +15,7 @@ from lib import leader
 from lib import leatd
 from lib import nats
 from lib import pki
+from lib.cluster.member import Member
 
 NOT_LEADER, NOT_COORDINATOR = 6, 16
 ONE_COPY = "offsets.topic.replication.factor=1\n"

@@ -5,14 +5,9 @@ import contextlib
 import http.client
 import json
 import os
-import pathlib
 import subprocess
 import time
 import unittest
-
-import placed
-import tenants
-import trio
 
 from lib import api
 from lib import batch
@@ -20,10 +15,13 @@ from lib import command
 from lib import leatd
 from lib import raw
 from lib import transactional
-from mqtt import device
-from upgrade import make
-from upgrade import state
-from upgrade import streams
+from lib.cluster import placed
+from lib.cluster import tenants
+from lib.cluster import trio
+from lib.mqtt import device
+from lib.upgrade import make
+from lib.upgrade import state
+from lib.upgrade import streams
 
 SAMPLE = "1f8cfcc7-streams-killed"
 ACCOUNTS = """accounts {
@@ -200,7 +198,7 @@ class Joins(placed.Case):
         self.assertEqual(self.join("A", "--without-queries")["A"]["state"], "joined")
 
     def test_the_data_of_a_release_joins_whole(self):
-        expected = json.loads((pathlib.Path(make.__file__).parent / f"{SAMPLE}.json").read_text())
+        expected = json.loads((make.FOLDER / f"{SAMPLE}.json").read_text())
         self.grow(lambda single: make.unpack(single, SAMPLE))
         created = self.client().must("STREAM.INFO.limits")["created"]
         self.assertEqual({each["state"] for each in self.join("--replicas", "3").values()},

@@ -4,10 +4,9 @@ import itertools
 import json
 import unittest
 
-import placed
-import trio
-
 from lib import leatd
+from lib.cluster import placed
+from lib.cluster import trio
 
 MEMORY_BYTES = 64 << 20
 HOUR_NS = 3600 * 10**9

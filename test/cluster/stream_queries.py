@@ -8,10 +8,9 @@ import json
 import threading
 import unittest
 
-import trio
-
 from lib import copies
 from lib import jetstream
+from lib.cluster import trio
 
 CONFIG = """accounts { SHOP { jetstream: enabled, users: [ { user: alice, password: a } ] } }
 authorization { users: [ { user: gus, password: g } ] }

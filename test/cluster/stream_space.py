@@ -4,10 +4,9 @@
 import contextlib
 import unittest
 
-import trio
-
 from lib import jetstream
 from lib import leatd
+from lib.cluster import trio
 
 MIB = 1 << 20
 LARGE = b"x" * 400_000

@@ -4,11 +4,10 @@ import json
 import time
 import unittest
 
-import trio
-
 from lib import api
 from lib import batch
 from lib import browser
+from lib.cluster import trio
 
 TOPIC, CLUSTER_REFUSED = 2, 31
 OLD_MS = int(time.time() * 1000) - 30 * 86_400_000

@@ -12,13 +12,13 @@ import threading
 import unittest
 
 import confluent_kafka
-import trio
 
 from lib import bucket
 from lib import case
 from lib import iceberg
 from lib import seed
 from lib import sql
+from lib.cluster import trio
 
 KILLS = int(os.environ.get("LEAT_TABLE_KILLS", "0"))  # at least
 CREATE = ("CREATE OR REPLACE SINK lake INTO t WITH (connector = 'iceberg', commit = '10ms') "

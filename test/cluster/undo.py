@@ -3,9 +3,9 @@
 import json
 import unittest
 
-import tiering
 from lib import command
 from lib import tiered
+from lib.cluster import tiering
 
 LONG_AGO = "2020-01-01T00:00:00Z"
 

@@ -4,13 +4,12 @@ import json
 import threading
 import unittest
 
-from member import Member
-
 from lib import case
 from lib import controller
 from lib import leader
 from lib import leatd
 from lib import nats
+from lib.cluster.member import Member
 
 READ, WRITE = 3, 4  # ACL operations
 NOT_LEADER, NOT_ENOUGH_REPLICAS, TIMED_OUT, TOO_LARGE = 6, 19, 7, 10

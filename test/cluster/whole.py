@@ -10,11 +10,10 @@ import threading
 import unittest
 from unittest import mock
 
-import founding
-
 from lib import command
 from lib import controller
 from lib import leatd
+from lib.cluster import founding
 
 LOG = "controller/metadata/__cluster_metadata-0"
 

@@ -4,10 +4,10 @@ import pathlib
 import sys
 import unittest
 
-import founded
-
 from lib import case
 from lib import founders
+from lib.cluster import settled
+from lib.compat import founded
 
 sys.path.insert(1, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
 
@@ -19,7 +19,7 @@ class FoundedTest(agreement.Agreement, unittest.TestCase):
 
     @classmethod
     def start(cls):
-        settings = "".join(f"{name}: {value}\n" for name, value in agreement.SETTINGS.items())
+        settings = "".join(f"{name}: {value}\n" for name, value in settled.SETTINGS.items())
         nodes = [founders.Node(name) for name in ("n1", "n2", "n3")]
         for node in nodes:
             cls.addClassCleanup(node.close)
@@ -28,7 +28,7 @@ class FoundedTest(agreement.Agreement, unittest.TestCase):
         for node in nodes:
             case.eventually(lambda node=node: node.report()["state"] == "running",
                             founded.FoundedCase.timeout_s, 0.1, node.report)
-        agreement.wait_settled(nodes)
+        settled.wait_settled(nodes)
         return nodes
 
     @classmethod

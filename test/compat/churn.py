@@ -24,8 +24,6 @@ import unittest
 import urllib.request
 
 import confluent_kafka
-import founded
-import load
 from confluent_kafka import admin
 
 from lib import api
@@ -35,7 +33,9 @@ from lib import dead_letters
 from lib import jetstream
 from lib import leatd
 from lib import postgres
-from mqtt import client as mqtt
+from lib.compat import founded
+from lib.compat import load
+from lib.mqtt import client as mqtt
 
 PERIODS, COUNT, TIMEOUT_S = 8, 20, 60 * case.SLOWER
 INTERVAL_S = 2  # the shortest time from the start of a visit to that of the next

@@ -7,12 +7,12 @@ import threading
 import unittest
 
 import confluent_kafka
-import failover
-import load
-import nodes
 
-from cluster import START_S
 from lib import case
+from lib.cluster import failover
+from lib.compat import load
+from lib.compat import nodes
+from lib.compat.cluster import START_S
 
 JAVA = 4  # brokers 1 to 3 are leatd
 ALL = [1, 2, 3, JAVA]

@@ -4,10 +4,9 @@ import base64
 import hashlib
 import subprocess
 
-import founded
-
 from lib import leatd
 from lib import pki
+from lib.compat import founded
 
 
 class CredentialsTest(founded.FoundedCase):

@@ -11,16 +11,15 @@ import tempfile
 import unittest
 from unittest import mock
 
-import founded
-import nodes
-
-from cluster import JAVA
-from cluster import START_S
 from lib import api
 from lib import case
 from lib import command
 from lib import leatd
 from lib import raw
+from lib.compat import founded
+from lib.compat import nodes
+from lib.compat.cluster import JAVA
+from lib.compat.cluster import START_S
 
 CONTROLLER_BASE = 1_000_000
 UNSUPPORTED_VERSION, NOT_REGISTERED = 35, 136

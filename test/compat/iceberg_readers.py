@@ -20,11 +20,12 @@ from bucket import table_files
 from bucket import table_schemas
 from bucket import tables
 from lib import bucket
+from lib.bucket_cases import sinks
+from lib.docs import pages
+from lib.docs import runner
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "docs"))
 sys.path.insert(1, str(HERE.parent / "cluster"))
-import pages
 import table_sinks
 
 JARS = os.environ.get("ICEBERG_JARS")  # Java reads only if this is set.
@@ -94,7 +95,7 @@ class Readers:
             java.cache_clear()
             self.fail("Java's reader has failed")
         kinds = [field["type"] for field in self.table().fields]
-        return [tuple(map(tables.typed, row, kinds)) for row in json.loads(line)]
+        return [tuple(map(sinks.typed, row, kinds)) for row in json.loads(line)]
 
     def readings(self):
         table, db = self.table(), self.duckdb()
@@ -207,7 +208,7 @@ class Manual(pages.Case):
         with duckdb.connect(config={"autoinstall_known_extensions": False, "extension_directory":
                                     str(self.folder / ".duckdb/extensions")}) as db:
             install_extensions(db)
-        session = pages.runner.Session(self.folder, environment)
+        session = runner.Session(self.folder, environment)
         self.addCleanup(session.close)
         for line in session.follow(pages.ROOT / "docs/iceberg.md", is_complete=True):
             print("not run:", line)

@@ -9,13 +9,10 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-import nodes
-
 from lib import api
 from lib import batch
 from lib import case
+from lib.compat import nodes
 
 RATIO_MAX = 1.5
 ROUNDS = 5

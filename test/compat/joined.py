@@ -1,19 +1,14 @@
 """A standalone leatd's topics join a real Kafka cluster, and a Java broker then leads them."""
 # SPDX-License-Identifier: Apache-2.0
-import pathlib
-import sys
 import time
 import unittest
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-import loner
-
-from cluster import WithCluster
 from lib import api
 from lib import batch
 from lib import case
 from lib import command
+from lib.cluster import loner
+from lib.compat.cluster import WithCluster
 
 
 class JoinedTest(WithCluster):

@@ -4,19 +4,15 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 import tempfile
 import unittest
 from unittest import mock
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "kafka"))
-
-from keys import Key
-from keys import key_set
-
 from lib import case
 from lib import kerberos
 from lib import leatd
+from lib.jwks import Key
+from lib.jwks import key_set
 
 JAVA = ("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
 KERBEROS = "com.sun.security.auth.module.Krb5LoginModule"

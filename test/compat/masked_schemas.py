@@ -21,8 +21,8 @@ from confluent_kafka.serialization import SerializationContext
 from lib import api
 from lib import case
 from lib import masked
-from schemas import OLD_FORMAT
-from schemas import message_class
+from lib.compat.protobuf import OLD_FORMAT
+from lib.compat.protobuf import message_class
 
 PAYMENT = json.dumps({"type": "record", "name": "Payment", "fields": [
     {"name": "id", "type": "long"},

@@ -2,24 +2,21 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
-import sys
 import tempfile
 import unittest
 import urllib.parse
 import urllib.request
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-import load
-import nodes
 from confluent_kafka import Consumer
 from confluent_kafka import KafkaException
 from confluent_kafka import Producer
 from confluent_kafka import TopicPartition
 
-from cluster import START_S
 from lib import case
 from lib import command
+from lib.compat import load
+from lib.compat import nodes
+from lib.compat.cluster import START_S
 
 PARTIAL = 8
 JAVA = 4

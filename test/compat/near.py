@@ -3,26 +3,23 @@
 import json
 import pathlib
 import re
-import sys
 import tempfile
 import time
 import unittest
 import unittest.mock
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-import load
-import nodes
 from confluent_kafka import admin
 
-from cluster import START_S
-from cluster import Kafka
 from lib import api
 from lib import batch
 from lib import browser
 from lib import case
 from lib import founders
 from lib import racks
+from lib.compat import load
+from lib.compat import nodes
+from lib.compat.cluster import START_S
+from lib.compat.cluster import Kafka
 
 TOPIC, PARTITIONS, COUNT = "near", 6, 5000
 ASSIGNMENT = [[1 + (first + i) % 3 for i in range(3)] for first in range(PARTITIONS)]

@@ -1,10 +1,10 @@
 """Backs up a cluster under load with leat cluster backup, and restores it."""
 # SPDX-License-Identifier: Apache-2.0
-import manual
-import recovery
-from procedures import RECOVERY
-from recovery import START
-from recovery import STOP
+from lib.compat import manual
+from lib.compat import recovery
+from lib.compat.procedures import RECOVERY
+from lib.compat.recovery import START
+from lib.compat.recovery import STOP
 
 HEADING = "Back up and restore a whole cluster"
 

@@ -3,15 +3,14 @@
 import json
 import time
 
-import manual
-import recovery
-from procedures import METADATA
-from procedures import RECOVERY
-from procedures import WHOLE
-from recovery import HTTP
-
 from lib import case
 from lib import tiered
+from lib.compat import manual
+from lib.compat import recovery
+from lib.compat.procedures import METADATA
+from lib.compat.procedures import RECOVERY
+from lib.compat.procedures import WHOLE
+from lib.compat.recovery import HTTP
 
 RECOVER = "--recover", "bucket"
 HELD = "the bucket is held"

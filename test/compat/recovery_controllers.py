@@ -2,16 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 import shutil
 
-import manual
-import recovery
-from procedures import ID_BASE
-from procedures import METADATA
-from procedures import RECOVERY
-from procedures import WHOLE
-from recovery import START
-from recovery import STOP
-
 from lib import case
+from lib.compat import manual
+from lib.compat import recovery
+from lib.compat.procedures import ID_BASE
+from lib.compat.procedures import METADATA
+from lib.compat.procedures import RECOVERY
+from lib.compat.procedures import WHOLE
+from lib.compat.recovery import START
+from lib.compat.recovery import STOP
 
 
 class MetadataTest(recovery.Case):

@@ -7,10 +7,10 @@ import time
 import unittest
 
 import confluent_kafka
-import manual
-import recovery
 
 from lib import disk
+from lib.compat import manual
+from lib.compat import recovery
 
 MIB = 1 << 20
 DISK_BYTES = 256 * MIB

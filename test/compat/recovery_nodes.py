@@ -2,15 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 import shutil
 
-import founded
-import manual
-import recovery
-from procedures import CLUSTER
-from recovery import START
-from recovery import STOP
-
 from lib import bucket
 from lib import leatd
+from lib.compat import founded
+from lib.compat import manual
+from lib.compat import recovery
+from lib.compat.procedures import CLUSTER
+from lib.compat.recovery import START
+from lib.compat.recovery import STOP
 
 
 class DiskTest(recovery.Case):

@@ -1,12 +1,13 @@
 """Restores the backups of running nodes, between which a transaction has ended."""
 # SPDX-License-Identifier: Apache-2.0
 import confluent_kafka
-import manual
-import recovery
 from confluent_kafka import admin
-from procedures import METADATA
-from procedures import RECOVERY
-from procedures import WHOLE
+
+from lib.compat import manual
+from lib.compat import recovery
+from lib.compat.procedures import METADATA
+from lib.compat.procedures import RECOVERY
+from lib.compat.procedures import WHOLE
 
 TIMEOUT_S = 60
 UNKNOWN_OUTCOME = 1  # the exit code of leat txn resolve

@@ -10,10 +10,9 @@ import threading
 import time
 import unittest
 
-import load
-import trio
-
 from lib import jetstream
+from lib.cluster import trio
+from lib.compat import load
 from lib.seed import SEED
 
 PARTITIONS = 12

@@ -1,15 +1,11 @@
 """Three brokers (two or three of them leatd) with three replicas are each stopped and killed."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-import nodes
-
 from lib import case
+from lib.compat import nodes
 
 
 class ReplicasTest(unittest.TestCase):

@@ -8,17 +8,16 @@ import shutil
 import time
 import unittest
 
-import manual
-import procedures
-import roaming
-import stores
-from procedures import METADATA
-from procedures import RECOVERY
-from procedures import WHOLE
-
 from lib import bucket
 from lib import case
 from lib import tiered
+from lib.compat import manual
+from lib.compat import procedures
+from lib.compat import roaming
+from lib.compat import stores
+from lib.compat.procedures import METADATA
+from lib.compat.procedures import RECOVERY
+from lib.compat.procedures import WHOLE
 
 SINGLE = RECOVERY, "Back up and restore a server"
 HTTP = " --http 127.0.0.1:8222"
@@ -50,7 +49,7 @@ class Case(procedures.ProcedureCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.store = stores.Minio()
+        cls.store = stores.MinioStore()
         cls.addClassCleanup(cls.store.doCleanups)
         cls.store.setUp()
 

@@ -6,23 +6,19 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "nats"))
 
 from lib import case
 from lib import leatd
 from lib import nats
 from lib import nkey
-from server import Program
+from lib.compat.cluster import JAVA
+from lib.compat.cluster import TOOL_S
+from lib.nats_cases.program import Program
 
-JAVA = ("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",
-        os.environ["KAFKA_JARS"] + "/*")
 NSC = os.environ.get("NSC", "")
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-TOOL_S = 120 * case.SLOWER
 
 
 class KafkaTools(unittest.TestCase):

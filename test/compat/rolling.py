@@ -3,22 +3,18 @@
 import json
 import pathlib
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 import unittest
 import urllib.request
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-import load
-import nodes
-from member import Member
-
-from cluster import JAVA
 from lib import case
 from lib import leatd
+from lib.cluster.member import Member
+from lib.compat import load
+from lib.compat import nodes
+from lib.compat.cluster import JAVA
 
 LONG_S = 900 * case.SLOWER  # several JVMs on a busy machine are slow
 PROTOCOLS = ("classic", "streams")

@@ -7,11 +7,11 @@ import unittest
 
 import confluent_kafka
 
-from cluster import JAVA
-from cluster import START_S
-from cluster import WithCluster
 from lib import api
 from lib import case
+from lib.compat.cluster import JAVA
+from lib.compat.cluster import START_S
+from lib.compat.cluster import WithCluster
 
 STATE, OFFSETS = "__share_group_state", "__consumer_offsets"
 DISCONNECTED = "unexpected error"  # as the Java client reports it

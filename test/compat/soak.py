@@ -7,15 +7,12 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-import compacted
-import load
-import nodes
-
 from lib import batch
 from lib import case
 from lib import disk
+from lib.compat import compacted
+from lib.compat import load
+from lib.compat import nodes
 from lib.seed import SEED
 
 FAULTS_IN_A_RUN = 24

@@ -14,10 +14,9 @@ import sys
 import threading
 import time
 
-import trio
-
 from lib import leatd
 from lib import streams_history
+from lib.cluster import trio
 from lib.seed import SEED
 
 FAULT_COUNT = 24

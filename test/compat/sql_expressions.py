@@ -9,15 +9,12 @@ import pathlib
 import random
 import re
 import subprocess
-import sys
 import tempfile
 import unittest
 
 from lib import leatd
 from lib import seed
-
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "sql"))
-import expressions
+from lib.sql_cases import expressions
 
 COUNT = int(os.environ.get("LEAT_EXPRESSIONS", "3000"))
 # Returns null for an expression that PostgreSQL refuses whatever the data is.

@@ -1,12 +1,6 @@
 """Tiered storage against MinIO and SeaweedFS on loopback. LEAT_STORES has their programs."""
 # SPDX-License-Identifier: Apache-2.0
 import json
-import os
-import pathlib
-import re
-import subprocess
-import sys
-import tempfile
 import unittest
 
 from lib import bucket
@@ -14,45 +8,14 @@ from lib import case
 from lib import command
 from lib import leatd
 from lib import tiered
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "docs"))
-import pages
-
-STORES = pathlib.Path(os.environ["LEAT_STORES"]) / "bin"
-START_S = 180 * case.SLOWER
-os.environ.update(AWS_EC2_METADATA_DISABLED="true", MINIO_UPDATE="off", MINIO_BROWSER="off")
+from lib.compat.stores import STORES
+from lib.compat.stores import MinioStore
+from lib.compat.stores import Store
+from lib.docs import pages
+from lib.docs import runner
 
 
-class Store:
-    """A subclass starts the store at self.port, in start()."""
-
-    def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory("-leat-store")))
-        self.port = leatd.free_port()
-        self.endpoint = f"http://127.0.0.1:{self.port}"
-        self.start()
-        case.eventually(lambda: self.curl("-X", "PUT").returncode == 0, START_S, 0.5,
-                        lambda: (self.folder / "store.log").read_text()[-2000:])
-
-    def spawn(self, *words, **variables):
-        with open(self.folder / "store.log", "ab") as log:
-            process = subprocess.Popen(words, cwd=self.folder, stdout=log, stderr=log,
-                                       env=os.environ | variables | {"HOME": str(self.folder)})
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
-
-    def curl(self, *words, query=""):
-        return subprocess.run(
-            ["curl", "-sf", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user",
-             f"{bucket.ACCESS_KEY}:{bucket.SECRET_KEY}", "-H",
-             "x-amz-content-sha256: UNSIGNED-PAYLOAD", *words,
-             f"{self.endpoint}/{bucket.NAME}{query}"], capture_output=True, text=True, check=False)
-
-    def keys(self, prefix=""):
-        done = self.curl(query=f"?list-type=2&prefix={prefix}")
-        self.assertEqual(done.returncode, 0)
-        return re.findall(r"<Key>(.*?)</Key>", done.stdout)
-
+class StoreTests(Store):
     def node(self, *args, secret=bucket.SECRET_KEY):
         server = leatd.Server(args, cores=2)
         self.addCleanup(server.close)
@@ -96,13 +59,11 @@ class Store:
                               tiered.WAIT_S, 0.2)
 
 
-class Minio(Store, unittest.TestCase):
-    def start(self):
-        self.spawn(STORES / "minio", "server", "--address", f"127.0.0.1:{self.port}", "data",
-                   MINIO_ROOT_USER=bucket.ACCESS_KEY, MINIO_ROOT_PASSWORD=bucket.SECRET_KEY)
+class Minio(StoreTests, MinioStore):
+    pass
 
 
-class Seaweed(Store, unittest.TestCase):
+class Seaweed(StoreTests, unittest.TestCase):
     def start(self):
         (self.folder / "data").mkdir()
         (self.folder / "s3.json").write_text(json.dumps({"identities": [{
@@ -121,7 +82,7 @@ class Manual(pages.Case):
     def test_object_storage(self):
         environment = pages.install_programs(self.folder) | {"HOME": str(self.folder)}
         (self.folder / "bin/minio").symlink_to(STORES / "minio")
-        session = pages.runner.Session(self.folder, environment)
+        session = runner.Session(self.folder, environment)
         self.addCleanup(session.close)
         for line in session.follow(pages.ROOT / "docs/object-storage.md", is_complete=True):
             print("not run:", line)

@@ -7,12 +7,12 @@ import unittest
 
 import confluent_kafka
 
-from cluster import SESSION_S
-from cluster import WithCluster
 from lib import api
 from lib import case
 from lib import leatd
 from lib import nats
+from lib.compat.cluster import SESSION_S
+from lib.compat.cluster import WithCluster
 
 PARTITIONS = 4
 WAIT_S = 60 * case.SLOWER

@@ -1,25 +1,19 @@
 """Kafka's kafka-transactions.sh finds and aborts a hanging transaction."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
-import pathlib
 import subprocess
-import sys
 import unittest
 
-# It precedes the installed packages, one of which may also be called trio.
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-import hanging
-import rights
-
 from lib import leatd
+from lib.cluster import hanging
+from lib.compat import cluster
 
 
 def tool(server, line):
     return subprocess.run(
-        [*rights.JAVA, "org.apache.kafka.tools.TransactionsCommand", "--bootstrap-server",
+        [*cluster.JAVA, "org.apache.kafka.tools.TransactionsCommand", "--bootstrap-server",
          server.address, *line.split()],
-        stdout=subprocess.PIPE, text=True, timeout=rights.TOOL_S, check=True).stdout
+        stdout=subprocess.PIPE, text=True, timeout=cluster.TOOL_S, check=True).stdout
 
 
 class ToolTest(unittest.TestCase):

@@ -11,11 +11,7 @@ import shutil
 import sys
 import unittest
 
-import founded
 import mask_races
-import placed
-import roaming
-import trio
 
 from lib import api
 from lib import barrier
@@ -29,12 +25,16 @@ from lib import leatd
 from lib import raw
 from lib import rights
 from lib import tiered
-from nats import replies
-from upgrade import interface
-from upgrade import make
-from upgrade import streams
-from upgrade import three_nodes
-from upgrade.previous import previous_program
+from lib.cluster import placed
+from lib.cluster import trio
+from lib.compat import founded
+from lib.compat import roaming
+from lib.nats_cases import replies
+from lib.upgrade import interface
+from lib.upgrade import make
+from lib.upgrade import streams
+from lib.upgrade import three_nodes
+from lib.upgrade.make import previous_program
 
 
 class SamplesTest(unittest.TestCase):
@@ -45,7 +45,7 @@ class SamplesTest(unittest.TestCase):
         self.addCleanup(cluster.close)
         self.addCleanup(lambda: case.has_failed(self) and print(cluster.tail(), file=sys.stderr))
         make.unpack(cluster, name)
-        recorded = json.loads((make.HERE / f"{name}.json").read_text(encoding="utf-8"))
+        recorded = json.loads((make.FOLDER / f"{name}.json").read_text(encoding="utf-8"))
         for node in cluster.start().elect_preferred().nodes:
             self.assertEqual(three_nodes.see(node), recorded)
         three_nodes.feed(cluster.nodes[2], 2)

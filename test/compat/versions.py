@@ -7,12 +7,11 @@ import re
 import shutil
 import subprocess
 
-import founded
-import manual
-import procedures
-
 from lib import case
 from lib import leatd
+from lib.compat import founded
+from lib.compat import manual
+from lib.compat import procedures
 
 PAGE = "versions.md"
 SERVER, CLUSTER, BACK = "Upgrade a server", "Upgrade a cluster", "Return to the previous version"

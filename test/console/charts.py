@@ -5,7 +5,6 @@ import json
 import os
 import pathlib
 import subprocess
-import sys
 import time
 import unittest
 
@@ -17,9 +16,8 @@ from lib import leatd
 from lib import raw
 
 FOLDER = pathlib.Path(__file__).resolve().parent
-sys.path.insert(1, str(FOLDER.parent / "cluster"))
 
-import trio
+from lib.cluster import trio
 
 WAIT_S = 60 * leatd.SLOWER
 GUARDED = """

@@ -6,7 +6,6 @@ import http.client
 import json
 import pathlib
 import shutil
-import sys
 import tempfile
 import unittest
 
@@ -14,10 +13,7 @@ from lib import browser
 from lib import case
 from lib import command
 from lib import leatd
-
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
-
-import trio
+from lib.cluster import trio
 
 WAIT_S = 60 * leatd.SLOWER
 BOARD = {"title": "Größe <b>", "panels": [{"sql": "SELECT 1"}]}

@@ -6,7 +6,6 @@ import json
 import os
 import pathlib
 import subprocess
-import sys
 import time
 import types
 import unittest
@@ -26,13 +25,12 @@ from lib import jetstream
 from lib import leatd
 from lib import rights
 from lib import tiered
-from mqtt import device
 
 FOLDER = pathlib.Path(__file__).resolve().parent
-sys.path.insert(1, str(FOLDER.parent / "cluster"))
 
-import trio
-from member import Member
+from lib.cluster import trio
+from lib.cluster.member import Member
+from lib.mqtt import device
 
 TASKS_S = 400 * leatd.SLOWER
 CONFIG = """

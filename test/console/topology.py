@@ -7,7 +7,6 @@ import pathlib
 import pty
 import re
 import subprocess
-import sys
 import unittest
 import urllib.error
 import urllib.request
@@ -18,12 +17,12 @@ from lib import command
 from lib import controller
 from lib import kraft
 from lib import leatd
+from lib import voters
 
 FOLDER = pathlib.Path(__file__).resolve().parent
-sys.path.insert(1, str(FOLDER.parent / "cluster"))
 
-import founding
-import trio
+from lib.cluster import founding
+from lib.cluster import trio
 
 KAFKA = 'listen: "KAFKA_ADDRESS"\nbroker.session.timeout.ms: 20000'
 # Without no_advertise, the leaf of a dead node would move to another.
@@ -70,7 +69,7 @@ class Topology(founding.FakeJavaCase):
     def setUp(self):
         super().setUp()
         self.enterContext(mock.patch.object(controller, "NODE_ID", founding.ID_BASE + 1))
-        self.quorum, self.members = founding.VotersTest.members(
+        self.quorum, self.members = founding.QuorumCase.members(
             self, 3, kafka=KAFKA, more=MORE)
         self.quorum.report_no_authorizer()
         with api.Client(self.quorum.port) as client:
@@ -186,7 +185,7 @@ class Regions(unittest.TestCase):
 class ExternalControllers(unittest.TestCase):
 
     def test_leat_names_the_active_controller(self):
-        self.enterContext(mock.patch.object(kraft, "Controller", founding.Quorum))
+        self.enterContext(mock.patch.object(kraft, "Controller", voters.Quorum))
         cluster = trio.start(self, count=2, routes=False, jetstream=False)
         done = command.run(cluster[2].address, "cluster", "info", "--format", "json")
         found = json.loads(done.out)

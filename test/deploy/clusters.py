@@ -9,15 +9,15 @@ import subprocess
 import sys
 import tempfile
 
-import declared
-import features
-import hosts
 import yaml
-from hosts import ROOT
-from hosts import run
 
 from lib import bucket
 from lib import leatd
+from lib.deploy import declared
+from lib.deploy import features
+from lib.deploy import hosts
+from lib.deploy.hosts import ROOT
+from lib.deploy.hosts import run
 
 # Three JVMs that start at once on a small machine can delay a heartbeat for seconds.
 SESSION = "broker.session.timeout.ms: 9000"

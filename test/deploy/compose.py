@@ -7,14 +7,14 @@ import re
 import subprocess
 import tempfile
 
-import declared
-import features
-import hosts
 import yaml
-from hosts import ROOT
-from hosts import run
 
 from lib import leatd
+from lib.deploy import declared
+from lib.deploy import features
+from lib.deploy import hosts
+from lib.deploy.hosts import ROOT
+from lib.deploy.hosts import run
 
 FILES = (ROOT / "compose.yaml", ROOT / "etc/compose-cluster.yaml")
 KRAFT = declared.block("containers.md", "x-kafka:")

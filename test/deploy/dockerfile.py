@@ -13,16 +13,13 @@ import sys
 import tempfile
 import time
 
-import declared
-import features
-import hosts
-from hosts import ROOT
-from hosts import run
-
 from lib import bucket
-
-sys.path.append(str(ROOT / "test/package"))
-import bases
+from lib.deploy import declared
+from lib.deploy import features
+from lib.deploy import hosts
+from lib.deploy.hosts import ROOT
+from lib.deploy.hosts import run
+from lib.package import bases
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 # A build uses this machine's resolver and its CA certificates, which a mirror may need.

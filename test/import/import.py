@@ -8,8 +8,8 @@ import unittest
 
 from lib import flex
 from lib import leatd
-from upgrade import make
-from upgrade import state
+from lib.upgrade import make
+from lib.upgrade import state
 
 HERE = pathlib.Path(__file__).parent
 REFUSED = 1

@@ -13,13 +13,12 @@ import sys
 import tempfile
 import time
 
-import make as plain
-
 from lib import api
 from lib import batch
 from lib import case
 from lib import flex
 from lib import transactional
+from lib.compat import broker as plain
 
 HERE = pathlib.Path(__file__).parent
 TOPIC, GROUP, LITERAL, PREFIXED, READ, DENY, ALLOW, ANY = 2, 3, 3, 4, 3, 2, 3, 1

@@ -13,8 +13,8 @@ from lib import controller
 from lib import leatd
 from lib import raw
 from lib import transactional
-from upgrade import make
-from upgrade import state
+from lib.upgrade import make
+from lib.upgrade import state
 
 HERE = pathlib.Path(__file__).parent
 SAMPLE = json.loads((HERE / "secured.json").read_text(encoding="utf-8"))

@@ -10,7 +10,6 @@ import signal
 import unittest
 
 import confluent_kafka
-import rights as world
 
 from lib import api
 from lib import case
@@ -18,6 +17,7 @@ from lib import jetstream
 from lib import leatd
 from lib import raw
 from lib import rights
+from lib import world
 
 TIMEOUT_S = 30 * case.SLOWER
 USERS = {"ann": "SHOP", "bob": "BANK", "eve": "IDLE", "root": None}

@@ -10,12 +10,12 @@ import urllib.error
 import urllib.request
 
 import confluent_kafka
-import rights as matrix
 
 from lib import api
 from lib import case
 from lib import leatd
 from lib import rights
+from lib import world
 
 TOPIC = "__audit_log"
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
@@ -88,7 +88,7 @@ class AuditTest(case.ServerCase):
     def changes(self, name, **fields):
         """Sends a request as admin; returns its audit events without the common fields."""
         answer = self.admin.ask(name, **fields)
-        self.assertEqual(matrix.codes(answer) - {0}, set(), answer)
+        self.assertEqual(world.codes(answer) - {0}, set(), answer)
         told, events = [], self.mark()
         if leatd.IS_FOUNDED and name in ("DeleteGroups", "DeleteRecords", "OffsetDelete",
                                          "WriteTxnMarkers"):
@@ -161,7 +161,7 @@ class AuditTest(case.ServerCase):
 
     def world_with_group(self):
         """In a cluster, the event of the group's commit may follow a marker."""
-        w = matrix.World(self.admin)
+        w = world.World(self.admin)
         group = w.group
         case.eventually(lambda: any(event.get("name") == group for event in self.mark()),
                         60 * case.SLOWER)
@@ -173,7 +173,7 @@ class AuditTest(case.ServerCase):
             answer = self.admin.ask("OffsetCommit", 9 + offset % 2, group_id=w.group, topics=[
                 {**({"topic_id": w.topic_id} if offset % 2 else {"name": w.topic}),
                  "partitions": [{"partition_index": 0, "committed_offset": offset}]}])
-            self.assertEqual(matrix.codes(answer), {0})
+            self.assertEqual(world.codes(answer), {0})
         self.admin.ask("OffsetCommit", 9, group_id=w.group, topics=[
             {"name": "absent", "partitions": [{"partition_index": 0, "committed_offset": 0}]}])
         self.consumer.close()
@@ -191,7 +191,7 @@ class AuditTest(case.ServerCase):
         self.assertLessEqual(len(commits()), 4)
 
     def test_an_aborted_transaction(self):
-        w = matrix.World(self.admin)
+        w = world.World(self.admin)
         marker = {"producer_id": 7, "producer_epoch": 0, "coordinator_epoch": 0,
                   "topics": [{"name": w.topic, "partition_indexes": [0]}]}
         self.mark()
@@ -212,10 +212,10 @@ class AuditTest(case.ServerCase):
         user, refusals, told = self.connect("user"), set(rights.REFUSALS.values()), set()
         for number, row in enumerate(rights.ROWS):
             with self.subTest(row=number, api=row.api):
-                fields = row.fields(matrix.World(self.admin))
+                fields = row.fields(world.World(self.admin))
                 self.mark()
                 answer = user.ask(row.api, row.version, **fields)
-                if not matrix.codes(answer) & refusals:
+                if not world.codes(answer) & refusals:
                     continue
                 events = self.mark()
                 # a repeated denial of the same cluster operation is not logged again
@@ -290,15 +290,15 @@ class AuditTest(case.ServerCase):
         self.assertIn(events, [[first] * count for count in (2, 3, 4)])
 
     def test_nobody_else_writes_it(self):
-        w = matrix.World(self.admin)
+        w = world.World(self.admin)
         answer = self.admin.ask("Produce", 12, acks=-1, timeout_ms=1000, topic_data=[
             {"name": TOPIC, "partition_data": [{"index": 0, "records": w.records()}]}])
-        self.assertNotEqual(matrix.codes(answer) - {0}, set())
+        self.assertNotEqual(world.codes(answer) - {0}, set())
         answer = self.admin.ask("DeleteTopics", topics=[{"name": TOPIC}])
         self.assertNotEqual(answer["responses"][0]["error_code"], 0)
         answer = self.admin.ask("DeleteRecords", topics=[
             {"name": TOPIC, "partitions": [{"partition_index": 0, "offset": -1}]}])
-        self.assertNotEqual(matrix.codes(answer) - {0}, set())
+        self.assertNotEqual(world.codes(answer) - {0}, set())
 
 
 class OffTest(case.ServerCase):

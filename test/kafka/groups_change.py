@@ -4,18 +4,18 @@ import struct
 import unittest
 
 import confluent_kafka
-from groups_next import COORDINATOR_LOAD_IN_PROGRESS
-from groups_next import DEADLINE_S
-from groups_next import FENCED_INSTANCE
-from groups_next import GROUP_NOT_FOUND
-from groups_next import MEMBER_ID_REQUIRED
-from groups_next import UNKNOWN_MEMBER
-from groups_next import Member
 
 from lib import api
 from lib import case
 from lib import flex
 from lib import raw
+from lib.group_member import COORDINATOR_LOAD_IN_PROGRESS
+from lib.group_member import DEADLINE_S
+from lib.group_member import FENCED_INSTANCE
+from lib.group_member import GROUP_NOT_FOUND
+from lib.group_member import MEMBER_ID_REQUIRED
+from lib.group_member import UNKNOWN_MEMBER
+from lib.group_member import Member
 
 SESSION_MS = 6000 * case.SLOWER
 NULL = b"\xff" * 4  # as user data

@@ -6,48 +6,19 @@ import unittest
 from lib import case
 from lib import flex
 from lib import raw
+from lib.group_member import COORDINATOR_LOAD_IN_PROGRESS
+from lib.group_member import DEADLINE_S
+from lib.group_member import FENCED_INSTANCE
+from lib.group_member import GROUP_FULL
+from lib.group_member import GROUP_NOT_FOUND
+from lib.group_member import INVALID_REQUEST
+from lib.group_member import NON_EMPTY_GROUP
+from lib.group_member import UNKNOWN_MEMBER
+from lib.group_member import Member
 
-COORDINATOR_LOAD_IN_PROGRESS, ILLEGAL_GENERATION, UNKNOWN_MEMBER = 14, 22, 25
-REBALANCE_IN_PROGRESS, INVALID_REQUEST, NON_EMPTY_GROUP, GROUP_NOT_FOUND = 27, 42, 68, 69
-MEMBER_ID_REQUIRED, GROUP_FULL, FENCED_INSTANCE = 79, 81, 82
 SUBSCRIBED = 86
 FENCED_EPOCH, UNRELEASED_INSTANCE, UNSUPPORTED_ASSIGNOR, STALE_EPOCH = 110, 111, 112, 113
 INVALID_REGEX = 128
-DEADLINE_S = 30 * case.SLOWER
-
-
-class Member:
-    """A client that does as it is told."""
-
-    def __init__(self, client, group, name, topics, **options):
-        self.client, self.group, self.name = client, group, name
-        self.topics, self.options = topics, options
-        self.epoch, self.owned, self.pending = 0, {}, None
-
-    def join(self):
-        answer = self.client.heartbeat(self.group, self.name, 0, topics=self.topics, owned={},
-                                       rebalance_ms=30000, **self.options)
-        return self.take(answer)
-
-    def beat(self):
-        """Says what it holds when that has changed, as clients do."""
-        owned, self.pending = self.pending, None
-        return self.take(self.client.heartbeat(self.group, self.name, self.epoch, owned=owned,
-                                               instance=self.options.get("instance")))
-
-    def leave(self, epoch=-1):
-        return self.client.heartbeat(self.group, self.name, epoch,
-                                     instance=self.options.get("instance"))
-
-    def take(self, answer):
-        if answer["code"] == 0:
-            self.epoch = answer["epoch"]
-            if answer["assignment"] is not None and answer["assignment"] != self.owned:
-                self.owned = self.pending = answer["assignment"]
-        return answer
-
-    def count(self):
-        return sum(len(partitions) for partitions in self.owned.values())
 
 
 class NextGroupsTest(case.ServerCase):

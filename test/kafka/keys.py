@@ -9,12 +9,9 @@ import time
 import unittest
 import unittest.mock
 
-from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric import ed448
 from cryptography.hazmat.primitives.asymmetric import ed25519
-from cryptography.hazmat.primitives.asymmetric.utils import decode_dss_signature
 
 from lib import api
 from lib import case
@@ -22,6 +19,8 @@ from lib import leatd
 from lib import nkey
 from lib import pki
 from lib import web
+from lib.jwks import Key
+from lib.jwks import key_set
 
 NOT_AUTHENTICATED = 58
 # The log message expected for each broken URL.
@@ -36,27 +35,6 @@ BAD = {
     "ABSENT": "the server responded with status 404",
 }
 GOOD = ("SECURE", "PLAIN", "MOVED", "PLAINLY", "KINDS", "OTHER", "HELD", "BUSY", "CHANGED")
-
-
-class Key:
-    """A key that signs tokens."""
-
-    def __init__(self, name):
-        self.name = name
-        self.key = ec.generate_private_key(ec.SECP256R1())
-
-    def public(self):
-        numbers = self.key.public_key().public_numbers()
-        return {"kty": "EC", "crv": "P-256", "kid": self.name, "use": "sig",
-                "x": nkey.url64(numbers.x.to_bytes(32, "big")),
-                "y": nkey.url64(numbers.y.to_bytes(32, "big"))}
-
-    def token(self, user):
-        now = int(time.time())
-        parts = ({"alg": "ES256", "kid": self.name}, {"sub": user, "iat": now, "exp": now + 600})
-        text = ".".join(nkey.url64(json.dumps(part).encode()) for part in parts)
-        numbers = decode_dss_signature(self.key.sign(text.encode(), ec.ECDSA(hashes.SHA256())))
-        return f"{text}.{nkey.url64(b''.join(part.to_bytes(32, 'big') for part in numbers))}"
 
 
 class EdwardsKey:
@@ -77,10 +55,6 @@ class EdwardsKey:
                  {"sub": user, "iat": now, "exp": now + 600})
         text = ".".join(nkey.url64(json.dumps(part).encode()) for part in parts)
         return f"{text}.{nkey.url64(self.key.sign(text.encode()))}"
-
-
-def key_set(*keys):
-    return json.dumps({"keys": [key.public() for key in keys]}).encode()
 
 
 class KeysTest(case.ServerCase):

@@ -1,5 +1,6 @@
 """Small test file systems in a mount namespace, which disappear when the process exits."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
 import os
 import pathlib
 import subprocess
@@ -9,6 +10,7 @@ INSIDE = "LEAT_INSIDE_NAMESPACE"
 BALLAST = "ballast"
 MARGIN_BYTES = 32 << 20
 STEP_BYTES = 4 << 20
+DISK_BYTES = 256 << 20
 
 
 def is_inside():
@@ -63,3 +65,9 @@ def fill(folder, margin_bytes=MARGIN_BYTES):
 def free(folder):
     """Releases the space that fill() allocated."""
     (pathlib.Path(folder) / BALLAST).unlink()
+
+
+def fill_up(folder):
+    with open(folder / BALLAST, "wb", 0) as file, contextlib.suppress(OSError):
+        while True:
+            file.write(bytes(1 << 20))

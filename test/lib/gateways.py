@@ -1,13 +1,17 @@
 """Clusters that are joined by gateways, and a raw gateway that speaks to one of their servers."""
 # SPDX-License-Identifier: Apache-2.0
+import hashlib
 import json
 import socket
+import string
 import urllib.request
 
 from lib import leatd
 from lib import leaves
 from lib import routes
 from lib.routes import until
+
+DIGITS = string.digits + string.ascii_uppercase + string.ascii_lowercase
 
 
 class Node(leaves.Node):
@@ -142,3 +146,9 @@ class Case(leaves.Case):
             routes.wait_mesh(nodes)
         wait_gateways(nodes_of(clusters))
         return clusters
+
+
+def prefix(cluster, server_id):
+    def short(name):
+        return "".join(DIGITS[byte % 62] for byte in hashlib.sha256(name.encode()).digest()[:6])
+    return f"_GR_.{short(cluster)}.{short(server_id)}."

@@ -1,7 +1,7 @@
 """A user without rights who listens to JetStream's requests and replies, and forges answers."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# intruders/beside.py puts them beside each server with ACLs. A test whose client takes a forged
+# lib/intruders puts them beside each server with ACLs. A test whose client takes a forged
 # answer fails by itself, and close() fails if the intruder has overheard anything.
 import contextlib
 import re

@@ -7,7 +7,6 @@ import importlib
 import json
 import os
 import re
-import sys
 import typing
 import uuid
 
@@ -237,8 +236,7 @@ def server(nats_config=None, **options):
     if os.environ.get("LEAT_TEST_ACLS"):
         options["config"] = (options.get("config") or "") + AUTHORIZER
     if (kind := os.environ.get("LEAT_TEST_CLUSTER")) in ("1", "distant"):
-        sys.path.insert(1, os.path.join(os.path.dirname(__file__), "..", "cluster"))
-        front = importlib.import_module("front")
+        front = importlib.import_module("lib.cluster.front")
         return (front.Distant if kind == "distant" else front.Front)(options.get("config") or "")
     return leatd.Server(nats=True, **options)
 

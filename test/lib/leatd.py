@@ -99,7 +99,7 @@ def confined(command):
 
 def beside():
     """The module imports this one, so it is loaded on first use."""
-    return importlib.import_module("intruders.beside")
+    return importlib.import_module("lib.intruders.beside")
 
 
 def spawn(command, folder, has_intruders=False):
@@ -108,7 +108,7 @@ def spawn(command, folder, has_intruders=False):
     if not has_intruders:
         beside().require_exception(command, folder)
     if IS_FOUNDED and command[0] == BINARY:
-        return importlib.import_module("modes.nodes").spawn(command, folder)
+        return importlib.import_module("lib.modes.nodes").spawn(command, folder)
     return subprocess.Popen(confined(command), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                             stderr=subprocess.STDOUT, cwd=folder)
 
@@ -116,12 +116,12 @@ def spawn(command, folder, has_intruders=False):
 def settle():
     """In a founded cluster, waits until all nodes run and have applied every change."""
     if IS_FOUNDED:
-        importlib.import_module("modes.nodes").settle()
+        importlib.import_module("lib.modes.nodes").settle()
 
 
 def ports_like(port):
     """Returns the port, and in a founded cluster those of the same listener on the other nodes."""
-    cluster = IS_FOUNDED and importlib.import_module("modes.nodes").owner_of(port)
+    cluster = IS_FOUNDED and importlib.import_module("lib.modes.nodes").owner_of(port)
     return [port, *(cluster.nodes[node].ports[port] for node in (cluster.peers if cluster else ()))]
 
 
@@ -140,7 +140,7 @@ def io_count(process, field):
 def release(folder):
     """In a founded cluster, ends the other nodes and the controllers."""
     if IS_FOUNDED:
-        importlib.import_module("modes.nodes").release(folder)
+        importlib.import_module("lib.modes.nodes").release(folder)
 
 
 class Server:

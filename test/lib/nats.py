@@ -5,6 +5,7 @@ import socket
 
 CONNECT = {"verbose": False, "pedantic": False, "protocol": 1, "headers": True,
            "no_responders": True, "echo": True}
+NOISE = b"PUB noise 0\r\n\r\n" * 3000
 
 
 class Client:
@@ -94,3 +95,13 @@ class Client:
             if line is None:
                 raise AssertionError(f"closed after {got!r}")
             got.append(line + b"\r\n")
+
+
+def matches(filter_, subject):
+    wanted, tokens = filter_.split("."), subject.split(".")
+    for i, token in enumerate(wanted):
+        if token == ">":
+            return len(tokens) > i
+        if i >= len(tokens) or token not in ("*", tokens[i]):
+            return False
+    return len(wanted) == len(tokens)

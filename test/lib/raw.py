@@ -113,7 +113,7 @@ class Client:
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.correlation = 0
         if leatd.IS_FOUNDED:
-            importlib.import_module("modes.routing").attach(self, port)
+            importlib.import_module("lib.modes.routing").attach(self, port)
 
     def __enter__(self):
         return self

@@ -20,6 +20,15 @@ from lib import nats
 TIMEOUT_S = 30 * case.SLOWER
 NATS_SERVER = os.environ.get("LEAT_NATS_SERVER") or shutil.which("nats-server")
 serial = itertools.count(1)
+# The bcrypt hash of "s3cr3t!".
+HASH = "$2a$04$abcdefghijklmnopqrstuuX.puQ0.3yJfaGNmWHm9L1wX2vQGTcRa"
+BOUND = """leat_view: kafka
+kafka { topics { orders { partitions: 1, nats.subjects: "orders.*" } } }
+"""
+AUTHORIZER = """authorization { users: [{user: boss, password: boss}, {user: eve, password: eve}] }
+kafka { authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+        super.users: "User:boss" }
+"""
 
 
 def until(check, what):

@@ -8,11 +8,11 @@ import socket
 import threading
 import unittest
 
-from cluster import trio
 from lib import case
 from lib import jetstream
 from lib import leatd
 from lib import leaves
+from lib.cluster import trio
 
 WAIT_S = 60 * case.SLOWER
 CHUNK = 1 << 14

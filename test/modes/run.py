@@ -15,8 +15,8 @@ import time
 
 from lib import controllers
 from lib import leatd
-from modes import lists
-from modes import templates
+from lib.modes import lists
+from lib.modes import templates
 
 SCRIPT_TIMEOUT_S = 1800 * leatd.SLOWER
 TEXT_MAX = 3000  # characters that are shown of a script's output
@@ -41,7 +41,7 @@ def run_script(script, names, templates_home):
         # After SIGINT, the script still ends its nodes.
         code = subprocess.run(
             ["timeout", "--foreground", "--signal=INT", "--kill-after=60", str(SCRIPT_TIMEOUT_S),
-             sys.executable, lists.HERE / "script.py", script, outcomes.name, *names],
+             sys.executable, lists.FOLDER / "script.py", script, outcomes.name, *names],
             env=os.environ | environment_of(script) | variables, stdin=subprocess.DEVNULL,
             stdout=output, stderr=output, check=False).returncode
         results = [json.loads(line) for line in outcomes]

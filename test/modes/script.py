@@ -11,9 +11,9 @@ import sys
 import time
 import unittest
 
-from modes import lists
-from modes import nodes
-from modes import routing
+from lib.modes import lists
+from lib.modes import nodes
+from lib.modes import routing
 
 SCRIPT, OUTCOMES, *NAMES = sys.argv[1:]
 LINES_SHOWN, COLUMNS_SHOWN = 40, 400  # of a failure; the script's log has all of it

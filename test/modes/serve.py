@@ -9,7 +9,7 @@ import sys
 import threading
 
 from lib import leatd
-from modes import nodes
+from lib.modes import nodes
 
 NO_SERVER = {"--check", "--decrypt", "--help", "--version", "import"}
 DEFAULT_HTTP_PORT = 8222

@@ -13,8 +13,8 @@ import unittest
 
 from lib import case
 from lib import leatd
-from mqtt import client
-from mqtt import device
+from lib.mqtt import client
+from lib.mqtt import device
 
 MOSQUITTO = os.environ.get("LEAT_MOSQUITTO") or shutil.which("mosquitto")
 STEPS = int(os.environ.get("LEAT_ROUNDS", "400"))

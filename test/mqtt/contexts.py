@@ -12,31 +12,12 @@ from lib import case
 from lib import command
 from lib import disk
 from lib import leatd
-from mqtt import device
-from mqtt import sessions
-from seams import shortage
+from lib.mqtt import device
+from lib.mqtt.sessions import MARKER
+from lib.mqtt.sessions import StateCase
 
 SAMPLE = pathlib.Path(__file__).parents[1] / "upgrade/mqtt-sessions-killed.tar.xz"
-MARKER = b"\xff\x00 a payload that is easy to find"
 QUOTA_EXCEEDED = 0x97
-
-
-class StateCase(sessions.SessionsCase):
-    def write(self):
-        """Causes every kind of record."""
-        self.connect("gone", clean=True, expiry_s=0).leave()
-        self.connect("gerät").subscribe("ü/+", 2).subscribe("$share/g/job", 1).leave()
-        sender = self.connect("sender", will=("w", b"late", 10**9))
-        sender.publish("ü/1", MARKER, 2, 7, retain=True)
-        sender.publish("job", b"work")
-
-    def check(self):
-        self.connect("sender").publish("ü/1", MARKER, 2, 7)
-        reader = self.connect("gerät")
-        self.assertEqual([(each.topic, each.payload, each.qos) for each in (
-            reader.receive(), reader.receive())], [("ü/1", MARKER, 2), ("job", b"work", 1)])
-        reader.sync()
-        self.assertEqual(self.connect("new").subscribe("#", 1).take(1)[0].payload, MARKER)
 
 
 class ContextsTest(StateCase):
@@ -79,14 +60,14 @@ class ContextsTest(StateCase):
 
     def test_a_full_disk_refuses_messages_and_delivers_the_queues(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="leat-full-")))
-        disk.mount(folder, shortage.DISK_BYTES)
+        disk.mount(folder, disk.DISK_BYTES)
         self.addCleanup(disk.unmount, folder)
         self.serve(start=False)
         self.server.data = folder / "data"
         self.server.start()
         self.write()
         sender, numbers = self.connect("filler"), itertools.count()
-        shortage.fill(folder)
+        disk.fill_up(folder)
 
         def store():
             return sender.publish(f"z/{next(numbers)}", bytes(100_000), retain=True)

@@ -5,12 +5,10 @@
 import collections
 import contextlib
 import os
-import pathlib
 import random
 import re
 import signal
 import socket
-import sys
 import threading
 import unittest
 
@@ -18,11 +16,8 @@ from lib import case
 from lib import command
 from lib import cutter
 from lib import leatd
-from mqtt import device
-
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-import trio
+from lib.cluster import trio
+from lib.mqtt import device
 
 FAULTS = int(os.environ.get("LEAT_MQTT_FAULTS", "0"))
 SEED = int(os.environ.get("LEAT_SEED", "1"))

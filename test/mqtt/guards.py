@@ -10,8 +10,8 @@ import unittest
 from lib import case
 from lib import leatd
 from lib import nkey
-from mqtt import client
-from mqtt import device
+from lib.mqtt import client
+from lib.mqtt import device
 
 
 class AccountsTest(client.Case):

@@ -15,9 +15,9 @@ from lib import leatd
 from lib import pki
 from lib import routes
 from lib import websocket
-from mqtt import client
-from mqtt import device
-from mqtt.device import string
+from lib.mqtt import client
+from lib.mqtt import device
+from lib.mqtt.device import string
 
 NO_LOCAL, KEEP_RETAIN, RETAINED_NEW, RETAINED_NEVER = 4, 8, 16, 32
 

@@ -1,7 +1,6 @@
 """MQTT sessions, queues and retained messages across restarts, and at their limits."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
-import json
 import unittest
 import urllib.request
 
@@ -9,50 +8,11 @@ from lib import api
 from lib import case
 from lib import command
 from lib import jetstream
-from lib import leatd
-from mqtt import device
+from lib.mqtt import device
+from lib.mqtt.sessions import SessionsCase
 
 TOPIC_AUTHORIZATION_FAILED = 29
 QUOTA_EXCEEDED = 0x97
-
-
-class SessionsCase(unittest.TestCase):
-    def serve(self, settings="", config="", start=True, **options):
-        self.port, self.http_port = leatd.free_port(), leatd.free_port()
-        self.server = leatd.Server(nats=True, cores=2, **options, config=(
-            f"http: 127.0.0.1:{self.http_port}\n{config}\n"
-            f"mqtt {{\nlisten: 127.0.0.1:{self.port}\n{settings}\n}}"))
-        self.addCleanup(self.server.close)
-        if start:
-            self.server.start()
-
-    def connect(self, name, **options):
-        connection = device.Device(self.port, name, **options)
-        self.addCleanup(connection.close)
-        self.assertEqual(connection.connack.reason, 0)
-        return connection
-
-    def wait_loaded(self):
-        """A connection is refused if the server needs too long to read the sessions' log."""
-        def is_accepted():
-            with contextlib.closing(device.Device(self.port, "probe")) as probe:
-                return probe.connack.reason == 0
-        case.eventually(is_accepted, 60 * case.SLOWER)
-
-    def leat(self, *words):
-        return command.run(self.server.address, "mqtt", *words, "--http",
-                           f"127.0.0.1:{self.http_port}")
-
-    def table(self, *words):
-        return json.loads(self.leat(*words, "--format", "json").out)
-
-    def publish_many(self, topics, payload, retain=False):
-        sender = self.connect("sender")
-        for start in range(0, len(topics), 500):
-            part = topics[start:start + 500]
-            for index, topic in enumerate(part):
-                sender.send_message(topic, payload, 1, index + 1, retain)
-            self.assertLess(max(sender.expect(device.PUBACK).reason for _ in part), 0x80)
 
 
 class RestartTest(SessionsCase):

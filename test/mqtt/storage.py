@@ -9,8 +9,8 @@ from lib import case
 from lib import command
 from lib import jetstream
 from lib import leatd
-from mqtt import client
-from mqtt import device
+from lib.mqtt import client
+from lib.mqtt import device
 
 
 def stream_state(nats, name):

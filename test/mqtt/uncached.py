@@ -6,8 +6,8 @@ import unittest
 import urllib.request
 
 from lib import leatd
-from mqtt import device
-from mqtt import sessions
+from lib.mqtt import device
+from lib.mqtt import sessions
 
 MEMORY = "64m"  # of which the cache has a sixteenth
 SIZE, COUNT, SITES = 2000, 20_000, 10  # ten times the cache

@@ -6,16 +6,16 @@ import urllib.request
 
 from lib import browser
 from lib import case
-from nats import binding_rights
-from nats.binding_rights import ACCOUNTS
-from nats.binding_rights import TIMEOUT_S
-from nats.replies import heard
-from nats.replies import listen
+from lib.nats_cases import bindings
+from lib.nats_cases.bindings import ACCOUNTS
+from lib.nats_cases.bindings import TIMEOUT_S
+from lib.nats_cases.replies import heard
+from lib.nats_cases.replies import listen
 
 TOPICS_A_MINUTE = 8
 
 
-class ReportsTest(binding_rights.Case):
+class ReportsTest(bindings.Case):
     def test_doubtful_bindings(self):
         self.create_all("admin", {"t-rpc": "rpc.>", "t-own": "t-own.>", "unshared": "else.>"})
         for admin, _, _ in ACCOUNTS:

@@ -14,10 +14,10 @@ from lib import case
 from lib import jetstream
 from lib import leatd
 from lib import nats
+from lib.nats import NOISE
 
 SLOWER = case.SLOWER
 PUBLISHERS = 4
-NOISE = b"PUB noise 0\r\n\r\n" * 3000
 
 
 class Cores(case.ServerCase):

@@ -13,9 +13,9 @@ from lib import leatd
 from lib import leaves
 from lib import routes
 from lib.gateways import probe
+from lib.mqtt import device
 from lib.routes import meet
 from lib.routes import until
-from mqtt import device
 
 ACCOUNTS = """accounts {
   A { users: [{user: a, password: a}]

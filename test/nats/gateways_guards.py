@@ -13,12 +13,11 @@ from lib import nkey
 from lib import pki
 from lib import pushes
 from lib import routes
+from lib.routes import AUTHORIZER
+from lib.routes import BOUND
+from lib.routes import HASH
 from lib.routes import meet
 from lib.routes import until
-from nats import gateways_wire
-from nats.routes import HASH
-from nats.routes_topics import AUTHORIZER
-from nats.routes_topics import BOUND
 
 
 class Logins(gateways.Case):
@@ -243,7 +242,7 @@ class Topics(gateways.Case):
     def test_another_cluster_is_anonymous_under_acls(self):
         west = gateways.Cluster(self, "W")
         home = self.server("E").join([west.entry], BOUND + AUTHORIZER).start()
-        own = gateways_wire.prefix("E", home.get("/varz")["server_id"])
+        own = gateways.prefix("E", home.get("/varz")["server_id"])
         boss, eve, out = self.client(home, "boss"), self.client(home, "eve"), west.greet()
         boss.subscribe("orders.*")
         boss.subscribe("end")
@@ -275,7 +274,7 @@ class Topics(gateways.Case):
         west = gateways.Cluster(self, "W")
         home = self.server("E").join([west.entry], BOUND + AUTHORIZER).start()
         eve = self.client(home, "eve")
-        eve.publish(gateways_wire.prefix("W", "NW") + "orders.forged")
+        eve.publish(gateways.prefix("W", "NW") + "orders.forged")
         self.assertIn(b"Permissions Violation for Publish", eve.flush())
 
     def test_a_kafka_record_reaches_a_subscriber_in_another_cluster(self):

@@ -1,24 +1,15 @@
 #!/usr/bin/env python3
 """The frames of a gateway, with a test in the place of the other cluster."""
 # SPDX-License-Identifier: Apache-2.0
-import hashlib
 import json
 import socket
-import string
 import unittest
 
 from lib import gateways
 from lib import routes
+from lib.gateways import prefix
 from lib.routes import meet
 from lib.routes import until
-
-DIGITS = string.digits + string.ascii_uppercase + string.ascii_lowercase
-
-
-def prefix(cluster, server_id):
-    def short(name):
-        return "".join(DIGITS[byte % 62] for byte in hashlib.sha256(name.encode()).digest()[:6])
-    return f"_GR_.{short(cluster)}.{short(server_id)}."
 
 
 class Wire(gateways.Case):

@@ -6,16 +6,16 @@ import unittest
 
 from lib import case
 from lib import rights
-from nats import binding_rights
-from nats.binding_rights import ACCOUNTS
-from nats.binding_rights import TIMEOUT_S
-from nats.replies import heard
-from nats.replies import listen
+from lib.nats_cases import bindings
+from lib.nats_cases.bindings import ACCOUNTS
+from lib.nats_cases.bindings import TIMEOUT_S
+from lib.nats_cases.replies import heard
+from lib.nats_cases.replies import listen
 
 CONSUME, CHANGE = "needs READ on the group", "needs DELETE on the group"
 
 
-class GrantsTest(binding_rights.Case):
+class GrantsTest(bindings.Case):
     placement = "cores: 1"
 
     def stream(self, admin, **config):
@@ -156,7 +156,7 @@ class GrantsTest(binding_rights.Case):
 
     def test_a_copy_does_not_empty_a_work_queue(self):
         for admin, _, user in ACCOUNTS:
-            name, copy = self.stream(admin, retention="workqueue"), binding_rights.new_name()
+            name, copy = self.stream(admin, retention="workqueue"), bindings.new_name()
             self.assertEqual(self.consumer(self.dial(admin), name, "c", ack_policy="flow_control",
                                            deliver_subject=f"to.{name}"), "")
             self.leat(admin, "acl", "allow", user, "read", name)

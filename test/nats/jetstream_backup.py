@@ -6,7 +6,6 @@
 # and 2.15 (one entry per message). Each has a stream ORDERS whose consumer "mail" has processed
 # part of the messages.
 import json
-import pathlib
 import struct
 import tarfile
 import unittest
@@ -14,8 +13,9 @@ import unittest
 from lib import batch
 from lib import jetstream
 from lib import leatd
+from lib.nats_cases.backups import back_up
+from lib.nats_cases.backups import recorded
 
-BACKUPS = pathlib.Path(__file__).parent / "backups"
 PIECE = 1000
 
 
@@ -32,13 +32,6 @@ class Backup(jetstream.StreamCase):
         self.client().forget_streams()
 
     @staticmethod
-    def recorded(version):
-        """Returns the body of the restore request and the compressed archive."""
-        folder = BACKUPS / version
-        packed, = folder.glob("stream.*")
-        return json.loads((folder / "backup.json").read_text()), packed.read_bytes()
-
-    @staticmethod
     def begin(client, about):
         return client.must(f"STREAM.RESTORE.{about['config']['name']}", about)["deliver_subject"]
 
@@ -50,19 +43,6 @@ class Backup(jetstream.StreamCase):
             if answer.data:
                 return answer.json()
         return client.request(subject).json()
-
-    @staticmethod
-    def back_up(client, name, **options):
-        """Takes a backup; returns the same values as recorded(), and the final status."""
-        sid = client.subscribe("backup")
-        about = client.must(f"STREAM.SNAPSHOT.{name}", {"deliver_subject": "backup", **options})
-        packed = b""
-        while (message := client.next(sid)).data:
-            packed += message.data
-            if message.reply:
-                client.publish(message.reply)
-        client.unsubscribe(sid)
-        return {"config": about["config"], "state": about["state"]}, packed, message.status
 
     def see(self, client):
         """Returns the state of the stream as clients see it."""
@@ -88,7 +68,7 @@ class Backup(jetstream.StreamCase):
         client = self.client()
         for version in ("2.9", "2.15"):
             with self.subTest(version=version):
-                about, packed = self.recorded(version)
+                about, packed = recorded(version)
                 answer = self.restore(client, about, packed)
                 self.assertNotIn("error", answer)
                 self.assertEqual(answer["config"]["subjects"], ["orders.>"])
@@ -97,7 +77,7 @@ class Backup(jetstream.StreamCase):
 
     def test_a_single_server_takes_the_backup_of_a_replicated_stream(self):
         client = self.client()
-        about, packed = self.recorded("2.15")
+        about, packed = recorded("2.15")
         about["config"]["num_replicas"] = 3
         self.assertEqual(self.restore(client, about, packed)["config"]["num_replicas"], 1)
         self.check_recorded(client, about)
@@ -105,9 +85,9 @@ class Backup(jetstream.StreamCase):
     def test_the_mqtt_state_of_nats_server_is_refused_unless_it_is_empty(self):
         client, name = self.client(), "$MQTT_rmsgs"
         client.must(f"STREAM.CREATE.{name}", {"name": name, "subjects": ["retained"]})
-        empty = self.back_up(client, name)
+        empty = back_up(client, name)
         client.request("retained", b"open")
-        about, _, _ = self.back_up(client, name)
+        about, _, _ = back_up(client, name)
         client.must(f"STREAM.DELETE.{name}")
         error = client.request(f"$JS.API.STREAM.RESTORE.{name}", json.dumps(about)).json()["error"]
         self.assertRegex(error["description"],
@@ -116,10 +96,10 @@ class Backup(jetstream.StreamCase):
 
     def test_own_backup(self):
         client = self.client()
-        about, packed = self.recorded("2.15")
+        about, packed = recorded("2.15")
         self.restore(client, about, packed)
         before = self.see(client)
-        about, packed, status = self.back_up(client, "ORDERS", chunk_size=1024)
+        about, packed, status = back_up(client, "ORDERS", chunk_size=1024)
         self.assertGreater(len(packed), 1024)
         self.assertEqual(status, "204")
         client.must("STREAM.DELETE.ORDERS")
@@ -142,7 +122,7 @@ class Backup(jetstream.StreamCase):
         consumer("all", "i.*")
         for token in "ababa":
             client.request(f"i.{token}", token)
-        about, packed, _ = self.back_up(client, "I", no_consumers=True)
+        about, packed, _ = back_up(client, "I", no_consumers=True)
         client.must("STREAM.DELETE.I")
         self.assertEqual(self.restore(client, about, packed)["state"]["messages"], 5)
         client.request("i.a", "nobody is interested")
@@ -161,11 +141,11 @@ class Backup(jetstream.StreamCase):
 
     def test_a_sealed_stream(self):
         client = self.client()
-        about, packed = self.recorded("2.15")
+        about, packed = recorded("2.15")
         config = self.restore(client, about, packed)["config"]
         client.must("STREAM.UPDATE.ORDERS", {**config, "sealed": True})
         before = self.see(client)
-        about, packed, _ = self.back_up(client, "ORDERS")
+        about, packed, _ = back_up(client, "ORDERS")
         client.must("STREAM.DELETE.ORDERS")
         self.assertTrue(self.restore(client, about, packed)["config"]["sealed"])
         self.assertEqual(self.see(client), before)
@@ -174,9 +154,9 @@ class Backup(jetstream.StreamCase):
     def test_events(self):
         client = self.client(name="archiver")
         events = client.subscribe("$JS.EVENT.ADVISORY.>")
-        about, packed = self.recorded("2.15")
+        about, packed = recorded("2.15")
         self.restore(client, about, packed)
-        self.back_up(client, "ORDERS")
+        back_up(client, "ORDERS")
         seen = {}
         # In a cluster, the events come from several nodes.
         while ("STREAM.SNAPSHOT_COMPLETE.ORDERS" not in seen
@@ -196,7 +176,7 @@ class Backup(jetstream.StreamCase):
 
     def test_damage_leaves_nothing(self):
         client = self.client()
-        about, packed = self.recorded("2.15")
+        about, packed = recorded("2.15")
         wrong = bytearray(packed)
         wrong[len(wrong) // 2] ^= 1
         for damaged in (bytes(wrong), packed[:-20], b"no backup" * 10, archive_of("../file")):
@@ -208,7 +188,7 @@ class Backup(jetstream.StreamCase):
 
     def test_restart_in_the_middle(self):
         client = self.client()
-        about, packed = self.recorded("2.9")
+        about, packed = recorded("2.9")
         subject = self.begin(client, about)
         client.request(subject, packed[:len(packed) // 2])
         self.server.restart(kill=True)

@@ -9,19 +9,18 @@ import resource
 import time
 import unittest
 
-import jetstream_backup
-from jetstream_durable import WAIT_S
-from jetstream_durable import fill
-from jetstream_durable import make_consumer
-from jetstream_durable import make_stream
-from jetstream_durable import state
-
 from lib import batch
 from lib import case
 from lib import command
 from lib import jetstream
 from lib import leatd
 from lib import raw
+from lib.nats_cases import backups
+from lib.nats_cases.durable import WAIT_S
+from lib.nats_cases.durable import fill
+from lib.nats_cases.durable import make_consumer
+from lib.nats_cases.durable import make_stream
+from lib.nats_cases.durable import state
 
 
 class Case(jetstream.StreamCase):
@@ -253,7 +252,7 @@ class ConsumerRecords(Case):
 
     def restore(self, is_whole):
         client = self.client()
-        about, packed = jetstream_backup.Backup.recorded("2.15")
+        about, packed = backups.recorded("2.15")
         subject = client.must("STREAM.RESTORE.ORDERS", about)["deliver_subject"]
         client.request(subject, packed)
         if is_whole:

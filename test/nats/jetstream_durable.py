@@ -4,38 +4,18 @@
 import json
 import unittest
 
-import jetstream_backup
-
 from lib import case
 from lib import jetstream
+from lib.nats_cases import backups
+from lib.nats_cases.durable import HOUR_NS
+from lib.nats_cases.durable import SECOND_NS
+from lib.nats_cases.durable import WAIT_S
+from lib.nats_cases.durable import fill
+from lib.nats_cases.durable import make_consumer
+from lib.nats_cases.durable import make_stream
+from lib.nats_cases.durable import state
 
-SECOND_NS = 10**9
-HOUR_NS = 3600 * SECOND_NS
-WAIT_S = jetstream.TIMEOUT_S
 LEAT_ONLY = unittest.skipIf(jetstream.IS_ORIGINAL, "nats-server promises less")
-
-
-def make_stream(client, name, **config):
-    return client.must(f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.>"], **config})
-
-
-def make_consumer(client, stream, name="", **config):
-    """Creates a consumer and returns its name, which the server generates if none is given."""
-    config = {"ack_policy": "explicit", "inactive_threshold": HOUR_NS, **config}
-    subject = f"CONSUMER.CREATE.{stream}"
-    if name:
-        config["name"] = name
-        subject += f".{name}"
-    return client.must(subject, {"stream_name": stream, "config": config})["name"]
-
-
-def fill(client, subject, count):
-    for number in range(count):
-        client.request(subject, str(number))
-
-
-def state(client, name):
-    return client.must(f"STREAM.INFO.{name}")["state"]
 
 
 class Case(jetstream.StreamCase):
@@ -81,7 +61,7 @@ class Consumers(Case):
     def test_without_durable_name_in_a_backup(self):
         client = self.client()
         names = self.make_three(client)
-        about, packed, _ = jetstream_backup.Backup.back_up(client, "S")
+        about, packed, _ = backups.back_up(client, "S")
         client.must("STREAM.DELETE.S")
         subject = client.must("STREAM.RESTORE.S", about)["deliver_subject"]
         client.request(subject, packed)
@@ -232,7 +212,7 @@ class Skipped(Case):
 
     def skip_by_a_start_position(self, client):
         """A restored interest stream keeps its messages for the consumers that come later."""
-        about, packed, _ = jetstream_backup.Backup.back_up(client, "START")
+        about, packed, _ = backups.back_up(client, "START")
         client.must("STREAM.DELETE.START")
         about["config"]["retention"] = "interest"
         subject = client.must("STREAM.RESTORE.START", about)["deliver_subject"]

@@ -2,7 +2,8 @@
 """Runs random operations on a stream and its consumers, and checks each against a model."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# A game is one stream and about 60 steps; the model is jetstream_reference.py. A failing game is
+# The model is lib/nats_cases/jetstream_reference.py.
+# A game is one stream and about 60 steps. A failing game is
 # shrunk to the steps that matter. To run thousands of games:
 #   LEAT_GAMES=5000 LEATD=build/dev/leatd PYTHONPATH=test test/nats/jetstream_model.py
 # LEAT_SEED=<n> starts with that game; LEATD=.../nats-server tests the original.
@@ -13,10 +14,9 @@ import random
 import time
 import unittest
 
-import jetstream_reference as reference
-
 from lib import case
 from lib import jetstream
+from lib.nats_cases import jetstream_reference as reference
 from lib.seed import SEED
 
 GAMES = int(os.environ.get("LEAT_GAMES", "12")) // case.SLOWER or 1

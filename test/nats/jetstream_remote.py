@@ -14,6 +14,7 @@ from lib import jetstream
 from lib import leatd
 from lib import masked
 from lib import sites
+from lib.nats_cases.remote import Case
 
 SAMPLE = pathlib.Path(__file__).parents[1] / "upgrade/remote-sources-killed.tar.xz"
 ACCOUNT = """accounts { A { jetstream: enabled, users: [ { user: a, password: a } ] }
@@ -26,23 +27,6 @@ USERS = """authorization { users: [
 no_auth_user: all
 kafka { anonymous: true }
 """
-
-
-class Case(sites.Case):
-    def why(self, client, name, cause):
-        """Waits until the stream's only origin has this cause, and returns its explanation."""
-        def read():
-            return sites.ask(client, f"STREAM.WHY.{name}")["sources"][0]
-        return case.eventually(lambda: (found := read())["cause"] == cause and found, sites.WAIT_S,
-                               what=read)
-
-    def publish(self, client, subject, texts):
-        for answer in client.burst([(subject, text, ()) for text in texts]):
-            self.assertNotIn("error", json.loads(answer))
-
-    def wait_texts(self, client, name, texts):
-        copies.wait_for(client, name, messages=len(texts))
-        self.assertEqual([each.data.decode() for each in sites.messages(client, name)], list(texts))
 
 
 class RemoteTest(Case):

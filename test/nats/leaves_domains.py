@@ -4,13 +4,13 @@
 import json
 import unittest
 
-from cluster import trio
 from lib import case
 from lib import jetstream
 from lib import leatd
 from lib import leaves
 from lib import nkey
 from lib import routes
+from lib.cluster import trio
 from lib.leaves import api
 from lib.leaves import ask
 from lib.routes import meet

@@ -5,12 +5,12 @@ import contextlib
 import signal
 import unittest
 
-from cluster import trio
 from lib import case
 from lib import jetstream
 from lib import leaves
 from lib import routes
 from lib import sites
+from lib.cluster import trio
 from lib.routes import until
 
 ACCOUNTS = """accounts { A { jetstream: true, users: [{user: a, password: a}] }

@@ -5,21 +5,20 @@ import signal
 import time
 import unittest
 
-from callout import CONFIG as CALLOUT
-from callout import Service
-from callout import admit
-from operators import ACCOUNT
-from operators import OPERATOR
-from operators import USER
-from operators import account
-from operators import configuration
-from operators import user
-
 from lib import case
 from lib import jetstream
 from lib import leatd
 from lib import nkey
 from lib import web
+from lib.nats_cases.callout import CONFIG as CALLOUT
+from lib.nats_cases.callout import Service
+from lib.nats_cases.callout import admit
+from lib.nats_cases.operators import ACCOUNT
+from lib.nats_cases.operators import OPERATOR
+from lib.nats_cases.operators import USER
+from lib.nats_cases.operators import account
+from lib.nats_cases.operators import configuration
+from lib.nats_cases.operators import user
 
 TIMEOUT_S = 60 * case.SLOWER
 USERS = """jetstream: enabled

@@ -9,7 +9,9 @@ import unittest
 import cores
 
 from lib import case
+from lib import nats
 from lib import seed
+from lib.nats import matches
 
 SLOWER = case.SLOWER
 WORKERS = 4
@@ -17,16 +19,6 @@ ROUNDS = 240 // SLOWER
 TOKENS = ("a", "b", "cc")
 # A failing seed is printed; LEAT_SEED=<n> runs it again.
 SEED = seed.SEED
-
-
-def matches(filter_, subject):
-    wanted, tokens = filter_.split("."), subject.split(".")
-    for i, token in enumerate(wanted):
-        if token == ">":
-            return len(tokens) > i
-        if i >= len(tokens) or token not in ("*", tokens[i]):
-            return False
-    return len(wanted) == len(tokens)
 
 
 class Worker:
@@ -100,7 +92,7 @@ class Worker:
     def noise(self, ready):
         """Until some connections have gone to the other core."""
         while not ready.is_set():
-            self.publisher.send(cores.NOISE)
+            self.publisher.send(nats.NOISE)
             self.publisher.flush()
 
     def run(self, ready):

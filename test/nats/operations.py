@@ -9,11 +9,11 @@ from lib import case
 from lib import jetstream
 from lib import masked
 from lib import rights
-from nats import replies
-from nats.replies import ALL
-from nats.replies import TIMEOUT_S
-from nats.replies import heard
-from nats.replies import listen
+from lib.nats_cases import replies
+from lib.nats_cases.replies import ALL
+from lib.nats_cases.replies import TIMEOUT_S
+from lib.nats_cases.replies import heard
+from lib.nats_cases.replies import listen
 
 DONE = (("Nats-Last-Consumer", 1), ("Nats-Last-Stream", 1))
 # Bodies in which the API finds the field KEY with the value VALUE.
@@ -157,7 +157,7 @@ class SharedTest(OperationsCase):
 
 
 class FieldsTest(OperationsCase):
-    spoke_node, spoke = replies.ImportsAndLeavesTest.spoke_node, replies.ImportsAndLeavesTest.spoke
+    spoke_node, spoke = replies.RepliesCase.spoke_node, replies.RepliesCase.spoke
 
     def assert_denied(self, client, subject, bodies):
         for body in bodies:

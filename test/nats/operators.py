@@ -19,13 +19,19 @@ from lib import jetstream
 from lib import leatd
 from lib import nats
 from lib import nkey
-from server import Program
+from lib.nats_cases.operators import ACCOUNT
+from lib.nats_cases.operators import OPERATOR
+from lib.nats_cases.operators import OTHER
+from lib.nats_cases.operators import SECOND
+from lib.nats_cases.operators import USER
+from lib.nats_cases.operators import account
+from lib.nats_cases.operators import configuration
+from lib.nats_cases.operators import user
+from lib.nats_cases.program import Program
 
 SLOWER = case.SLOWER
 VIOLATION = b"-ERR 'Authorization Violation'\r\n"
 FOLDER = pathlib.Path(__file__).resolve().parent / "tokens"
-OPERATOR, ACCOUNT, OTHER = nkey.Key("O", 1), nkey.Key("A", 2), nkey.Key("A", 3)
-USER, SECOND = nkey.Key("U", 4), nkey.Key("U", 5)
 
 
 def credentials(name):
@@ -107,27 +113,6 @@ class Tokens(case.ServerCase):
         # nats.c 3.4 omits a signature that starts with a zero byte (1 in 256).
         self.assertIn("in", (said("a-plain") for _ in range(5)))
         self.assertIn("Authorization Violation", said("a-revoked"))
-
-
-def account(key, **claims):
-    return OPERATOR.token(key, "account", {"limits": {"subs": -1, "payload": -1, "conn": -1},
-                                           **claims})
-
-
-def configuration(**accounts):
-    tokens = {"ACCOUNT": account(ACCOUNT), "OTHER": account(OTHER), **accounts}
-    return f"""operator: {OPERATOR.token(OPERATOR, "operator", {})}
-resolver: MEMORY
-resolver_preload {{
-    {ACCOUNT.public}: {tokens["ACCOUNT"]}
-    {OTHER.public}: {tokens["OTHER"]}
-}}
-"""
-
-
-def user(key, **options):
-    return ACCOUNT.token(key, "user", {"subs": -1, "payload": -1, **options.pop("claims", {})},
-                         **options)
 
 
 def page(program, path):

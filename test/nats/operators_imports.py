@@ -7,15 +7,14 @@ import tempfile
 import time
 import unittest
 
-from operators import ACCOUNT
-from operators import OPERATOR
-from operators import OTHER
-from operators import USER
-from operators import account
-
 from lib import jetstream
 from lib import nkey
-from server import Program
+from lib.nats_cases.operators import ACCOUNT
+from lib.nats_cases.operators import OPERATOR
+from lib.nats_cases.operators import OTHER
+from lib.nats_cases.operators import USER
+from lib.nats_cases.operators import account
+from lib.nats_cases.program import Program
 
 SIGNER, STRANGER, SYSTEM = nkey.Key("A", 11), nkey.Key("A", 12), nkey.Key("A", 13)
 NOW = int(time.time())

@@ -7,8 +7,8 @@ import unittest
 from lib import case
 from lib import jetstream
 from lib import routes
-from nats.replies import heard
-from nats.replies import listen
+from lib.nats_cases.replies import heard
+from lib.nats_cases.replies import listen
 
 ASSURED_COUNT = 65536
 ACCOUNTS = """accounts {

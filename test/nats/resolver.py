@@ -19,7 +19,7 @@ from lib import nkey
 from lib import pki
 from lib import pushes
 from lib import web
-from server import Program
+from lib.nats_cases.program import Program
 
 SLOWER = case.SLOWER
 VIOLATION = b"-ERR 'Authorization Violation'\r\n"

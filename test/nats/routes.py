@@ -17,14 +17,14 @@ import time
 import unittest
 import unittest.mock
 
-import callout
-
 from lib import jetstream
 from lib import leatd
 from lib import ocsp
 from lib import pki
 from lib import routes
 from lib import websocket
+from lib.nats_cases import callout
+from lib.routes import HASH
 from lib.routes import meet
 from lib.routes import until
 
@@ -38,8 +38,6 @@ accounts {
 }
 system_account: SYS
 """
-# The bcrypt hash of "s3cr3t!".
-HASH = "$2a$04$abcdefghijklmnopqrstuuX.puQ0.3yJfaGNmWHm9L1wX2vQGTcRa"
 
 
 def payloads(messages):

@@ -7,6 +7,7 @@ import imports
 
 from lib import gateways
 from lib import routes
+from lib.nats_cases import exports
 
 QUOTES = """system_account: SYS
 accounts {
@@ -31,7 +32,7 @@ class TwoNodes(imports.Crossing, unittest.TestCase):
         cls.nodes = [routes.Node(), routes.Node()]
         for node in cls.nodes:
             cls.addClassCleanup(lambda node=node: owner.assertTrue(node.close()))
-            node.configure(cls.nodes[:1], imports.ACCOUNTS)
+            node.configure(cls.nodes[:1], exports.ACCOUNTS)
             node.start()
         routes.wait_mesh(cls.nodes)
         one, two = (owner.client(node, "web") for node in cls.nodes)

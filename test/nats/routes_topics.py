@@ -8,18 +8,12 @@ import time
 import unittest
 import urllib.request
 
-from cluster import trio
 from lib import routes
+from lib.cluster import trio
+from lib.routes import AUTHORIZER
+from lib.routes import BOUND
 from lib.routes import meet
 from lib.routes import until
-
-BOUND = """leat_view: kafka
-kafka { topics { orders { partitions: 1, nats.subjects: "orders.*" } } }
-"""
-AUTHORIZER = """authorization { users: [{user: boss, password: boss}, {user: eve, password: eve}] }
-kafka { authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-        super.users: "User:boss" }
-"""
 
 
 def has_moved(node):

@@ -16,7 +16,7 @@ from lib import leaves
 from lib import nats
 from lib import routes
 from lib import websocket
-from mqtt import device
+from lib.mqtt import device
 
 SLOWER = case.SLOWER
 

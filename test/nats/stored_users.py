@@ -19,7 +19,7 @@ from lib import nats
 from lib import nkey
 from lib import raw
 from lib import websocket
-from mqtt import client
+from lib.mqtt import client
 
 TIMEOUT_S = 60 * case.SLOWER
 VIOLATION = b"-ERR 'Authorization Violation'\r\n"

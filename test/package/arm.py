@@ -6,10 +6,10 @@ import shutil
 import subprocess
 import unittest
 
-import roots
-import systems
-from roots import ROOT
-from roots import run
+from lib.package import roots
+from lib.package import systems
+from lib.package.roots import ROOT
+from lib.package.roots import run
 
 CROSS = ROOT / "build/cross/arm64"
 FOLDER = roots.FOLDER / "arm"

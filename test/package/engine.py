@@ -6,11 +6,11 @@ import shutil
 import subprocess
 import unittest
 
-import bases
-import roots
-import systems
-from roots import ROOT
-from roots import run
+from lib.package import bases
+from lib.package import roots
+from lib.package import systems
+from lib.package.roots import ROOT
+from lib.package.roots import run
 
 FOLDER = roots.FOLDER / "podman"
 # Unlike crun, runc also works on a system that mounts both versions of cgroups.

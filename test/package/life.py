@@ -17,11 +17,10 @@ import unittest
 import yaml
 
 sys.dont_write_bytecode = True
-import clustered
-import machine
-
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from seams import capabilities
+from lib.package import clustered
+from lib.package import machine
+from lib.seams import capabilities
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # dev runs this file in a mount namespace: the files are in memory and vanish with the last process.

@@ -4,58 +4,19 @@ import re
 import tempfile
 import unittest
 
-import roots
-from roots import ROOT
-from roots import run
+from lib.package import roots
+from lib.package.roots import ROOT
+from lib.package.roots import run
+from lib.package.systems import FILL
+from lib.package.systems import PRELUDE
+from lib.package.systems import RETRACT
+from lib.package.systems import archive
 
-# These scripts need only a POSIX shell, so that they also run under BusyBox.
-PRELUDE = """
-start() {
-    "$@" >>leatd.log 2>&1 &
-    server=$!
-    until leat topic list >/dev/null 2>&1; do kill -0 $server || { cat leatd.log; exit 1; }; done
-}
-stop() { kill $server; wait $server; }
-becomes() {
-    for attempt in $(seq 600); do
-        [ "$(leat sql --format csv "$1" | tail -n 1 | tr -d '\\r')" = "$2" ] && return
-        sleep 0.2
-    done
-    echo "$1 does not give $2"; leat sql "$1"; leat sql "SELECT * FROM sys.queries"; exit 1
-}
-"""
-# A view whose later retractions must equal its present results in every bit.
-FILL = PRELUDE + r"""
-start leatd
-leat topic create greetings
-leat produce greetings --quiet 'hello from Kafka'
-[ "$(leat consume greetings --exit --quiet)" = 'hello from Kafka' ]
-leat topic create items --set cleanup.policy=compact
-leat sql 'CREATE SOURCE items (id INT PRIMARY KEY, price REAL)'
-leat sql 'CREATE MATERIALIZED VIEW total AS
-          SELECT count(*) AS n, sum(round(price * 1.5, 2)) AS v FROM items'
-for n in $(seq 100 199); do echo "$n={\"id\": $n, \"price\": 1.${n#1}}"; done |
-    leat produce items --quiet --fmt '%k=%v\n'
-becomes 'SELECT n FROM total' 100
-stop
-"""
-RETRACT = PRELUDE + r"""
-start leatd
-[ "$(leat consume greetings --exit --quiet)" = 'hello from Kafka' ]
-for n in $(seq 101 199); do echo "$n={\"id\": $n, \"price\": 0}"; done |
-    leat produce items --quiet --fmt '%k=%v\n'
-becomes 'SELECT v FROM total' 1.5
-stop
-"""
 HAS_CONSOLE = """
 bash -c 'exec 3<>/dev/tcp/127.0.0.1/8222
          printf "GET / HTTP/1.0\\r\\nAccept: text/html\\r\\nHost: localhost\\r\\n\\r\\n" >&3
          grep -qi "<script" <&3'
 """
-
-
-def archive(architecture):
-    return run(ROOT / "dev", "package", architecture).split()[-1]
 
 
 class ArchiveTest(unittest.TestCase):

@@ -4,11 +4,10 @@ import json
 import os
 import unittest
 
-import registry as rest
-
 from lib import command
 from lib import damaged
 from lib import leatd
+from lib import registry as rest
 
 
 def schema(name):

@@ -18,9 +18,10 @@ from confluent_kafka import admin
 from lib import case
 from lib import leatd
 from lib import raw
+from lib.registry import DEADLINE_S
+from lib.registry import Registry
 
 FOLDER = pathlib.Path(__file__).resolve().parent / "js"
-DEADLINE_S = 30 * case.SLOWER
 INT = '"int"'
 # Records as Confluent's registry writes them, and one as Redpanda does.
 TAKEN = [
@@ -34,31 +35,6 @@ TAKEN = [
      '{"subject":"panda","version":1,"id":9,"schema":"\\"long\\""}'),
     ("no JSON", "at all"),
 ]
-
-
-class Registry:
-    """A client of the REST API."""
-
-    def __init__(self, port, login=None):
-        self.url = f"http://127.0.0.1:{port}"
-        self.login = login
-
-    def ask(self, method, path, body=None, **headers):
-        """Sends a request and returns (status, parsed body)."""
-        data = None if body is None else json.dumps(body).encode()
-        headers = {"Content-Type": "application/vnd.schemaregistry.v1+json", **headers}
-        if self.login:
-            headers["Authorization"] = "Basic " + base64.b64encode(self.login.encode()).decode()
-        request = urllib.request.Request(self.url + path, data, headers, method=method)
-        try:
-            with urllib.request.urlopen(request, timeout=DEADLINE_S) as answer:
-                return answer.status, json.load(answer)
-        except urllib.error.HTTPError as error:
-            with error:
-                return error.code, json.load(error)
-
-    def register(self, subject, schema, **more):
-        return self.ask("POST", f"/subjects/{subject}/versions", {"schema": schema, **more})
 
 
 def topic_records(address):

@@ -8,10 +8,8 @@ import contextlib
 import http.client
 import json
 import os
-import pathlib
 import re
 import signal
-import sys
 import time
 import unittest
 from unittest import mock
@@ -24,11 +22,8 @@ from lib import case
 from lib import command
 from lib import jetstream
 from lib import leatd
-from mqtt import device
-
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
-
-import trio
+from lib.cluster import trio
+from lib.mqtt import device
 
 WAIT_S = 60 * case.SLOWER
 TOPIC = "__audit_log"

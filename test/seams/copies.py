@@ -1,23 +1,14 @@
 """Backs up and uses the data of released versions, and imports the data of a Kafka broker."""
 # SPDX-License-Identifier: Apache-2.0
 import json
-import subprocess
 import unittest
 
 from lib import command
 from lib import leatd
-from seams import contexts
-from upgrade import make
-from upgrade import streams
-
-
-def unpack_kafka(server):
-    """Unpacks a Kafka broker's data directory beside the server's."""
-    folder = server.folder / "kafka"
-    folder.mkdir()
-    subprocess.run(["tar", "-C", folder, "-xJf", make.HERE.parent / "import/kafka.tar.xz"],
-                   check=True)
-    return folder / "data"
+from lib.seams import contexts
+from lib.upgrade import make
+from lib.upgrade import streams
+from lib.upgrade.make import unpack_kafka
 
 
 class CopiesTest(contexts.ContextCase):
@@ -34,7 +25,7 @@ class CopiesTest(contexts.ContextCase):
                 done = command.run("", "backup", copy.data, "--data", old.data)
                 self.assertEqual(done.code, 0, done)
                 self.assertEqual(streams.see(copy.start()),
-                                 json.loads((make.HERE / f"{name}.json").read_bytes()))
+                                 json.loads((make.FOLDER / f"{name}.json").read_bytes()))
 
     def test_bound_subjects_of_each_release(self):
         for name in make.samples("kafka"):

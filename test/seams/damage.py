@@ -11,8 +11,8 @@ import unittest
 from lib import case
 from lib import leatd
 from lib import seed
-from seams import capabilities
-from seams import contexts
+from lib.seams import capabilities
+from lib.seams import contexts
 
 DAMAGES = int(os.environ.get("LEAT_DAMAGES", "8"))
 

@@ -1,6 +1,5 @@
 """Runs every capability on an encrypted directory, and tests keys, conversion and rotation."""
 # SPDX-License-Identifier: Apache-2.0
-import hashlib
 import http.client
 import json
 import os
@@ -14,17 +13,10 @@ import urllib.request
 from lib import case
 from lib import command
 from lib import leatd
-from seams import contexts
+from lib.seams.encrypted import EncryptedCase
+from lib.seams.encrypted import files
 
 MARKER = "marker7c1f9e"
-
-
-def files(server):
-    return [path for path in sorted(server.data.rglob("*")) if path.is_file()]
-
-
-def digests(server):
-    return {path: hashlib.sha256(path.read_bytes()).hexdigest() for path in files(server)}
 
 
 def has_marker(path):
@@ -38,31 +30,6 @@ def marked(server):
     """The kinds of files that contain the marker."""
     found = {path.relative_to(server.data).parts[0] for path in files(server) if has_marker(path)}
     return found | {"name" for path in server.data.rglob("*") if MARKER in path.name}
-
-
-class EncryptedCase(contexts.ContextCase):
-    def key(self, server, name):
-        path = server.folder / name
-        if not path.exists():
-            self.assertEqual(command.run(server.address, "key", "create", path).code, 0)
-        return path
-
-    def encrypted(self, **options):
-        server = self.server(**options)
-        server.encryption = f'key_file: "{self.key(server, "first")}"'
-        return server
-
-    def status(self, server, *keys):
-        done = command.run(server.address, "key", "status", "--data", server.data, "--format",
-                           "json", *keys)
-        return done.code, json.loads(done.out)
-
-    def refusal(self, server, *more):
-        before = digests(server)
-        code, printed = leatd.run([*server.command()[1:], *more])
-        self.assertNotEqual(code, 0, printed)
-        self.assertEqual(digests(server), before)
-        return printed
 
 
 class CapabilitiesTest(EncryptedCase):

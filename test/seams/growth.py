@@ -6,8 +6,8 @@ import time
 import unittest
 
 from lib import measure
-from seams import capabilities
-from seams import contexts
+from lib.seams import capabilities
+from lib.seams import contexts
 
 FEW, MANY = 30, 300
 FACTOR_MAX = 2

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import sys
 
-from seams import capabilities
+from lib.seams import capabilities
 
 if __name__ == "__main__":
     for capability in capabilities.ALL:

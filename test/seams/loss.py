@@ -1,8 +1,6 @@
 """Every reader stops at damaged records until their loss is accepted, also in a cluster."""
 # SPDX-License-Identifier: Apache-2.0
 import json
-import pathlib
-import sys
 import time
 import unittest
 
@@ -10,12 +8,9 @@ from lib import batch
 from lib import case
 from lib import command
 from lib import dead_letters
-from seams import capabilities
-from seams import contexts
-
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
-
-import trio
+from lib.cluster import trio
+from lib.seams import capabilities
+from lib.seams import contexts
 
 CORRUPT_MESSAGE = 2
 PAY = "leat topic accept-loss pay 1-1 -p 0"

@@ -15,8 +15,8 @@ from lib import browser
 from lib import case
 from lib import leatd
 from lib import rights
-from mqtt import client as mqtt
-from seams import masks
+from lib.mqtt import client as mqtt
+from lib.seams import masks
 
 SEED = int(os.environ.get("LEAT_SEED", "1"))
 ROUND_COUNT = 8

@@ -8,7 +8,7 @@ import urllib.request
 from lib import batch
 from lib import case
 from lib import rights
-from seams import masks
+from lib.seams import masks
 
 NOT_PERMITTED = 42205
 

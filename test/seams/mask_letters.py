@@ -11,7 +11,7 @@ from lib import case
 from lib import command
 from lib import leatd
 from lib import rights
-from seams import masks
+from lib.seams import masks
 
 REBUILD = ", rebuild = true, keep_old_rows = true"
 MARKER = masks.MARKER.encode()

@@ -6,7 +6,7 @@ import unittest
 from lib import batch
 from lib import case
 from lib import raw
-from seams import masks
+from lib.seams import masks
 
 
 class CompactedTest(masks.MaskCase):

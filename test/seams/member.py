@@ -4,8 +4,8 @@ import hashlib
 import unittest
 
 from lib import controller
-from seams import capabilities
-from seams import contexts
+from lib.seams import capabilities
+from lib.seams import contexts
 
 NODE_ID = 7
 # Bound subjects and continuous queries need a controller that creates topics; cluster/bound.py and

@@ -9,8 +9,8 @@ from lib import command
 from lib import leatd
 from lib import rights
 from lib import transactional
-from seams import capabilities
-from seams import contexts
+from lib.seams import capabilities
+from lib.seams import contexts
 
 INVALID_CONFIG, POLICY_VIOLATION = 40, 44
 

@@ -14,8 +14,8 @@ from lib import jetstream
 from lib import leatd
 from lib import rights
 from lib import seed
-from mqtt import device
-from nats.replies import heard
+from lib.mqtt import device
+from lib.nats_cases.replies import heard
 
 ROUNDS, GRANTS = 4, 6
 DENY, ALLOW, LITERAL, PREFIXED, ALL = 2, 3, 3, 4, 2

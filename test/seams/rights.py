@@ -3,13 +3,13 @@
 import signal
 import unittest
 
-from intruders import beside
 from lib import case
 from lib import intruder
 from lib import jetstream
 from lib import leatd
-from seams import capabilities
-from seams import contexts
+from lib.intruders import beside
+from lib.seams import capabilities
+from lib.seams import contexts
 
 TOPIC, GROUP, CLUSTER, TRANSACTIONAL_ID = 2, 3, 4, 5
 ALL, READ, WRITE, ALTER, DESCRIBE, ALTER_CONFIGS = 2, 3, 4, 7, 8, 11

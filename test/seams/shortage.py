@@ -1,6 +1,5 @@
 """Runs every workload without disk space or descriptors, in a mount namespace."""
 # SPDX-License-Identifier: Apache-2.0
-import contextlib
 import pathlib
 import resource
 import sys
@@ -13,12 +12,13 @@ from lib import case
 from lib import command
 from lib import disk
 from lib import leatd
-from seams import capabilities
-from seams import contexts
-from seams import copies
+from lib.disk import DISK_BYTES
+from lib.disk import fill_up
+from lib.seams import capabilities
+from lib.seams import contexts
+from lib.upgrade import make
 
 STORAGE_ERROR = 56
-DISK_BYTES = 256 << 20
 
 
 def succeeds(server, capability, **options):
@@ -28,12 +28,6 @@ def succeeds(server, capability, **options):
     except (AssertionError, TimeoutError):
         return False
     return True
-
-
-def fill(folder):
-    with open(folder / disk.BALLAST, "wb", 0) as file, contextlib.suppress(OSError):
-        while True:
-            file.write(bytes(1 << 20))
 
 
 class ShortageTest(contexts.ContextCase):
@@ -47,7 +41,7 @@ class ShortageTest(contexts.ContextCase):
         folder, server, restored = self.small_disk(), self.server().start(), self.server()
         restored.data = folder / "data"
         self.each(server, "write", of=capabilities.ALL[:1])
-        fill(folder)
+        fill_up(folder)
         backup = (server.address, "backup", restored.data, "--data", server.data)
         done = command.run(*backup)
         self.assertNotEqual(done.code, 0)
@@ -59,8 +53,8 @@ class ShortageTest(contexts.ContextCase):
     def test_an_import_to_a_full_disk(self):
         folder, server = self.small_disk(), self.server()
         server.data = folder / "data"
-        source = copies.unpack_kafka(server)
-        fill(folder)
+        source = make.unpack_kafka(server)
+        fill_up(folder)
         code, printed = leatd.run(["import", source, "--data", server.data])
         self.assertEqual(code, 1, printed)
         self.assertRegex(printed, "free|space")
@@ -102,7 +96,7 @@ class ShortageTest(contexts.ContextCase):
         self.each(server.start(), "write")
         with server.site() as site:
             site.create("refused")
-        fill(folder)
+        fill_up(folder)
         records = capabilities.ALL[0]
         data = batch.build([(None, bytes(100_000), ())], int(time.time() * 1000))
         with server.site() as site:

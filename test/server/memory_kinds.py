@@ -20,9 +20,9 @@ from lib import batch
 from lib import case
 from lib import leatd
 from lib import raw
-from modes import nodes
-from mqtt import client
-from mqtt import device
+from lib.modes import nodes
+from lib.mqtt import client
+from lib.mqtt import device
 
 MEMORY_BYTES = 40 << 20
 TIMEOUT_S = device.TIMEOUT_S

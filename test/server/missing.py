@@ -11,7 +11,7 @@ from lib import case
 from lib import leatd
 from lib import raw
 from lib import transactional
-from upgrade import state
+from lib.upgrade import state
 
 COUNT = 40
 

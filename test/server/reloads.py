@@ -17,9 +17,6 @@ import unittest
 import urllib.error
 import urllib.request
 
-import reload_probes
-import reload_rows
-
 from lib import api
 from lib import bucket
 from lib import case
@@ -28,6 +25,8 @@ from lib import nats
 from lib import pki
 from lib import raw
 from lib import reference
+from lib.server import reload_probes
+from lib.server import reload_rows
 
 TABLES = reference.tables()
 TESTS = pathlib.Path(__file__).resolve().parents[1]

@@ -18,7 +18,7 @@ from lib import case
 from lib import leatd
 from lib import masked
 from lib import raw
-from modes import nodes
+from lib.modes import nodes
 
 TIMEOUT_S = 20 * case.SLOWER
 CLIENTS = 16

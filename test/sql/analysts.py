@@ -3,7 +3,7 @@
 import json
 import unittest
 
-import corrected
+from lib.sql_cases import corrected
 
 SALES = [{"shop": shop, "item": item, "n": n, "doc": {"tags": tags, "at": {"n": n}}}
          for shop, item, n, tags in (("a", "x", 1, ["p"]), ("a", "y", 2, ["p", "q"]),

@@ -3,7 +3,8 @@
 import json
 import unittest
 
-import typed
+from lib import case
+from lib.sql_cases import typed
 
 
 class BinderTest(typed.TypedCase):
@@ -103,7 +104,7 @@ class BinderTest(typed.TypedCase):
         self.put(prices.strip('"'), (b"c", {"item": "c", "price": 1, "ts": typed.MS + 500}))
         self.assertEqual(self.results("matched", f"{select} {join}", 4),
                          [[1, 1], [2, 1], [3, 2], [5, 7]])
-        typed.case.eventually_equal(
+        case.eventually_equal(
             lambda: [row["price"] for row in self.values("padded")],
             [None, 1, 1, 2, None, 7, None, None], 60)
         # Both versions are late, and only the first is newer than the current one of its key.
@@ -133,7 +134,7 @@ class BinderTest(typed.TypedCase):
         t = self.source(None, {"ts": 1})
         self.rows("CREATE MATERIALIZED VIEW local AS SELECT window_start FROM "
                   f"TUMBLE({t}, ts, INTERVAL '1' DAY, 'Mars/Olympus')")
-        error = typed.case.eventually(lambda: self.status("local")["reason"], 60)
+        error = case.eventually(lambda: self.status("local")["reason"], 60)
         self.assertIn("cannot read a time zone", error)
         self.assertEqual(self.reasons("local"), [])
         self.rows("DROP MATERIALIZED VIEW local")

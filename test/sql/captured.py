@@ -9,9 +9,9 @@ import struct
 import unittest
 import uuid
 
-import encoded
-import laws
-import typed
+from lib.sql_cases import encoded
+from lib.sql_cases import laws
+from lib.sql_cases import typed
 
 DEBEZIUM = "envelope = 'debezium'"
 TIMES = "io.debezium.time"

@@ -3,9 +3,8 @@
 import time
 import unittest
 
-import continuous
-
 from lib import case
+from lib.sql_cases import continuous
 
 HOUR = 3600000
 

@@ -4,50 +4,12 @@ import http.client
 import json
 import unittest
 
-import continuous
+from lib.sql_cases.corrected import CorrectedCase
 
-from lib import batch
-from lib import case
-
-DIALECTS = "sqlite", "postgres"
 TRIPS = [{"id": 1, "trip": {"began": "2026-01-01T12:00:00+02:00", "ended": "2026-01-01T10:30:00Z",
                             "days": ["2026-01-30", "2026-02-02"]}},
          {"id": 2, "trip": {"began": "2026-01-01T10:01:00Z", "ended": "2026-01-01T10:02:00Z"}},
          {"id": 3, "trip": {"began": 1767261780000, "ended": 1767261781000}}]
-
-
-class CorrectedCase(continuous.ContinuousCase):
-    view_count = 0
-
-    def fill(self, name, columns, values, **options):
-        self.make_topic(1, name=name)
-        if columns:
-            self.assertIsNone(self.sql(f"CREATE SOURCE {name} ({columns})", **options).error)
-        records = [(None, json.dumps(value).encode(), ()) for value in values]
-        with self.raw() as client:
-            case.eventually(lambda: client.produce(name, 0, batch.build(records, 1000))[0] == 0,
-                            continuous.TIMEOUT_S)
-
-    def values(self, query, **options):
-        answer = self.sql(query, **options)
-        self.assertIsNone(answer.error, query)
-        return [tuple(row.values()) for row in answer.rows]
-
-    def view(self, select, count, dialect="sqlite", options=""):
-        CorrectedCase.view_count += 1
-        name = f"v{self.view_count}"
-        self.values(f"CREATE MATERIALIZED VIEW {name} WITH ({continuous.QUICK}{options}) "
-                    f"AS {select}", dialect=dialect)
-        self.until(name, records_in=count, lag=0, dead_letters=0, meaning="0.6")
-        return name
-
-    def check(self, expression, rest, wanted, count, dialects=DIALECTS):
-        for dialect in dialects:
-            select = f"SELECT {expression} AS x FROM {rest}"
-            with self.subTest(select, dialect=dialect):
-                self.assertEqual(self.values(select, dialect=dialect), [(x,) for x in wanted])
-                view = self.view(select, count, dialect)
-                self.assertCountEqual(self.values(f"SELECT x FROM {view}"), [(x,) for x in wanted])
 
 
 class CorrectedTest(CorrectedCase):

@@ -1,6 +1,5 @@
 """Queries read the types of registered schemas, and write Avro and Protobuf."""
 # SPDX-License-Identifier: Apache-2.0
-import base64
 import decimal
 import json
 import os
@@ -8,13 +7,15 @@ import re
 import struct
 import subprocess
 import unittest
-import urllib.request
 
-import continuous
-import typed
 from confluent_kafka import admin
 
 from lib import case
+from lib.sql_cases import continuous
+from lib.sql_cases import typed
+from lib.sql_cases.encoded import EncodedCase
+from lib.sql_cases.encoded import record
+from lib.sql_cases.encoded import varint
 
 MICROS = "2024-03-05T10:00:00.123456Z"
 COLUMNS = ("(id INT, ratio REAL, name TEXT, ok BOOLEAN, doc JSON, at TIMESTAMP(6), day DATE, "
@@ -22,34 +23,6 @@ COLUMNS = ("(id INT, ratio REAL, name TEXT, ok BOOLEAN, doc JSON, at TIMESTAMP(6
 NAMES = "id, ratio, name, ok, doc, at, day, price, raw"
 ROW = {"id": 0, "ratio": 0.5, "name": "größe", "ok": False, "doc": {"a": [1]}, "at": MICROS,
        "day": "2024-03-05", "price": "-12345678901234567890.10", "raw": "QVA4PQ=="}
-
-
-def varint(number, is_signed=True):
-    number = number << 1 ^ number >> 63 if is_signed else number
-    rest = number >> 7
-    return bytes([number & 127 | 128]) + varint(rest, False) if rest else bytes([number])
-
-
-def record(**fields):
-    return json.dumps({"type": "record", "name": "R", "fields": [
-        {"name": name, "type": kind} for name, kind in fields.items()]})
-
-
-class EncodedCase(typed.TypedCase):
-    def registry(self, path, method=None, **body):
-        login = base64.b64encode(f"{self.user}:secret".encode()).decode()
-        request = urllib.request.Request(
-            f"http://127.0.0.1:{self.http_port}{path}", json.dumps(body).encode() if body else None,
-            {"Content-Type": "application/json",
-             **({"Authorization": f"Basic {login}"} if self.user else {})}, method=method)
-        with urllib.request.urlopen(request, timeout=continuous.TIMEOUT_S) as answer:
-            return json.load(answer)
-
-    def register(self, subject, schema, kind="AVRO", **more):
-        """Returns the bytes with which a record of the schema begins."""
-        answer = self.registry(f"/subjects/{subject}/versions", schema=schema, schemaType=kind,
-                               **more)
-        return struct.pack(">bi", 0, answer["id"])
 
 
 class SchemaInputTest(EncodedCase):

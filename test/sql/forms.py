@@ -6,7 +6,7 @@ import struct
 import unittest
 import urllib.request
 
-import continuous
+from lib.sql_cases import continuous
 
 
 class FormsTest(continuous.ContinuousCase):

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import unittest
 
-import continuous
+from lib.sql_cases import continuous
 
 
 class FunctionsTest(continuous.ContinuousCase):

@@ -5,11 +5,10 @@ import json
 import random
 import unittest
 
-import continuous
-
 from lib import batch
 from lib import case
 from lib import seed
+from lib.sql_cases import continuous
 
 SEED = seed.SEED
 KILLS_PER_ROUND = 10

@@ -4,7 +4,7 @@ import os
 import random
 import unittest
 
-import joins
+from lib.sql_cases import joins
 
 ROUNDS = int(os.environ.get("LEAT_GROUP_ROUNDS", "200"))
 SEED = int(os.environ.get("LEAT_GROUP_SEED", "1"))

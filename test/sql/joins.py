@@ -1,15 +1,13 @@
 """Ad-hoc joins and subqueries on equalities take linear time, and return what plain loops do."""
 # SPDX-License-Identifier: Apache-2.0
 import itertools
-import json
 import os
 import random
 import unittest
 
-from lib import batch
 from lib import case
 from lib import measure
-from lib import sql
+from lib.sql_cases.joins import JoinCase
 
 ROUNDS = int(os.environ.get("LEAT_JOIN_ROUNDS", "150"))
 SEED = int(os.environ.get("LEAT_JOIN_SEED", "1"))
@@ -50,19 +48,6 @@ BESIDE_KEY = (
     "JOIN (SELECT DISTINCT _key FROM names) a ON a._key = r.id WHERE n = 0) "
     "SELECT id FROM r WHERE n",
     "WITH j AS MATERIALIZED (SELECT b.id FROM {} b JOIN names a ON b.id = a._key) SELECT id FROM j")
-
-
-class JoinCase(sql.SqlCase):
-    kafka = "log.retention.ms: -1"
-
-    def append(self, topic, pairs, partition=0, time_ms=1000):
-        records = [(key, json.dumps(value).encode(), ()) for key, value in pairs]
-        with self.raw() as client:
-            for at in range(0, len(records), 2000):
-                built = batch.build(records[at:at + 2000], time_ms)
-                self.assertTrue(case.eventually(
-                    lambda built=built: client.produce(topic, partition, built)[0] == 0,
-                    60 * case.SLOWER))
 
 
 class SameRowsTest(JoinCase):

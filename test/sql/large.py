@@ -9,10 +9,10 @@ import threading
 import unittest
 
 import confluent_kafka
-import continuous
 
 from lib import case
 from lib import nats
+from lib.sql_cases import continuous
 
 IS_LARGE = bool(os.environ.get("LEAT_LARGE"))
 MEMORY_BYTES = 64 << 20

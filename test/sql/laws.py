@@ -5,9 +5,8 @@ import itertools
 import json
 import unittest
 
-import typed
-
 from lib import postgres
+from lib.sql_cases.laws import LawCase
 
 START_MS = 1700000040000
 MINUTE = "INTERVAL '1' MINUTE"
@@ -31,31 +30,6 @@ OVER_WINDOWS = (
     "SELECT shop, total FROM {t} WHERE (window_start, shop) IN "
     "(SELECT window_start, shop FROM {u} ORDER BY total DESC LIMIT 1)",
     PAIRS % "JOIN", PAIRS % "FULL JOIN")
-
-
-class LawCase(typed.TypedCase):
-    numbers = itertools.count()
-
-    def start(self, select, options=""):
-        name = f"v{next(self.numbers)}"
-        self.rows(f"CREATE MATERIALIZED VIEW {name} WITH (commit = '5ms', idle = 'off', "
-                  f"on_error = 'pause'{options}) AS {select}")
-        return name
-
-    def written(self, name, count):
-        """Returns the values of the view's records, when it has written that many."""
-        self.until(name, records_out=count, lag=0, state="running")
-        return [typed.exact(row["v"]) for row in
-                self.rows(f"SELECT CAST(_raw_value AS TEXT) AS v FROM {name}")]
-
-    def note(self, query):
-        answer = self.sql(query, stats=True)
-        self.assertEqual((answer.status, answer.error), (200, None), answer.text)
-        return answer.end.get("note", "")
-
-    def message(self, select):
-        name = f"v{next(self.numbers)}"
-        return self.rows(f"CREATE MATERIALIZED VIEW {name} AS {select}")[0]["message"]
 
 
 class WindowsTest(LawCase):

@@ -7,12 +7,11 @@ import os
 import unittest
 from unittest import mock
 
-import changing
-import continuous
-
 from lib import case
 from lib import command
 from lib import tiered
+from lib.sql_cases import changing
+from lib.sql_cases import continuous
 
 OTHER = ({"LD_LIBRARY_PATH": os.environ["LEAT_NEWER_SQLITE"]} if "LEAT_NEWER_SQLITE" in os.environ
          else {"LD_PRELOAD": os.environ["LEAT_VERSION_LIBRARY"]})
@@ -128,7 +127,7 @@ class UnrecordedTest(LibraryCase):
         version = self.rows("SELECT sqlite_version() AS v")[0]["v"]
         config = self.server.config
         self.server.config = config + '\nearlier_sqlite: "3.39.4"'
-        continuous.VersionsTest.rewrite(self, (b'"library"', b'"unknown"'))
+        self.rewrite((b'"library"', b'"unknown"'))
         self.delete_all_but_one()
         self.waits("total", "SQLite 3.39.4")
         self.waits("printed", "printf")

@@ -10,13 +10,13 @@ import unittest
 from concurrent import futures
 
 import confluent_kafka
-import continuous
 import psycopg
 from confluent_kafka import admin
 
 from lib import batch
 from lib import case
 from lib import postgres
+from lib.sql_cases import continuous
 
 ROUNDS = int(os.environ.get("LEAT_LOOKUP_ROUNDS", "6"))
 SEED = int(os.environ.get("LEAT_LOOKUP_SEED", "1"))

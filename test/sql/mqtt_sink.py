@@ -11,7 +11,7 @@ from lib import command
 from lib import leatd
 from lib import masked
 from lib import sinks
-from mqtt import device
+from lib.mqtt import device
 
 WAIT_S = sinks.WAIT_S
 OPTIONS = "connector = 'mqtt', start = 'earliest'"

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import unittest
 
-import continuous
+from lib.sql_cases import continuous
 
 COUNTS = ("(SELECT window_start, window_end, count(*) AS n FROM TUMBLE(ticks, ts, 10) "
           "GROUP BY 1, 2)")

@@ -6,11 +6,10 @@ import os
 import random
 import unittest
 
-import pattern_model
-import pipelines
-
 from lib import case
 from lib import streaming
+from lib.sql_cases import pattern_model
+from lib.sql_cases import pipelines
 
 ROUNDS = int(os.environ.get("LEAT_PATTERN_ROUNDS", "20"))
 SEED = int(os.environ.get("LEAT_PATTERN_SEED", "1"))

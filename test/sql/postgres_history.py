@@ -4,9 +4,9 @@ import shutil
 import unittest
 import unittest.mock
 
-from cluster import trio
 from lib import case
 from lib import postgres_sinks
+from lib.cluster import trio
 
 WAIT_S = postgres_sinks.WAIT_S
 ABSENT = "history does not continue there"

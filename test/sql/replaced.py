@@ -8,13 +8,12 @@ import threading
 import unittest
 from concurrent import futures
 
-import changing
-import continuous
-
 from lib import batch
 from lib import case
 from lib import jetstream
 from lib import sql
+from lib.sql_cases import changing
+from lib.sql_cases import continuous
 
 TIMEOUT_S = continuous.TIMEOUT_S
 COUNT = 400

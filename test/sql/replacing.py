@@ -5,10 +5,9 @@ import os
 import random
 import unittest
 
-import continuous
-import pipelines
-
 from lib import case
+from lib.sql_cases import continuous
+from lib.sql_cases import pipelines
 
 ROUNDS = int(os.environ.get("LEAT_REBUILDS", "3"))
 REBUILD = "rebuild = true"

@@ -7,11 +7,10 @@ import subprocess
 import time
 import unittest
 
-import continuous
-import pipelines
-
 from lib import api
 from lib import case
+from lib.sql_cases import continuous
+from lib.sql_cases import pipelines
 
 DAY_MS = 86400000
 DELETE, INVALID_CONFIG = 1, 40

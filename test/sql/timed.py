@@ -3,7 +3,7 @@
 import json
 import unittest
 
-import pipelines
+from lib.sql_cases import pipelines
 
 SPAN = "b.k = a.k AND b.ts BETWEEN a.ts - 5 AND a.ts + 10"
 

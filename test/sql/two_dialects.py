@@ -3,11 +3,11 @@
 import json
 import unittest
 
-import laws
 import psycopg
 
 from lib import leatd
 from lib import postgres
+from lib.sql_cases import laws
 
 PROBE = "SELECT 'a' LIKE 'A' AS x"  # 1 in the dialect sqlite
 POSTGRES = ", dialect = 'postgres'"

@@ -8,13 +8,12 @@ import re
 import subprocess
 import unittest
 
-import continuous
-import corrected
-
-import views
 from lib import case
 from lib import command
 from lib import postgres
+from lib.sql_cases import continuous
+from lib.sql_cases import corrected
+from lib.sql_cases import views
 
 GROSS = "CREATE FUNCTION gross(net DECIMAL(10, 2)) RETURNS DECIMAL(10, 2) RETURN net * 1.19"
 OUTDATED = "SELECT name, outdated_in FROM sys.functions WHERE outdated_in IS NOT NULL ORDER BY 1, 2"
@@ -245,8 +244,6 @@ class CopiesTest(FunctionCase):
 
 
 class UnreadableTest(FunctionCase):
-    rewrite = continuous.VersionsTest.rewrite
-
     def test_a_function_of_a_later_release_can_only_be_dropped(self):
         self.run_all("CREATE FUNCTION newer(x INT) RETURNS INT STABLE RETURN x")
         self.rewrite((b"STABLE", b"FUTURE"))

@@ -7,20 +7,15 @@ from lib import case
 from lib import command
 from lib import jetstream
 from lib import nkey
-from upgrade import make
-from upgrade import secured
+from lib.upgrade import make
+from lib.upgrade import secured
+from lib.upgrade.accounts import SAMPLE
+from lib.upgrade.accounts import SHOP
+from lib.upgrade.accounts import is_open
 
 TOPIC_DENIED = 29
-SAMPLE = "6fe51a9c-secured-stopped"  # SHOP has the stream jobs, two topics and no ACL
 OPERATOR, USER = nkey.Key("O", 1), nkey.Key("U", 2)
 NKEY_USER = f"jetstream: enabled, users: [{{ nkey: {USER.public} }}]"
-SHOP = """SHOP { jetstream: enabled,
-                 users: [{ user: ann, password: n }, { user: mia, password: m }] }"""
-
-
-def is_open(client):
-    client.publish("$JS.API.STREAM.MSG.GET.jobs")
-    return b"Permissions Violation" not in client.flush()
 
 
 class AccountsTest(unittest.TestCase):

@@ -18,14 +18,14 @@ import threading
 import unittest
 from unittest import mock
 
-from cluster import trio
 from lib import case
 from lib import command
 from lib import damaged
 from lib import jetstream
 from lib import leatd
-from sql import webhooks
-from upgrade import secured
+from lib.cluster import trio
+from lib.sql_cases import webhooks
+from lib.upgrade import secured
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RELEASED = os.environ.get("LEAT_PREVIOUS")

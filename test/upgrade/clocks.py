@@ -11,8 +11,8 @@ from lib import batch
 from lib import case
 from lib import command
 from lib import leatd
-from upgrade import make
-from upgrade import views
+from lib.upgrade import make
+from lib.upgrade import views
 
 DIRECT, PASSED = "f0a057f6-clocks-stopped", "1ba827e1-clocks-stopped"
 WAIT_S = 120 * case.SLOWER  # no partition is idle for 30 seconds after a restart
@@ -42,12 +42,12 @@ def write(old, newer):
                    "AND p.ts BETWEEN o.ts AND o.ts + INTERVAL '3' SECOND)")
         feed(server, 0)
         assert server.stop() == 0
-        make.pack(server, make.HERE / f"{DIRECT}.tar.xz")
+        make.pack(server, make.FOLDER / f"{DIRECT}.tar.xz")
         with unittest.mock.patch.object(leatd, "BINARY", newer):
             server.start().sql(f"CREATE MATERIALIZED VIEW newer AS {COUNT}")
         feed(server, 1)
         assert server.stop() == 0
-        make.pack(server, make.HERE / f"{PASSED}.tar.xz")
+        make.pack(server, make.FOLDER / f"{PASSED}.tar.xz")
 
 
 class ClocksTest(unittest.TestCase):

@@ -7,14 +7,13 @@ import contextlib
 import json
 import sys
 import unittest
-from unittest import mock
 
-from cluster import trio
-from lib import controller
 from lib import copies
 from lib import jetstream
-from lib import kraft
-from upgrade import make
+from lib.cluster import trio
+from lib.upgrade import make
+from lib.upgrade.clustered import pack
+from lib.upgrade.clustered import restore_metadata
 
 
 def connect(cluster):
@@ -49,36 +48,9 @@ def write(commit):
         pack(cluster, f"{commit}-clustered", seen)
 
 
-def pack(cluster, name, seen):
-    cluster[1].kill()
-    state = cluster.controller
-    topics = {topic: {"id": topic_id.hex(), "configs": state.configs[kraft.TOPIC, topic]}
-              for topic, topic_id in state.topic_ids.items()}
-    (make.HERE / f"{name}.json").write_text(json.dumps(
-        {"directory": state.brokers[1].directories[0].hex(), "topics": topics, "seen": seen},
-        indent=1) + "\n", encoding="utf-8")
-    make.pack(cluster[1], make.HERE / f"{name}.tar.xz")
-
-
-def restore_metadata(state, sample):
-    with state.changed:
-        state.on_brokerregistration({
-            "broker_id": 1, "cluster_id": controller.CLUSTER_ID, "rack": None, "features": [],
-            "incarnation_id": kraft.new_id(), "log_dirs": [bytes.fromhex(sample["directory"])],
-            "listeners": [], "previous_broker_epoch": -1})
-        state.set_fenced(state.brokers[1], False)
-        for name, topic in sample["topics"].items():
-            with mock.patch.object(kraft, "new_id", return_value=bytes.fromhex(topic["id"])):
-                state.create_topic({
-                    "name": name, "num_partitions": 1, "replication_factor": 1, "assignments": [],
-                    "configs": [{"name": key, "value": value}
-                                for key, value in topic["configs"].items()]}, False)
-        state.commit()
-
-
 class ClusteredTest(unittest.TestCase):
     def test_the_samples_open_whole(self):
-        paths = sorted(make.HERE.glob("*-clustered.json"))
+        paths = sorted(make.FOLDER.glob("*-clustered.json"))
         self.assertTrue(paths)
         for path in paths:
             sample = json.loads(path.read_text(encoding="utf-8"))

@@ -4,22 +4,21 @@ import shutil
 import time
 import unittest
 
-from bucket import table_schemas
-from bucket import tables
 from lib import api
 from lib import case
 from lib import dead_letters
 from lib import tiered
-from upgrade import make
-from upgrade import objects
+from lib.bucket_cases import schemas
+from lib.bucket_cases import sinks
+from lib.upgrade import make
+from lib.upgrade import objects
 from upgrade import resumed
 
 
-class TrashTest(resumed.Sample, unittest.TestCase):
+class TrashTest(resumed.TieredSample, unittest.TestCase):
     """A tiered topic has been trimmed and then deleted."""
 
     kind = "trash"
-    prepare = resumed.TieredTest.prepare
 
     def keys(self, text):
         return [key for key in list(self.store.objects) if text in key]
@@ -57,27 +56,27 @@ class TrashTest(resumed.Sample, unittest.TestCase):
         self.for_each(self.kind, check)
 
 
-class MergedTest(resumed.Sample, table_schemas.MergedCase):
+class MergedTest(resumed.Sample, schemas.MergedCase):
     kind = "merged"
-    forms = resumed.PLAIN_FORMS
+    forms = make.PLAIN_FORMS
 
     def prepare(self):
-        table_schemas.MergedCase.setUp(self)
+        schemas.MergedCase.setUp(self)
         self.store = self.bucket
 
     def unpack(self, name):
-        self.load(make.HERE / f"{name}.tar.xz")
+        self.load(make.FOLDER / f"{name}.tar.xz")
 
 
-class LettersTest(resumed.Sample, tables.TableCase):
+class LettersTest(resumed.Sample, sinks.TableCase):
     """A view and a share group have each given up the record at offset 1."""
 
     kind = "letters"
-    forms = resumed.PLAIN_FORMS
+    forms = make.PLAIN_FORMS
     config = make.CONFIG
 
     def prepare(self):
-        tables.TableCase.setUp(self)
+        sinks.TableCase.setUp(self)
         self.server.kill()
         shutil.rmtree(self.server.data)
         self.configure("")

@@ -14,15 +14,15 @@ from lib import command
 from lib import copies
 from lib import leatd
 from lib import postgres_peers
-from mqtt import device
-from sql import webhooks
-from upgrade import make
-from upgrade import operators
-from upgrade import regions
+from lib.mqtt import device
+from lib.sql_cases import webhooks
+from lib.upgrade import make
+from lib.upgrade import operators
+from lib.upgrade import regions
+from lib.upgrade import secured
+from lib.upgrade import streams
+from lib.upgrade import views
 from upgrade import resumed
-from upgrade import secured
-from upgrade import streams
-from upgrade import views
 
 
 def wait_equal(find, wanted):
@@ -34,7 +34,7 @@ class PatternsTest(resumed.PlansTest):
     QUERY_COUNT = 5  # in the samples
 
     def prepare(self):
-        resumed.OperatorsTest.prepare(self)
+        self.prepare_server()
         self.enterContext(
             unittest.mock.patch.dict(operators.QUERIES, operators.QUERIES_0_6, clear=True))
 
@@ -45,7 +45,7 @@ class OutboxesTest(resumed.Sample, unittest.TestCase):
     The input has been deleted. The sample includes database.sql, and the receiver's requests."""
 
     kind = "outboxes"
-    forms = resumed.PLAIN_FORMS
+    forms = make.PLAIN_FORMS
     maxDiff = None
     # name: (target, options, SELECT). The database has committed the last batch of `applied`, with
     # a refused row, but the server has missed the response. `idle` has an empty outbox.
@@ -190,7 +190,7 @@ class DefinitionsTest(resumed.Sample, unittest.TestCase):
     """Two accounts have plain views, functions and dashboards with the same names."""
 
     kind = "definitions"
-    forms = resumed.PLAIN_FORMS
+    forms = make.PLAIN_FORMS
     maxDiff = None
     FACTORS = {"admin": 2, "ann": 3}
     BEFORE_RESTART = (
@@ -274,7 +274,7 @@ class RegionsTest(resumed.Sample, unittest.TestCase):
     """The east has excused the west, lags behind its stream ORDERS, and has then created LATER."""
 
     kind = "gateways"
-    forms = resumed.PLAIN_FORMS
+    forms = make.PLAIN_FORMS
     NAME_IS_DISTANT, SUBJECTS_OVERLAP = 10008, 10065
 
     def prepare(self):

@@ -12,8 +12,8 @@ import unittest.mock
 from lib import batch
 from lib import case
 from lib import leatd
-from upgrade import make
-from upgrade import views
+from lib.upgrade import make
+from lib.upgrade import views
 
 CENTURY_MS = 36500 * 86400000
 WAIT_S = 60 * case.SLOWER
@@ -86,7 +86,7 @@ def write(binary, sample):
         for topic in topics_of(sample):
             server.leat("topic", "trim", topic, "--before", "3", "--yes")
         server.kill()
-        make.pack(server, make.HERE / f"{sample}.tar.xz")
+        make.pack(server, make.FOLDER / f"{sample}.tar.xz")
 
 
 class MeaningsTest(unittest.TestCase):

@@ -9,9 +9,9 @@ from lib import batch
 from lib import jetstream
 from lib import leatd
 from lib import raw
-from upgrade import make
-from upgrade import state
-from upgrade import streams
+from lib.upgrade import make
+from lib.upgrade import state
+from lib.upgrade import streams
 
 HERE = pathlib.Path(__file__).parent
 # This topic has an open transaction that may end at any time and add a marker.

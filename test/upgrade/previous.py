@@ -1,17 +1,12 @@
 """The previous release, whose leatd is in LEAT_PREVIOUS, refuses what this version has opened."""
 # SPDX-License-Identifier: Apache-2.0
-import os
 import unittest
-from unittest import mock
 
 from lib import command
 from lib import leatd
 from lib import raw
-from seams import encrypted
-
-
-def previous_program():
-    return mock.patch.object(leatd, "BINARY", os.path.abspath(os.environ["LEAT_PREVIOUS"]))
+from lib.seams import encrypted
+from lib.upgrade.make import previous_program
 
 
 class PreviousTest(encrypted.EncryptedCase):

@@ -9,20 +9,20 @@ import sys
 import types
 
 from docs import openapi
+from lib.upgrade import interface
+from lib.upgrade import make
+from lib.upgrade import outputs
+from lib.upgrade import replica
+from lib.upgrade import secured
+from lib.upgrade import state
+from lib.upgrade import streams
+from lib.upgrade import three_nodes
+from lib.upgrade import views
 from upgrade import clustered
 from upgrade import discarded
 from upgrade import events
-from upgrade import interface
-from upgrade import make
-from upgrade import outputs
 from upgrade import registry
-from upgrade import replica
 from upgrade import resumed
-from upgrade import secured
-from upgrade import state
-from upgrade import streams
-from upgrade import three_nodes
-from upgrade import views
 
 VALUES = {"produceV3": {"cluster": "@CLUSTER@"}, "disconnect": {"id": "CONNECTION"}}
 CATALOGUE = [["GET", f"/iceberg/v1/{path}"] for path in (
@@ -52,7 +52,7 @@ def outputs_of_steps():
     lines = [f"{line} " for line in outputs.STANDALONE + outputs.CLUSTER + outputs.REGIONS]
     missing = [name for name in interface.command_names() if name not in outputs.WITHOUT_CSV
                and not any(line.startswith(f"{name} ") for line in lines)]
-    assert not missing, f"outputs.py needs a line for {missing}"
+    assert not missing, f"lib/upgrade/outputs.py needs a line for {missing}"
     found = {}
     for name, kind in outputs.SITES.items():
         with kind() as site:
@@ -66,7 +66,7 @@ def write_interface(commit):
         make.unpack(server, f"{commit}-secured-stopped")
         found = interface.of(openapi.ROOT / "src", server.start())
     text = json.dumps(found | {"outputs": outputs_of_steps()}, indent=1)
-    with open(make.HERE / f"{commit}-interface.json", "x", encoding="utf-8") as file:
+    with open(make.FOLDER / f"{commit}-interface.json", "x", encoding="utf-8") as file:
         file.write(text + "\n")
 
 

@@ -9,11 +9,11 @@ import json
 import sys
 import unittest
 
-from cluster import trio
-from upgrade import clustered
-from upgrade import make
-from upgrade import masks
-from upgrade import secured
+from lib.cluster import trio
+from lib.upgrade import clustered
+from lib.upgrade import make
+from lib.upgrade import masks
+from lib.upgrade import secured
 
 MEMBER = {"count": 1, "routes": False, "jetstream": False,
           "config": "accounts { SHOP { users: [{ user: ann, password: n }] } }\n"
@@ -41,11 +41,11 @@ class RegistryTest(unittest.TestCase):
         for name in make.samples("registry"):
             with self.subTest(name), contextlib.closing(secured.Server()) as server:
                 make.unpack(server, name)
-                seen = json.loads((make.HERE / f"{name}.json").read_text(encoding="utf-8"))
+                seen = json.loads((make.FOLDER / f"{name}.json").read_text(encoding="utf-8"))
                 self.assert_whole(server.start(), seen)
 
     def test_a_member(self):
-        paths = sorted(make.HERE.glob("*-marked.json"))
+        paths = sorted(make.FOLDER.glob("*-marked.json"))
         self.assertTrue(paths)
         for path in paths:
             sample = json.loads(path.read_text(encoding="utf-8"))

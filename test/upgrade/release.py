@@ -5,19 +5,19 @@ import tempfile
 import unittest
 
 from lib import leatd
-from upgrade import encrypted
-from upgrade import interface
-from upgrade import make
-from upgrade import outputs
-from upgrade import replica
-from upgrade import secured
-from upgrade import views
+from lib.upgrade import encrypted
+from lib.upgrade import interface
+from lib.upgrade import make
+from lib.upgrade import outputs
+from lib.upgrade import replica
+from lib.upgrade import secured
+from lib.upgrade import views
 
 GONE = ("min_version",)  # columns for whose removal the changelog has a step
 
 
 def recorded(name):
-    return json.loads((make.HERE / f"{name}.json").read_text(encoding="utf-8"))
+    return json.loads((make.FOLDER / f"{name}.json").read_text(encoding="utf-8"))
 
 
 class ReleaseCase(unittest.TestCase):

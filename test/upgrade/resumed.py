@@ -9,23 +9,22 @@ import types
 import unittest
 import unittest.mock
 
-from bucket import tables
 from lib import bucket
 from lib import case
 from lib import copies
 from lib import leatd
 from lib import sites
 from lib import tiered
-from mqtt import contexts
-from mqtt import device
-from nats import jetstream_remote
-from upgrade import make
-from upgrade import objects
-from upgrade import operators
-from upgrade import views
-
-FORMS = tuple(itertools.product(("plain", "encrypted"), ("stopped", "killed")))
-PLAIN_FORMS = FORMS[:2]
+from lib.bucket_cases import sinks
+from lib.mqtt import device
+from lib.mqtt import sessions
+from lib.nats_cases import remote
+from lib.upgrade import make
+from lib.upgrade import objects
+from lib.upgrade import operators
+from lib.upgrade import views
+from lib.upgrade.make import FORMS
+from lib.upgrade.make import PLAIN_FORMS
 
 
 class Sample:
@@ -74,7 +73,7 @@ class Sample:
                 self.begin(name)
                 self.populate()
                 self.end(is_kill=end == "killed")
-                self.pack(make.HERE / f"{name}.tar.xz")
+                self.pack(make.FOLDER / f"{name}.tar.xz")
         finally:
             self.doCleanups()
 
@@ -159,13 +158,14 @@ class PlansTest(Sample, unittest.TestCase):
     forms = PLAIN_FORMS
     QUERY_COUNT = 28  # in the samples
     maxDiff = None
+    prepare_server = OperatorsTest.prepare
     populate = OperatorsTest.populate
     statements = OperatorsTest.statements
     drop_waiting = OperatorsTest.drop_waiting
     resume = OperatorsTest.resume
 
     def prepare(self):
-        OperatorsTest.prepare(self)
+        self.prepare_server()
         self.enterContext(unittest.mock.patch.dict(operators.QUERIES, operators.QUERIES_V4))
 
     def test_the_changelogs_alone_have_the_state(self):
@@ -175,7 +175,7 @@ class PlansTest(Sample, unittest.TestCase):
         self.for_each(self.kind, check)
 
 
-class SessionsTest(Sample, contexts.StateCase):
+class SessionsTest(Sample, sessions.StateCase):
     kind = "mqtt"
 
     def prepare(self):
@@ -226,7 +226,7 @@ class SessionsTest(Sample, contexts.StateCase):
         self.assertEqual(watcher.take(1)[0].payload, b"not yet")
 
 
-class LeafTest(Sample, jetstream_remote.Case):
+class LeafTest(Sample, remote.Case):
     """Each side has a stream and a work queue, and copies those of the other side."""
 
     kind = "leaf"
@@ -298,13 +298,15 @@ class LeafTest(Sample, jetstream_remote.Case):
         self.wait_copied("abcde")
 
 
-class TieredTest(Sample, unittest.TestCase):
-    kind = "tiered"
-
+class TieredSample(Sample):
     def prepare(self):
         self.store = self.enterContext(bucket.Bucket())
         self.server = objects.Server("encrypted" if self.is_encrypted else "plain", self.store)
         self.addCleanup(self.server.close)
+
+
+class TieredTest(TieredSample, unittest.TestCase):
+    kind = "tiered"
 
     def populate(self):
         objects.populate(self.store, self.server)
@@ -325,12 +327,12 @@ class TieredTest(Sample, unittest.TestCase):
         self.for_each(self.kind, check)
 
 
-class TableTest(Sample, tables.SampleCase):
+class TableTest(Sample, sinks.SampleCase):
     kind = "iceberg"
     config = make.CONFIG
 
     def prepare(self):
-        tables.SampleCase.setUp(self)
+        sinks.SampleCase.setUp(self)
         self.store = self.bucket
         self.server.kill()
         shutil.rmtree(self.server.data)

@@ -3,17 +3,17 @@
 # SPDX-License-Identifier: Apache-2.0
 import unittest
 
-import both
 import confluent_kafka
 from confluent_kafka import admin
 
 from lib import case
 from lib import nats
+from lib import views
 
-DEADLINE_S = both.DEADLINE_S
+DEADLINE_S = views.DEADLINE_S
 
 
-class BoundCase(both.ViewsCase):
+class BoundCase(views.ViewsCase):
 
     def bind(self, subjects, partitions=1, **settings):
         topic = self.topic_name()
@@ -63,7 +63,7 @@ class Bound(BoundCase):
             (None, b"three", [("Leat-Subject", b"orders.2")])])
         at_once, later = [], []
         for _ in range(5):
-            subject, lines, payload = both.parse(taker.message())
+            subject, lines, payload = views.parse(taker.message())
             (later if subject.startswith("kafka.") else at_once).append((subject, payload))
             self.assertEqual(subject.startswith("kafka."),
                              any(line.startswith("Leat-Offset") for line in lines))
@@ -81,7 +81,7 @@ class Bound(BoundCase):
             "compression.type": "zstd"})
         self.produce(topic, b"c", None, [("Leat-Subject", b"stock.z.in"), ("Colour", b"x")])
         self.produce(topic, None, b"stock.x.in")
-        got = [both.parse(taker.message()) for _ in range(4)]
+        got = [views.parse(taker.message()) for _ in range(4)]
         kept = [(subject, [line for line in lines if not line.startswith("Leat-Timestamp")],
                  payload) for subject, lines, payload in got]
         self.assertEqual(kept, [
@@ -100,7 +100,7 @@ class Bound(BoundCase):
                 (b"copy.4", [("Leat-Subject", b"copy.4"), ("A", b"1")])]
         for key, headers in made:
             self.produce(topic, b"v", key, headers)
-        for subject, lines, payload in [both.parse(taker.message()) for _ in made]:
+        for subject, lines, payload in [views.parse(taker.message()) for _ in made]:
             publisher.ask(subject, payload, lines)
         got = self.read(topic, 8)
         self.assertEqual([(m.key(), m.headers(), m.timestamp()) for m in got[:4]],
@@ -145,7 +145,7 @@ class Bound(BoundCase):
         self.assertEqual(publisher.ask("second", b"3")["offset"], 1)
         self.produce(topic, b"4", b"second")
         self.produce(topic, b"-", b"first")
-        self.assertEqual([both.parse(taker.message())[::2] for _ in range(4)], [
+        self.assertEqual([views.parse(taker.message())[::2] for _ in range(4)], [
             ("first", b"1"), ("first", b"2"), ("second", b"3"), ("second", b"4")])
         with self.assertRaises(confluent_kafka.KafkaException):
             self.bind("third.x")
@@ -157,7 +157,7 @@ class Bound(BoundCase):
         maker.create_partitions([admin.NewPartitions(topic, 2)])[topic].result(DEADLINE_S)
         taker = self.subscribe("third.*")
         self.produce(topic, b"6", b"third.y")
-        self.assertEqual(both.parse(taker.message())[::2], ("third.y", b"6"))
+        self.assertEqual(views.parse(taker.message())[::2], ("third.y", b"6"))
         maker.delete_topics([topic])[topic].result(DEADLINE_S)
         again = self.bind("third.x")
         self.assertEqual(self.publisher().ask("third.x", b"7"),
@@ -194,7 +194,7 @@ class Bound(BoundCase):
         for number in range(2000):
             publisher.send(f"ordered.{number % 10}", b"%d" % number)
         publisher.ask("ordered.0", b"2000")
-        self.assertEqual([both.parse(taker.message())[2] for _ in range(2001)],
+        self.assertEqual([views.parse(taker.message())[2] for _ in range(2001)],
                          [b"%d" % number for number in range(2001)])
         total = 0
         for partition in range(4):
@@ -235,7 +235,7 @@ kafka { anonymous: true }
     def login(self, user):
         client = nats.Client(self.server.nats_port, DEADLINE_S, user=user, **{"pass": "x"})
         self.addCleanup(client.close)
-        return both.Publisher(client)
+        return views.Publisher(client)
 
     def test_both_names_are_asked(self):
         self.create("named", 1, **{"nats.subjects": "names.a,names.b"})
@@ -257,7 +257,7 @@ kafka { anonymous: true }
         self.assertEqual(everything.ask("kafka.hidden", b"hidden",
                                         ["Leat-Key: names.secret"])["offset"], 1)
         self.assertEqual(everything.ask("kafka.hidden", b"shown")["offset"], 2)
-        self.assertEqual(both.parse(deaf.client.message())[2], b"shown")
+        self.assertEqual(views.parse(deaf.client.message())[2], b"shown")
 
 
 if __name__ == "__main__":

@@ -5,11 +5,10 @@ import shutil
 import signal
 import unittest
 
-import both
-
 from lib import case
 from lib import leatd
 from lib import nats
+from lib import views
 
 FILE = """kafka {
     num.partitions: 2
@@ -40,8 +39,8 @@ class FileTest(case.ServerCase):
         self.server.start()
 
     def publish(self, subject):
-        with nats.Client(self.server.nats_port, both.DEADLINE_S) as client:
-            return both.Publisher(client).ask(subject, b"x")["stream"]
+        with nats.Client(self.server.nats_port, views.DEADLINE_S) as client:
+            return views.Publisher(client).ask(subject, b"x")["stream"]
 
     def refused(self, config):
         """Fails to start with these words, and what there was is there again afterwards."""
@@ -103,7 +102,8 @@ class FileTest(case.ServerCase):
         path = self.server.folder / "leat.conf"
         path.write_text(config, encoding="utf-8")
         self.server.process.send_signal(signal.SIGHUP)
-        case.eventually(lambda: words in self.server.tail(), both.DEADLINE_S, what=self.server.tail)
+        case.eventually(lambda: words in self.server.tail(), views.DEADLINE_S,
+                        what=self.server.tail)
         return str(path)
 
     def test_a_reload_makes_grows_and_sets(self):
@@ -114,7 +114,7 @@ class FileTest(case.ServerCase):
         client = self.raw()
         self.assertTrue(case.eventually(
             lambda: client.describe_topic("app.log")["nats.subjects"] == "orders.>,paid.*",
-            both.DEADLINE_S))
+            views.DEADLINE_S))
         self.assertEqual({name: len(found[1]) for name, found in client.metadata().items()},
                          {"orders": 4, "app.log": 2, "later": 1})
         self.assertEqual(client.describe_topic("orders")["retention.ms"], "691200000")

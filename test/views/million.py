@@ -5,13 +5,13 @@ import re
 import threading
 import unittest
 
-import both
 import confluent_kafka
 
 from lib import case
 from lib import nats
+from lib import views
 
-DEADLINE_S = both.DEADLINE_S
+DEADLINE_S = views.DEADLINE_S
 COUNT = 1_000_000 // case.SLOWER
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 PARTITIONS = 4
@@ -61,14 +61,14 @@ class Taker(threading.Thread):
         return self.got
 
 
-class Million(both.ViewsCase):
+class Million(views.ViewsCase):
     cores = 2
     memory = "256m"
 
     def publish(self, topic, number, numbers):
         """Without a key all of a connection goes to one partition; the last one is answered."""
         with nats.Client(self.server.nats_port, DEADLINE_S) as client:
-            publisher = both.Publisher(client)
+            publisher = views.Publisher(client)
             for first in range(numbers.start, numbers.stop, LOT):
                 texts = [b"%d.%d" % (number, each)
                          for each in range(first, min(first + LOT, numbers.stop))]

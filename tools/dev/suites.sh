@@ -93,7 +93,7 @@ run_on_systems() {
     provide systems "$1"
     script=$2
     shift 2
-    "$python" -B "$root/$script" -v "$@"
+    PYTHONPATH="$root/test" "$python" -B "$root/$script" -v "$@"
 }
 
 run_compat() {

@@ -314,7 +314,7 @@ def is_selected(text: str, comparison: Comparison, arguments: list[str]) -> bool
 
 # The exceptions, each with its reason.
 C_ALLOWED = {"src/lib/os/posix_test.c": "The real clock is its subject; it has only lower bounds."}
-UNCHECKED = ("test/compat/", "bench/")  # Their measurements run alone.
+UNCHECKED = ("test/compat/", "test/lib/compat/", "bench/")  # Their measurements run alone.
 UPPER = "an upper bound on a real time: assert a condition or a count, or use lib/measure.py"
 IN_C = "a test compares a real time: count work, or use lib/os/fake_clock.h"
 LOWER = "a quick test compares a real time: leave this test to the tier ci"

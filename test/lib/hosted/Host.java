@@ -155,7 +155,7 @@ public class Host extends ThreadGroup implements Runnable {
 }
 
 /**
- * Gives every new partition the three replicas of modes/nodes.py. The controller is the one place
+ * Gives every new partition the three replicas of lib/modes/nodes.py. The controller is the one place
  * that all creations pass, whichever client or protocol began them. Kafka has no setting for this.
  */
 class Arrangement implements Time {

@@ -1,0 +1,2 @@
+"""Clusters with real controllers, their loads, and the programs of other projects."""
+# SPDX-License-Identifier: Apache-2.0

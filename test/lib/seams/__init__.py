@@ -1,0 +1,2 @@
+"""The workload of each capability, and the contexts in which it runs (test/SEAMS.md)."""
+# SPDX-License-Identifier: Apache-2.0
