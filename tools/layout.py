@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from rules import layout_clocks
+from rules import layout_imports
 from rules import layout_invariants
 from rules import layout_links
 from rules import layout_modes
@@ -224,9 +225,7 @@ def strip(text: str) -> str:
     return re.sub(pattern, blank, text, flags=re.DOTALL)
 
 
-@functools.cache
-def lines_of(text: str) -> list[str]:
-    return text.splitlines()
+lines_of = functools.cache(str.splitlines)
 
 
 # --- rules on lines and files -----------------------------------------------------------------
@@ -625,8 +624,7 @@ def mode_questions(tree: Tree, directory: str) -> list[str]:
 def check_modes(tree: Tree) -> Iterator[Finding]:
     """The number of places that distinguish a cluster from a standalone server may only fall."""
     for directory, limit in layout_modes.limits(tree.root).items():
-        count = len(mode_questions(tree, directory))
-        if count > limit:
+        if (count := len(mode_questions(tree, directory))) > limit:
             yield Finding(directory, 1, "modes",
                           f"{count} places ask whether this is a cluster, and {limit} may: let "
                           "broker route the call (layout.py --modes lists the places)")
@@ -634,10 +632,12 @@ def check_modes(tree: Tree) -> Iterator[Finding]:
             yield Finding(layout_modes.LIMITS, 1, "modes", f"lower {directory} to {count}")
 
 
-def check_clocks(tree: Tree) -> Iterator[Finding]:
+def check_tests(tree: Tree) -> Iterator[Finding]:
     tests = {str(path): tree.text(path) for path in tree.files if tree.is_test(path)}
     for path, number, problem in layout_clocks.problems(tree.root, tests, strip):
         yield Finding(path, number, "clock", problem)
+    for path, number, problem in layout_imports.problems(tree.files, tree.text):
+        yield Finding(path, number, "test-import", problem)
 
 
 def check_invariants(tree: Tree) -> Iterator[Finding]:
@@ -689,7 +689,7 @@ def check_all(root: pathlib.Path | str, build: pathlib.Path | None = None) -> li
                   check_typedefs(tree), check_functions(tree, functions),
                   check_names(tree, functions), check_handlers(tree, functions),
                   check_documents(tree, functions), check_seams(tree), check_wording(tree),
-                  check_modes(tree), check_clocks(tree), check_invariants(tree)):
+                  check_modes(tree), check_tests(tree), check_invariants(tree)):
         findings.extend(found)
     if build and is_plain(build):
         findings.extend(check_globals(build))

@@ -377,6 +377,40 @@ class Other:
         self.assertEqual(rules("while (core_now_ns(core) < until)", "    assert_true(go());"), [])
 
 
+class Imports(unittest.TestCase):
+    HEAD = f'"""A file of the example."""\n# {layout.SPDX}\n'
+    SCRIPT = ("LIMIT = 1\nclass Case: pass\nclass OneTest(Case):\n    def test_one(self): pass\n"
+              "class Again(OneTest): pass\n")
+
+    def rules(self, path, text):
+        return rules_of({name: self.HEAD + code for name, code in {
+            "test/nats/one.py": self.SCRIPT, "test/lib/nats/one.py": "LIMIT = 1\n",
+            "test/nats/select.py": "", "bench/own.py": "", "test/nats/own.py": "",
+            path: text}.items()})
+
+    def test_shared_code_comes_from_lib(self):
+        for path in ("test/nats/x.py", "test/lib/x.py", "bench/x.py"):
+            self.assertEqual(self.rules(path, "from lib.nats import one\none.LIMIT\n"), [], path)
+            for text in ("import one\none.LIMIT\n", "from nats import one as two\ntwo.LIMIT\n",
+                         "from one import LIMIT\n", "from nats.one import OneTest\n",
+                         'importlib.import_module(' '"nats.one")\n'):
+                self.assertEqual(self.rules(path, text), ["test-import"], (path, text))
+
+    def test_only_a_script_may_subclass_the_tests_of_another(self):
+        for path, code, rules in (
+                ("test/sql/x.py", "class X(one.OneTest): pass", []),
+                ("test/sql/x.py", "class X(one.Again): pass", []),
+                ("test/sql/x.py", "class X(one.Case): pass", ["test-import"]),
+                ("test/sql/x.py", "check = one.OneTest.test_one", ["test-import"]),
+                ("test/lib/x.py", "class X(one.OneTest): pass", ["test-import"]),
+                ("bench/x.py", "class X(one.OneTest): pass", ["test-import"])):
+            self.assertEqual(self.rules(path, f"from nats import one\n{code}\n"), rules, code)
+
+    def test_other_modules_may_have_the_name_of_a_script(self):
+        self.assertEqual(self.rules("test/sql/x.py", "import select\nselect.poll()\n"), [])
+        self.assertEqual(self.rules("bench/growth/x.py", "import own\nown.LIMIT\n"), [])
+
+
 class Globals(unittest.TestCase):
     def names_of(self, source):
         with tempfile.TemporaryDirectory() as folder:
