@@ -15,6 +15,7 @@
 #include "nats/delivery/direct_writer.h"
 #include "nats/delivery/leaves.h"
 #include "nats/delivery/move.h"
+#include "nats/delivery/permit.h"
 #include "nats/delivery/reply.h"
 #include "nats/delivery/share.h"
 #include "nats/delivery/streams.h"
@@ -196,7 +197,8 @@ static bool has_interest(struct bus *on, uint32_t account, struct slice subject)
         home, account, home->nats->gateways ? nats_leaves_unrouted(subject) : subject);
 }
 
-static bool has_literal(const void *arg, struct interest *interest, struct slice subject)
+static bool has_literal(const void *arg, uint32_t account, struct interest *interest,
+                        struct slice subject)
 {
     const struct nats_core *home = arg;
     const struct interest_match *match;
@@ -220,7 +222,8 @@ static bool has_literal_interest(struct bus *on, uint32_t account, struct slice 
     return nats_account_interest_any(home, account, subject, has_literal, home);
 }
 
-static bool has_member(const void *arg, struct interest *interest, struct slice subject)
+static bool has_member(const void *arg, uint32_t account, struct interest *interest,
+                       struct slice subject)
 {
     const struct slice *queue = arg;
     const struct interest_match *match;
@@ -240,6 +243,17 @@ static bool has_queue_interest(struct bus *on, uint32_t account, struct slice su
                                struct slice queue)
 {
     return nats_account_interest_any(bus_of(on)->home, account, subject, has_member, &queue);
+}
+
+static bool permit_request(struct bus *on, struct bus_permit *permit,
+                           const struct bus_permit_request *request)
+{
+    return nats_permit_request(bus_of(on)->home, permit, request);
+}
+
+static void permit_cancel(struct bus *on, struct bus_permit *permit)
+{
+    nats_permit_cancel(bus_of(on)->home, permit);
 }
 
 static void watch(struct bus *on, struct bus_watch *take)
@@ -299,6 +313,8 @@ static const struct bus_ops ops = {
     .has_interest = has_interest,
     .has_literal_interest = has_literal_interest,
     .has_queue_interest = has_queue_interest,
+    .permit_request = permit_request,
+    .permit_cancel = permit_cancel,
     .watch = watch,
     .unwatch = unwatch,
     .account_next = account_next,
@@ -330,6 +346,7 @@ enum err nats_bus_open(struct nats *nats)
         list_init(&bus->services);
         core_task_init(&bus->flush_task, flush_run);
         subject_set_init(&bus->watches);
+        map_init(&bus->permits, 0); /* the keys are random */
         home->bus = bus;
     }
     return ERR_OK;
@@ -342,6 +359,7 @@ void nats_bus_close(struct nats *nats)
         list_for_each_safe (node, following, &bus->services)
             unsubscribe(&bus->bus, LIST_ENTRY(node, struct bus_service, node));
         core_task_cancel(&bus->flush_task);
+        map_deinit(&bus->permits);
         buf_unref(bus->sender->buf);
         free(bus->sender);
         free(bus);

@@ -16,7 +16,6 @@
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/bound.h"
 #include "nats/delivery/move.h"
-#include "nats/delivery/outcome.h"
 #include "nats/delivery/output.h"
 #include "nats/delivery/pace.h"
 #include "nats/delivery/queue_load.h"
@@ -119,7 +118,6 @@ static void core_close(struct nats_core *home)
     nats_account_import_deinit(home);
     nats_output_deinit(home);
     nats_pace_deinit(home);
-    nats_outcome_deinit(home);
     nats_deliver_deinit(home);
     nats_parcel_deinit(home);
     nats_announce_deinit(home);

@@ -105,13 +105,6 @@ class GrantsTest(bindings.Case):
         client.others = client.settle()
         return client
 
-    def await_return(self, owner, stream, consumer):
-        """Waits until the consumer has tried to deliver, and has taken everything back."""
-        def read():
-            delivered = owner.api(f"CONSUMER.INFO.{stream}.{consumer}")["delivered"]
-            return "last_active" in delivered, delivered["consumer_seq"]
-        case.eventually_equal(read, (True, 0), TIMEOUT_S)
-
     def test_a_reader_takes_nothing_from_a_push_consumer(self):
         for (admin, _, user), group in itertools.product(ACCOUNTS, ("workers", "")):
             name, owner = self.stream(admin), self.dial(admin)
@@ -133,19 +126,6 @@ class GrantsTest(bindings.Case):
             self.assertEqual([heard(each, owner) for each in readers], [[]] * len(readers))
             self.assertEqual(heard(worker, owner), [])
 
-            # Only readers subscribe, on every core and node. They neither make a consumer skip
-            # messages nor use up its attempts.
-            away, once = f"away.{name}.*", {"ack_policy": "explicit", "max_deliver": 1}
-            crowd = [self.member(user, away, each) for each in sorted([group, "", "other"] * 3)]
-            self.settle()
-            for consumer, config in ("none", read), ("once", read | once):
-                config = config | {"deliver_subject": away.replace("*", consumer)}
-                self.assertEqual(self.consumer(owner, name, consumer, **config), "")
-                self.await_return(owner, name, consumer)
-            late, wanted = self.member(admin, away, group), sorted([*jobs, b"job"] * 2)
-            self.assertEqual(sorted(late.next(late.sid).data for _ in wanted), wanted)
-            self.assertEqual([heard(each, owner) for each in (late, *crowd)], [[]] * 10)
-
             own = self.member(user, f"own.{name}", group)
             self.assertEqual(self.consumer(self.dial(user), name, "own",
                                            deliver_subject=f"own.{name}", **read), "")
@@ -153,6 +133,80 @@ class GrantsTest(bindings.Case):
             self.leat(admin, "acl", "allow", user, "read", f"group:{name}")
             owner.request(name, b"last")
             self.assertEqual(readers[-1].read().data, b"last")
+
+    def crowd(self, user, subject, group):
+        """Returns subscribers on every core and node, in the group and outside it."""
+        clients = [self.member(user, subject, each) for each in sorted({group, "", "other"}) * 3]
+        self.settle()
+        return clients
+
+    def await_unbound(self, owner, stream):
+        """Waits until the stream's consumers have found that no subscriber takes their messages."""
+        case.eventually(lambda: not any(
+            info.get("push_bound") for info in owner.must(f"CONSUMER.LIST.{stream}")["consumers"]),
+            TIMEOUT_S)
+
+    def test_a_subscriber_without_rights_is_no_interest(self):
+        policies = {"none": {"ack_policy": "none"}, "once": {"max_deliver": 1},
+                    "last": {"ack_policy": "none", "deliver_policy": "last_per_subject",
+                             "filter_subject": ">"}}
+        cases = []
+        for (admin, _, user), group in itertools.product(ACCOUNTS, ("workers", "")):
+            owner, to = self.dial(admin), f"away{next(case.names)}"
+            kept, removed = self.stream(admin), self.stream(admin, retention="interest")
+            self.leat(admin, "acl", "allow", user, "read", kept, removed)
+            crowd = self.crowd(user, f"{to}.>", group)
+            if group:
+                self.member(admin, f"{to}.>", "")  # is permitted, but is not the consumer's reader
+            for stream, name in *((kept, name) for name in policies), (removed, "none"):
+                self.assertEqual(self.consumer(owner, stream, name, deliver_group=group,
+                                               deliver_subject=f"{to}.{stream}.{name}",
+                                               **policies[name]), "")
+            owner.request(removed, b"job")
+            cases.append((owner, (kept, removed), (admin, f"{to}.>", group), crowd))
+        # In the second round, the crowd hides that the first round's reader has left.
+        for body in b"job", b"later":
+            for owner, streams, _, _ in cases:
+                for stream in streams:
+                    self.await_unbound(owner, stream)
+            readers = [self.member(*subscription) for _, _, subscription, _ in cases]
+            for reader, (owner, streams, _, crowd) in zip(readers, cases, strict=True):
+                self.assertEqual([reader.next(reader.sid).data for _ in range(4)], [body] * 4)
+                reader.unsubscribe(reader.sid)
+                self.assertFalse(any(each.settle() for each in (reader, *crowd)))
+                for stream in streams:
+                    owner.request(stream, b"later")
+
+    def backlog(self, count):
+        """Returns the owner, the name and a deliver subject of a stream, to which only users
+        without rights subscribe."""
+        admin, _, user = ACCOUNTS[0]
+        name, owner = self.stream(admin), self.dial(admin)
+        owner.burst([(name, b"", ())] * (count - 1))
+        self.crowd(user, f"to.{name}.*", "")
+        return owner, name, f"to.{name}"
+
+    def test_a_reader_that_arrives_among_refused_subscribers_misses_nothing(self):
+        count = 5000  # needs several permits
+        owner, name, to = self.backlog(count)
+        for consumer in "abc":
+            reader = self.dial("admin")
+            self.assertEqual(self.consumer(owner, name, consumer, ack_policy="none",
+                                           deliver_subject=f"{to}.{consumer}"), "")
+            sid = reader.subscribe(f"{to}.{consumer}")
+            for seq in range(1, count + 1):
+                self.assertEqual(int(reader.next(sid).reply.split(".")[-4]), seq)
+
+    def test_a_consumer_stops_when_its_reader_leaves_during_a_backlog(self):
+        owner, name, to = self.backlog(10000)
+        reader = self.member("admin", f"{to}.c", "")
+        reader.send(f"UNSUB {reader.sid} 1\r\n".encode())
+        reader.settle()
+        self.assertEqual(self.consumer(owner, name, "c", ack_policy="none",
+                                       deliver_subject=f"{to}.c"), "")
+        reader.next(reader.sid)
+        self.await_unbound(owner, name)
+        self.assertGreater(owner.must(f"CONSUMER.INFO.{name}.c")["num_pending"], 0)
 
     def test_a_copy_does_not_empty_a_work_queue(self):
         for admin, _, user in ACCOUNTS:

@@ -88,14 +88,21 @@ static bool has_local_stream(const struct jetstream_account *account, struct sli
     return account->streams.count > 0 && subject_set_next(&search, NULL);
 }
 
-static bool receive_publish(struct bus_service *service, struct bus_message *message)
+static bool may_receive(const struct bus_service *service, const struct bus_message *message)
 {
     const struct jetstream_target_service *own =
         CONTAINER_OF(service, struct jetstream_target_service, service);
     /* The leader checks the creator too, but too late for the consumer that sends the message. */
+    return jetstream_creator_may_capture(own->account, own->target->entry->config, message);
+}
+
+static bool receive_publish(struct bus_service *service, struct bus_message *message)
+{
+    const struct jetstream_target_service *own =
+        CONTAINER_OF(service, struct jetstream_target_service, service);
     if ((jetstream_state_is_core_0(own->target->address) &&
          has_local_stream(own->account, message->subject)) ||
-        !jetstream_creator_may_capture(own->account, own->target->entry->config, message))
+        !may_receive(service, message))
         return false;
     submit(own->target->address, own->target, JETSTREAM_FRAME_PUBLISH, message);
     return true;
@@ -113,6 +120,7 @@ static enum err subscribe_subjects(struct jetstream_target *target,
         struct jetstream_target_service *own = &target->services[target->service_count++];
         *own = (struct jetstream_target_service){{.account = account->number,
                                                   .receive = receive_publish,
+                                                  .may_receive = may_receive,
                                                   .handles_trace = true,
                                                   .is_stream = true},
                                                  target,

@@ -125,7 +125,6 @@ void jetstream_consumer_free(struct jetstream_consumer *consumer)
     jetstream_consumer_event_free(consumer);
     jetstream_consumer_ack_clear(consumer);
     jetstream_consumer_heads_free(consumer);
-    jetstream_consumer_refused_clear(consumer);
     jetstream_unacked_deinit(&consumer->unacked);
     if (consumer->filter)
         jetstream_filter_free(consumer->filter);
@@ -238,7 +237,7 @@ bool jetstream_consumer_reset(struct jetstream_consumer *consumer, uint64_t seq,
         return false;
     }
     jetstream_consumer_ack_clear(consumer);
-    jetstream_consumer_refused_clear(consumer);
+    consumer->refused.count = 0;
     consumer->proven_seq = jetstream_consumer_next_seq(consumer);
     consumer->delivered = (struct jetstream_position){.stream_seq = seq - 1};
     consumer->ack_floor = (struct jetstream_position){.stream_seq = seq - 1};

@@ -92,7 +92,7 @@ void jetstream_consumer_skip(struct jetstream_consumer *consumer, uint64_t seq);
 /* Reports that the message of the last step was not delivered because `to` has no subscriber. */
 void jetstream_consumer_undelivered(struct jetstream_consumer *consumer,
                                     const struct jetstream_delivery *delivery, struct slice to);
-/* Like jetstream_consumer_undelivered(), for a report that arrives later, in any order.
+/* Like jetstream_consumer_undelivered(), for a report that arrives later. Reports arrive in order.
  * First deliveries are taken back once the reports reach the newest delivery without a gap. */
 void jetstream_consumer_refused(struct jetstream_consumer *consumer,
                                 const struct jetstream_delivery *delivery, struct slice to);

@@ -31,6 +31,8 @@ void jetstream_consumer_interest(struct jetstream_consumer *consumer, bool is_th
     /* A heartbeat that became due without a subscriber must not precede the waiting messages. */
     if (is_there && !consumer->push.has_subscriber && consumer->push.heartbeat_ns <= now_ns)
         consumer->push.heartbeat_ns = now_ns + consumer->config->heartbeat_ns;
+    if (!is_there && consumer->hold == JETSTREAM_HOLD_READ)
+        consumer->hold = JETSTREAM_HOLD_SUBSCRIBER;
     consumer->push.has_subscriber = is_there;
 }
 

@@ -71,25 +71,6 @@ static void refused_deliveries_are_taken_back(void **state)
     fixture_close(&f);
 }
 
-static void refusals_may_overtake_each_other(void **state)
-{
-    static const uint64_t orders[][5] = {{5, 4, 3, 2, 1}, {3, 1, 4, 2, 5}, {2, 5, 1, 4, 3}};
-    struct consumer_fixture f;
-    open_consumer(&f, 5, &(struct jetstream_consumer_config){.deliver_subject = slice_text("d")});
-    for (size_t i = 0; i <= COUNT_OF(orders); i++) {
-        jetstream_consumer_interest(f.consumer, true, f.now_ns);
-        assert_string_equal(fixture_run(&f), "d 1\nd 2\nd 3\nd 4\nd 5");
-        for (size_t j = 0; i < COUNT_OF(orders) && j < COUNT_OF(orders[i]); j++)
-            refuse(&f, orders[i][j]);
-    }
-    refuse(&f, 4);
-    refuse(&f, 2); /* stays delivered, because the next delivery has arrived */
-    refuse(&f, 5);
-    jetstream_consumer_interest(f.consumer, true, f.now_ns);
-    assert_string_equal(fixture_run(&f), "d 4\nd 5");
-    fixture_close(&f);
-}
-
 static void heartbeats_come_when_nothing_else_does(void **state)
 {
     struct consumer_fixture f;
@@ -369,7 +350,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_subscriber_is_needed),
         cmocka_unit_test(refused_deliveries_are_taken_back),
-        cmocka_unit_test(refusals_may_overtake_each_other),
         cmocka_unit_test(heartbeats_come_when_nothing_else_does),
         cmocka_unit_test(clients_control_the_flow),
         cmocka_unit_test(flow_control_can_acknowledge),

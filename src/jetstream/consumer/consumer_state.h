@@ -126,8 +126,7 @@ struct jetstream_consumer {
     struct jetstream_heads heads;
     struct jetstream_position delivered;
     uint64_t delivered_before; /* delivered.stream_seq before the latest first delivery */
-    struct jetstream_refused refused;             /* the run that the latest report belongs to */
-    struct jetstream_refused_runs *other_refused; /* NULL: none */
+    struct jetstream_refused refused;
     struct jetstream_position ack_floor;
     struct jetstream_unacked unacked;
     struct jetstream_undo undo;
@@ -346,7 +345,3 @@ void jetstream_consumer_event_finished(struct jetstream_consumer *consumer, uint
 void jetstream_consumer_event_withdraw(struct jetstream_consumer *consumer, uint64_t seq);
 bool jetstream_consumer_event_next(struct jetstream_consumer *consumer, struct jetstream_step *out);
 void jetstream_consumer_event_free(struct jetstream_consumer *consumer);
-
-/* consumer_refused.c */
-/* Forgets the refused deliveries that have not been taken back. */
-void jetstream_consumer_refused_clear(struct jetstream_consumer *consumer);

@@ -5,7 +5,6 @@
 //   $JS.ACK.<domain or _>.<account hash>.<stream>.<consumer>.<the same five>[.<more>]
 #include "jetstream/delivery/acks.h"
 
-#include "broker/authorizer.h"
 #include "jetstream/config/request.h"
 #include "jetstream/consumer/consumer_busy.h"
 #include "jetstream/delivery/dispatcher.h"
@@ -209,7 +208,6 @@ void jetstream_acks_receive_refusal(struct jetstream_stream *stream,
     } else if (!deliver.data || slice_equal(deliver, message->reply)) {
         jetstream_consumer_refused(dispatcher->consumer, &delivery, message->reply);
         dispatcher->is_refused = deliver.data != NULL;
-        dispatcher->needs_trial = deliver.data && broker_authorizer_is_enabled(stream->js->core);
     }
     jetstream_dispatcher_wake(dispatcher);
 }

@@ -7,7 +7,6 @@
 #include "broker/asker.h"
 #include "broker/authorizer.h"
 #include "broker/run_as.h"
-#include "jetstream/consumer/consumer_busy.h"
 #include "jetstream/delivery/consumer_match.h"
 #include "jetstream/delivery/delivery_run.h"
 #include "jetstream/delivery/dispatcher_record.h"
@@ -19,7 +18,6 @@
 #include "jetstream/stream/sharing.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/shrinkable.h"
-#include "lib/bus/pause.h"
 #include "lib/bus/peers.h"
 
 /* Estimated bytes for a consumer's filter entries, its lines in /metrics and malloc overhead. */
@@ -28,9 +26,6 @@
 #define CLOCK_CHECK_EVERY SHRINKABLE("jetstream/delivery: steps", 32u, 2)
 #define RETRY_NS          INT64_C(1000000000) /* interval for rechecking denied deliveries */
 #define JUMP_NS           INT64_C(1000000000) /* a smaller change of the clock is ignored */
-
-#define TRIAL_NS    (250 * NS_PER_MS) /* the time for a refusal to return */
-#define TRIAL_TOKEN UINT64_C(2)       /* the tokens of busy queues are odd */
 
 #define ASKER_NOBODY UINT64_C(4) /* broker_asker_of() never returns it */
 
@@ -123,16 +118,6 @@ static struct slice header_for(const struct jetstream_dispatcher *dispatcher,
     return has_failed ? SLICE_NULL : header;
 }
 
-/* A refused delivery cannot be taken back after a later one has succeeded. While subscribers are
- * being refused, each attempt is therefore a single message, followed by a short pause. */
-static void await_trial(struct jetstream_dispatcher *dispatcher)
-{
-    int64_t end_ns = jetstream_state_now_ns(dispatcher->stream->js) + (int64_t)TRIAL_NS;
-    dispatcher->needs_trial = false;
-    jetstream_consumer_busy_wait(dispatcher->consumer, TRIAL_TOKEN, dispatcher->step.to,
-                                 end_ns - (int64_t)BUS_PAUSE_NS);
-}
-
 static void send_message(struct jetstream_dispatcher *dispatcher,
                          const struct jetstream_read_result *found)
 {
@@ -159,13 +144,12 @@ static void send_message(struct jetstream_dispatcher *dispatcher,
         text_init(&header);
         outbound.header = header_for(dispatcher, &found->parts, &header);
     }
+    jetstream_permit_use(&dispatcher->permit);
     if (outbound.reply.data && outbound.header.data &&
         (dispatcher->is_denied || !jetstream_held_publish(dispatcher, &outbound))) {
         jetstream_consumer_undelivered(dispatcher->consumer, &step->delivery, step->to);
         dispatcher->is_refused =
             jetstream_consumer_config_of(dispatcher->consumer)->deliver_subject.size > 0;
-    } else if (dispatcher->needs_trial) {
-        await_trial(dispatcher);
     }
     if (has_more)
         text_deinit(&header);
@@ -220,6 +204,8 @@ static enum err read_message(void *arg, uint64_t seq)
         dispatcher->lost_seq = seq;
     else if (err == ERR_ACCESS)
         dispatcher->omitted_seq = seq;
+    else if (!err && dispatcher->permit.is_needed && !jetstream_permit_admit(dispatcher))
+        return ERR_AGAIN;
     return err;
 }
 
@@ -286,6 +272,10 @@ static void set_timer(struct jetstream_dispatcher *dispatcher)
     int64_t deadline_ns = jetstream_consumer_deadline(dispatcher->consumer);
     if (dispatcher->is_denied || dispatcher->is_refused || dispatcher->is_stopped)
         deadline_ns = MIN(deadline_ns, jetstream_state_now_ns(dispatcher->stream->js) + RETRY_NS);
+    if (dispatcher->permit.asked_ns != 0)
+        deadline_ns =
+            MIN(deadline_ns, jetstream_state_now_ns(dispatcher->stream->js) +
+                                 (int64_t)(dispatcher->permit.retry_ns - core_now_ns(core)));
     if (deadline_ns == INT64_MAX) {
         core_timer_cancel(core, &dispatcher->timer);
         return;
@@ -357,6 +347,8 @@ void jetstream_dispatcher_authorize(struct jetstream_dispatcher *dispatcher)
         set_interest(dispatcher);
     struct slice creator = jetstream_creator_name(config->run_as);
     dispatcher->reader = config->deliver_subject.data ? reader_of(stream, config->run_as) : 0;
+    dispatcher->permit.is_needed =
+        config->deliver_subject.data && broker_authorizer_is_enabled(core);
     if (dispatcher->is_denied && !was_denied)
         log_warn(core_logger(core), "jetstream",
                  "push consumer delivers nothing: its creator may not read the stream stream=%.*s "
@@ -385,6 +377,19 @@ bool jetstream_dispatcher_is_counted(struct jetstream_dispatcher *dispatcher)
     return true;
 }
 
+/* Ends a run that has found no further step. */
+static void rest(struct jetstream_dispatcher *dispatcher, int64_t now_ns)
+{
+    jetstream_held_end(dispatcher);
+    if (dispatcher->permit.is_needed && jetstream_permit_rest(dispatcher)) {
+        dispatcher->is_refused = true;
+        jetstream_consumer_interest(dispatcher->consumer, false, now_ns);
+    }
+    update_waiters(dispatcher);
+    set_timer(dispatcher);
+    dispatcher->stream->store->consumer_schedule(dispatcher);
+}
+
 static void dispatcher_run(struct core *core, struct core_task *task)
 {
     struct jetstream_dispatcher *dispatcher = CONTAINER_OF(task, struct jetstream_dispatcher, task);
@@ -398,20 +403,24 @@ static void dispatcher_run(struct core *core, struct core_task *task)
     jetstream_consumer_delay_set(dispatcher->consumer, has_read ? now_ns - dispatcher->read_ns : 0);
     now_ns = has_read ? dispatcher->read_ns : now_ns;
     dispatcher->read_ns = 0;
-    if (!jetstream_stream_is_available(dispatcher->stream) || dispatcher->stream->is_leaving)
+    if (!jetstream_stream_is_available(dispatcher->stream) || dispatcher->stream->is_leaving) {
+        jetstream_permit_drop(dispatcher);
         return; /* The dispatcher is woken when the stream becomes available. */
+    }
     if (!jetstream_dispatcher_is_counted(dispatcher)) {
         jetstream_held_removed(dispatcher, UINT64_MAX); /* the search skips newer messages */
         core_task_post_long(core, task);
         return;
     }
-    if (!jetstream_held_begin(dispatcher))
+    if (!jetstream_held_begin(dispatcher)) {
+        jetstream_permit_drop(dispatcher);
         return;
+    }
     jetstream_dispatcher_authorize(dispatcher);
     if (jetstream_consumer_config_of(dispatcher->consumer)->ack == JETSTREAM_ACK_FLOW_CONTROL)
         dispatcher->stream->events->copying(dispatcher);
     jetstream_ack_subject_reset(&js->ack_subject, dispatcher->stream->account->ack_scope);
-    dispatcher->is_stopped = false;
+    dispatcher->is_stopped = dispatcher->permit.is_blocking = false;
     dispatcher->damaged_seq = 0;
     size_t left = JETSTREAM_DELIVERY_RUN_ANY;
     for (unsigned i = 1;; i++) {
@@ -439,10 +448,7 @@ static void dispatcher_run(struct core *core, struct core_task *task)
         if (!do_step(dispatcher))
             return;
     }
-    jetstream_held_end(dispatcher);
-    update_waiters(dispatcher);
-    set_timer(dispatcher);
-    dispatcher->stream->store->consumer_schedule(dispatcher);
+    rest(dispatcher, now_ns);
 }
 
 void jetstream_dispatcher_wake(struct jetstream_dispatcher *dispatcher)
@@ -486,6 +492,7 @@ static void interest_changed(struct bus_watch *watch)
 
 static void refresh_interest(struct jetstream_dispatcher *dispatcher)
 {
+    dispatcher->permit.retry_ns = 0;
     set_interest(dispatcher);
     jetstream_dispatcher_wake(dispatcher);
 }
@@ -511,6 +518,7 @@ static void watch_start(struct jetstream_dispatcher *dispatcher)
     struct bus *bus = dispatcher->stream->js->bus;
     struct slice subject = jetstream_consumer_config_of(dispatcher->consumer)->deliver_subject;
     bus->ops->unwatch(bus, &dispatcher->watch);
+    jetstream_permit_drop(dispatcher);
     if (!subject.data)
         return;
     dispatcher->watch.account = dispatcher->stream->account->number;
@@ -595,6 +603,7 @@ void jetstream_dispatcher_close(struct jetstream_dispatcher *dispatcher, const c
                 do_status(dispatcher);
     }
     bus->ops->unwatch(bus, &dispatcher->watch);
+    jetstream_permit_drop(dispatcher);
     list_remove(&dispatcher->wait.node);
     list_remove(&dispatcher->waiters);
     core_task_cancel(&dispatcher->task);

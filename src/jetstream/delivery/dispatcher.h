@@ -4,6 +4,7 @@
 
 #include "jetstream/delivery/held.h"
 #include "jetstream/delivery/holders.h"
+#include "jetstream/delivery/permit.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/state.h"
 
@@ -28,8 +29,7 @@ struct jetstream_dispatcher {
     uint64_t reader;      /* the asker of a push consumer's deliveries, normally its creator */
     bool is_stopped;      /* the next message is damaged, or its mask cannot parse it */
     uint64_t omitted_seq; /* a message that the mask omits; 0 if none */
-    bool is_refused;      /* no subscriber accepted the last push delivery */
-    bool needs_trial;     /* under ACLs, the last one was refused on another core or node */
+    bool is_refused;      /* no subscriber accepted the last push delivery, or granted a permit */
     struct jetstream_wait wait;         /* waits for the next message to be read */
     struct jetstream_step step;         /* the step being executed */
     struct jetstream_read_result found; /* the message of step */
@@ -49,6 +49,7 @@ struct jetstream_dispatcher {
     struct list unmatched;  /* in the stream's list while it may hold an unmatched message, */
     uint64_t unmatched_seq; /* which is at or below this sequence */
     struct budget_overhead overhead;
+    struct jetstream_permit permit;
     struct jetstream_held held;
     struct jetstream_holder holder;
     union { /* Only the stream's store uses these. */

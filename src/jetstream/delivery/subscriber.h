@@ -34,17 +34,39 @@ static inline bool jetstream_subscriber_has_inbox(struct bus *bus, uint32_t acco
     return is_found;
 }
 
+static inline bool jetstream_subscriber_is_copy(const struct jetstream_consumer_config *config)
+{
+    return config->is_sourcing || config->ack == JETSTREAM_ACK_FLOW_CONTROL;
+}
+
 /* Mirrors, sources and some clients subscribe only after the response to their request. Someone who
  * listens to everything must not take their first messages meanwhile. */
 static inline bool jetstream_subscriber_exists(struct bus *bus, uint32_t account,
                                                struct slice subject,
                                                const struct jetstream_consumer_config *config)
 {
-    bool is_of_copy = config->is_sourcing || config->ack == JETSTREAM_ACK_FLOW_CONTROL;
+    bool is_of_copy = jetstream_subscriber_is_copy(config);
     bool is_inbox = slice_has_prefix_text(subject, JETSTREAM_SUBSCRIBER_INBOX);
     if (!bus->ops->has_queue_interest(bus, account, subject, config->deliver_group))
         return false;
     return config->deliver_group.size > 0 || !(is_of_copy || is_inbox) ||
            bus->ops->has_literal_interest(bus, account, subject) ||
            (!is_of_copy && jetstream_subscriber_has_inbox(bus, account, subject));
+}
+
+/* Returns the start of the deliver subject that a filter must name under the same rule. */
+static inline struct slice
+jetstream_subscriber_prefix(const struct jetstream_consumer_config *config)
+{
+    struct slice subject = config->deliver_subject;
+    if (config->deliver_group.size > 0)
+        return SLICE_NULL;
+    if (jetstream_subscriber_is_copy(config))
+        return subject;
+    if (!slice_has_prefix_text(subject, JETSTREAM_SUBSCRIBER_INBOX))
+        return SLICE_NULL;
+    size_t size = strlen(JETSTREAM_SUBSCRIBER_INBOX);
+    while (size < subject.size && subject.data[size] != '.')
+        size++;
+    return slice_make(subject.data, size);
 }

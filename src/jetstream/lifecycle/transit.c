@@ -122,8 +122,10 @@ bool jetstream_transit_begin(struct jetstream_stream *stream, struct jetstream_t
     }
     set_scheduled(js->core, &transit, false);
     struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
-    for (; dispatcher; dispatcher = jetstream_dispatcher_next(dispatcher))
+    for (; dispatcher; dispatcher = jetstream_dispatcher_next(dispatcher)) {
         js->bus->ops->unwatch(js->bus, &dispatcher->watch);
+        jetstream_permit_drop(dispatcher);
+    }
     js->ack_dispatcher = NULL;
     jetstream_read_forget(stream);
     transit.records = jetstream_state_store_take(stream);

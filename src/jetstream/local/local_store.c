@@ -370,6 +370,7 @@ static enum err subscribe(struct jetstream_stream *stream)
         subject->stream = stream;
         subject->service.account = stream->account->number;
         subject->service.receive = jetstream_publish_receive;
+        subject->service.may_receive = jetstream_publish_may_receive;
         subject->service.handles_trace = subject->service.is_stream = true;
         jetstream_distant_expose(stream->js, &subject->service);
         err = bus->ops->subscribe(bus, config->subjects[stream->lifecycle->subject_count],

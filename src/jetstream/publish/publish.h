@@ -11,6 +11,9 @@ enum jetstream_publish_limit {
     JETSTREAM_PUBLISH_SIZE_MAX = 128 << 20,  /* bytes not yet durable: messages are rejected */
 };
 
+/* The bus_service.may_receive callback for a stream's subjects. */
+bool jetstream_publish_may_receive(const struct bus_service *service,
+                                   const struct bus_message *message);
 /* The bus_service.receive callback for a stream's subjects. */
 bool jetstream_publish_receive(struct bus_service *service, struct bus_message *message);
 /* The same for a stream that the caller has found. */

@@ -195,6 +195,23 @@ bool jetstream_publish_internal(struct jetstream_stream *stream, const struct te
     return true;
 }
 
+static inline bool may_take(const struct jetstream_stream *stream,
+                            const struct bus_message *message)
+{
+    if ((message->is_private || (message->reply.size > 0 && message->reply.data[0] == '$')) &&
+        !jetstream_creator_may_capture(stream->account, stream->config, message))
+        return false;
+    return !message->origin ||
+           broker_run_as_may_receive(stream->js->core, stream->config->run_as,
+                                     stream->account->name, &message->origin->topic);
+}
+
+bool jetstream_publish_may_receive(const struct bus_service *service,
+                                   const struct bus_message *message)
+{
+    return may_take(((const struct jetstream_subject_service *)service)->stream, message);
+}
+
 bool jetstream_publish_receive(struct bus_service *service, struct bus_message *message)
 {
     return jetstream_publish_take(((struct jetstream_subject_service *)service)->stream, message);
@@ -203,12 +220,7 @@ bool jetstream_publish_receive(struct bus_service *service, struct bus_message *
 bool jetstream_publish_take(struct jetstream_stream *stream, struct bus_message *message)
 {
     size_t size = stream->publishing->inbox_size + stream->in_flight_size;
-    if ((message->is_private || (message->reply.size > 0 && message->reply.data[0] == '$')) &&
-        !jetstream_creator_may_capture(stream->account, stream->config, message))
-        return false;
-    if (message->origin &&
-        !broker_run_as_may_receive(stream->js->core, stream->config->run_as, stream->account->name,
-                                   &message->origin->topic))
+    if (!may_take(stream, message))
         return false;
     message->is_full = size > FULL_SIZE;
     if (size > JETSTREAM_PUBLISH_SIZE_MAX || !inbox_reserve(stream)) {

@@ -125,6 +125,8 @@ struct jetstream_spread_subjects {
 
 /* --- steer.c: any core --- */
 
+bool jetstream_steer_may_receive(const struct bus_service *service,
+                                 const struct bus_message *message);
 bool jetstream_steer_publish(struct bus_service *service, struct bus_message *message);
 bool jetstream_steer_api(struct bus_service *service, struct bus_message *message);
 bool jetstream_steer_ack(struct bus_service *service, struct bus_message *message);

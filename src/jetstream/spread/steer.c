@@ -215,6 +215,14 @@ static bool may_store(struct jetstream_spread_core *here, const struct jetstream
                            account, &(struct jetstream_stream_config){.run_as = run_as}, message);
 }
 
+bool jetstream_steer_may_receive(const struct bus_service *service,
+                                 const struct bus_message *message)
+{
+    const struct jetstream_spread_subject *own =
+        CONTAINER_OF(service, struct jetstream_spread_subject, service);
+    return may_store(own->here, own->part, message);
+}
+
 bool jetstream_steer_publish(struct bus_service *service, struct bus_message *message)
 {
     const struct jetstream_spread_subject *own =

@@ -208,6 +208,7 @@ static struct jetstream_spread_subjects *subjects_new(struct jetstream_spread_pa
         subjects->items[i] = (struct jetstream_spread_subject){
             .service = {.account = part->entry->account_number,
                         .receive = jetstream_steer_publish,
+                        .may_receive = jetstream_steer_may_receive,
                         .handles_trace = true,
                         .is_stream = true,
                         .is_on_every_core = true},

@@ -13,6 +13,8 @@
 /* Each core has a bus. All calls, and all callbacks to services, run on the core of the bus. */
 struct bus;
 struct bus_peers;
+struct bus_permit;
+struct bus_permit_request;
 struct bus_sender;
 struct bus_service;
 
@@ -101,6 +103,9 @@ struct bus_service {
     /* Delivers a message, which is valid during the call; reference payload.buf to keep it. Must
      * not subscribe, unsubscribe or publish. Returns false to decline the message. */
     bool (*receive)(struct bus_service *service, struct bus_message *message);
+    /* Optional. Returns false if receive would decline the message for lack of rights. The message
+     * has no payload. */
+    bool (*may_receive)(const struct bus_service *service, const struct bus_message *message);
     bool handles_trace; /* true: the service handles bus_message.trace itself */
     bool is_stream;     /* it stores each message that it takes, and answers with a PubAck */
     /* It awaits the messages of another domain's server. Where replies are private, it gets nothing
@@ -281,6 +286,12 @@ struct bus_ops {
      * among subscribers outside queue groups. */
     bool (*has_queue_interest)(struct bus *bus, uint32_t account, struct slice subject,
                                struct slice queue);
+    /* Opens or repeats a request (lib/bus/permit.h). Returns true, and ends the request without its
+     * callback, if this core grants it. */
+    bool (*permit_request)(struct bus *bus, struct bus_permit *permit,
+                           const struct bus_permit_request *request);
+    /* Ends a request, if one is open, without its callback. */
+    void (*permit_cancel)(struct bus *bus, struct bus_permit *permit);
     void (*watch)(struct bus *bus, struct bus_watch *watch);
     void (*unwatch)(struct bus *bus, struct bus_watch *watch);
     /* Iterates over the current accounts in no order. Start at position 0; false at the end. */

@@ -74,7 +74,7 @@ static bool has_here(struct nats_core *home, uint32_t account, struct slice subj
                      const struct query *query)
 {
     const struct nats_account_state *acc = nats_account_state_get(home, account);
-    return acc && query->has(query->arg, nats_view_interest(acc, subject), subject);
+    return acc && query->has(query->arg, account, nats_view_interest(acc, subject), subject);
 }
 
 /* Follows the same import routes as a message does in account_import.c. */
@@ -108,7 +108,8 @@ bool nats_account_interest_any(struct nats_core *home, uint32_t account, struct 
            has_via_imports(home, nats_account_state_routes(home, account), subject, &query, 0);
 }
 
-static bool has_subscriber(const void *arg, struct interest *interest, struct slice subject)
+static bool has_subscriber(const void *arg, uint32_t account, struct interest *interest,
+                           struct slice subject)
 {
     return interest_wants(interest, subject);
 }

@@ -9,8 +9,8 @@
 #define NATS_ACCOUNT_INTEREST_GROUP_SIZE 32
 
 /* Returns whether this interest has the kind of subscriber that the caller looks for. */
-typedef bool (*nats_account_interest_fn)(const void *arg, struct interest *interest,
-                                         struct slice subject);
+typedef bool (*nats_account_interest_fn)(const void *arg, uint32_t account,
+                                         struct interest *interest, struct slice subject);
 
 /* Returns whether a message on the subject takes the route now. */
 bool nats_account_interest_matches(const struct nats_core *home,

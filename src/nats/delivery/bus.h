@@ -11,6 +11,7 @@ struct nats_bus {
     bool is_used;                     /* a service has it; always true on core 0 */
     struct list services;             /* struct bus_service */
     struct subject_set watches;       /* struct bus_watch; the scope is the account */
+    struct map permits;               /* struct bus_permit, by the id of its open request */
     struct nats_reply_sender *sender; /* outbound messages not yet flushed */
     struct core_task flush_task;
 };
@@ -31,6 +32,9 @@ bool nats_bus_has_stream(const struct interest_match *match);
 /* Delivers a message to the service that owns the subscription. */
 bool nats_bus_receive(struct nats_core *home, const struct nats_sub *sub,
                       struct nats_message *message);
+/* Returns whether that service has the rights for a consumer's delivery, which has no payload. */
+bool nats_bus_may_receive(struct nats_core *home, const struct nats_sub *sub,
+                          const struct nats_message *message);
 /* Delivers a message that a service on the core `from` has passed to this one. */
 void nats_bus_receive_passed(struct nats_core *home, struct nats_message *message, uint64_t tag,
                              unsigned from);

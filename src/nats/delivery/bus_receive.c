@@ -86,10 +86,9 @@ bool nats_bus_has_stream(const struct interest_match *match)
     return false;
 }
 
-bool nats_bus_receive(struct nats_core *home, const struct nats_sub *sub,
-                      struct nats_message *message)
+static inline bool is_for(struct nats_core *home, const struct bus_service *service,
+                          const struct nats_message *message)
 {
-    struct bus_service *service = sub->service;
     if ((message->peer != 0 || (message->via & NATS_VIA_FOREIGN)) && !is_in_reach(service, message))
         return false;
     if ((message->via & NATS_VIA_UNCHOSEN) && service->queue.data)
@@ -110,7 +109,27 @@ bool nats_bus_receive(struct nats_core *home, const struct nats_sub *sub,
     if (home->config->leaf && slice_has_prefix_text(message->subject, "$JS.API.") &&
         nats_config_leaf_has_far_api(home->config, message->account))
         return false; /* its error would overtake the response from the other side of a link */
-    if (service->is_for_other_domain && !nats_answers_is_from_other_domain(home, message))
+    return !service->is_for_other_domain || nats_answers_is_from_other_domain(home, message);
+}
+
+bool nats_bus_may_receive(struct nats_core *home, const struct nats_sub *sub,
+                          const struct nats_message *message)
+{
+    const struct bus_service *service = sub->service;
+    const struct bus_message asked = {.account = message->account,
+                                      .subject = message->subject,
+                                      .reply = message->reply,
+                                      .asker = message->asker,
+                                      .origin = message->origin.is_set ? &message->origin : NULL};
+    return is_for(home, service, message) &&
+           (!service->may_receive || service->may_receive(service, &asked));
+}
+
+bool nats_bus_receive(struct nats_core *home, const struct nats_sub *sub,
+                      struct nats_message *message)
+{
+    struct bus_service *service = sub->service;
+    if (!is_for(home, service, message))
         return false;
     struct bus_message received;
     message_set(&received, message);

@@ -310,6 +310,8 @@ bool nats_deliver_group(struct nats_core *home, struct nats_message *message,
 bool nats_deliver_group_last(struct nats_core *home, struct nats_message *message,
                              const struct interest_group *group);
 bool nats_deliver_one(struct nats_core *home, struct nats_message *message, struct nats_sub *sub);
+/* Returns whether the subscription of a connection is open, and has the rights for the message. */
+bool nats_deliver_is_allowed(const struct nats_sub *sub, const struct nats_message *message);
 /* Call when home->endings is set, after all subscriptions of this core have got the message. */
 void nats_deliver_end(struct nats_core *home, const struct nats_message *message);
 void nats_deliver_deinit(struct nats_core *home);
@@ -376,9 +378,6 @@ bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_mess
                      struct slice group);
 /* The same for a delivery that goes to no other core. If it is refused, a notice returns. */
 bool nats_parcel_add_sole(struct nats_core *home, uint32_t to, const struct nats_message *message);
-/* Has that core count a refusal for its ticket (outcome.h). */
-bool nats_parcel_add_refusal(struct nats_core *home, uint32_t to, const struct nats_message *notice,
-                             uint64_t ticket);
 /* nats_parcel_add() for the receiver of that core's bus: see bus_message.pass_tag. */
 bool nats_parcel_add_passed(struct nats_core *home, uint32_t to, const struct nats_message *message,
                             uint64_t tag);

@@ -14,7 +14,6 @@
 #include "nats/delivery/foreign.h"
 #include "nats/delivery/gateways.h"
 #include "nats/delivery/move.h"
-#include "nats/delivery/outcome.h"
 #include "nats/delivery/output.h"
 #include "nats/delivery/pace.h"
 #include "nats/delivery/share.h"
@@ -172,6 +171,11 @@ static bool is_denied(const struct nats_sub *sub, const struct nats_message *mes
            (also.size > 0 && !security_permissions_deliver(permissions, also, queue));
 }
 
+bool nats_deliver_is_allowed(const struct nats_sub *sub, const struct nats_message *message)
+{
+    return nats_conn_is_open(sub->conn) && !sub->is_finished && !is_denied(sub, message);
+}
+
 static inline void note_delivery(const struct nats_sub *sub, struct nats_message *message,
                                  enum nats_output_level level)
 {
@@ -326,8 +330,6 @@ static void count_out(struct nats_core *home, const struct nats_message *message
 {
     metric_add(&home->counters.out_messages, count);
     metric_add(&home->counters.out_bytes, count * message->payload.size);
-    if (home->visit)
-        home->visit->is_taken |= count > 0;
 }
 
 size_t nats_deliver_plain(struct nats_core *home, struct nats_message *message,

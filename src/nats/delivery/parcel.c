@@ -5,13 +5,11 @@
 // sends the parcel home, where it is used again. A publisher with many parcels out waits.
 #include <stdlib.h>
 
-#include "lib/bus/refusal.h"
 #include "nats/delivery/account_import.h"
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/bus.h"
 #include "nats/delivery/leaves.h"
 #include "nats/delivery/move.h"
-#include "nats/delivery/outcome.h"
 #include "nats/delivery/pace.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/queue_sweep.h"
@@ -32,7 +30,6 @@ struct parcel_entry {
             struct nats_message message; /* holds a reference of its buffer */
             struct slice group; /* null: none; its own memory; several with GROUP_SEPARATOR */
             uint64_t pass_tag;  /* unless 0, the message is only for the receiver of the bus */
-            uint64_t ticket;    /* outcome.h; 0: none */
             bool is_plain;      /* it is for the subscriptions outside groups */
             bool is_sole;       /* nats_parcel_add_sole() */
         };
@@ -135,18 +132,6 @@ static void deliver_entry(struct nats_core *home, struct parcel_entry *entry)
         nats_subs_remove_finished(home);
 }
 
-static NOINLINE void deliver_counted(struct nats_core *home, struct parcel_entry *entry)
-{
-    const struct nats_message *message = &entry->message;
-    struct nats_outcome_visit visit = {.notice = nats_outcome_notice(message->account, message->to,
-                                                                     message->reply,
-                                                                     message->payload.buf),
-                                       .parent = entry->ticket};
-    nats_outcome_begin(home, &visit);
-    deliver_entry(home, entry);
-    nats_outcome_end(home, &visit);
-}
-
 void nats_parcel_returned(struct nats_conn *publisher, bool met_full)
 {
     publisher->parcels_out--;
@@ -195,8 +180,6 @@ static void parcel_send_back(struct nats_core *home, struct nats_parcel *parcel)
 static void deliver_passed(struct nats_core *home, struct nats_parcel *parcel,
                            struct parcel_entry *entry)
 {
-    if (entry->ticket != 0 && !nats_outcome_count(home, &entry->message, entry->ticket))
-        return;
     home->parcel_now = NULL;
     nats_bus_receive_passed(home, &entry->message, entry->pass_tag, parcel->home);
     home->parcel_now = parcel;
@@ -222,8 +205,6 @@ static void parcel_arrives(struct core *core, struct core_message *message)
             nats_trace_arrive(home, entry->message.trace);
         if (entry->pass_tag != 0)
             deliver_passed(home, parcel, entry);
-        else if (entry->ticket != 0)
-            deliver_counted(home, entry);
         else
             deliver_entry(home, entry);
         nats_trace_end(home, entry->message.trace);
@@ -374,7 +355,6 @@ static struct slice copy_group(struct slice group)
 struct addressee {
     struct slice group;
     uint64_t pass_tag;
-    uint64_t ticket;
     bool is_sole;
 };
 
@@ -420,8 +400,6 @@ static inline bool add_message(struct nats_core *home, uint32_t to,
     entry->message.trace = nats_trace_fork(message->trace);
     entry->group = copy;
     entry->pass_tag = addressee.pass_tag;
-    entry->ticket =
-        home->visit && addressee.pass_tag == 0 ? nats_outcome_add(home, message) : addressee.ticket;
     entry->is_sole = addressee.is_sole;
     entry->is_plain = !addressee.group.data;
     parcel->spread_serial = home->is_spreading && addressee.pass_tag == 0 ? home->spread_serial : 0;
@@ -444,13 +422,6 @@ bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_mess
 bool nats_parcel_add_sole(struct nats_core *home, uint32_t to, const struct nats_message *message)
 {
     return add_message(home, to, message, (struct addressee){.is_sole = true});
-}
-
-bool nats_parcel_add_refusal(struct nats_core *home, uint32_t to, const struct nats_message *notice,
-                             uint64_t ticket)
-{
-    return add_message(home, to, notice,
-                       (struct addressee){.pass_tag = BUS_REFUSAL_TAG, .ticket = ticket});
 }
 
 bool nats_parcel_add_passed(struct nats_core *home, uint32_t to, const struct nats_message *message,

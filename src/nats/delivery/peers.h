@@ -65,6 +65,7 @@ struct nats_link {
     bool traces;
     bool reports_answers;
     bool has_shares;       /* see share.h */
+    bool grants_permits;   /* see permit.c; never a gateway */
     bool reads_unexported; /* a gateway that knows NATS_PEERS_UNEXPORTED */
     bool is_short;         /* it lacks the memory for further subscriptions */
     bool is_member;        /* both servers are members of a KRaft cluster */
@@ -210,6 +211,10 @@ bool nats_peers_admits(struct nats_core *home, uint32_t place, const struct nats
 void nats_peers_add(struct nats_peers *peers, uint32_t place, struct slice group);
 /* Sends one frame to each target. Parcels must be flushed afterwards. */
 void nats_peers_send(struct nats_core *home, struct nats_message *message);
+/* Adds the message's origin to a frame, if the peer needs it to check its subscribers. */
+void nats_peers_set_origin(struct nats_core *home, const struct nats_link *link,
+                           const struct nats_message *message,
+                           struct wire_nats_route_extension *extension);
 /* Sends one frame from a service. buf holds its payload, and may be NULL. */
 enum bus_send_result nats_peers_send_frame(struct nats_core *home, struct nats_link *link,
                                            const struct wire_nats_route_frame *frame,

@@ -10,7 +10,6 @@
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/gateways.h"
 #include "nats/delivery/leaves.h"
-#include "nats/delivery/outcome.h"
 #include "nats/delivery/pace.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/share.h"
@@ -119,6 +118,17 @@ static void set_origin(struct wire_nats_route_extension *extension, const struct
     extension->flags |= WIRE_NATS_ROUTE_ORIGIN;
     extension->mask = origin->mask;
     extension->topic = origin->topic;
+}
+
+void nats_peers_set_origin(struct nats_core *home, const struct nats_link *link,
+                           const struct nats_message *message,
+                           struct wire_nats_route_extension *extension)
+{
+    /* Any other peer would not find the topic, and deny every client. The anonymous user stands
+     * for them, and has been checked here. */
+    if (message->origin.is_set &&
+        (message->origin.mask != 0 || nats_authorizer_peer_checks(home, message, link)))
+        set_origin(extension, &message->origin);
 }
 
 enum bus_send_result nats_peers_send_frame(struct nats_core *home, struct nats_link *link,
@@ -286,11 +296,7 @@ static void extend(struct nats_core *home, const struct nats_link *link,
         .also = slice_make(frame->subject.data + frame->subject.size, message->also_size),
         .shown = message->to.data ? message->subject : SLICE_NULL,
         .run_as = slice_make(frame->payload.data + frame->payload.size + 2, message->run_as_size)};
-    /* Any other peer would not find the topic, and deny every client. The anonymous user stands
-     * for them, and has been checked here. */
-    if (message->origin.is_set &&
-        (message->origin.mask != 0 || nats_authorizer_peer_checks(home, message, link)))
-        set_origin(&frame->extension, &message->origin);
+    nats_peers_set_origin(home, link, message, &frame->extension);
 }
 
 /* Adapts the frame to a nats-server or a gateway; scratch holds the new reply subject. Returns
@@ -363,10 +369,6 @@ static enum bus_send_result send_message(struct nats_core *home, struct nats_lin
         is_complete = nats_gateways_extend(home, link, message, &frame, &scratch);
     else
         is_complete = restrict_frame(home, link, message, &frame, &scratch);
-    if (home->visit && link->peer.is_leat && frame.op == WIRE_NATS_ROUTE_EXTENDED)
-        frame.extension.ticket = nats_outcome_add(home, message);
-    else if (home->visit)
-        home->visit->is_taken = true;
     if ((message->via & NATS_VIA_UNEXPORTED) && (link->peer.is_leat || link->reads_unexported)) {
         group_add(link, SLICE_LITERAL(NATS_PEERS_UNEXPORTED));
         frame.groups = text_slice(&link->groups);

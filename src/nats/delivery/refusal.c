@@ -10,7 +10,6 @@
 #include "nats/delivery/account_interest.h"
 #include "nats/delivery/account_reply.h"
 #include "nats/delivery/account_state.h"
-#include "nats/delivery/outcome.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/view.h"
 
@@ -62,14 +61,16 @@ bool nats_refusal_find_core(struct nats_core *home, const struct nats_message *m
 
 void nats_refusal_return(struct nats_core *home, const struct nats_message *message, uint32_t to)
 {
-    const struct nats_message notice =
-        nats_outcome_notice(message->account, message->to, message->reply, message->payload.buf);
-    (void)nats_parcel_add_refusal(home, to, &notice, 0);
+    const struct nats_message notice = {.account = message->account,
+                                        .subject = message->reply,
+                                        .reply = message->to,
+                                        .payload = {.buf = message->payload.buf}};
+    (void)nats_parcel_add_passed(home, to, &notice, BUS_REFUSAL_TAG);
 }
 
 void nats_refusal_send(struct nats_core *home, const struct nats_message *message)
 {
-    if (message->peer == 0 || home->visit || !is_delivery(message))
+    if (message->peer == 0 || !is_delivery(message))
         return;
     const struct nats_link *link = home->peers->places[message->peer];
     const struct interest_match *match = match_of(home, message->account, message->to);

@@ -5,8 +5,7 @@
 #include "nats/delivery/conn.h"
 
 /* Call it for a message that no subscriber of this core took. If it is a delivery from a Leat node,
- * and no other core has subscribers, that node gets a notice (lib/bus/refusal.h). A visit
- * (outcome.h) reports by itself instead. */
+ * and no other core has subscribers, that node gets a notice (lib/bus/refusal.h). */
 void nats_refusal_send(struct nats_core *home, const struct nats_message *message);
 /* Returns whether messages on the subject go to no receiver except the peer at this place. */
 bool nats_refusal_is_final(struct nats_core *home, uint32_t place, uint32_t account,

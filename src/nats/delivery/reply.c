@@ -5,9 +5,7 @@
 #include "lib/base/digits.h"
 #include "lib/base/shrinkable.h"
 #include "nats/delivery/account_import.h"
-#include "nats/delivery/outcome.h"
 #include "nats/delivery/publish.h"
-#include "nats/delivery/queue_sweep.h"
 #include "nats/delivery/refusal.h"
 
 #define BUFFER_SIZE SHRINKABLE("nats: buffer for replies", 16384, 1)
@@ -82,23 +80,6 @@ static bool deliver_single(struct nats_core *home, const struct bus_outbound_mes
     return is_taken;
 }
 
-static bool spread(struct nats_core *home, struct nats_message *message)
-{
-    return message->account != 0 ? nats_account_import_publish(home, message)
-                                 : nats_publish_spread(home, message);
-}
-
-static NOINLINE bool spread_counted(struct nats_core *home, struct nats_message *message)
-{
-    struct nats_outcome_visit visit = {.notice = nats_outcome_notice(message->account, message->to,
-                                                                     message->reply,
-                                                                     message->payload.buf)};
-    nats_outcome_begin(home, &visit);
-    bool is_taken = spread(home, message);
-    nats_outcome_end(home, &visit);
-    return is_taken;
-}
-
 bool nats_reply_is_forbidden(struct slice to)
 {
     return to.size > 8 && to.data[0] == '$' &&
@@ -146,9 +127,8 @@ bool nats_reply_publish(struct nats_reply_sender *sender,
     uint32_t core;
     if (nats_refusal_find_core(sender->home, &message, &core))
         return nats_parcel_add_sole(sender->home, core, &message);
-    return sender->home->is_guarded && nats_queue_sweep_is_pushed(&message)
-               ? spread_counted(sender->home, &message)
-               : spread(sender->home, &message);
+    return message.account != 0 ? nats_account_import_publish(sender->home, &message)
+                                : nats_publish_spread(sender->home, &message);
 }
 
 void nats_reply_add(struct nats_reply_sender *sender, struct slice reply, const struct text *json)

@@ -40,8 +40,6 @@ struct nats_live;
 struct nats_bus;
 struct nats_callouts;
 struct nats_events;
-struct nats_outcome_ring;
-struct nats_outcome_visit;
 struct nats_trace;
 struct nats_routes;
 struct nats_peers;
@@ -206,9 +204,6 @@ struct nats_core {
     struct list pause_order;
     struct core_timer pause_timer;
     size_t *parcel_sizes; /* of this core's deliveries that are on their way to each core */
-
-    struct nats_outcome_ring *outcomes; /* outcome.h; NULL until it is needed */
-    struct nats_outcome_visit *visit;   /* of the delivery that is being handled; NULL: none */
 
     struct buf *fill; /* text that several connections get */
     uint32_t fill_used;

@@ -191,6 +191,8 @@ static struct nats_link *link_new(const struct nats_route *route, enum bus_peer_
         .traces = info->traces,
         .reports_answers = info->reports_answers,
         .has_shares = info->has_shares,
+        .grants_permits =
+            info->grants_permits && info->peer.is_leat && !nats_route_is_gateway(route),
         .is_short = info->is_short,
         .shares_users = info->shares_users,
         .reads_unexported = info->reads_unexported,

@@ -36,6 +36,7 @@ struct nats_route_info {
     bool needs_login;
     bool reports_answers;  /* see queue.c */
     bool has_shares;       /* see nats/delivery/share.h */
+    bool grants_permits;   /* see nats/delivery/permit.c */
     bool reads_unexported; /* see nats/delivery/peers.h */
     bool traces;
     bool limits_export; /* a nats-server drops the subscriptions that it may not serve */

@@ -93,6 +93,7 @@ bool nats_route_info_parse(struct slice json, const char *seen, struct nats_rout
     out->needs_login = is_true(root, "auth_required");
     out->reports_answers = is_true(leat, "least_loaded");
     out->has_shares = is_true(leat, "shares");
+    out->grants_permits = is_true(leat, "permits");
     out->is_short = is_true(leat, "short");
     out->limits_export = json_is(json_get(root, "export"), JSON_OBJECT);
     out->traces = json_get_int(root, "proto") >= NATS_ROUTE_PROTOCOL;
@@ -156,6 +157,7 @@ static void add_leat(struct json_writer *w, const struct nats_route *route)
         json_flag(w, "least_loaded", routes->first_config->is_least_loaded);
         json_flag(w, "short", routes->is_short);
         json_flag(w, "askers", true);
+        json_flag(w, "permits", true);
         json_int(w, "node_id", routes->self.node_id);
         json_string_nonempty(w, "info", routes->self.info);
     }

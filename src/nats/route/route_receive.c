@@ -11,8 +11,8 @@
 #include "nats/delivery/bus.h"
 #include "nats/delivery/gateways.h"
 #include "nats/delivery/leaves.h"
-#include "nats/delivery/outcome.h"
 #include "nats/delivery/peers.h"
+#include "nats/delivery/permit.h"
 #include "nats/delivery/publish.h"
 #include "nats/delivery/queue_sweep.h"
 #include "nats/delivery/refusal.h"
@@ -89,15 +89,8 @@ void nats_route_receive_addressed(struct nats_core *home, struct nats_route *rou
     struct bus_endpoint *endpoint = nats_route_receive_endpoint(home, frame);
     if (nats_route_is_gateway(route) && !(endpoint && endpoint->is_for_regions))
         return; /* invariant 1 of nats/gateway */
-    bool is_refusal = slice_equal_text(addressed.endpoint, BUS_REFUSAL_ENDPOINT);
-    if (is_refusal && extension->ticket != 0) {
-        const struct nats_message notice =
-            nats_outcome_notice(account, frame->reply, frame->subject, buf);
-        nats_outcome_report(home, &notice, extension->ticket);
-        core_task_post(home->core, &home->peers->task); /* flushes the parcel */
-        return;
-    }
-    if (is_refusal && !nats_refusal_is_final(home, route->place, account, frame->reply))
+    if (slice_equal_text(addressed.endpoint, BUS_REFUSAL_ENDPOINT) &&
+        !nats_refusal_is_final(home, route->place, account, frame->reply))
         return;
     nats_announce_flush(home);
     if (endpoint)
@@ -363,18 +356,14 @@ static void receive_message(struct nats_route *route, const struct wire_nats_rou
         nats_trace_end(home, message.trace);
 }
 
-static NOINLINE void receive_counted(struct nats_route *route,
-                                     const struct wire_nats_route_frame *frame, struct buf *buf,
-                                     uint32_t account)
+static NOINLINE void receive_permit_request(struct nats_route *route,
+                                            const struct wire_nats_route_frame *frame,
+                                            struct buf *buf)
 {
-    struct nats_core *home = route->io.client->home;
-    struct nats_outcome_visit visit = {
-        .notice = nats_outcome_notice(account, frame->subject, frame->reply, buf),
-        .parent = frame->extension.ticket,
-        .peer = (uint16_t)route->place};
-    nats_outcome_begin(home, &visit);
-    receive_message(route, frame, buf);
-    nats_outcome_end(home, &visit);
+    struct nats_message message;
+    read_message(route, frame, buf, &message);
+    if (message.to.data && is_admitted(route, &message))
+        nats_permit_answer(route->io.client->home, &message, frame);
 }
 
 /* Makes the route's client the anonymous user of the account. */
@@ -402,6 +391,13 @@ void nats_route_receive(struct nats_route *route, const struct wire_nats_route_f
         return;
     }
     bool is_addressed = extension && extension->endpoint.data;
+    bool is_of_peer = is_addressed && !nats_route_is_gateway(route);
+    if (is_of_peer && slice_equal_text(extension->endpoint, NATS_PERMIT_GRANT)) {
+        nats_permit_grant(home, extension->core, extension->ticket);
+        return;
+    }
+    bool wants_permit = is_of_peer && slice_equal_text(extension->endpoint, NATS_PERMIT_REQUEST);
+    is_addressed &= !wants_permit;
     bool is_away = home != route->routes->home; /* core 0 has then seen what concerns it */
     if (is_addressed && !is_away) {
         nats_route_resolve_deliver(route, frame, buf);
@@ -416,8 +412,8 @@ void nats_route_receive(struct nats_route *route, const struct wire_nats_route_f
         return;
     }
     enter_account(route, account);
-    if (extension && extension->ticket != 0 && nats_route_is_leat(route))
-        receive_counted(route, frame, buf, account);
+    if (wants_permit)
+        receive_permit_request(route, frame, buf);
     else
         receive_message(route, frame, buf);
     route->io.client->principal =
