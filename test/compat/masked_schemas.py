@@ -90,7 +90,7 @@ class SecureServerTest(masked.MaskedCase):
 
     def test_the_producer_serializes(self):
         self.leat("topic", "create", "orders")
-        text = (api.ROOT / "docs/secure-server.md").read_text(encoding="utf-8")
+        text = (api.ROOT / "docs/security.md").read_text(encoding="utf-8")
         for grant in re.findall(r"^leat acl allow shop ([^#\n]*)", text, re.M):
             self.leat("acl", "allow", "ana", *grant.split())
         registry = SchemaRegistryClient({"url": f"http://{self.http}",

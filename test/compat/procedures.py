@@ -16,7 +16,6 @@ from lib.compat.procedures import KAFKA
 from lib.compat.procedures import METADATA
 from lib.compat.procedures import NATS
 from lib.compat.procedures import RECOVERY
-from lib.compat.procedures import REPAIR
 from lib.compat.procedures import WHOLE
 from lib.compat.procedures import ProcedureCase
 from lib.compat.procedures import get
@@ -42,12 +41,12 @@ class NodesTest(ProcedureCase):
         for node in self.all[3:5]:
             self.add(node)
         self.wait_voters(5)
-        (plan,) = manual.blocks(REPAIR, "Balance on request")[0]
+        (plan,) = manual.blocks(CLUSTER, "Balance on request")[0]
         self.nodes[0].run(plan, plan.removesuffix(" --dry-run"))
         self.until(
             lambda: get(self.nodes[0], "/api/v1/cluster/repair")[1].get("requested") is False)
         self.assertGreater(min(node.report()["replicas_here"] for node in self.nodes), 1)
-        self.nodes[0].run(*manual.blocks(REPAIR, "Modes")[0])
+        self.nodes[0].run(*manual.blocks(CLUSTER, "Modes")[0])
         self.stop_each_safe_node()
 
         old, new = self.all[2], self.all[5]

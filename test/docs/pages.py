@@ -13,6 +13,7 @@ from lib.docs.pages import ROOT
 from lib.docs.pages import Case
 
 CONTROLLER_JARS = os.environ.get("LEAT_KAFKA_JARS")
+SECURE_CLUSTER = ("security.md#One server", "security.md#Three nodes")
 ABORTED = """```python file=abort.py
 import confluent_kafka
 producer = confluent_kafka.Producer({
@@ -65,7 +66,7 @@ class PagesTest(Case):
         self.follow("quickstart.md")
 
     def test_secure_server(self):
-        self.follow("secure-server.md#One server")
+        self.follow("security.md#One server")
 
     def test_privacy(self):
         self.follow("privacy.md")
@@ -95,10 +96,10 @@ class PagesTest(Case):
         self.follow("audit-log.md")
 
     def test_quotas(self):
-        self.follow("quotas.md")
+        self.follow("operation.md#Quotas")
 
     def test_dead_letters(self):
-        self.follow("dead-letters.md")
+        self.follow("operation.md#Dead letters of share groups")
 
     def test_two_views(self):
         self.follow("two-views.md")
@@ -110,10 +111,10 @@ class PagesTest(Case):
         self.follow("mqtt.md")
 
     def test_edge(self):
-        self.follow("edge.md")
+        self.follow("leaf-nodes.md#A device, an edge box and a hub")
 
     def test_leaf_nodes(self):
-        self.follow("leaf-nodes.md")
+        self.follow("leaf-nodes.md#Connect a site", "leaf-nodes.md#JetStream over a link")
 
     def test_nats_cluster(self):
         self.follow("nats-cluster.md")
@@ -181,10 +182,10 @@ class MirrorMakerTest(Case):
         return f"{page}#Copy with MirrorMaker"
 
     def test_to_a_server_and_back(self):
-        self.follow("secure-server.md#One server", self.migration())
+        self.follow("security.md#One server", self.migration())
 
     def test_to_a_cluster_and_back(self):
-        self.follow("secure-server.md", self.migration(), LEAT_KAFKA_JARS=CONTROLLER_JARS)
+        self.follow(*SECURE_CLUSTER, self.migration(), LEAT_KAFKA_JARS=CONTROLLER_JARS)
 
 
 class ToolsTest(Case):
@@ -195,7 +196,7 @@ class ToolsTest(Case):
 
     @mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # three JVMs must start
     def test_secure_cluster(self):
-        self.follow("secure-server.md", LEAT_KAFKA_JARS=CONTROLLER_JARS)
+        self.follow(*SECURE_CLUSTER, LEAT_KAFKA_JARS=CONTROLLER_JARS)
 
 
 class ConnectorsTest(Case):

@@ -13,7 +13,7 @@ from lib.compat import founded
 from lib.compat import load
 from lib.compat import manual
 
-CLUSTER, NATS, REPAIR = "cluster.md", "nats-cluster.md", "repair.md"
+CLUSTER, NATS = "cluster.md", "nats-cluster.md"
 RECOVERY = "recovery.md"
 METADATA = "Back up and restore the metadata"
 WHOLE = "Restore from the backups of single nodes"
