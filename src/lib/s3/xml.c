@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
+#include "lib/base/iso8601.h"
 #include "lib/http/head.h"
 
 struct slice s3_xml_take(struct slice *rest, const char *name)
@@ -56,16 +56,16 @@ bool s3_xml_unescape(struct text *out, struct slice content)
 
 bool s3_xml_time(struct slice content, int64_t *out_ms)
 {
-    char text[40] = "";
-    struct tm fields = {0};
-    if (content.size == 0 || content.size >= sizeof(text))
+    static const struct iso8601_form form = {.digits_min = {4, 1, 1, 1, 1, 1},
+                                             .clock_marks = "T",
+                                             .decimal_marks = ".",
+                                             .has_leap_second = true};
+    struct iso8601 time = iso8601_take(&content, &form, ISO8601_YEAR);
+    int64_t seconds;
+    (void)iso8601_take_fraction(&content, &form);
+    if (time.end != ISO8601_FIELD_COUNT || !iso8601_seconds(&time, &seconds) ||
+        (!slice_equal_text(content, "Z") && !slice_equal_text(content, "+00:00")))
         return false;
-    memcpy(text, content.data, content.size);
-    const char *end = strptime(text, "%Y-%m-%dT%H:%M:%S", &fields);
-    if (end && *end == '.')
-        end += 1 + strspn(end + 1, "0123456789");
-    if (!end || (strcmp(end, "Z") != 0 && strcmp(end, "+00:00") != 0))
-        return false;
-    *out_ms = (int64_t)timegm(&fields) * 1000;
+    *out_ms = seconds * 1000;
     return true;
 }

@@ -7,9 +7,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "lib/base/base64.h"
+#include "lib/base/iso8601.h"
 #include "lib/base/nearest.h"
 #include "lib/base/wide.h"
 #include "schema/schemas/decode.h"
@@ -271,29 +271,29 @@ bool schemas_encode_decimal(struct schemas_encoder *encoder, const struct json_n
 
 bool schemas_encode_time(struct slice text, bool has_zone, int64_t *out_seconds, int32_t *out_nanos)
 {
-    char copy[48] = "";
-    struct tm parts = {.tm_year = 70, .tm_mday = 1};
-    struct tm zone = {0};
-    if (text.size < 5 || text.size >= sizeof(copy))
+    static const struct iso8601_form form = {
+        .digits_min = {4, 1, 1, 1, 2, 2}, .clock_marks = "T ", .decimal_marks = "."};
+    if (text.size < 5)
         return false;
-    memcpy(copy, text.data, text.size);
-    const char *at = copy[4] == '-' ? strptime(copy, "%Y-%m-%d", &parts) : copy;
-    if (at && *at)
-        at = strptime(at + (at != copy && *at == 'T'), "%H:%M", &parts);
-    bool has_seconds = at && *at == ':';
-    if (has_seconds)
-        at = strptime(at, ":%S", &parts);
-    *out_nanos = 0;
-    if (has_seconds && at && *at == '.') {
-        at++;
-        for (int32_t unit = 100000000; unit > 0 && isdigit((uint8_t)*at); unit /= 10)
-            *out_nanos += unit * (*at++ - '0');
-    }
-    if (at && *at)
-        at = strptime(at, "%z", &zone);
-    if (parts.tm_sec > 59 || (zone.tm_gmtoff != 0 && !has_zone))
+    bool has_date = text.data[4] == '-';
+    struct iso8601 time = iso8601_take(&text, &form, has_date ? ISO8601_YEAR : ISO8601_HOUR);
+    int64_t seconds = iso8601_clock_s(&time);
+    bool is_date = time.end == ISO8601_HOUR && text.size == 0;
+    if ((!is_date && time.end <= ISO8601_MINUTE) || (has_date && !iso8601_seconds(&time, &seconds)))
         return false;
-    int day = parts.tm_mday;
-    *out_seconds = timegm(&parts) - zone.tm_gmtoff;
-    return at == copy + text.size && parts.tm_mday == day;
+    size_t size = text.size;
+    int32_t nanos = time.end > ISO8601_SECOND ? iso8601_take_fraction(&text, &form) : 0;
+    if (size - text.size > strlen(".123456789")) /* nothing is rounded */
+        return false;
+    int32_t offset_s = 0;
+    if (text.size > 1 && text.data[0] == ' ')
+        text = slice_make(text.data + 1, text.size - 1);
+    if (text.size > 0 && !slice_equal_text(text, "Z") &&
+        (!iso8601_take_offset(&text, &form, &offset_s) || text.size > 0))
+        return false;
+    if (offset_s != 0 && !has_zone)
+        return false;
+    *out_seconds = seconds - offset_s;
+    *out_nanos = nanos;
+    return true;
 }
