@@ -496,10 +496,11 @@ static int64_t inactive_at(const struct jetstream_consumer *consumer)
     if (config->inactive_ns <= 0 || consumer->push.is_copied ||
         (!is_pull && consumer->push.has_subscriber))
         return JETSTREAM_NEVER_NS;
-    int64_t at = consumer->active_ns + config->inactive_ns;
+    int64_t at = jetstream_consumer_after(consumer->active_ns, config->inactive_ns);
     /* A client may still be processing the messages it has received. */
     if (is_pull && consumer->unacked.count > 0)
-        at += consumer->unacked.waits[consumer->unacked.wait_count - 1];
+        at =
+            jetstream_consumer_after(at, consumer->unacked.waits[consumer->unacked.wait_count - 1]);
     return at;
 }
 

@@ -279,7 +279,8 @@ static void handle_nak(struct jetstream_consumer *consumer,
     consumer->version++;
     /* If out of memory, the message is redelivered at its ack deadline. */
     if (jetstream_request_nak_delay(options, &delay_ns)) {
-        int64_t sent_ns = now_ns - consumer->config->ack_wait_ns + delay_ns;
+        int64_t sent_ns =
+            jetstream_consumer_after(now_ns - consumer->config->ack_wait_ns, delay_ns);
         (void)!jetstream_unacked_touch(&consumer->unacked, message, sent_ns);
         consumer->active_ns = MAX(now_ns, sent_ns);
     } else {

@@ -5,7 +5,8 @@
 
 void jetstream_consumer_pin_extend(struct jetstream_consumer *consumer, int64_t now_ns)
 {
-    consumer->pin_until_ns = now_ns + consumer->config->priority_timeout_ns;
+    consumer->pin_until_ns =
+        jetstream_consumer_after(now_ns, consumer->config->priority_timeout_ns);
 }
 
 void jetstream_consumer_pin_assign(struct jetstream_consumer *consumer, struct slice group,

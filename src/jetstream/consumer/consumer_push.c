@@ -20,7 +20,7 @@ void jetstream_consumer_push_start(struct jetstream_consumer *consumer, int64_t 
     else if (!config->flow_control)
         push->window = push->window_used = push->window_requested = 0;
     push->heartbeat_ns = config->heartbeat_ns > 0 && config->deliver_subject.size > 0
-                             ? now_ns + config->heartbeat_ns
+                             ? jetstream_consumer_after(now_ns, config->heartbeat_ns)
                              : JETSTREAM_NEVER_NS;
 }
 
@@ -30,7 +30,8 @@ void jetstream_consumer_interest(struct jetstream_consumer *consumer, bool is_th
         consumer->active_ns = now_ns;
     /* A heartbeat that became due without a subscriber must not precede the waiting messages. */
     if (is_there && !consumer->push.has_subscriber && consumer->push.heartbeat_ns <= now_ns)
-        consumer->push.heartbeat_ns = now_ns + consumer->config->heartbeat_ns;
+        consumer->push.heartbeat_ns =
+            jetstream_consumer_after(now_ns, consumer->config->heartbeat_ns);
     if (!is_there && consumer->hold == JETSTREAM_HOLD_READ)
         consumer->hold = JETSTREAM_HOLD_SUBSCRIBER;
     consumer->push.has_subscriber = is_there;
@@ -136,7 +137,7 @@ void jetstream_consumer_push_sent(struct jetstream_consumer *consumer, struct je
     struct jetstream_push *push = &consumer->push;
     push->owes_heartbeat = false;
     if (consumer->config->heartbeat_ns > 0)
-        push->heartbeat_ns = now_ns + consumer->config->heartbeat_ns;
+        push->heartbeat_ns = jetstream_consumer_after(now_ns, consumer->config->heartbeat_ns);
     if (push->window == 0)
         return;
     int64_t size = jetstream_consumer_size(consumer, next);
@@ -198,5 +199,5 @@ void jetstream_consumer_push_poll(struct jetstream_consumer *consumer, int64_t n
             push->flow_id[0] == '\0')
             request_flow_control(consumer);
     }
-    push->heartbeat_ns = now_ns + consumer->config->heartbeat_ns;
+    push->heartbeat_ns = jetstream_consumer_after(now_ns, consumer->config->heartbeat_ns);
 }

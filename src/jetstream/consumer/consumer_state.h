@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include <stdckdint.h>
+
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/unacked.h"
 #include "jetstream/consumer/undo.h"
@@ -12,6 +14,16 @@
 
 #define JETSTREAM_PIN_SIZE 22
 #define JETSTREAM_NEVER_NS INT64_MAX
+
+/* Adds a client's duration to a time. The sum saturates, because clients give INT64_MAX for
+ * "never". */
+static inline int64_t jetstream_consumer_after(int64_t time_ns, int64_t duration_ns)
+{
+    int64_t sum_ns;
+    if (ckd_add(&sum_ns, time_ns, duration_ns))
+        return duration_ns > 0 ? JETSTREAM_NEVER_NS : INT64_MIN;
+    return sum_ns;
+}
 
 /* The reason why delivery is blocked. */
 enum jetstream_hold {

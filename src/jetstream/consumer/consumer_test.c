@@ -178,6 +178,61 @@ static void refusals_can_delay(void **state)
     fixture_close(&f);
 }
 
+/* Delivers a message, and expects that nothing is ever due afterwards. */
+static void expect_no_deadline(struct jetstream_consumer_config config, const char *ack)
+{
+    struct consumer_fixture f;
+    fixture_open(&f);
+    fixture_publish(&f, "s.1", 5);
+    config.ack = JETSTREAM_ACK_EXPLICIT;
+    fixture_start(&f, &config);
+    if (config.deliver_subject.size > 0)
+        jetstream_consumer_interest(f.consumer, true, f.now_ns);
+    else
+        fixture_pull(&f, "a", config.priority_group_count > 0 ? "{\"group\":\"g\"}" : "2");
+    assert_null(strstr(fixture_run(&f), "UNPINNED"));
+    fixture_ack(&f, 1, ack, "");
+    assert_null(strstr(fixture_run(&f), "UNPINNED"));
+    assert_int_equal(jetstream_consumer_deadline(f.consumer), INT64_MAX);
+    assert_non_null(strstr(fixture_state(&f), "delivered 1/1"));
+    fixture_close(&f);
+}
+
+static void the_longest_inactive_threshold_never_ends(void **state)
+{
+    expect_no_deadline((struct jetstream_consumer_config){.inactive_ns = INT64_MAX}, "+ACK");
+}
+
+static void the_longest_ack_wait_keeps_the_consumer(void **state)
+{
+    expect_no_deadline(
+        (struct jetstream_consumer_config){.inactive_ns = SECOND, .ack_wait_ns = INT64_MAX},
+        "+WPI");
+}
+
+static void the_longest_delay_of_a_refusal_never_ends(void **state)
+{
+    expect_no_deadline((struct jetstream_consumer_config){0},
+                       "-NAK {\"delay\":9223372036854775807}");
+}
+
+static void the_longest_heartbeat_never_comes(void **state)
+{
+    expect_no_deadline((struct jetstream_consumer_config){.deliver_subject = slice_text("a"),
+                                                          .heartbeat_ns = INT64_MAX},
+                       "+ACK");
+}
+
+static void the_longest_pin_never_ends(void **state)
+{
+    struct slice group = slice_text("g");
+    expect_no_deadline((struct jetstream_consumer_config){.priority = JETSTREAM_PRIORITY_PINNED,
+                                                          .priority_timeout_ns = INT64_MAX,
+                                                          .priority_groups = &group,
+                                                          .priority_group_count = 1},
+                       "+ACK");
+}
+
 static void acknowledgements_say_more(void **state)
 {
     struct consumer_fixture f;
@@ -365,6 +420,11 @@ int main(void)
         cmocka_unit_test(one_delivery_is_over_at_its_deadline),
         cmocka_unit_test(refused_messages_come_again_at_once),
         cmocka_unit_test(refusals_can_delay),
+        cmocka_unit_test(the_longest_inactive_threshold_never_ends),
+        cmocka_unit_test(the_longest_ack_wait_keeps_the_consumer),
+        cmocka_unit_test(the_longest_delay_of_a_refusal_never_ends),
+        cmocka_unit_test(the_longest_heartbeat_never_comes),
+        cmocka_unit_test(the_longest_pin_never_ends),
         cmocka_unit_test(acknowledgements_say_more),
         cmocka_unit_test(one_acknowledgement_is_for_all_before),
         cmocka_unit_test(finished_messages_are_told),
