@@ -318,6 +318,16 @@ class Life(unittest.TestCase):
         client = self.client(program, user(USER, exp=int(time.time()) + 2), USER)
         self.assertIn(b"-ERR 'User Authentication Expired'\r\n", client.until_closed())
 
+    def test_a_distant_expiry_does_not_wrap_around(self):
+        program = self.start(configuration())
+        now = int(time.time())
+        # Unchecked, these are a second from now in nanoseconds, and 1970 in milliseconds.
+        distant = [self.client(program, user(USER, exp=exp), USER)
+                   for exp in (now + 2**64 // 10**9 + 2, 2**64 // 1000 + 1)]
+        self.client(program, user(USER, exp=int(time.time()) + 2), USER).until_closed()
+        for client in distant:
+            self.assertEqual(client.flush(), b"")
+
     def test_a_reload_revokes_users_and_removes_accounts(self):
         program = self.start(configuration())
         first = self.client(program, user(USER), USER)

@@ -18,6 +18,13 @@ static const char no_memory[] = "out of memory";
 
 /* --- claims ----------------------------------------------------------------------------------- */
 
+/* Limits the time, so that callers can convert it to milliseconds. */
+static int64_t time_claim_s(const struct json_node *claims, const char *name)
+{
+    int64_t time_s = json_get_int(claims, name);
+    return MAX(MIN(time_s, INT64_MAX / 1000), INT64_MIN / 1000);
+}
+
 /* Of several members with the same key, lookups find the first. */
 static const char *parse(struct slice json, struct arena *arena, const struct json_node **out)
 {
@@ -106,8 +113,8 @@ static const char *read_claims(const struct json_node *claims, enum security_jwt
         .audience = json_get_string(claims, "aud"),
         .name = json_get_string(claims, "name"),
         .issued_s = json_get_int(claims, "iat"),
-        .starts_s = json_get_int(claims, "nbf"),
-        .expires_s = json_get_int(claims, "exp"),
+        .starts_s = time_claim_s(claims, "nbf"),
+        .expires_s = time_claim_s(claims, "exp"),
         .nats = json_get(claims, "nats"),
     };
     const char *why = is_old(claims) ? modernize(claims, arena, &out->nats) : NULL;

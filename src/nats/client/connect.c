@@ -1,5 +1,6 @@
 // CONNECT: what the client says of itself, and whether it may come in.
 // SPDX-License-Identifier: Apache-2.0
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "lib/base/units.h"
@@ -120,10 +121,11 @@ void nats_connect_watch(struct nats_conn *conn)
     struct nats_client *client = nats_client_of(conn);
     struct core *core = conn->home->core;
     int64_t left_ms = conn->principal->expires_ms - core_wall_ms(core);
+    int64_t left_ns;
     core_timer_cancel(core, &client->expiry_timer);
-    if (conn->principal->expires_ms > 0)
-        core_timer_set(core, &client->expiry_timer,
-                       core_now_ns(core) + (uint64_t)MAX(left_ms, (int64_t)0) * NS_PER_MS);
+    /* A login that lasts for centuries needs no timer. */
+    if (conn->principal->expires_ms > 0 && !ckd_mul(&left_ns, MAX(left_ms, 0), NS_PER_MS))
+        core_timer_set(core, &client->expiry_timer, core_now_ns(core) + (uint64_t)left_ns);
 }
 
 void nats_connect_expired(struct core *core, struct core_timer *timer)
