@@ -55,7 +55,7 @@ struct link_entry {
     struct broker_derived_link link; /* its names are in the value */
     bool was_stored;                 /* of a noticed link; changes on core 0 */
     size_t size;
-    uint8_t value[];
+    uint8_t value[] COUNTED_BY(size);
 };
 
 /* --- the table -------------------------------------------------------------------------------- */
@@ -99,9 +99,9 @@ static struct link_entry *entry_new(struct core *core, struct slice key, struct 
     struct link_entry *entry = broker_table_entry_new(core, sizeof(*entry) + value.size, key);
     if (!entry)
         return NULL;
+    entry->size = value.size;
     const uint8_t *bytes = memcpy(entry->value, value.data, value.size);
     struct broker_derived_link *link = &entry->link;
-    entry->size = value.size;
     if (!is_link(&entry->entry))
         return entry;
     link->kind = bytes[AT_KIND];

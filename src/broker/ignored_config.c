@@ -12,7 +12,7 @@ struct broker_ignored_config {
     _Atomic uint32_t refs;
     unsigned count;
     size_t size;
-    char strings[];
+    char strings[] COUNTED_BY(size);
 };
 
 /* These rules have no enumerated values, so config_rule.words holds the default. */

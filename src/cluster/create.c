@@ -30,7 +30,7 @@ struct expected {
     struct list node;
     uint64_t until_ns;
     size_t name_size;
-    uint8_t name[];
+    uint8_t name[] COUNTED_BY(name_size);
 };
 
 static size_t expected_charge(struct slice name)

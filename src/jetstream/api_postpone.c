@@ -21,7 +21,7 @@ struct postponed {
     uint32_t account;
     uint64_t asker;
     size_t reply_size;
-    uint8_t reply[];
+    uint8_t reply[] COUNTED_BY(reply_size);
 };
 
 static void pause_end(struct core *core, struct core_timer *timer)

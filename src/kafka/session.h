@@ -42,7 +42,7 @@ struct kafka_session_partition {
     int64_t high_watermark; /* as last told; -1: tell again */
     int64_t log_start;
     size_t key_size;
-    uint8_t key[];
+    uint8_t key[] COUNTED_BY(key_size);
 };
 
 /* Belongs to one core, as everything here. Not freed while somebody holds it. */

@@ -48,7 +48,7 @@ struct mqtt {
     unsigned core_next; /* core 0: for the next connection */
     unsigned core_count;
     bool is_closed; /* only the end of connections is still to come */
-    struct mqtt_core cores[];
+    struct mqtt_core cores[] COUNTED_BY(core_count);
 };
 
 enum mqtt_phase {

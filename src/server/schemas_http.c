@@ -29,7 +29,7 @@ struct server_schemas_http_tenant {
     struct server_schemas_http_tenant *next;
     struct schemas *schemas;
     size_t account_size;
-    uint8_t account[];
+    uint8_t account[] COUNTED_BY(account_size);
 };
 
 struct schemas *server_schemas_http_find(void *arg, const struct security_principal *principal)

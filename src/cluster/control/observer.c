@@ -38,7 +38,7 @@ struct held {
     int64_t offset_last;
     int32_t epoch;
     size_t size;
-    uint8_t bytes[];
+    uint8_t bytes[] COUNTED_BY(size);
 };
 
 struct snapshot {

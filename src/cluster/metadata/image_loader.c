@@ -14,7 +14,7 @@ enum control { CONTROL_SNAPSHOT_HEADER = 3, CONTROL_SNAPSHOT_FOOTER = 4, CONTROL
 struct waiting {
     struct list node;
     size_t size;
-    uint8_t bytes[];
+    uint8_t bytes[] COUNTED_BY(size);
 };
 
 enum err cluster_image_loader_init(struct cluster_image_loader *loader, struct budget *budget,

@@ -20,7 +20,7 @@ struct cluster_homes {
     struct map damage;
     _Atomic uint64_t strayed_bytes;
     unsigned count;
-    struct cluster_home cores[];
+    struct cluster_home cores[] COUNTED_BY(count);
 };
 
 static struct slice key_bytes(const struct store_log_key *key)

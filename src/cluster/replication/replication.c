@@ -78,7 +78,7 @@ struct cluster_replication {
     void (*stopped)(void *arg);
     void *stopped_arg;
     unsigned count;
-    struct part parts[];
+    struct part parts[] COUNTED_BY(count);
 };
 
 static struct part *part_of(const struct cluster_home *home)

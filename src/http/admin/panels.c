@@ -34,7 +34,7 @@ struct panels {
     struct core_timer heartbeat;
     size_t running_count;
     size_t count;
-    struct panel list[];
+    struct panel list[] COUNTED_BY(count);
 };
 
 /* A client that has missed a line would assign rows to the wrong query, so it is disconnected. */

@@ -90,7 +90,7 @@ struct jetstream_cut_chunk {
     struct jetstream_cut_chunk *next;
     struct jetstream_cut_iter ids;
     size_t size;
-    uint8_t bytes[];
+    uint8_t bytes[] COUNTED_BY(size);
 };
 
 /* Initialize it with zeros. The ids of a cut with several parts move from body to chunks, which the

@@ -19,7 +19,7 @@ struct acked {
     uint32_t account;
     size_t size;
     uint64_t asker;
-    uint8_t reply[];
+    uint8_t reply[] COUNTED_BY(size);
 };
 
 bool jetstream_dispatcher_record_persists(const struct jetstream_dispatcher *dispatcher)

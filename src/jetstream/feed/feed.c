@@ -32,7 +32,7 @@ struct copier {
     const struct jetstream_entry *entry; /* a reference; NULL if the stream copies no longer */
     struct text key;
     size_t count;
-    struct feed list[];
+    struct feed list[] COUNTED_BY(count);
 };
 
 struct jetstream_feeds *jetstream_feed_ref(struct jetstream_feeds *feeds)

@@ -35,7 +35,7 @@ struct change {
     struct jetstream_shard *shard; /* a reference; NULL if it is empty */
     unsigned index;
     size_t region_size;
-    uint8_t region[];
+    uint8_t region[] COUNTED_BY(region_size);
 };
 
 uint64_t jetstream_gateway_term(const struct jetstream_gateway *gateway)

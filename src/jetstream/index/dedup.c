@@ -17,7 +17,7 @@ struct entry {
     uint64_t seq;
     int64_t time_ms;
     size_t size;
-    uint8_t id[];
+    uint8_t id[] COUNTED_BY(size);
 };
 
 /* Consecutive entries, from offset `start` to `end`. A chunk is never empty. */
@@ -26,7 +26,7 @@ struct chunk {
     size_t start;
     size_t end;
     size_t capacity;
-    _Alignas(struct entry) uint8_t bytes[];
+    _Alignas(struct entry) uint8_t bytes[] COUNTED_BY(capacity);
 };
 
 static size_t entry_size(size_t id_size)

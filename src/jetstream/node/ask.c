@@ -26,7 +26,7 @@ struct pending {
     struct core_timer timer;
     size_t left;
     size_t count;
-    struct asked asked[];
+    struct asked asked[] COUNTED_BY(count);
 };
 
 /* A question on one core. */
@@ -48,7 +48,7 @@ struct serving {
     struct text body;
     unsigned left;
     unsigned count;
-    struct part parts[];
+    struct part parts[] COUNTED_BY(count);
 };
 
 static enum err send_to(struct jetstream_node *node, int32_t to,

@@ -41,8 +41,8 @@ struct jetstream_source_position *jetstream_source_position_get(struct jetstream
     struct jetstream_source_position *position = calloc(1, sizeof(*position) + key.size);
     if (!position)
         return NULL;
-    memcpy(position->key, key.data, key.size);
     position->key_size = key.size;
+    memcpy(position->key, key.data, key.size);
     list_push_back(&stream->sources->positions, &position->node);
     return position;
 }

@@ -41,7 +41,7 @@ struct jetstream_source_position {
     } copies[JETSTREAM_COPIES_MAX];
     size_t copy_count;
     size_t key_size;
-    uint8_t key[]; /* jetstream_source_config_key() */
+    uint8_t key[] COUNTED_BY(key_size); /* jetstream_source_config_key() */
 };
 
 static inline struct jetstream_source_position *jetstream_source_position_at(struct list *node)

@@ -11,7 +11,7 @@ struct jetstream_scheduled {
     int64_t sent_ns; /* due_ns of a published message that is not stored yet; else 0 */
     bool is_denied;  /* its creator may not write to the stream */
     size_t subject_size;
-    uint8_t subject[];
+    uint8_t subject[] COUNTED_BY(subject_size);
 };
 
 /* Return the subject's schedule, or the one that is due first. NULL if there is none. */

@@ -16,7 +16,7 @@
 struct arena_chunk {
     struct arena_chunk *next;
     size_t size; /* of data */
-    _Alignas(ARENA_ALIGNMENT) uint8_t data[];
+    _Alignas(ARENA_ALIGNMENT) uint8_t data[] COUNTED_BY(size);
 };
 
 static void chunk_free(struct arena *arena, struct arena_chunk *chunk)

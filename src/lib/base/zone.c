@@ -44,7 +44,7 @@ struct zone {
     bool has_rule;
     int64_t first_offset_s;
     size_t count;
-    struct change changes[];
+    struct change changes[] COUNTED_BY(count);
 };
 
 /* --- the rule --------------------------------------------------------------------------------- */
@@ -230,7 +230,6 @@ static bool read_changes(struct zone *zone, const uint8_t *times, const struct c
             (i > 0 && change->time_s <= change[-1].time_s))
             return false;
     }
-    zone->count = counts->changes;
     return true;
 }
 
@@ -248,6 +247,7 @@ struct zone *zone_new(struct slice file)
         size > 0 ? calloc(1, sizeof(*zone) + counts.changes * sizeof(*zone->changes)) : NULL;
     if (!zone)
         return NULL;
+    zone->count = counts.changes;
     struct slice rule = slice_make(file.data + size, file.size - size);
     if (rule.size > 2 && rule.data[0] == '\n' && rule.data[rule.size - 1] == '\n')
         zone->has_rule = read_rule(slice_make(rule.data + 1, rule.size - 2), &zone->rule);

@@ -37,7 +37,7 @@ struct interest_name {
     uint32_t slot;
     uint64_t serial;
     size_t size;
-    uint8_t bytes[];
+    uint8_t bytes[] COUNTED_BY(size);
 };
 
 #define INTEREST_CORE_NONE UINT32_MAX
@@ -86,7 +86,7 @@ struct interest_node {
 struct interest_far {
     struct interest_link link;
     uint32_t size;
-    uint8_t label[];
+    uint8_t label[] COUNTED_BY(size);
 };
 
 struct interest_queue {
@@ -102,7 +102,7 @@ struct interest_box {
     uint32_t holds;
     bool orphan; /* dropped while held; the last release frees it */
     size_t capacity;
-    _Alignas(16) uint8_t memory[];
+    _Alignas(16) uint8_t memory[] COUNTED_BY(capacity);
 };
 
 struct interest_slot {

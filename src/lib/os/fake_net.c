@@ -26,7 +26,7 @@ struct packet {
     enum packet_kind kind;
     size_t size;
     size_t taken;
-    uint8_t data[];
+    uint8_t data[] COUNTED_BY(size);
 };
 
 struct os_fake_socket {

@@ -42,7 +42,7 @@ struct mqtt_session {
     bool has_copies;
     bool keeps_copies;      /* the shard does, until the client has acknowledged them */
     bool wants_copies_once; /* an unanswered SUBSCRIBE may have Retain Handling 1 */
-    uint8_t account[];
+    uint8_t account[] COUNTED_BY(account_size);
 };
 
 /* --- requests --------------------------------------------------------------------------------- */

@@ -256,7 +256,7 @@ struct deferred {
     struct mqtt_front *front;
     struct slice rest; /* of bytes */
     size_t size;
-    uint8_t bytes[];
+    uint8_t bytes[] COUNTED_BY(size);
 };
 
 /* Returns the requests for which this run has no steps left. */

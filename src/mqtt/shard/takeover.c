@@ -14,7 +14,7 @@ struct takeover {
     uint64_t new_token;
     uint64_t front; /* an id, because the front may be detached meanwhile */
     size_t size;
-    uint8_t connect[];
+    uint8_t connect[] COUNTED_BY(size);
 };
 
 void mqtt_takeover_announce(struct mqtt_shard *shard, const struct mqtt_client *client)

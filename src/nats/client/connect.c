@@ -33,7 +33,7 @@ struct check {
     bool is_sentinel; /* default_sentinel stands for the client's JWT */
     bool has_waited;
     size_t text_size;
-    uint8_t text[];
+    uint8_t text[] COUNTED_BY(text_size);
 };
 
 void nats_connect_leave(struct nats_conn *conn)

@@ -16,7 +16,7 @@ struct nats_account_shared {
     uint32_t number;            /* identifies the account in messages between cores; $G is 0 */
     struct list changed;        /* core 0: list node for events.c */
     size_t name_size;
-    uint8_t name[];
+    uint8_t name[] COUNTED_BY(name_size);
 };
 
 /* Attaches the shared state to each account. Core 0, before other cores see the configuration. */

@@ -42,7 +42,7 @@ struct nats_announcement {
     struct nats_move *move; /* to switch for afterwards, or NULL */
     size_t size;
     size_t capacity;
-    uint8_t entries[]; /* struct entry, subject, queue, extra */
+    uint8_t entries[] COUNTED_BY(capacity); /* struct entry, subject, queue, extra */
 };
 
 /* --- telling ---------------------------------------------------------------------------------- */

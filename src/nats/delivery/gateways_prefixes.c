@@ -12,7 +12,7 @@ struct prefix {
     struct list node;
     uint64_t until_ns;
     size_t size;    /* of text */
-    uint8_t text[]; /* the routed subject */
+    uint8_t text[] COUNTED_BY(size); /* the routed subject */
 };
 
 struct nats_prefixes {

@@ -37,7 +37,7 @@ struct root {
     struct text start;  /* the request and its ingress event, which is still open */
     struct text events; /* each preceded by a comma */
     size_t to_size;
-    uint8_t to[]; /* destination subject of the event */
+    uint8_t to[] COUNTED_BY(to_size); /* destination subject of the event */
 };
 
 struct nats_trace {

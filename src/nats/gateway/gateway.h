@@ -22,7 +22,7 @@ struct nats_region {
     unsigned unconfirmed_count; /* attempts since a server has last named the cluster */
     unsigned position;          /* of the next address; it begins at random */
     size_t name_size;
-    uint8_t name[];
+    uint8_t name[] COUNTED_BY(name_size);
 };
 
 struct nats_gateways {

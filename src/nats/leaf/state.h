@@ -48,7 +48,7 @@ struct nats_leaf_record {
     unsigned core;
     uint32_t account;
     size_t key_size; /* 0 if duplicates cannot be recognized */
-    uint8_t key[];
+    uint8_t key[] COUNTED_BY(key_size);
 };
 
 struct nats_leaf_core {

@@ -19,7 +19,7 @@ struct query {
     nats_report_fn fn;
     void *arg;
     size_t names_size;
-    uint8_t names[]; /* one per line; empty selects all accounts */
+    uint8_t names[] COUNTED_BY(names_size); /* one per line; empty selects all accounts */
 };
 
 static void query_start(const struct query *params, struct slice names,
@@ -367,7 +367,7 @@ struct conns_query {
     struct nats *nats;
     const struct nats_account_shared *shared;
     size_t reply_size;
-    uint8_t reply[];
+    uint8_t reply[] COUNTED_BY(reply_size);
 };
 
 static void on_conns(void *arg, const struct nats_account_stats *counts)

@@ -31,7 +31,7 @@ struct conn_count {
     uint64_t preceding; /* the part on servers that keep their connections in a conflict */
     uint64_t heard_ns;  /* 0 unless the entry is a server's part */
     size_t name_size;
-    uint8_t name[];
+    uint8_t name[] COUNTED_BY(name_size);
 };
 
 static struct slice name_of(const struct nats_account_shared *shared)

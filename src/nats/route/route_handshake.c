@@ -20,7 +20,7 @@ struct nats_route_login {
     struct slice hash;
     bool is_good;
     size_t size;
-    uint8_t password[];
+    uint8_t password[] COUNTED_BY(size);
 };
 
 static void set_deadline(struct nats_route *route, unsigned after_ms)

@@ -41,7 +41,8 @@ struct remote {
     uint32_t subject_size;
     uint32_t queue_size;
     uint32_t key_size;
-    uint8_t key[]; /* account, subject, queue and leaf cluster, each followed by a blank */
+    uint8_t key[] COUNTED_BY(
+        key_size); /* account, subject, queue and leaf cluster, each followed by a blank */
 };
 
 _Static_assert(NATS_LEAVES_FAR == ' ', "the key contains the name of the far group");

@@ -54,7 +54,7 @@ struct want {
     size_t topic_size;  /* 0: none yet */
     uint8_t topic[BROKER_SUBJECT_VIEW_SIZE_MAX];
     size_t size;
-    uint8_t filter[];
+    uint8_t filter[] COUNTED_BY(size);
 };
 
 static struct nats_live *live_of(struct core *core)

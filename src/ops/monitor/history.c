@@ -40,7 +40,7 @@ struct entry {
     bool is_partition;
     char type[12];
     size_t name_size;
-    uint8_t name[];
+    uint8_t name[] COUNTED_BY(name_size);
 };
 
 /* A topic's counter at the previous sample. */

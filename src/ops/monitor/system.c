@@ -35,7 +35,7 @@ struct monitor_system {
     struct text statsz;      /* subject of the event */
     size_t request_count;
     size_t account_size;
-    uint8_t account[];
+    uint8_t account[] COUNTED_BY(account_size);
 };
 
 enum kind {

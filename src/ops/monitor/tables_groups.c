@@ -30,7 +30,7 @@ struct place {
 struct subscribed {
     struct slice name;
     uint32_t partition_count;
-    bool has_commit[]; /* per partition */
+    bool has_commit[] COUNTED_BY(partition_count); /* per partition */
 };
 
 enum view {

@@ -18,7 +18,7 @@ struct save {
     char temporary[PATH_SIZE];
     enum err err;
     size_t size;
-    uint8_t response[];
+    uint8_t response[] COUNTED_BY(size);
 };
 
 static bool set_path(char out[PATH_SIZE], const char *data_dir, size_t listener, const char *ending)

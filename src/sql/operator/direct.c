@@ -18,7 +18,7 @@ struct test {
 struct operator_direct {
     int *columns; /* of the input, or an enum constant */
     size_t test_count;
-    struct test tests[];
+    struct test tests[] COUNTED_BY(test_count);
 };
 
 /* --- planning --------------------------------------------------------------------------------- */

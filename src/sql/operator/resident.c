@@ -41,7 +41,7 @@ struct operator_resident {
     bool has_stored[OPERATOR_INPUTS_MAX]; /* the file's table of the input may have rows */
     struct operator_link *heads[OPERATOR_INPUTS_MAX][LIST_PROBES][LEVELS];
     size_t bucket_count; /* a power of two */
-    struct operator_link *buckets[][LEVELS];
+    struct operator_link *buckets[][LEVELS] COUNTED_BY(bucket_count);
 };
 
 bool operator_resident_applies(const struct operator_plan *plan)

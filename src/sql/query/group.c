@@ -31,7 +31,7 @@ struct query_group_table {
     size_t strings_size;
     struct text key;
     size_t call_count;
-    char kinds[]; /* enum plan_group_kind */
+    char kinds[] COUNTED_BY(call_count); /* enum plan_group_kind */
 };
 
 /* --- tables ----------------------------------------------------------------------------------- */

@@ -42,7 +42,7 @@ struct audit_event {
     int64_t time_ms;
     uint64_t repeats; /* repetitions since it was written */
     size_t size;
-    uint8_t text[];
+    uint8_t text[] COUNTED_BY(size);
 };
 
 /* Only core 0 accesses this state, except for the lost counter. */

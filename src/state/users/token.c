@@ -15,7 +15,7 @@ struct token_entry {
     struct table_entry entry;
     struct users_token token; /* its strings point into record */
     size_t record_size;
-    uint8_t record[];
+    uint8_t record[] COUNTED_BY(record_size);
 };
 
 bool users_token_sign(struct slice secret, struct slice id, uint8_t out[USERS_TOKEN_HMAC_SIZE])
@@ -32,8 +32,8 @@ static enum err entry_new(struct core *core, struct slice key, struct slice reco
     struct token_entry *entry = broker_table_entry_new(core, sizeof(*entry) + record.size, key);
     if (!entry)
         return ERR_NO_MEMORY;
-    memcpy(entry->record, record.data, record.size);
     entry->record_size = record.size;
+    memcpy(entry->record, record.data, record.size);
     enum err err = users_token_record_decode(slice_make(entry->record, record.size), &entry->token);
     if (!err && !slice_equal(entry->token.id, key))
         err = ERR_CORRUPT;

@@ -13,7 +13,7 @@ struct unlink_work {
     struct store_log *log;
     size_t count;
     char *dir;
-    int64_t bases[];
+    int64_t bases[] COUNTED_BY(count);
 };
 
 static void unlink_run(struct core_work *work)
@@ -72,9 +72,10 @@ void log_retain_unlink(struct store_log *log)
         free(job);
         return;
     }
+    job->count = count;
     for (uint32_t i = 0; i < count; i++) {
         struct segment *segment = log->segments.items[0];
-        job->bases[job->count++] = segment->base;
+        job->bases[i] = segment->base;
         log->segments.sealed_bytes -= MIN(log->segments.sealed_bytes, segment->size);
         segment_remove(log, segment);
     }

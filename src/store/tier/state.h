@@ -48,7 +48,7 @@ struct tier {
     size_t cache_size_max;
     _Atomic size_t cache_size; /* of the blocks of all cores */
     unsigned core_count;
-    struct tier_core cores[];
+    struct tier_core cores[] COUNTED_BY(core_count);
 };
 
 enum tier_duty { TIER_DUTY_STEP, TIER_DUTY_READ, TIER_DUTY_COUNT };
