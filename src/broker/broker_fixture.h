@@ -35,6 +35,7 @@ struct fixture {
     struct broker *broker;
     struct broker_settings settings;
     struct os *os; /* NULL: the real one */
+    struct logger *logger; /* may be NULL */
     unsigned core_count;
     pthread_t thread;
     sem_t sem;
@@ -77,6 +78,7 @@ static inline void fixture_start(struct fixture *f)
     struct os *os = f->os ? f->os : os_posix();
     struct reactor_options options = {
         .os = os,
+        .logger = f->logger,
         .budget = &f->budget,
         .core_count = f->core_count,
         .helper_count = 1,

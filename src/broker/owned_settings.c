@@ -6,6 +6,7 @@
 
 #include "broker/account.h"
 #include "broker/binding.h"
+#include "broker/cluster.h"
 #include "broker/query_names.h"
 #include "broker/state.h"
 #include "broker/topic_name.h"
@@ -145,6 +146,7 @@ void broker_owned_settings_notice(struct broker_partition *partition,
         now->log.retention_bytes == old->log.retention_bytes)
         return;
     partition->limits_ns = core_now_ns(broker_partition_core(partition));
+    partition->warn_ns = 0;
 }
 
 /* A source can be declared through any node, and the change that made a limit apply can have come
@@ -154,8 +156,12 @@ bool broker_owned_settings_hold_retention(struct core *core, struct broker_parti
 {
     const struct broker *broker = partition->broker;
     const char *names[BROKER_OWNED_SETTINGS_LIMITS];
-    if (partition->internal || inherited(partition->settings, 0, names) == 0 ||
-        !broker_topic_find(core, BROKER_SCOPE_BOTH, SLICE_LITERAL(BROKER_QUERY_NAMES_TOPIC)))
+    if (partition->internal || inherited(partition->settings, 0, names) == 0)
+        return false;
+    /* A node that reads its metadata again still leads, but knows none of the cluster's topics. */
+    if (partition->leader && !broker_cluster_is_known(core))
+        return true;
+    if (!broker_topic_find(core, BROKER_SCOPE_BOTH, SLICE_LITERAL(BROKER_QUERY_NAMES_TOPIC)))
         return false;
     const struct broker_topic *topic =
         broker_topic_find_id(core, BROKER_SCOPE_BOTH, &partition->topic_id);
