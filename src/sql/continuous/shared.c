@@ -101,6 +101,19 @@ bool continuous_shared_is_synced(const struct continuous_shared *shared)
                        !first_definition(shared));
 }
 
+/* Returns -1 while the metadata lacks the topic. */
+static int32_t leader_epoch(const struct continuous_shared *shared)
+{
+    const struct broker_topic *topic = continuous_shared_topic(shared);
+    struct broker_routed_nodes nodes;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_found =
+        topic && broker_routed_nodes(shared->continuous->core, topic, 0, &arena, &nodes);
+    arena_deinit(&arena);
+    return is_found ? nodes.leader_epoch : -1;
+}
+
 static void sync_end(struct continuous_shared *shared, enum err err)
 {
     shared->sync_ended = shared->sync_begun;
@@ -122,7 +135,9 @@ static void step_done(struct broker_tracker *tracker, enum err err)
     if (!err && tracker->is_empty)
         tracker->offset = MAX(tracker->offset, tracker->limit);
     bool has_more = tracker->offset < tracker->limit;
-    if (!err && !has_more && tracker->is_whole)
+    if (!err && shared->asked_epoch >= 0)
+        shared->sure_epoch = shared->asked_epoch;
+    if (!err && !has_more && tracker->is_whole && leader_epoch(shared) == shared->sure_epoch)
         shared->reached_ns = shared->read_ns;
     if (shared->sync_ended != shared->sync_begun && (err || tracker->offset >= tracker->end)) {
         shared->needs_sweep |= !err && !shared->is_loaded;
@@ -177,10 +192,16 @@ static void read_run(struct core *core, struct core_timer *timer)
     bool is_idle = shared->sync_ended == shared->sync_begun;
     if (is_idle && shared->continuous->load_err && shared->sync_wanted == shared->sync_begun)
         shared->sync_wanted++;
-    if (is_idle && shared->sync_wanted != shared->sync_begun) {
+    /* A new leader serves reads up to a high watermark that may be too low, but it reports the end
+     * only once it knows which records are committed. */
+    int32_t epoch = leader_epoch(shared);
+    bool has_new_leader = epoch >= 0 && epoch != shared->sure_epoch;
+    if (is_idle && (shared->sync_wanted != shared->sync_begun || has_new_leader)) {
         shared->sync_begun = shared->sync_wanted;
+        shared->asked_epoch = epoch;
         broker_tracker_find_end(&shared->tracker, topic);
     } else {
+        shared->asked_epoch = -1;
         shared->read_ns = core_now_ns(core);
         broker_tracker_read(&shared->tracker, topic);
     }

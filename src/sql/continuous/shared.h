@@ -25,6 +25,8 @@ struct continuous_shared {
     uint64_t read_ns;    /* the start of the current read */
     uint64_t reached_ns; /* the start of the last read that reached the end */
     uint64_t known_ns;   /* every record that was committed before this time is applied */
+    int32_t asked_epoch; /* the leader epoch if the current step finds the end, otherwise -1 */
+    int32_t sure_epoch;  /* the last one in which the leader has reported the end */
     struct continuous_job sweep;
     bool is_loaded;  /* a sync of this topic has succeeded */
     bool was_synced; /* since the start, a sync has succeeded and its records were applied */
