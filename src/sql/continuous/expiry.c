@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 
+#include "lib/base/point.h"
 #include "lib/base/units.h"
 #include "sql/continuous/state.h"
 
@@ -174,7 +175,9 @@ static void lift_next(struct continuous *continuous)
         struct slice name = slice_text((const char *)expiry->names.data + expiry->position);
         const struct broker_topic *topic = expiring_topic_named(continuous, name);
         expiry->position += name.size + 1;
-        if (topic) {
+        if (topic && FAULT_POINT("continuous: a retention cannot be lifted")) {
+            expiry->has_failed = true;
+        } else if (topic) {
             lift(continuous, topic);
             return;
         }

@@ -20,12 +20,17 @@ static const struct workload *const background_workloads[] = {
 /* These have the writers and readers of the ledger's logs, which most workloads need. */
 static const struct workload *const ledger_workloads[] = {&kafka_workload, &jetstream_workload,
                                                           NULL};
-static const struct workload *const independent_workloads[] = {
-    &shares_workload,     &retention_workload,
-    &compaction_workload, &transactions_workload,
-    &streams_workload,    &expiry_workload,
-    &wills_workload,      &retention_workload,
-    &compaction_workload, NULL};
+static const struct workload *const independent_workloads[] = {&shares_workload,
+                                                               &retention_workload,
+                                                               &compaction_workload,
+                                                               &transactions_workload,
+                                                               &streams_workload,
+                                                               &expiry_workload,
+                                                               &wills_workload,
+                                                               &retention_workload,
+                                                               &compaction_workload,
+                                                               &tables_workload,
+                                                               NULL};
 
 static const struct workload *workloads[COUNT_OF(all_workloads)];
 static size_t workload_count;

@@ -14,6 +14,7 @@
 #define READ_COMMITTED 1
 
 static struct uuid topic_ids[ROUTE_COUNT];
+static bool is_bound[ROUTE_COUNT];
 static int32_t leader_epochs[ROUTE_COUNT]; /* the highest that a caller has seen */
 static const char *added_topics[ROUTE_COUNT];
 static int32_t indexes[ROUTE_COUNT]; /* of the partitions */
@@ -59,6 +60,12 @@ unsigned callers_route_add(const char *topic, int32_t index)
     added_topics[route] = topic;
     indexes[route] = index;
     return route++;
+}
+
+void callers_route_bind(unsigned route, const struct uuid *id)
+{
+    topic_ids[route] = *id;
+    is_bound[route] = true;
 }
 
 const struct uuid *callers_topic_id(unsigned route)
@@ -183,6 +190,8 @@ static void leader_found(void *arg, const void *message, const char *why)
     for (size_t i = 0; response && i < response->topics->partitions_count; i++)
         if (response->topics->partitions[i].partition_index == indexes[route])
             partition = &response->topics->partitions[i];
+    if (partition && is_bound[route] && !uuid_equal(&response->topics->topic_id, &topic_ids[route]))
+        partition = NULL;
     for (size_t i = 0; partition && i < response->brokers_count; i++) {
         if (response->brokers[i].node_id != partition->leader_id ||
             partition->leader_epoch < leader_epochs[route])

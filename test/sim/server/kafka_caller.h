@@ -65,6 +65,8 @@ void callers_coordinators_configure(struct sim *sim);
 void callers_properties_add(struct sim *sim, const char *lines);
 /* Returns a route to the leader of a partition outside the ledger. */
 unsigned callers_route_add(const char *topic, int32_t index);
+/* Makes the lookups of the route ignore other topics of its name. */
+void callers_route_bind(unsigned route, const struct uuid *id);
 /* These are zero until a caller has looked up the leader of that route. */
 const struct uuid *callers_topic_id(unsigned route);
 int32_t callers_leader_epoch(unsigned route);

@@ -136,6 +136,8 @@ bool sizes_is_reduced(const char *name);
 void taps_open(struct sim *sim);
 /* Fault points fire only between these calls. */
 void taps_set_faults(bool is_on);
+/* While it is pinned, the fault point with this name always fires, also after the faults. */
+void taps_pin(const char *name, bool is_pinned);
 /* Returns a hash of all bytes that were sent or written, and of their times. */
 uint64_t taps_hash(void);
 /* Returns how often the history has reached a probe or fired a fault point. */

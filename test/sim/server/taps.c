@@ -21,6 +21,7 @@ static struct {
     uint64_t count;
     uint64_t rarity;   /* a fault point fires once in so many times; 0: never */
     bool is_insistent; /* it also fires whenever it has not been reached for SELDOM_NS */
+    bool is_pinned;
     uint64_t reached_ns;
 } points[POINTS_MAX];
 
@@ -112,7 +113,8 @@ bool point_reached(const struct point *point)
         rarity = sim_now_ns(sim) >= points[index].reached_ns + SELDOM_NS ? 1 : rarity;
         points[index].reached_ns = sim_now_ns(sim);
     }
-    if (point->is_fault && !(rarity && is_exposed() && sim_dice(sim, rarity) == 0))
+    if (point->is_fault && !points[index].is_pinned &&
+        !(rarity && is_exposed() && sim_dice(sim, rarity) == 0))
         return false;
     if (point->is_fault)
         TRACE(sim->site.world.running, "fault point: %s", point->name);
@@ -156,6 +158,16 @@ void taps_open(struct sim *opened)
 void taps_set_faults(bool is_on)
 {
     has_faults = is_on;
+}
+
+void taps_pin(const char *name, bool is_pinned)
+{
+    const struct point *point = points_begin;
+    while (point < points_end && strcmp(point->name, name) != 0)
+        point++;
+    /* A release build has no points. */
+    if (point < points_end)
+        points[point - points_begin].is_pinned = is_pinned;
 }
 
 uint64_t taps_hash(void)
