@@ -357,6 +357,32 @@ class FormerTest(LettersCase):
             case.eventually_equal(lambda topic=topic: self.fetched(self.ana, topic), b"",
                                   masks.TIMEOUT_S)
 
+    @unittest.skipIf(leatd.IS_FOUNDED, "a cluster keeps a link for at least ten minutes")
+    def test_the_link_of_a_deleted_copy_is_removed_unless_it_leads_to_another(self):
+        middle = self.sink()
+        lone, last, later = (f"{self.view}_{name}" for name in ("lone", "last", "later"))
+
+        def fill(target, source):
+            self.topic(target)
+            self.sql(f"CREATE SINK {target}_sink INTO {target} AS SELECT card FROM {source}",
+                     "admin")
+            self.wait_clear("admin", target)
+            self.drop(f"SINK {target}_sink")
+
+        fill(lone, self.name)
+        fill(last, middle)
+        self.drop(f"SINK {self.view}_sink")
+        for topic in lone, middle:
+            self.assertEqual(self.delete(topic), set())
+        fill(later, self.name)  # Unused links are removed when a new one is stored.
+        case.eventually_equal(lambda: self.http("admin").post(
+            "masks/release", json.dumps({"name": later}))[0], 200, masks.TIMEOUT_S)
+        self.restart()
+        self.acl("ana", last, rights.READ)
+        self.wait_refused("READ on that source", last)
+        self.masks("release", 404, name=lone)
+        self.masks("release", name=middle)
+
     def test_a_copy_follows_a_mask_that_is_deleted_and_created_again(self):
         target = self.sink()
         self.drop(f"SINK {self.view}_sink")
