@@ -242,8 +242,9 @@ static void step(struct snapshot *snapshot)
     struct core *core = snapshot->js->core;
     struct bus *bus = snapshot->js->bus;
     struct codec_output *packed = &snapshot->packed;
-    if (snapshot->chunks == 0 && !bus->ops->has_literal_interest(bus, snapshot->acks.account,
-                                                                 text_slice(&snapshot->deliver)))
+    if (snapshot->chunks == 0 &&
+        !bus->ops->has_literal_interest(bus, snapshot->acks.account, text_slice(&snapshot->deliver),
+                                        SLICE_NULL))
         return; /* resumed by the watch or the timer */
     if (snapshot->stream->stage != JETSTREAM_STAGE_OPEN) {
         finish(snapshot, "NATS/1.0 500 stream closed\r\n\r\n");

@@ -197,52 +197,55 @@ static bool has_interest(struct bus *on, uint32_t account, struct slice subject)
         home, account, home->nats->gateways ? nats_leaves_unrouted(subject) : subject);
 }
 
-static bool has_literal(const void *arg, uint32_t account, struct interest *interest,
-                        struct slice subject)
+static bool has_local(struct interest_sub *const *subs, uint32_t count,
+                      const struct nats_account_reach *reach)
 {
-    const struct nats_core *home = arg;
-    const struct interest_match *match;
-    if (interest_match(interest, subject, &match) != ERR_OK)
-        return false;
-    for (uint32_t i = 0; i < match->plain_count; i++)
-        if (match->plain[i] && slice_equal(interest_subject(match->plain[i]), subject))
-            return true;
-    for (uint32_t core = 0; core < home->nats->core_count; core++)
-        if (interest_remote_get(interest, core, subject, SLICE_NULL) > 0)
-            return true;
-    for (uint32_t i = 0; home->peers && i < match->core_count; i++)
-        if (interest_remote_get(interest, match->cores[i], subject, SLICE_NULL) > 0)
+    for (uint32_t i = 0; i < count; i++)
+        if (subs[i] && (reach->is_named || slice_equal(interest_subject(subs[i]), reach->subject)))
             return true;
     return false;
 }
 
-static bool has_literal_interest(struct bus *on, uint32_t account, struct slice subject)
+static bool has_remote(uint32_t place, struct slice queue, const struct nats_account_reach *reach)
 {
-    struct nats_core *home = bus_of(on)->home;
-    return nats_account_interest_any(home, account, subject, has_literal, home);
+    return reach->is_named ||
+           interest_remote_get(reach->interest, place, reach->subject, queue) > 0;
 }
 
-static bool has_member(const void *arg, uint32_t account, struct interest *interest,
-                       struct slice subject)
+static bool has_member(const struct interest_group *group, const struct nats_account_reach *reach)
+{
+    for (uint32_t i = 0; i < group->remote_count; i++)
+        if (has_remote(group->remotes[i].core, group->name, reach))
+            return true;
+    return has_local(group->members, group->member_count, reach);
+}
+
+static bool has_literal(const void *arg, const struct nats_account_reach *reach)
 {
     const struct slice *queue = arg;
     const struct interest_match *match;
-    if (interest_match(interest, subject, &match) != ERR_OK)
+    if (interest_match(reach->interest, reach->subject, &match) != ERR_OK)
         /* Matching failed, so assume interest: a false negative would never be corrected. */
-        return interest_wants(interest, subject);
-    if (queue->size == 0)
-        return match->plain_count > 0 || match->core_count > 0;
-    for (uint32_t i = 0; i < match->group_count; i++)
-        if (slice_equal(nats_leaves_group_name(nats_share_group_name(match->groups[i].name)),
-                        *queue))
+        return interest_wants(reach->interest, reach->subject);
+    if (queue->size == 0) {
+        for (uint32_t i = 0; i < match->core_count; i++)
+            if (has_remote(match->cores[i], SLICE_NULL, reach))
+                return true;
+        return has_local(match->plain, match->plain_count, reach);
+    }
+    for (uint32_t i = 0; i < match->group_count; i++) {
+        const struct interest_group *group = &match->groups[i];
+        if (slice_equal(nats_leaves_group_name(nats_share_group_name(group->name)), *queue) &&
+            has_member(group, reach))
             return true;
+    }
     return false;
 }
 
-static bool has_queue_interest(struct bus *on, uint32_t account, struct slice subject,
-                               struct slice queue)
+static bool has_literal_interest(struct bus *on, uint32_t account, struct slice subject,
+                                 struct slice queue)
 {
-    return nats_account_interest_any(bus_of(on)->home, account, subject, has_member, &queue);
+    return nats_account_interest_any(bus_of(on)->home, account, subject, has_literal, &queue);
 }
 
 static bool permit_request(struct bus *on, struct bus_permit *permit,
@@ -312,7 +315,6 @@ static const struct bus_ops ops = {
     .exporter_of = exporter_of,
     .has_interest = has_interest,
     .has_literal_interest = has_literal_interest,
-    .has_queue_interest = has_queue_interest,
     .permit_request = permit_request,
     .permit_cancel = permit_cancel,
     .watch = watch,

@@ -14,7 +14,8 @@ ACCOUNTS = """
         A { jetstream: enabled, users: [ { user: a, password: a } ]
             exports: [ { service: "$JS.API.>", response_type: stream }, { service: "$JS.ACK.>" },
                        { service: "$JS.FC.>" }, { service: "in.>", response_type: stream },
-                       { stream: "out.>" }, { stream: "late.>" }, { stream: "$JS.EVENT.>" } ]
+                       { stream: "out.>" }, { stream: "late.>" }, { stream: "$JS.EVENT.>" },
+                       { stream: "named.push" } ]
             imports: [ { service: { account: B, subject: "desk.>" }, to: "b.desk.>" } ] }
         B { users: [ { user: b, password: b } ]
             exports: [ { service: "A.API.>", response_type: stream }, { service: "desk.>" } ]
@@ -23,6 +24,7 @@ ACCOUNTS = """
                        { service: { account: A, subject: "$JS.FC.>" } },
                        { service: { account: A, subject: "in.>" } },
                        { stream: { account: A, subject: "out.>" }, prefix: a },
+                       { stream: { account: A, subject: "named.push" } },
                        # a reload adds an import here
                        { stream: { account: A, subject: "$JS.EVENT.>" }, prefix: a },
                        { stream: { account: SYS, subject: "$SYS.ACCOUNT.*.CONNECT" } } ] }
@@ -140,6 +142,15 @@ class Imports(jetstream.StreamCase):
         self.b.unsubscribe(sid)
         self.until(lambda: not self.info("PUSH").get("push_bound"))
         self.assertEqual(stranger.settle(), [])
+
+    def test_a_wildcard_starts_a_push_consumer_only_behind_an_import_of_its_subject(self):
+        self.listen(self.b, "a.out.*")
+        named = self.listen(self.b, "named.*")
+        for name, subject in ("SEEN", "out.seen"), ("NAMED", "named.push"):
+            self.stream(name, ["x"])
+            self.consumer(name, deliver_subject=subject)
+        self.assertEqual(self.b.next(named).data, b"x")
+        self.assertFalse(self.info("SEEN").get("push_bound"))
 
     @unittest.skipIf(jetstream.IS_ORIGINAL, "nats-server sees no interest behind this import")
     def test_push_to_an_imported_service(self):

@@ -152,13 +152,12 @@ class ForgingTest(RepliesCase):
         for admin, user, other in self.TRIPLES:
             name, client = self.secret(admin), self.dial(user)
             heard(listen(self.dial(admin), ">"), listen(self.dial(other), "_INBOX.>", "*.*"))
-            for to, own in {"_INBOX.a": "_INBOX.a", "_INBOX.b.1": "_INBOX.b.*",
-                            "_INBOX.c.1.2": "_INBOX.c.>"}.items():
+            for to in "_INBOX.a", "_INBOX.b.1", "deliver.c":
                 made = client.must(f"CONSUMER.CREATE.{name}", {"stream_name": name, "config": {
                     "deliver_subject": to, "ack_policy": "none"}})
                 info = client.must(f"CONSUMER.INFO.{name}.{made['name']}")
                 self.assertFalse(info.get("push_bound"))
-                self.assertEqual(client.next(client.subscribe(own)).data, b"secret")
+                self.assertEqual(client.next(client.subscribe(to)).data, b"secret")
 
     def test_no_client_answers_before_the_server(self):
         for admin, user, _ in self.TRIPLES:

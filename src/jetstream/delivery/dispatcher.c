@@ -10,7 +10,6 @@
 #include "jetstream/delivery/consumer_match.h"
 #include "jetstream/delivery/delivery_run.h"
 #include "jetstream/delivery/dispatcher_record.h"
-#include "jetstream/delivery/subscriber.h"
 #include "jetstream/stream/advisory.h"
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/crowd.h"
@@ -288,10 +287,10 @@ static void set_timer(struct jetstream_dispatcher *dispatcher)
 static void set_interest(struct jetstream_dispatcher *dispatcher)
 {
     struct jetstream *js = dispatcher->stream->js;
+    struct slice queue = jetstream_consumer_config_of(dispatcher->consumer)->deliver_group;
     bool is_there = !dispatcher->is_denied &&
-                    jetstream_subscriber_exists(js->bus, dispatcher->stream->account->number,
-                                                dispatcher->watch.subject,
-                                                jetstream_consumer_config_of(dispatcher->consumer));
+                    js->bus->ops->has_literal_interest(js->bus, dispatcher->stream->account->number,
+                                                       dispatcher->watch.subject, queue);
     dispatcher->is_refused = false;
     jetstream_consumer_interest(dispatcher->consumer, is_there,
                                 jetstream_dispatcher_now_ns(dispatcher));

@@ -3,7 +3,6 @@
 #include "jetstream/delivery/permit.h"
 
 #include "jetstream/delivery/dispatcher.h"
-#include "jetstream/delivery/subscriber.h"
 #include "jetstream/stream/mask.h"
 #include "lib/base/shrinkable.h"
 #include "lib/base/units.h"
@@ -51,9 +50,7 @@ static void ask(struct jetstream_dispatcher *dispatcher)
                                          &(struct jetstream_delivery){.count = 1}, 0),
         .reader = dispatcher->reader,
         .origin = jetstream_mask_origin(stream, dispatcher->mask)};
-    const struct bus_permit_request request = {.message = &message,
-                                               .queue = config->deliver_group,
-                                               .prefix = jetstream_subscriber_prefix(config)};
+    const struct bus_permit_request request = {.message = &message, .queue = config->deliver_group};
     uint64_t now_ns = core_now_ns(js->core);
     if (permit->asked_ns == 0)
         permit->asked_ns = now_ns;

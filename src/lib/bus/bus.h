@@ -279,13 +279,11 @@ struct bus_ops {
     /* Returns whether the literal subject has a subscriber on any core, including through exports
      * and imports. */
     bool (*has_interest)(struct bus *bus, uint32_t account, struct slice subject);
-    /* Like has_interest, but ignores wildcard subscriptions: a client's subscription to all its
-     * inboxes does not show that it still uses a particular inbox. */
-    bool (*has_literal_interest)(struct bus *bus, uint32_t account, struct slice subject);
-    /* Checks for interest among the members of the queue group only or, with a null queue, only
-     * among subscribers outside queue groups. */
-    bool (*has_queue_interest)(struct bus *bus, uint32_t account, struct slice subject,
-                               struct slice queue);
+    /* Like has_interest, but counts only the members of the queue group or, with an empty queue,
+     * only the other subscribers. A wildcard subscription counts only behind an import of exactly
+     * this subject, because someone who listens to everything is not waiting for these messages. */
+    bool (*has_literal_interest)(struct bus *bus, uint32_t account, struct slice subject,
+                                 struct slice queue);
     /* Opens or repeats a request (lib/bus/permit.h). Returns true, and ends the request without its
      * callback, if this core grants it. */
     bool (*permit_request)(struct bus *bus, struct bus_permit *permit,

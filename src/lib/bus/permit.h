@@ -19,6 +19,5 @@ struct bus_permit {
 struct bus_permit_request {
     /* The next delivery. Its header and its payload are ignored. */
     const struct bus_outbound_message *message;
-    struct slice queue;  /* only this group's members count; empty: only the other subscribers */
-    struct slice prefix; /* only the subscriptions whose filter begins with it count */
+    struct slice queue; /* the subscribers count as in bus_ops.has_literal_interest */
 };

@@ -68,13 +68,20 @@ struct slice nats_account_interest_group(const struct nats_import_route *route,
 struct query {
     nats_account_interest_fn has;
     const void *arg;
+    bool is_named;
 };
 
 static bool has_here(struct nats_core *home, uint32_t account, struct slice subject,
                      const struct query *query)
 {
     const struct nats_account_state *acc = nats_account_state_get(home, account);
-    return acc && query->has(query->arg, account, nats_view_interest(acc, subject), subject);
+    if (!acc)
+        return false;
+    const struct nats_account_reach reach = {.account = account,
+                                             .interest = nats_view_interest(acc, subject),
+                                             .subject = subject,
+                                             .is_named = query->is_named};
+    return query->has(query->arg, &reach);
 }
 
 /* Follows the same import routes as a message does in account_import.c. */
@@ -89,10 +96,12 @@ static bool has_via_imports(struct nats_core *home, const struct nats_import_rou
         text_init(&renamed);
         nats_account_interest_map(home, at, subject, &renamed);
         struct slice there = text_slice(&renamed);
+        struct query next = *query;
+        next.is_named |= depth == 0 && slice_equal(at->from_filter, subject);
         is_found = !renamed.failed && there.size > 0 &&
-                   (has_here(home, at->to->shared->number, there, query) ||
+                   (has_here(home, at->to->shared->number, there, &next) ||
                     (at->is_service && depth < NATS_ACCOUNT_INTEREST_DEPTH_MAX &&
-                     has_via_imports(home, at->to->import_routes, there, query, depth + 1)));
+                     has_via_imports(home, at->to->import_routes, there, &next, depth + 1)));
         text_deinit(&renamed);
     }
     return is_found;
@@ -101,17 +110,16 @@ static bool has_via_imports(struct nats_core *home, const struct nats_import_rou
 bool nats_account_interest_any(struct nats_core *home, uint32_t account, struct slice subject,
                                nats_account_interest_fn has, const void *arg)
 {
-    const struct query query = {has, arg};
+    const struct query query = {.has = has, .arg = arg};
     if (account == 0 || nats_account_import_requester(home, &account, &subject))
         return has_here(home, account, subject, &query);
     return has_here(home, account, subject, &query) ||
            has_via_imports(home, nats_account_state_routes(home, account), subject, &query, 0);
 }
 
-static bool has_subscriber(const void *arg, uint32_t account, struct interest *interest,
-                           struct slice subject)
+static bool has_subscriber(const void *arg, const struct nats_account_reach *reach)
 {
-    return interest_wants(interest, subject);
+    return interest_wants(reach->interest, reach->subject);
 }
 
 bool nats_account_interest_exists(struct nats_core *home, uint32_t account, struct slice subject)

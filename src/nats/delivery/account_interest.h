@@ -8,9 +8,16 @@
 
 #define NATS_ACCOUNT_INTEREST_GROUP_SIZE 32
 
-/* Returns whether this interest has the kind of subscriber that the caller looks for. */
-typedef bool (*nats_account_interest_fn)(const void *arg, uint32_t account,
-                                         struct interest *interest, struct slice subject);
+/* An account that a message reaches, and the subject that the message has there. */
+struct nats_account_reach {
+    uint32_t account;
+    struct interest *interest;
+    struct slice subject;
+    bool is_named; /* the first import on the way names the subject without a wildcard */
+};
+
+/* Returns whether the account has the kind of subscriber that the caller looks for. */
+typedef bool (*nats_account_interest_fn)(const void *arg, const struct nats_account_reach *reach);
 
 /* Returns whether a message on the subject takes the route now. */
 bool nats_account_interest_matches(const struct nats_core *home,

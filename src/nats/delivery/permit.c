@@ -7,7 +7,7 @@
 //
 // Both kinds of frames are addressed, and name the consumer's core and the id of the request in the
 // fields core and ticket. A request also has the subjects, the asker and the origin of the
-// delivery. Its envelope is the queue group, and its payload is the prefix.
+// delivery. Its envelope is the queue group, and its payload is the filter, if any.
 #include "nats/delivery/permit.h"
 
 #include <stdlib.h>
@@ -24,7 +24,7 @@ struct query {
     struct nats_core *home;
     struct nats_message message; /* without a payload; peer is the consumer's node, or 0 */
     struct slice queue;
-    struct slice prefix;
+    struct slice filter; /* that a subscription must have; empty: any */
     uint64_t core; /* of the consumer */
     uint64_t id;
 };
@@ -96,7 +96,8 @@ static bool has_permitted(const struct query *query, struct interest_sub *const 
                           uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        if (!subs[i] || !slice_has_prefix(interest_subject(subs[i]), query->prefix))
+        if (!subs[i] ||
+            (query->filter.size > 0 && !slice_equal(interest_subject(subs[i]), query->filter)))
             continue;
         const struct nats_sub *sub = CONTAINER_OF(subs[i], struct nats_sub, interest);
         if (sub->conn ? nats_deliver_is_allowed(sub, &query->message)
@@ -144,12 +145,12 @@ static void ask_core(const struct query *query, uint32_t core)
 {
     const struct nats_message *message = &query->message;
     struct passage *passage = malloc(sizeof(*passage) + message->to.size + message->subject.size +
-                                     message->reply.size + query->queue.size + query->prefix.size);
+                                     message->reply.size + query->queue.size + query->filter.size);
     if (!passage)
         return;
     struct query *copy = &passage->query;
     struct slice *parts[] = {&copy->message.to, &copy->message.subject, &copy->message.reply,
-                             &copy->queue, &copy->prefix};
+                             &copy->queue, &copy->filter};
     uint8_t *at = passage->text;
     *copy = *query;
     copy->message.via |= NATS_VIA_PARCEL;
@@ -172,7 +173,7 @@ static void ask_peer(const struct query *query, struct nats_link *link)
                                                         .reply = message->reply,
                                                         .asker = message->asker}};
     struct wire_nats_route_frame frame = nats_peers_frame_of(query->home, &addressed);
-    frame.payload = query->prefix;
+    frame.payload = query->filter;
     frame.extension.shown = message->subject;
     frame.extension.core = query->core;
     frame.extension.ticket = query->id;
@@ -216,17 +217,14 @@ static bool ask(const struct query *query)
     return is_granted;
 }
 
-static bool ask_account(const void *arg, uint32_t account, struct interest *interest,
-                        struct slice to)
+static bool ask_account(const void *arg, const struct nats_account_reach *reach)
 {
     struct query query = *(const struct query *)arg;
-    bool is_renamed = !slice_equal(to, query.message.to);
-    if (is_renamed)
-        query.prefix = SLICE_NULL;
-    if (is_renamed || account != query.message.account)
+    if (!slice_equal(reach->subject, query.message.to) || reach->account != query.message.account)
         query.message.asker = 0; /* as in the copy that account_import.c makes */
-    query.message.account = account;
-    query.message.to = to;
+    query.message.account = reach->account;
+    query.message.to = reach->subject;
+    query.filter = reach->is_named ? SLICE_NULL : reach->subject;
     return ask(&query);
 }
 
@@ -242,7 +240,6 @@ bool nats_permit_request(struct nats_core *home, struct bus_permit *permit,
                                             .asker = outbound->reader,
                                             .origin = outbound->origin},
                                 .queue = request->queue,
-                                .prefix = request->prefix,
                                 .core = core_id(home->core),
                                 /* A late grant for an earlier process must match nothing. */
                                 .id = permit->id != 0 ? permit->id : core_random(home->core) | 1};
@@ -274,7 +271,7 @@ void nats_permit_answer(struct nats_core *home, const struct nats_message *messa
                                             .asker = message->asker,
                                             .origin = message->origin},
                                 .queue = frame->extension.envelope,
-                                .prefix = frame->payload,
+                                .filter = frame->payload,
                                 .core = frame->extension.core,
                                 .id = frame->extension.ticket};
     if (ask(&query))

@@ -34,7 +34,7 @@ static bool is_old(const struct nats_conn *conn, const struct reply *reply)
     const struct security_permissions *permissions = conn->principal->permissions;
     uint64_t age_ns = core_now_ns(conn->home->core) - reply->at_ns;
     return permissions->response_ttl_ms > 0 &&
-           age_ns > (uint64_t)permissions->response_ttl_ms * NS_PER_MS;
+           age_ns / NS_PER_MS >= (uint64_t)permissions->response_ttl_ms;
 }
 
 static bool is_over(const struct nats_conn *conn, const struct reply *reply)
