@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import http.client
+import itertools
 import json
 import unittest
 
@@ -80,12 +81,12 @@ class ReadingTest(RepliesCase):
                 self.assertGreaterEqual(len(heard(listener, client)), count)
 
     def test_the_heartbeats_of_a_push_consumer_need_read(self):
-        for admin, user, other in self.TRIPLES:
+        for (admin, user, other), prefix in itertools.product(self.TRIPLES, ("_INBOX", "out")):
             name, client, stranger = self.stream(admin), self.dial(user), self.dial(other)
-            heard(listen(stranger, "_INBOX.>"), client)
-            sid = client.subscribe(f"_INBOX.{name}")
+            heard(listen(stranger, f"{prefix}.>"), client)
+            sid = client.subscribe(f"{prefix}.{name}")
             self.dial(admin).must(f"CONSUMER.CREATE.{name}", {"stream_name": name, "config": {
-                "deliver_subject": f"_INBOX.{name}", "idle_heartbeat": 10**8}})
+                "deliver_subject": f"{prefix}.{name}", "idle_heartbeat": 10**8}})
             self.assertEqual([client.next(sid).status[:3] for _ in range(2)], ["100"] * 2)
             self.assertEqual(heard(stranger, client), [])
             self.dial(admin).must(f"STREAM.DELETE.{name}")

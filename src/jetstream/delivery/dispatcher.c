@@ -230,7 +230,7 @@ static void do_status(struct jetstream_dispatcher *dispatcher)
     /* Every status but 100, which is a heartbeat or flow control, ends a pull request. */
     outbound.is_last = outbound.header.data[sizeof("NATS/1.0")] != '1';
     if (outbound.asker == 0 && !outbound.is_last) {
-        outbound.origin = jetstream_mask_status(dispatcher->stream, dispatcher->mask, outbound.to);
+        outbound.origin = jetstream_mask_status(dispatcher->stream, dispatcher->mask);
         outbound.reader = dispatcher->reader;
     }
     (void)jetstream_held_publish(dispatcher, &outbound);

@@ -6,7 +6,6 @@
 #include "broker/mask.h"
 #include "broker/run_as.h"
 #include "jetstream/stream/account.h"
-#include "lib/base/slice_prefix.h"
 
 static bool may_read(const struct jetstream_stream *stream, struct slice run_as, uint64_t *out_mask)
 {
@@ -52,11 +51,9 @@ struct bus_origin jetstream_mask_origin(struct jetstream_stream *stream, uint64_
         .is_set = stream->is_masked, .mask = mask, .topic = stream->topic->id};
 }
 
-struct bus_origin jetstream_mask_status(const struct jetstream_stream *stream, uint64_t mask,
-                                        struct slice to)
+struct bus_origin jetstream_mask_status(const struct jetstream_stream *stream, uint64_t mask)
 {
-    bool is_set =
-        broker_authorizer_is_enabled(stream->js->core) && slice_has_prefix_text(to, "_INBOX.");
+    bool is_set = broker_authorizer_is_enabled(stream->js->core);
     return (struct bus_origin){.is_set = is_set, .mask = mask, .topic = stream->topic->id};
 }
 

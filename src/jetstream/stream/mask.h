@@ -16,10 +16,9 @@ bool jetstream_mask_may_use(const struct jetstream_stream *stream,
 /* Returns the origin of a message that was read through the mask, which is 0 for a clear message.
  * The origin is not set unless a mask covers the stream. */
 struct bus_origin jetstream_mask_origin(struct jetstream_stream *stream, uint64_t mask);
-/* Returns the origin of a push consumer's heartbeat or flow control request. It would reveal an
- * inbox, so with ACLs it needs the same rights as a message. */
-struct bus_origin jetstream_mask_status(const struct jetstream_stream *stream, uint64_t mask,
-                                        struct slice to);
+/* Returns the origin of a push consumer's heartbeat or flow control request. It reveals the
+ * deliver subject and the stream's sequence, so with ACLs it needs the same rights as a message. */
+struct bus_origin jetstream_mask_status(const struct jetstream_stream *stream, uint64_t mask);
 /* Whether a stream with this name may exist. It may not if a mask with a key rule covers the name,
  * because the API shows the keys of a stream as its subjects. */
 bool jetstream_mask_admits(const struct jetstream_account *account, struct slice name,
