@@ -232,11 +232,15 @@ class Pair:
         token = account.token(user, "user", limits)
         claims = operator.token(account, "account", {"limits": {**limits, "conn": -1, "leaf": 1}})
         hub, spoke = self.sides()
-        hub.write(config=f"operator: {operator.token(operator, 'operator', {})}\nresolver: MEMORY\n"
+        # Both files are saved as by an editor on Windows.
+        saved = {"encoding": "utf-8-sig", "newline": "\r\n"}
+        (hub.folder / "operator.jwt").write_text(operator.token(operator, "operator", {}), **saved)
+        hub.write(config="operator: operator.jwt\nresolver: MEMORY\n"
                   f"resolver_preload {{ {account.public}: {claims} }}", listens=True).start()
         (spoke.folder / "site.creds").write_text(
             f"-----BEGIN NATS USER JWT-----\n{token}\n------END NATS USER JWT------\n\n"
-            f"-----BEGIN USER NKEY SEED-----\n{user.seed}\n------END USER NKEY SEED------\n")
+            f"-----BEGIN USER NKEY SEED-----\n{user.seed}\n------END USER NKEY SEED------\n",
+            **saved)
         spoke.write(f"remotes: [{hub.remote(more='credentials: site.creds')}]").start()
         hub.wait_links(1)
         self.assertEqual(hub.links()[0]["account"], account.public)

@@ -1,6 +1,7 @@
 // Reads the list 'remotes' of the block 'leafnodes', with the files of credentials that it names.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/base/subject.h"
+#include "lib/conf/conf_encoding.h"
 #include "lib/http/url.h"
 #include "nats/auth/config_leaf.h"
 #include "server/settings/settings_changes.h"
@@ -266,9 +267,9 @@ static enum err read_credentials(const struct server_field_walk *walk, struct en
     const char *home = source->env ? source->env(source->arg, "HOME") : NULL;
     bool is_home = home && strncmp((const char *)value->text.data, "~/", 2) == 0;
     text_add_format(&path, "%s%s", is_home ? home : "", (const char *)value->text.data + is_home);
-    enum err err = path.failed
-                       ? ERR_NO_MEMORY
-                       : source->read(source->arg, path.data, &walk->settings->arena, &bytes, &why);
+    enum err err =
+        path.failed ? ERR_NO_MEMORY
+                    : conf_encoding_read(source, path.data, &walk->settings->arena, &bytes, &why);
     text_deinit(&path);
     if (err)
         return conf_complain(walk->diag, &value->place, "cannot read the credentials %s: %s",

@@ -4,6 +4,7 @@
 
 #include <strings.h>
 
+#include "lib/conf/conf_encoding.h"
 #include "lib/conf/conf_scalar.h"
 #include "lib/http/url.h"
 #include "nats/auth/operator.h"
@@ -78,7 +79,7 @@ static enum err read_token(struct server_settings *settings, struct slice *token
     if (!source)
         return ERR_INVALID;
     enum err err =
-        source->read(source->arg, (const char *)token->data, &settings->arena, &rest, diag);
+        conf_encoding_read(source, (const char *)token->data, &settings->arena, &rest, diag);
     while (!err && rest.size > 0 && !is_token(rest)) {
         const uint8_t *end = memchr(rest.data, '\n', rest.size);
         size_t size = end ? (size_t)(end - rest.data) + 1 : rest.size;
