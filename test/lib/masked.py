@@ -23,7 +23,8 @@ class MaskedCase(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        (cls.folder / "hash.key").write_text(HASH_KEY)
+        # A byte-order mark is no part of the key.
+        (cls.folder / "hash.key").write_text(HASH_KEY, encoding="utf-8-sig")
         cls.kafka, cls.nats, cls.http = (f"127.0.0.1:{leatd.free_port()}" for _ in range(3))
         cls.enterClassContext(mock.patch.dict(os.environ, LEAT_HTTP=cls.http, NATS_URL=cls.nats))
         cls.server = leatd.Server(listens=False, config=f"""

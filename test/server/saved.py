@@ -99,6 +99,14 @@ class SavedTest(unittest.TestCase):
                     self.assertIn(f"{name}:", words)
                     self.assertIn(cause, words)
 
+    def test_a_hash_key_in_utf_16(self):
+        with tempfile.NamedTemporaryFile() as key:
+            pathlib.Path(key.name).write_text("k" * 32, encoding="utf-16")
+            config = f'masking {{ hash_key_file: "{key.name}" }}'
+            code, words = self.check("leat.conf", config.encode())
+        self.assertEqual(code, 2, words)
+        self.assertIn("UTF-16", words)
+
     def test_an_empty_file(self):
         for name in FILES:
             with self.subTest(name):

@@ -2,6 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_masking.h"
 
+#include "lib/base/slice_prefix.h"
+#include "lib/base/text_utf8.h"
+
 #define KEY_SIZE_MIN 32
 
 static enum err file_set(struct server_settings *settings, const struct conf_pair *pair,
@@ -44,7 +47,13 @@ enum err server_settings_masking_finish(struct server_settings *settings,
     enum err err = source->read(source->arg, settings->mask_key_file, &settings->arena, &key, diag);
     if (err)
         return err;
-    /* Copies of the file on several nodes must give the same key, with or without a line end. */
+    /* Copies of the file on several nodes must give the same key, however they were saved. */
+    if ((slice_has_prefix_text(key, "\xff\xfe") || slice_has_prefix_text(key, "\xfe\xff")) &&
+        memchr(key.data, 0, key.size)) {
+        diag_set(diag, "the hash key in %s is UTF-16: save it as UTF-8", settings->mask_key_file);
+        return ERR_INVALID;
+    }
+    key = text_utf8_skip_mark(key);
     while (key.size > 0 && (key.data[key.size - 1] == '\n' || key.data[key.size - 1] == '\r'))
         key.size--;
     if (key.size < KEY_SIZE_MIN) {
