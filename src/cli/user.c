@@ -11,6 +11,7 @@
 #include "cli/client/cluster.h"
 #include "cli/client/error.h"
 #include "cli/term/doc.h"
+#include "lib/base/text_utf8.h"
 #include "lib/security/scram_salted.h"
 #include "lib/wire/kafka_alter_user_scram_credentials.h"
 #include "lib/wire/kafka_apis.h"
@@ -184,8 +185,13 @@ enum cli_exit cli_user_read_password(struct cli *cli, char out[CLI_USER_PASSWORD
         (void)fputc('\n', stderr);
     }
     size_t size = is_read ? strcspn(out, "\r\n") : 0;
-    if (is_read)
-        out[size] = 0;
+    if (is_read) {
+        struct slice password = text_utf8_skip_mark(slice_make(out, size));
+        bool is_cut = size == CLI_USER_PASSWORD_SIZE_MAX - 1;
+        memmove(out, password.data, password.size);
+        out[password.size] = 0;
+        size = is_cut ? size : password.size;
+    }
     if (size > 0 && size < CLI_USER_PASSWORD_SIZE_MAX - 1)
         return CLI_OK;
     return cli_fail(cli, CLI_USAGE, "redirect a file to stdin, or type it at the terminal",

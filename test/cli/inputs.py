@@ -102,6 +102,8 @@ class InputsTest(sql.SqlCase, command.CommandCase):
             self.assertIn(name, self.over_http("sql", "--encoding", encoding, stdin=script).out)
         done = self.csv(b"a\n\xff\n", "--encoding", "utf-8", code=command.FAILED)
         self.assertIn("line 2 is not valid utf-8", done.err)
+        done = self.csv("a\në\n".encode("utf-8-sig"), "--encoding", "cp1252", code=command.FAILED)
+        self.assertIn("byte-order mark of UTF-8", done.err)
         self.csv("a\n", "--encoding", "none", code=command.USAGE)
 
     def test_a_setting_that_names_another_server(self):

@@ -190,7 +190,7 @@ class SaslTest(case.ServerCase):
                 input=typed, check=False, capture_output=True, text=True,
                 timeout=60 * case.SLOWER)
 
-        done = leat("user", "create", "dora", typed="a, =b\n")
+        done = leat("user", "create", "dora", typed="\ufeffa, =b\r\n")
         self.assertEqual(done.returncode, 0, done.stderr)
         for mechanism in PASSWORDS:
             done = leat("user", "list", user="dora", password="a, =b", mechanism=mechanism)

@@ -74,12 +74,16 @@ enum cli_exit cli_file_read(struct cli *cli, FILE *file, const char *name, const
         return cli_fail(cli, CLI_USAGE, "split it into smaller files", "%s is larger than 1 GiB",
                         name);
     bool is_named = encoding && *encoding && !out->failed;
+    bool has_mark = text_utf8_skip_mark(text_slice(out)).size < out->size;
     enum cli_exit result = is_named ? convert_named(cli, encoding, out) : CLI_OK;
     if (result)
         return result;
     if (out->failed)
         cli_out_of_memory();
     struct slice text = text_utf8_skip_mark(text_slice(out));
+    if (has_mark && text.size == out->size)
+        return cli_fail(cli, CLI_FAILED, "omit --encoding",
+                        "%s begins with the byte-order mark of UTF-8", name);
     if (!cli_file_check(text, &diag))
         return cli_fail(cli, CLI_FAILED,
                         encoding ? "save it as text in UTF-8, or name its encoding, as in "
