@@ -155,15 +155,14 @@ class GrantsTest(bindings.Case):
             owner, to = self.dial(admin), f"away{next(case.names)}"
             kept, removed = self.stream(admin), self.stream(admin, retention="interest")
             self.leat(admin, "acl", "allow", user, "read", kept, removed)
-            crowd = self.crowd(user, f"{to}.>", group)
+            crowd = self.crowd(user, to, group)
             if group:
-                self.member(admin, f"{to}.>", "")  # is permitted, but is not the consumer's reader
+                self.member(admin, to, "")  # is permitted, but is not the consumer's reader
             for stream, name in *((kept, name) for name in policies), (removed, "none"):
                 self.assertEqual(self.consumer(owner, stream, name, deliver_group=group,
-                                               deliver_subject=f"{to}.{stream}.{name}",
-                                               **policies[name]), "")
+                                               deliver_subject=to, **policies[name]), "")
             owner.request(removed, b"job")
-            cases.append((owner, (kept, removed), (admin, f"{to}.>", group), crowd))
+            cases.append((owner, (kept, removed), (admin, to, group), crowd))
         # In the second round, the crowd hides that the first round's reader has left.
         for body in b"job", b"later":
             for owner, streams, _, _ in cases:
@@ -183,7 +182,8 @@ class GrantsTest(bindings.Case):
         admin, _, user = ACCOUNTS[0]
         name, owner = self.stream(admin), self.dial(admin)
         owner.burst([(name, b"", ())] * (count - 1))
-        self.crowd(user, f"to.{name}.*", "")
+        for consumer in "abc":
+            self.crowd(user, f"to.{name}.{consumer}", "")
         return owner, name, f"to.{name}"
 
     def test_a_reader_that_arrives_among_refused_subscribers_misses_nothing(self):

@@ -19,7 +19,7 @@ class Observers(jetstream.StreamCase):
     def listen(self, subject, queue):
         client = self.client()
         sid = client.subscribe(subject, queue)
-        client.settle()
+        client.others = client.settle()
         return client, sid
 
     def observe(self, name, queue):

@@ -232,9 +232,10 @@ class Pair:
         token = account.token(user, "user", limits)
         claims = operator.token(account, "account", {"limits": {**limits, "conn": -1, "leaf": 1}})
         hub, spoke = self.sides()
-        # Both files are saved as by an editor on Windows.
+        # The files are saved as on Windows. nats-server refuses that for the operator's.
         saved = {"encoding": "utf-8-sig", "newline": "\r\n"}
-        (hub.folder / "operator.jwt").write_text(operator.token(operator, "operator", {}), **saved)
+        (hub.folder / "operator.jwt").write_text(operator.token(operator, "operator", {}),
+                                                 **(saved if hub.is_leat else {}))
         hub.write(config="operator: operator.jwt\nresolver: MEMORY\n"
                   f"resolver_preload {{ {account.public}: {claims} }}", listens=True).start()
         (spoke.folder / "site.creds").write_text(
